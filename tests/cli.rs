@@ -1,6 +1,10 @@
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Int64Array, RecordBatch};
+use datafusion::arrow::ipc::writer::StreamWriter;
 
 /// Runs the program in an environment that no machine's settings reach.
 fn swath(args: &[&str]) -> Run {
@@ -171,12 +175,23 @@ fn a_broken_arrow_file_ends_its_statement_only() {
     let path = dir.path().join("x.arrow");
     swath(&[&format!("COPY (SELECT 1 AS a) TO '{}'", path.display())]);
     let whole = std::fs::read(&path).expect("written");
-    for at in (0..whole.len()).step_by(5) {
-        let mut broken = whole.clone();
-        broken[at] ^= 64;
-        std::fs::write(&path, broken).expect("written");
-        let code = swath(&[&format!("SELECT * FROM '{}'", path.display())]).code;
-        assert!([0, 3].contains(&code), "byte {at}: exit {code}");
+    let batch = RecordBatch::try_from_iter([("a", Arc::new(Int64Array::from(vec![1])) as _)]);
+    let batch = batch.expect("a batch");
+    let mut stream = StreamWriter::try_new(Vec::new(), &batch.schema()).expect("a stream");
+    stream.write(&batch).expect("written");
+    let stream = stream.into_inner().expect("written");
+    for whole in [whole, stream] {
+        let read = |bytes: &[u8]| {
+            std::fs::write(&path, bytes).expect("written");
+            swath(&["--format", "csv", &format!("SELECT * FROM '{}'", path.display())])
+        };
+        assert_eq!(read(&whole).stdout, "a\n1\n");
+        for at in (0..whole.len()).step_by(5) {
+            let mut broken = whole.clone();
+            broken[at] ^= 64;
+            let code = read(&broken).code;
+            assert!([0, 3].contains(&code), "byte {at}: exit {code}");
+        }
     }
 }
 

@@ -129,6 +129,7 @@ mod tests {
                 stage(2, &[1], Exchange::Gather),
                 stage(3, &[2, 1], Exchange::Answer),
             ],
+            run: None,
         };
         let page = stage_page("SELECT 1 < 2", &graph);
         let at = |text: &str| page.find(text).unwrap_or_else(|| panic!("{text} in {page}"));

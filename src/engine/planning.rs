@@ -7,14 +7,16 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch, StringArray};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::{ScalarValue, SchemaError, TableReference};
 use datafusion::error::DataFusionError;
-use datafusion::execution::TaskContext;
+use datafusion::execution::memory_pool::MemoryPool;
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::{
     DdlStatement, Expr as LogicalExpr, LogicalPlan, LogicalPlanBuilder,
     Statement as LogicalStatement,
@@ -44,7 +46,7 @@ use crate::exec::in_turn::{first_rows, in_turn};
 use crate::exec::limits::whole_sorts;
 use crate::exec::progress::Elsewhere;
 use crate::exec::shared::SharedTable;
-use crate::exec::stage::Exchange;
+use crate::exec::stage::{Exchange, Run};
 use crate::formats::csv::reject::OnError;
 use crate::notes::{NoteKind, Notes};
 use crate::plan;
@@ -726,14 +728,14 @@ impl Session {
         drop(running);
         let options = self.shared.context.copied_config();
         let mut there = attempt.remote.stages(&physical, options.options())?;
+        let mut run = None;
         if analyze {
             self.check_scan(&physical)?;
             let elsewhere = Elsewhere::default();
             physical = attempt.remote.placed(physical, &attempt.notes, &elsewhere).await?;
-            let mut batches = execute_stream(Arc::clone(&physical), self.task_context(attempt))?;
-            while let Some(batch) = batches.next().await {
-                batch?;
-            }
+            let context = self.task_context(attempt);
+            let pool = Arc::clone(context.memory_pool());
+            run = Some(measured(execute_stream(Arc::clone(&physical), context)?, &pool).await?);
             if let Some(there) = &mut there {
                 let measured = elsewhere.measured().into_iter().map(Some);
                 there.stages.iter_mut().zip(measured).for_each(|(stage, did)| stage.measured = did);
@@ -746,6 +748,7 @@ impl Session {
         let stages = || {
             let stages = there.clone();
             let mut stages = stages.unwrap_or_else(|| plan::stage::split(&physical, analyze));
+            stages.run = run;
             if let (Some(last), Some(into)) = (stages.stages.last_mut(), written.clone()) {
                 last.exchange = Exchange::Write { into };
             }
@@ -1169,6 +1172,27 @@ fn rows_or_nothing(physical: Arc<dyn ExecutionPlan>) -> Planned {
     let schema = physical.schema();
     let kind = if schema.fields().is_empty() { AnswerKind::Done } else { AnswerKind::Rows };
     Planned { kind, schema, plan: Some(physical), ready: Vec::new(), target: None }
+}
+
+/// Runs a statement to its end, and says what it took.
+async fn measured(
+    mut batches: SendableRecordBatchStream,
+    pool: &Arc<dyn MemoryPool>,
+) -> Result<Run> {
+    const LOOK_EACH: Duration = Duration::from_millis(1);
+    let (since, before) = (Instant::now(), pool.reserved());
+    let (mut most, mut looks) = (0, tokio::time::interval(LOOK_EACH));
+    loop {
+        tokio::select! {
+            batch = batches.next() => match batch {
+                Some(batch) => drop(batch?),
+                None => break,
+            },
+            _ = looks.tick() => {}
+        }
+        most = most.max(pool.reserved().saturating_sub(before));
+    }
+    Ok(Run { seconds: since.elapsed().as_secs_f64(), memory_bytes: most as u64 })
 }
 
 /// The headers as the user wrote them, for a query at the top.

@@ -420,7 +420,7 @@ fn wrong_arguments(text: &str) -> Option<Error> {
 
 /// A call with types by the names that SQL gives them.
 fn in_sql(call: &str) -> String {
-    const NAMES: [(&str, &str); 17] = [
+    const NAMES: [(&str, &str); 23] = [
         ("String", "VARCHAR"),
         ("Decimal,", "DECIMAL,"),
         ("Decimal128(", "DECIMAL("),
@@ -436,6 +436,12 @@ fn in_sql(call: &str) -> String {
         ("Boolean", "BOOLEAN"),
         ("Date32", "DATE"),
         ("Time64(ns)", "TIME"),
+        ("Interval(MonthDayNano)", "INTERVAL"),
+        ("Interval(DayTime)", "INTERVAL"),
+        ("Duration(ns)", "INTERVAL"),
+        ("BinaryView", "BLOB"),
+        ("Binary", "BLOB"),
+        ("Timestamp(µs, \"UTC\")", "TIMESTAMPTZ"),
         ("Timestamp(ns)", "TIMESTAMP"),
         ("Timestamp(µs)", "TIMESTAMP"),
     ];

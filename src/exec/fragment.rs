@@ -80,7 +80,7 @@ const FILES_REDUCED: usize = 4;
 /// The metric that counts files of which the states were kept.
 pub(crate) const FILES_REUSED: &str = "files_reused";
 /// Goes up when states are packed differently.
-const STATES_VERSION: u32 = 2;
+const STATES_VERSION: u32 = 3;
 /// Fast rather than small.
 const PACKING_LEVEL: i32 = 1;
 

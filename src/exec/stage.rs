@@ -10,6 +10,17 @@ use serde::{Deserialize, Serialize};
 pub struct StageGraph {
     /// The stages; the last one gives the answer.
     pub stages: Vec<Stage>,
+    /// What all of them took, once they have run here.
+    pub run: Option<Run>,
+}
+
+/// What a statement took.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+pub struct Run {
+    /// From the first task to the last row.
+    pub seconds: f64,
+    /// The most memory that its operators held at once.
+    pub memory_bytes: u64,
 }
 
 /// What tasks do between two exchanges, each on its part of the rows.

@@ -63,17 +63,90 @@ fn batches(file: &Arc<SourceFile>, compression: Compression) -> Result<(SchemaRe
         let reader = FileReader::try_new(Cursor::new(all), None).map_err(fail)?;
         return Ok((reader.schema(), Box::new(reader)));
     }
-    let reader = StreamReader::try_new(bytes, None).map_err(fail)?;
+    let reader = StreamReader::try_new(Messages::new(bytes), None).map_err(fail)?;
     Ok((reader.schema(), Box::new(reader)))
 }
 
-/// Refuses a file whose footer tells of more bytes than it has: the reader would ask for as much memory, and a program
-/// that gets none ends.
-fn check_lengths(all: &[u8]) -> Result<(), ArrowError> {
+/// A stream, of which only whole messages are passed on: the reader asks for as much memory as the head of a message
+/// claims, and a program that gets none ends.
+struct Messages<R> {
+    bytes: R,
+    message: Cursor<Vec<u8>>,
+}
+
+impl<R: Read> Messages<R> {
+    fn new(bytes: R) -> Self {
+        Messages { bytes, message: Cursor::default() }
+    }
+
+    /// Reads the next message; an empty one at the end.
+    fn next_message(&mut self) -> Result<Vec<u8>, ArrowError> {
+        let mut message = Vec::new();
+        self.read_more(&mut message, 4)?;
+        if message == [0xff; 4] {
+            self.read_more(&mut message, 4)?;
+        }
+        let head_start = message.len();
+        let head_len = message.last_chunk().map_or(0, |len| i32::from_le_bytes(*len));
+        if head_len == 0 {
+            return Ok(message);
+        }
+        self.read_more(&mut message, i64::from(head_len))?;
+        let body_start = message.len();
+        let body_len = ipc::root_as_message(&message[head_start..]).map_err(flat)?.bodyLength();
+        self.read_more(&mut message, body_len)?;
+        let (head, body) = message.split_at(body_start);
+        check_packed(&ipc::root_as_message(&head[head_start..]).map_err(flat)?, body)?;
+        Ok(message)
+    }
+
+    /// Reads so many bytes, or none at the end of the stream.
+    fn read_more(&mut self, message: &mut Vec<u8>, len: i64) -> Result<(), ArrowError> {
+        let len = u64::try_from(len).map_err(|_| wrong())?;
+        let read = self.bytes.by_ref().take(len).read_to_end(message)?;
+        if read as u64 == len || message.is_empty() { Ok(()) } else { Err(wrong()) }
+    }
+}
+
+impl<R: Read> Read for Messages<R> {
+    fn read(&mut self, out: &mut [u8]) -> std::io::Result<usize> {
+        if self.message.position() == self.message.get_ref().len() as u64 {
+            self.message = Cursor::new(self.next_message().map_err(std::io::Error::other)?);
+        }
+        self.message.read(out)
+    }
+}
+
+fn wrong() -> ArrowError {
+    ArrowError::IpcError("it tells of bytes that are not there".into())
+}
+
+fn flat(error: impl std::fmt::Display) -> ArrowError {
+    ArrowError::IpcError(error.to_string())
+}
+
+/// Refuses a message whose packed columns claim to be longer than any packing makes them.
+fn check_packed(message: &ipc::Message<'_>, body: &[u8]) -> Result<(), ArrowError> {
     /// No packing is better than this.
     const PACKED_SHARE_MAX: i64 = 100_000;
-    let wrong = || ArrowError::IpcError("its footer tells of bytes that are not there".into());
-    let flat = |error| ArrowError::IpcError(format!("{error}"));
+    let dictionary = message.header_as_dictionary_batch().and_then(|batch| batch.data());
+    let Some(batch) = message.header_as_record_batch().or(dictionary) else { return Ok(()) };
+    if batch.compression().is_none() {
+        return Ok(());
+    }
+    for buffer in batch.buffers().iter().flatten().filter(|buffer| buffer.length() > 0) {
+        let start = usize::try_from(buffer.offset()).ok();
+        let packed = start.and_then(|start| body.get(start..)).ok_or_else(wrong)?;
+        let len = i64::from_le_bytes(*packed.first_chunk().ok_or_else(wrong)?);
+        if len > buffer.length().saturating_mul(PACKED_SHARE_MAX) {
+            return Err(wrong());
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a file whose footer tells of more bytes than it has, for the same reason.
+fn check_lengths(all: &[u8]) -> Result<(), ArrowError> {
     // The footer, its length, and the magic word.
     let (rest, end) = all.split_last_chunk::<10>().ok_or_else(wrong)?;
     let len = end.first_chunk().map_or(-1, |len| i32::from_le_bytes(*len));
@@ -87,24 +160,11 @@ fn check_lengths(all: &[u8]) -> Result<(), ArrowError> {
         };
         let head_len = i64::from(block.metaDataLength());
         let head = at(block.offset(), head_len).ok_or_else(wrong)?;
-        let body_start = block.offset() + head_len;
-        at(body_start, block.bodyLength()).ok_or_else(wrong)?;
+        let body = at(block.offset() + head_len, block.bodyLength()).ok_or_else(wrong)?;
         // Behind its length, which newer files have a mark before.
         let skipped = if head.starts_with(&[0xff; 4]) { 8 } else { 4 };
         let message = ipc::root_as_message(head.get(skipped..).ok_or_else(wrong)?).map_err(flat)?;
-        let dictionary = message.header_as_dictionary_batch().and_then(|batch| batch.data());
-        let Some(batch) = message.header_as_record_batch().or(dictionary) else { continue };
-        if batch.compression().is_none() {
-            continue;
-        }
-        for buffer in batch.buffers().iter().flatten().filter(|buffer| buffer.length() > 0) {
-            let packed = body_start.checked_add(buffer.offset()).ok_or_else(wrong)?;
-            let len = at(packed, buffer.length()).and_then(<[u8]>::first_chunk);
-            let len = i64::from_le_bytes(*len.ok_or_else(wrong)?);
-            if len > buffer.length().saturating_mul(PACKED_SHARE_MAX) {
-                return Err(wrong());
-            }
-        }
+        check_packed(&message, body)?;
     }
     Ok(())
 }

@@ -9,10 +9,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use futures::stream::BoxStream;
+use futures::{FutureExt, StreamExt};
 use object_store::path::Path;
 use object_store::{
     CopyOptions, GetOptions, GetRange, GetResult, ListResult, MultipartUpload, ObjectMeta,
-    ObjectStore, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
+    ObjectStore, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result, UploadPart,
 };
 
 use crate::units::show_bytes;
@@ -29,29 +30,46 @@ pub(super) struct Traced {
     pub(super) trace: Trace,
 }
 
+/// An object that is written in parts.
+#[derive(Debug)]
+struct TracedUpload {
+    upload: Box<dyn MultipartUpload>,
+    /// `s3://bucket/key`
+    name: String,
+    trace: Trace,
+    part_count: usize,
+}
+
 /// A request under way.
-struct Request<'a> {
-    of: &'a Traced,
+struct Request {
+    trace: Trace,
     /// `GET s3://bucket/key, bytes 0 to 99`
     text: String,
     since: Instant,
 }
 
 impl Traced {
-    fn ask(&self, verb: &str, key: &Path, details: &str) -> Request<'_> {
-        let text = format!("{verb} {}/{key}{details}", super::shown(&self.root));
-        Request { of: self, text, since: Instant::now() }
+    fn name(&self, key: &Path) -> String {
+        format!("{}/{key}", super::shown(&self.root))
+    }
+
+    fn ask(&self, verb: &str, key: &Path, details: &str) -> Request {
+        Request::new(self.trace, format!("{verb} {}{details}", self.name(key)))
     }
 }
 
-impl Request<'_> {
+impl Request {
+    fn new(trace: Trace, text: String) -> Self {
+        Request { trace, text, since: Instant::now() }
+    }
+
     fn answered<T>(self, answer: Result<T>, len: impl Fn(&T) -> Option<u64>) -> Result<T> {
         let found = match &answer {
             Ok(found) => len(found).map_or("done".to_string(), show_bytes),
             Err(error) => super::reason(error),
         };
         let waited = self.since.elapsed().as_millis();
-        (self.of.trace)(&format!("{}: {found} after {waited} ms", self.text));
+        (self.trace)(&format!("{}: {found} after {waited} ms", self.text));
         answer
     }
 }
@@ -81,7 +99,10 @@ impl ObjectStore for Traced {
         options: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
         let request = self.ask("POST", key, ", in parts");
-        request.answered(self.store.put_multipart_opts(key, options).await, |_| None)
+        let upload = self.store.put_multipart_opts(key, options).await;
+        let upload = request.answered(upload, |_| None)?;
+        let (name, trace) = (self.name(key), self.trace);
+        Ok(Box::new(TracedUpload { upload, name, trace, part_count: 0 }))
     }
 
     async fn get_opts(&self, key: &Path, options: GetOptions) -> Result<GetResult> {
@@ -101,7 +122,14 @@ impl ObjectStore for Traced {
         &self,
         keys: BoxStream<'static, Result<Path>>,
     ) -> BoxStream<'static, Result<Path>> {
-        self.store.delete_stream(keys)
+        let (root, trace) = (super::shown(&self.root).to_string(), self.trace);
+        let since = Instant::now();
+        let deleted = self.store.delete_stream(keys).map(move |deleted| {
+            let key = deleted.as_ref().map_or_else(|_| "..".to_string(), ToString::to_string);
+            Request { trace, text: format!("DELETE {root}/{key}"), since }
+                .answered(deleted, |_| None)
+        });
+        deleted.boxed()
     }
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
@@ -116,12 +144,36 @@ impl ObjectStore for Traced {
     }
 
     async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
-        self.store.copy_opts(from, to, options).await
+        let request = self.ask("COPY", from, &format!(" to {to}"));
+        request.answered(self.store.copy_opts(from, to, options).await, |()| None)
+    }
+}
+
+#[async_trait::async_trait]
+impl MultipartUpload for TracedUpload {
+    fn put_part(&mut self, data: PutPayload) -> UploadPart {
+        self.part_count += 1;
+        let len = data.content_length() as u64;
+        let text = format!("PUT {}, part {}", self.name, self.part_count);
+        let request = Request::new(self.trace, text);
+        let part = self.upload.put_part(data);
+        part.map(move |answer| request.answered(answer, |()| Some(len))).boxed()
+    }
+
+    async fn complete(&mut self) -> Result<PutResult> {
+        let request = Request::new(self.trace, format!("POST {}, all parts", self.name));
+        request.answered(self.upload.complete().await, |_| None)
+    }
+
+    async fn abort(&mut self) -> Result<()> {
+        let request = Request::new(self.trace, format!("DELETE {}, its parts", self.name));
+        request.answered(self.upload.abort().await, |()| None)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use object_store::ObjectStoreExt;
     use parking_lot::Mutex;
 
     use crate::objects::{Objects, in_memory};
@@ -135,7 +187,25 @@ mod tests {
         objects.register("s3://bucket", in_memory(&[("a/b.csv", b"x\n1\n")]));
         let found = objects.find("s3://bucket/a/b.csv").expect("asked").expect("there");
         std::sync::Arc::new(found).bytes(2..4).expect("read");
+        let (store, key) = objects.place("s3://bucket/a/b.csv").expect("registered");
+        let copy = "c.csv".into();
+        pollster::block_on(async {
+            store.copy(&key, &copy).await?;
+            store.delete(&copy).await?;
+            let mut upload = store.put_multipart(&key).await?;
+            upload.put_part(b"y\n".to_vec().into()).await?;
+            upload.complete().await
+        })
+        .expect("asked");
         let said = SAID.lock().join("\n");
-        assert!(said.contains("GET s3://bucket/a/b.csv, bytes 2 to 3: 2 B after "), "{said}");
+        for request in [
+            "GET s3://bucket/a/b.csv, bytes 2 to 3: 2 B after ",
+            "COPY s3://bucket/a/b.csv to c.csv: done after ",
+            "DELETE s3://bucket/c.csv: done after ",
+            "PUT s3://bucket/a/b.csv, part 1: 2 B after ",
+            "POST s3://bucket/a/b.csv, all parts: done after ",
+        ] {
+            assert!(said.contains(request), "{request}: {said}");
+        }
     }
 }

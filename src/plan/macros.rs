@@ -74,6 +74,7 @@ const BUILT_IN: &str = "
     CREATE MACRO quantile(x, q) AS quantile_disc(x, q);
     CREATE MACRO quantile_disc_from_above(x, q) AS array_element(array_sort(array_agg(x) FILTER (WHERE x IS NOT NULL), 'DESC'), greatest(1, CAST(ceil(count(x) * q) AS BIGINT)));
     CREATE MACRO count_if(x) AS count(*) FILTER (WHERE x);
+    CREATE MACRO approx_top_k(x, k) AS list_transform(array_slice(array_sort(list_transform(map_entries(histogram(x)), e -> {'n': e['value'], 'x': e['key']}), 'DESC', 'NULLS LAST'), 1, k), e -> e['x']);
     CREATE MACRO approx_count_distinct(x) AS approx_distinct(x);
     CREATE MACRO approx_quantile(x, q) AS approx_percentile_cont(q) WITHIN GROUP (ORDER BY x);
     CREATE MACRO quantile_cont(x, q) AS percentile_cont(x, q);

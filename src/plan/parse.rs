@@ -617,6 +617,7 @@ fn naming_side(body: &SetExpr) -> Option<&Select> {
         SetExpr::Select(select) => Some(select),
         SetExpr::SetOperation { set_quantifier: ByName | AllByName | DistinctByName, .. } => None,
         SetExpr::SetOperation { left, .. } => naming_side(left),
+        SetExpr::Query(query) => naming_side(&query.body),
         _ => None,
     }
 }

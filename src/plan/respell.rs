@@ -560,11 +560,20 @@ impl Writer<'_> {
                 return None;
             }
             next += 1;
-        } else if self.token(next) == Some(&Token::LParen)
+        }
+        let mut seed = String::new();
+        if !in_brackets
+            && self.token(next) == Some(&Token::LParen)
             && (self.is_any(next + 1, &BY_ROW) || self.is(next + 1, "reservoir"))
-            && self.token(next + 2) == Some(&Token::RParen)
         {
-            next += 3;
+            match [next + 2, next + 3, next + 4].map(|at| self.token(at)) {
+                [Some(Token::RParen), ..] => next += 3,
+                [Some(Token::Comma), Some(Token::Number(number, _)), Some(Token::RParen)] => {
+                    seed = format!(" REPEATABLE ({number})");
+                    next += 5;
+                }
+                _ => {}
+            }
         }
         if is_percent && self.is(at, "reservoir") {
             // It promises an exact share, which is not known before all rows are: refused by this method's name.
@@ -573,7 +582,7 @@ impl Writer<'_> {
         }
         let is_percent = is_percent || !is_count && self.is_any(at, &BY_ROW);
         let unit = if is_percent { "PERCENT" } else { "ROWS" };
-        self.add(&format!(" TABLESAMPLE ({number} {unit})"));
+        self.add(&format!(" TABLESAMPLE ({number} {unit}){seed}"));
         Some(next)
     }
 
@@ -1074,6 +1083,10 @@ mod tests {
             "SELECT * FROM (SELECT * FROM t) PIVOT (count(*) FOR ( a, b) IN (ANY))",
         );
         check("FROM t USING SAMPLE 10 PERCENT (system)", "FROM t TABLESAMPLE (10 PERCENT)");
+        check(
+            "FROM t USING SAMPLE 10% (bernoulli, 42)",
+            "FROM t TABLESAMPLE (10 PERCENT) REPEATABLE (42)",
+        );
         check("FROM t |> WHERE a", "SELECT * FROM t |> WHERE a");
         check("SELECT 0x1F ** 2, x'1F', 2 * 3", "SELECT 31 ^ 2, x'1F', 2 * 3");
     }

@@ -308,6 +308,10 @@ pub(crate) fn draw(graph: &StageGraph) -> String {
         }
         let _ = writeln!(text, "  {}", show_exchange(&stage.exchange));
     }
+    if let Some(run) = &graph.run {
+        let memory = show_bytes(run.memory_bytes);
+        let _ = writeln!(text, "In all: {:.1} ms, {memory} of memory at most", run.seconds * 1e3);
+    }
     text
 }
 

@@ -266,7 +266,7 @@ impl VisitorMut for Rewriter<'_> {
     fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
         let written = match table {
             TableFactor::Table { sample: Some(_), .. }
-            | TableFactor::Derived { sample: Some(_), .. } => sampled(table),
+            | TableFactor::Derived { sample: Some(_), .. } => self.sampled(table),
             TableFactor::Pivot { .. } => self.pivoted(table),
             TableFactor::Unpivot { .. } => self.unpivoted(table),
             TableFactor::UNNEST { with_ordinality: true, .. }
@@ -385,6 +385,64 @@ impl<'a> Rewriter<'a> {
 }
 
 impl Rewriter<'_> {
+    /// A table of which a random part is taken: of each row by chance, or so many rows.
+    fn sampled(&self, table: &TableFactor) -> Result<(String, Option<TableAlias>)> {
+        let mut whole = table.clone();
+        let (name, sample, alias) = match &mut whole {
+            TableFactor::Table { name, sample, alias, .. } => {
+                (name.0.last().cloned(), sample, alias)
+            }
+            TableFactor::Derived { sample, alias, .. } => (None, sample, alias),
+            _ => {
+                return Err(Error::sql("only a table can be sampled")
+                    .hint("SELECT .. FROM (SELECT ..) AS t USING SAMPLE 10%"));
+            }
+        };
+        let (
+            Some(
+                TableSampleKind::BeforeTableAlias(sample)
+                | TableSampleKind::AfterTableAlias(sample),
+            ),
+            alias,
+        ) = (sample.take(), alias.take())
+        else {
+            return Err(Error::sql("there is no sample"));
+        };
+        let alias = alias.or_else(|| Some(literals::alias(name?.as_ident()?.clone())));
+        let wrong = || {
+            Error::sql(format!("this form of TABLESAMPLE is not supported: {sample}"))
+                .hint("TABLESAMPLE BERNOULLI (10), or TABLESAMPLE (100 ROWS)")
+        };
+        let is_by_block = matches!(sample.name, Some(TableSampleMethod::Block));
+        let (None, None, false) = (&sample.bucket, &sample.offset, is_by_block) else {
+            return Err(wrong());
+        };
+        let quantity = sample.quantity.as_ref().ok_or_else(wrong)?;
+        let mut value: f64 = quantity.value.to_string().parse().map_err(|_| wrong())?;
+        let mut by_count = matches!(quantity.unit, Some(TableSampleUnit::Rows));
+        if sample.modifier == TableSampleModifier::Sample && quantity.unit.is_none() {
+            // ClickHouse's `SAMPLE 0.1` is a share, and `SAMPLE 1000` a number of rows.
+            by_count = value > 1.0;
+            value *= 100.0;
+        }
+        let draw = match &sample.seed {
+            // The same rows each time: a number for each place in the files.
+            Some(seed) => {
+                self.counts_rows.set(true);
+                format!("seeded_random({}, CAST(row_number() OVER () AS BIGINT))", seed.value)
+            }
+            None => "random()".to_string(),
+        };
+        let part = match by_count {
+            true => format!("ORDER BY swath_order LIMIT {}", quantity.value),
+            false if !(0.0..=100.0).contains(&value) => return Err(wrong()),
+            false => format!("WHERE swath_order < {}", value / 100.0),
+        };
+        // The order is a column: of rows without any, no first ones can be kept.
+        let drawn = format!("SELECT *, {draw} AS swath_order FROM {whole}");
+        Ok((format!("SELECT * EXCLUDE (swath_order) FROM ({drawn}) {part}"), alias))
+    }
+
     /// Rewrites a SELECT; returns its columns that stand for something else.
     fn select(
         &self,
@@ -562,57 +620,6 @@ fn both(before: Option<Expr>, condition: Expr) -> Expr {
 
 fn named(name: &str) -> Expr {
     Expr::Identifier(literals::name(name))
-}
-
-/// A table of which a random part is taken: of each row by chance, or so many rows.
-fn sampled(table: &TableFactor) -> Result<(String, Option<TableAlias>)> {
-    let mut whole = table.clone();
-    let (name, sample, alias) = match &mut whole {
-        TableFactor::Table { name, sample, alias, .. } => (name.0.last().cloned(), sample, alias),
-        TableFactor::Derived { sample, alias, .. } => (None, sample, alias),
-        _ => {
-            return Err(Error::sql("only a table can be sampled")
-                .hint("SELECT .. FROM (SELECT ..) AS t USING SAMPLE 10%"));
-        }
-    };
-    let (
-        Some(TableSampleKind::BeforeTableAlias(sample) | TableSampleKind::AfterTableAlias(sample)),
-        alias,
-    ) = (sample.take(), alias.take())
-    else {
-        return Err(Error::sql("there is no sample"));
-    };
-    let alias = alias.or_else(|| Some(literals::alias(name?.as_ident()?.clone())));
-    let wrong = || {
-        Error::sql(format!("this form of TABLESAMPLE is not supported: {sample}"))
-            .hint("TABLESAMPLE BERNOULLI (10), or TABLESAMPLE (100 ROWS)")
-    };
-    let is_by_block = matches!(sample.name, Some(TableSampleMethod::Block));
-    let (None, None, None, false) = (&sample.seed, &sample.bucket, &sample.offset, is_by_block)
-    else {
-        return Err(wrong());
-    };
-    let quantity = sample.quantity.as_ref().ok_or_else(wrong)?;
-    let mut value: f64 = quantity.value.to_string().parse().map_err(|_| wrong())?;
-    let mut by_count = matches!(quantity.unit, Some(TableSampleUnit::Rows));
-    if sample.modifier == TableSampleModifier::Sample && quantity.unit.is_none() {
-        // ClickHouse's `SAMPLE 0.1` is a share, and `SAMPLE 1000` a number of rows.
-        by_count = value > 1.0;
-        value *= 100.0;
-    }
-    let sql = if by_count {
-        // The order is a column: of rows without any, no first ones can be kept.
-        format!(
-            "SELECT * EXCLUDE (swath_order) FROM (SELECT *, random() AS swath_order FROM {whole})
-             ORDER BY swath_order LIMIT {}",
-            quantity.value
-        )
-    } else if (0.0..=100.0).contains(&value) {
-        format!("SELECT * FROM {whole} WHERE random() < {}", value / 100.0)
-    } else {
-        return Err(wrong());
-    };
-    Ok((sql, alias))
 }
 
 fn derived(sql: &str, alias: Option<TableAlias>) -> Result<TableFactor> {

@@ -217,6 +217,8 @@ impl Evidence {
                 if found.zoned { self.zoned.0 = true } else { self.zoned.1 = true }
             }
         }
+        // A day is one of some place, as is a time without a zone.
+        self.zoned.1 |= is_date;
         self.orders &= orders;
         if orders & (DateOrder::Iso.mask() | DateOrder::Given.mask()) == 0 {
             let mark = text.iter().find(|byte| !byte.is_ascii_digit());
@@ -439,6 +441,7 @@ mod tests {
         check(&["2024-01-01", "2024-01-01 12:30:00"], micros(None));
         check(&["2024-01-01T12:30:00Z"], micros(Some("UTC")));
         check(&["2024-01-01T12:30:00Z", "2024-01-01T12:30:00"], DataType::Utf8View);
+        check(&["2024-01-01T12:30:00Z", "2024-01-01"], DataType::Utf8View);
         check(&["9:30", "14:00:05.5"], DataType::Time64(TimeUnit::Nanosecond));
         check(&["9:30", "24:30"], DataType::Utf8View);
         check(&["31/12/2023"], DataType::Date32);

@@ -174,38 +174,67 @@ pub(super) fn many(statistic: Statistic) -> Box<dyn GroupsAccumulator> {
     Box::new(Many { statistic, totals: Vec::new() })
 }
 
+/// A sum, and what its additions have rounded away.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Sum {
+    pub(super) total: f64,
+    pub(super) rest: f64,
+}
+
+impl Sum {
+    #[inline]
+    pub(super) fn add(&mut self, value: f64) {
+        let total = self.total + value;
+        let added = total - self.total;
+        self.rest += (self.total - (total - added)) + (value - added);
+        self.total = total;
+    }
+
+    #[inline]
+    pub(super) fn merge(&mut self, other: Sum) {
+        self.add(other.total);
+        self.rest += other.rest;
+    }
+
+    /// The same with as much of it in the total as fits there.
+    pub(super) fn rounded(self) -> Sum {
+        let mut sum = Sum { total: self.total, rest: 0.0 };
+        if self.total.is_finite() {
+            sum.add(self.rest);
+        }
+        sum
+    }
+
+    pub(super) fn value(self) -> f64 {
+        // Past the largest DOUBLE, and with NaN, there is no rest.
+        match self.total {
+            total if total.is_finite() => total + self.rest,
+            total if total.is_nan() => f64::NAN,
+            total => total,
+        }
+    }
+}
+
 #[derive(Debug, Clone, Copy, Default)]
 struct Total {
-    sum: f64,
-    /// What the additions to `sum` have rounded away.
-    rest: f64,
+    sum: Sum,
     count: u64,
 }
 
 impl Total {
     #[inline]
     fn add(&mut self, value: f64) {
-        let sum = self.sum + value;
-        let added = sum - self.sum;
-        self.rest += (self.sum - (sum - added)) + (value - added);
-        self.sum = sum;
+        self.sum.add(value);
         self.count += 1;
     }
 
     fn merge(&mut self, other: Total) {
-        self.add(other.sum);
-        self.rest += other.rest;
+        self.sum.merge(other.sum);
         self.count += other.count;
-        self.count -= 1;
     }
 
     fn value(&self, statistic: Statistic) -> Option<f64> {
-        // Past the largest DOUBLE, and with NaN, there is no rest.
-        let sum = match self.sum {
-            sum if sum.is_finite() => sum + self.rest,
-            sum if sum.is_nan() => f64::NAN,
-            sum => sum,
-        };
+        let sum = self.sum.value();
         (self.count > 0).then_some(match statistic {
             Statistic::Sum => sum,
             Statistic::Mean => sum / self.count as f64,
@@ -237,9 +266,8 @@ fn totals_in(states: &[ArrayRef]) -> impl Iterator<Item = Total> {
     let sums = states[0].as_primitive::<Float64Type>().values().iter();
     let rests = states[1].as_primitive::<Float64Type>().values().iter();
     let counts = states[2].as_primitive::<UInt64Type>().values().iter();
-    sums.zip(rests).zip(counts).map(|((sum, rest), count)| Total {
-        sum: *sum,
-        rest: *rest,
+    sums.zip(rests).zip(counts).map(|((total, rest), count)| Total {
+        sum: Sum { total: *total, rest: *rest },
         count: *count,
     })
 }
@@ -264,8 +292,8 @@ impl Accumulator for One {
     }
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        let Total { sum, rest, count } = self.total;
-        Ok(vec![sum.into(), rest.into(), count.into()])
+        let Total { sum, count } = self.total;
+        Ok(vec![sum.total.into(), sum.rest.into(), count.into()])
     }
 
     fn evaluate(&mut self) -> Result<ScalarValue> {
@@ -387,7 +415,8 @@ impl GroupsAccumulator for Many {
             Arc::new(Float64Array::from_iter_values(totals.iter().map(part)))
         };
         let counts = UInt64Array::from_iter_values(totals.iter().map(|total| total.count));
-        Ok(vec![doubles(|total| total.sum), doubles(|total| total.rest), Arc::new(counts)])
+        let sums = doubles(|total| total.sum.total);
+        Ok(vec![sums, doubles(|total| total.sum.rest), Arc::new(counts)])
     }
 
     fn convert_to_state(

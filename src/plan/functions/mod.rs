@@ -21,6 +21,7 @@ mod json_contains;
 mod kinds;
 pub(crate) mod lambdas;
 mod mean;
+mod moments;
 pub(crate) mod nested;
 pub(crate) mod nested_order;
 pub(crate) mod of_lists;
@@ -30,6 +31,7 @@ pub(crate) mod patterns;
 pub(crate) mod percentile;
 mod ranges;
 mod rounded;
+mod seeded;
 mod sliding;
 mod steps;
 mod strict_json;
@@ -63,6 +65,7 @@ pub(crate) fn register(context: &mut SessionContext) {
     context.register_udaf(joined::string_agg());
     context.register_udaf(percentile::percentile_cont());
     context.register_udwf(one_way::lag());
+    moments::register(context);
     of_lists::register(context);
     sliding::register(context);
     for function in lambdas::functions() {
@@ -88,6 +91,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         patterns::split(),
         ranges::range(),
         rounded::round(),
+        seeded::seeded_random(),
         times::age(),
         times::at_time_zone(),
         times::date_trunc(),
