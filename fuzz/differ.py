@@ -28,10 +28,11 @@ TABLES = {
     "u": {"a": "int", "e": "text", "f": "int"},
     "v": {"b": "int", "g": "text", "h": "real"},
 }
-# How a question is run: as it comes, or with every exchange, small batches and more tasks than rows.
+# How a question is run: as it comes, as if memory were short, or with every exchange, small batches and more tasks than rows.
 WAYS = [
     [],
     ["--threads", "2"],
+    ["--threads", "3", "-c", "SET swath.frugal = on; SET datafusion.execution.batch_size = 5;"],
     [
         "--threads",
         "7",

@@ -85,8 +85,7 @@ def is_wakeup(hit):
 
 
 def litter(folder):
-    found = [path for path in pathlib.Path(folder).rglob(".swath-*")]
-    return [str(path) for path in found]
+    return [str(path) for pattern in ("*.swath-*", "stage-*") for path in pathlib.Path(folder).rglob(pattern)]
 
 
 class Trial:

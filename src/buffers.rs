@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions};
 use datafusion::arrow::datatypes::{BinaryViewType, ByteViewType, DataType, StringViewType};
+use datafusion::arrow::error::ArrowError;
 
 /// The same values. Texts or bytes are copied into buffers of their own if those that they point into hold more than
 /// `waste_max` times what they use.
@@ -13,6 +14,13 @@ pub(crate) fn compact(array: &ArrayRef, waste_max: f64) -> ArrayRef {
         DataType::BinaryView => own_buffers::<BinaryViewType>(array, waste_max),
         _ => Arc::clone(array),
     }
+}
+
+/// The same rows, without buffers that are more than twice as long as what is used of them.
+pub(crate) fn compact_batch(batch: &RecordBatch) -> Result<RecordBatch, ArrowError> {
+    let columns = batch.columns().iter().map(|column| compact(column, 2.0)).collect();
+    let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
+    RecordBatch::try_new_with_options(batch.schema(), columns, &options)
 }
 
 fn own_buffers<T: ByteViewType>(array: &ArrayRef, waste_max: f64) -> ArrayRef {

@@ -15,8 +15,6 @@ use parquet::errors::ParquetError;
 use regex::{NoExpand, Regex};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::from_datafusion::{JOIN, SORT, TOP};
-
 /// Result of everything in swath that can fail.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 

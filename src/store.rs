@@ -323,7 +323,8 @@ fn is_pack(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(PACK_PREFIX))
 }
 
-fn hash(key: &str) -> u128 {
+/// A key in 128 bits.
+pub(crate) fn hash(key: &str) -> u128 {
     let half = |seed: u64| {
         let mut hasher = DefaultHasher::new();
         (seed, key).hash(&mut hasher);

@@ -485,7 +485,13 @@ fn verbs_stand_for_statements() {
     let dir = tempfile::tempdir().expect("dir");
     let out = dir.path().join("sales.parquet").display().to_string();
     let run = swath(&["convert", "testdata/sales", &out]);
-    assert_eq!(run.code, 0, "{}", run.stderr);
+    assert_eq!((run.code, run.stdout.as_str()), (0, ""), "{}", run.stderr);
+    assert!(
+        swath(&[&format!("COPY (SELECT 1) TO '{out}' (ERROR)")]).stderr.contains("such a file")
+    );
+    for shell in ["bash", "zsh", "fish"] {
+        assert!(swath(&["completions", shell]).stdout.contains("convert"), "{shell}");
+    }
     let run = swath(&["--format", "csv", "head", &out]);
     assert_eq!(run.stdout.lines().count(), 11, "{}", run.stdout);
     let run = swath(&["--format", "csv", "schema", "testdata/traps/zeros.csv"]);
@@ -595,4 +601,43 @@ fn a_command_that_takes_all_answers_and_fails_fails_the_script() {
     let run = swath_with_input(&[], Some(&script));
     assert_eq!((run.code, run.stderr), (0, String::new()));
     assert_eq!(std::fs::read_to_string(second).expect("written"), "one\n1\ntwo\n2\n");
+}
+
+#[test]
+fn errors_point_at_calls_clauses_and_operators() {
+    for (sql, said) in [
+        ("SELECT abs('a', 2)", "statement:1:8"),
+        ("SELECT TOP 1 2", "statement:1:8"),
+        ("SELECT 1 FROM range(1) FOR UPDATE", "statement:1:24"),
+        ("SELECT 9223372036854775807 + value FROM range(3)", "statement:1:28"),
+        ("SET swath.reus = on", "did you mean swath.reuse?"),
+        (".read README.m", "did you mean 'README.md'?"),
+    ] {
+        let run = swath(&[sql]);
+        assert!(run.stderr.contains(said), "{sql}: {}", run.stderr);
+    }
+}
+
+#[test]
+fn what_was_decided_of_dates_and_commas_is_said() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("t.csv").display().to_string();
+    for (text, said, check_code) in [
+        ("d\n01/02/2023\n13/02/2023\n", "`d` is read with the day first", 0),
+        ("Smith, John\nDoe, Jane\n", "`Smith, John` is cut at its comma", 3),
+    ] {
+        std::fs::write(&path, text).expect("written");
+        let run = swath(&["head", &path]);
+        assert!(run.stderr.contains(said), "{}", run.stderr);
+        assert_eq!(swath(&["check", &path]).code, check_code, "{text}");
+    }
+}
+
+#[test]
+fn a_box_of_many_rows_goes_out_as_they_come() {
+    let run = swath(&["--format", "box", "FROM range(30000)"]);
+    assert!(run.stdout.ends_with("│  29999 │\n└────────┘\n30,000 rows\n"));
+    assert_eq!(run.stdout.lines().count(), 30_006);
+    let run = swath(&["--format", "box", "SELECT 1 // (value - 29999) FROM range(30000)"]);
+    assert!(run.code == 3 && run.stdout.lines().count() > 10_000);
 }

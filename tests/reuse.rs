@@ -271,6 +271,48 @@ fn states_as_long_as_their_files_are_not_kept() {
     }
 }
 
+/// Sketches that are long beside their files are kept for several files at once.
+#[test]
+fn bundles_give_the_same_answers_while_files_come_change_and_go() {
+    let dir = tempfile::tempdir().expect("dir");
+    let data = dir.path().join("data");
+    fs::create_dir(&data).expect("made");
+    let path = |file: u32| data.join(format!("{file:02}.csv"));
+    let put = |file: u32, first: u32| {
+        let mut text = String::from("key,user\n");
+        (0..2400).for_each(|row| writeln!(text, "{},{}", row % 6, first + row).expect("fits"));
+        fs::write(path(file), text).expect("written");
+        age(&path(file), SystemTime::now() - Duration::from_secs(60));
+    };
+    let sql = format!(
+        "SELECT key, approx_distinct(user), sum(user), count(*) FROM '{}' GROUP BY key",
+        data.display()
+    );
+    let read_count = |threads: usize| {
+        settle();
+        let reusing = engine(|builder| builder.threads(threads).reuse(dir.path().join("kept")));
+        let (found, reused) = rows(reusing.default_session(), &sql);
+        assert_eq!(found, rows(engine(|builder| builder).default_session(), &sql).0);
+        fs::read_dir(&data).expect("a folder").count() as u64 - reused
+    };
+    (0..32).for_each(|file| put(file, file * 1000));
+    assert_eq!(read_count(1), 32);
+    // With the three others of its bundle, once.
+    put(2, 77_000);
+    assert_eq!(read_count(3), 4);
+    put(3, 88_000);
+    assert_eq!(read_count(2), 1);
+    fs::remove_file(path(1)).expect("removed");
+    assert_eq!(read_count(1), 0);
+    for file in 32..44 {
+        put(file, file * 1000);
+        assert_eq!(read_count(1 + file as usize % 2), 1);
+    }
+    // What was bundled without being read is still there by itself.
+    fs::remove_file(path(33)).expect("removed");
+    assert_eq!(read_count(2), 0);
+}
+
 /// A damaged file of the store is computed anew.
 #[test]
 fn a_damaged_state_is_noticed() {

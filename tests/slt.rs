@@ -6,7 +6,7 @@ use swath::{Engine, EngineBuilder, Session};
 /// One setting under which every file must give the same answers.
 type Setting = (&'static str, fn(EngineBuilder) -> EngineBuilder);
 
-const SETTINGS: [Setting; 7] = [
+const SETTINGS: [Setting; 8] = [
     ("defaults", |builder| builder),
     ("one thread", |builder| builder.threads(1)),
     ("16 tasks", |builder| builder.threads(16)),
@@ -14,7 +14,11 @@ const SETTINGS: [Setting; 7] = [
     ("7-row batches", |builder| builder.batch_rows(7).threads(3)),
     ("a cluster", |builder| builder.cluster(super::cluster::address()).expect("an address")),
     (FROM_A_STORE, super::objects::with_store),
+    (FRUGAL, |builder| builder.threads(3)),
 ];
+
+/// The setting in which plans are those for little memory.
+const FRUGAL: &str = "frugal plans";
 
 /// The setting in which the files of statements lie in an object store.
 const FROM_A_STORE: &str = "files in a store";
@@ -108,6 +112,9 @@ fn check(setting: usize) {
         let engine = set(Engine::builder()).build().expect("an engine");
         let mut runner = Runner::new(|| {
             let session = engine.session();
+            if name == FRUGAL {
+                session.query("SET swath.frugal = on").expect("a setting");
+            }
             async move { Ok(Database { session, from_a_store: name == FROM_A_STORE }) }
         });
         runner.with_column_validator(|_, _| true);
@@ -153,4 +160,9 @@ fn on_a_cluster() {
 #[test]
 fn from_a_store() {
     check(6);
+}
+
+#[test]
+fn frugal_plans() {
+    check(7);
 }

@@ -220,9 +220,16 @@ fn a_head_is_the_same_for_any_number_of_tasks() {
             assert_eq!(found.join(" "), ids, "{threads}");
         }
     }
+    for keys in ["", "GROUP BY id % 2 ORDER BY 2"] {
+        let sql =
+            format!("SELECT list(id), first(id), last(id) FROM '{path}' WHERE id % 33 = 0 {keys}");
+        let rows = |threads| super::slt::rows(&engine(threads).query(&sql).expect("answers"));
+        let expected = rows(1);
+        assert!([2, 5, 8].into_iter().all(|threads| rows(threads) == expected), "{sql}");
+    }
 }
 
-/// Joins sort instead, and sorts by several keys merge less at once.
+/// Joins sort instead, and sorts merge less at once.
 #[test]
 fn joins_and_sorts_have_another_way_when_memory_is_short() {
     let open = |memory: &str| {
@@ -247,6 +254,101 @@ fn joins_and_sorts_have_another_way_when_memory_is_short() {
     ] {
         let found = small.query(&sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
         assert_eq!(found.to_string(), large.query(&sql).expect("answers").to_string());
+    }
+}
+
+/// What holds all of its rows, in a fraction of the memory that they take.
+#[test]
+fn medians_lists_and_long_texts_go_by_way_of_the_disk() {
+    let small = Engine::builder().threads(2).memory("6MB").expect("a size").build().expect("opens");
+    let rows = |count: u32| {
+        format!(
+            "(SELECT value AS v, nullif(value * 7919 % 1000003 - 400000, 7) AS x FROM range({count})) t"
+        )
+    };
+    for sql in [
+        format!("SELECT median(x), quantile_cont(x / 3, 0.31), count(*) FROM {}", rows(600_000)),
+        format!(
+            "SELECT v % 2, median(x::DECIMAL(12,2)) FROM {} GROUP BY 1 ORDER BY 1",
+            rows(500_001)
+        ),
+        format!(
+            "SELECT count(*), max(l[7]) FROM (SELECT list(repeat(x::VARCHAR, 20) ORDER BY v DESC) AS l FROM {} GROUP BY v % 999) s",
+            rows(100_000)
+        ),
+        // More runs than are merged at once.
+        format!(
+            "SELECT sum(v * (n % 7)) FROM (SELECT v, row_number() OVER (ORDER BY lpad(x::VARCHAR, 200, '.') DESC, v) AS n FROM {}) s",
+            rows(450_000)
+        ),
+    ] {
+        let found = small.query(&sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
+        assert_eq!(found.to_string(), engine(2).query(&sql).expect("answers").to_string(), "{sql}");
+    }
+}
+
+/// Wherever a function panics, its statement fails, and the next one has all memory and threads.
+#[test]
+fn a_panic_ends_its_statement_only() {
+    use datafusion::arrow::datatypes::DataType::Int64;
+    use datafusion::logical_expr::{Volatility, create_udf};
+    let engine =
+        Engine::builder().threads(2).memory("20MB").expect("a size").build().expect("opens");
+    let panics = std::sync::Arc::new(|_: &[_]| std::panic::resume_unwind(Box::new("on purpose")));
+    let session = engine.default_session();
+    session.register_udf(create_udf("fails", vec![Int64], Int64, Volatility::Immutable, panics));
+    let statements = [
+        "SELECT fails(1)",
+        "SELECT fails(v) FROM t",
+        "SELECT v FROM t WHERE fails(v) > 0",
+        "SELECT sum(fails(v)) FROM t",
+        "SELECT fails(v), count(*) FROM t GROUP BY 1",
+        "SELECT fails(count(*)) FROM t GROUP BY v",
+        "SELECT list(fails(v)) FROM t GROUP BY v % 3",
+        "SELECT v FROM t ORDER BY fails(v)",
+        "SELECT v FROM t ORDER BY fails(v) LIMIT 3",
+        "SELECT sum(fails(v)) OVER (PARTITION BY v % 3) FROM t",
+        "SELECT count(*) FROM t a JOIN t b ON fails(a.v) = b.v",
+        "SELECT count(*) FROM t a FULL JOIN t b ON a.v = b.v AND fails(a.v + b.v) > 0",
+        "SELECT count(*) FROM t a, t b WHERE fails(a.v + b.v) > 0",
+        "SELECT v FROM t WHERE v > (SELECT max(fails(v)) FROM t)",
+        "SELECT v FROM t UNION ALL SELECT fails(v) FROM t",
+        "SELECT unnest([fails(v)]) FROM t",
+        "WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT fails(n) FROM r) SELECT n FROM r",
+        "CREATE TABLE u AS SELECT fails(v) FROM t",
+        "SELECT count(*) FROM 'testdata/tpch/orders.csv' WHERE fails(o_orderkey) > 0",
+        "SELECT fails(year + amount::BIGINT) FROM 'testdata/sales'",
+    ];
+    session.query("CREATE VIEW t AS SELECT value AS v FROM range(3000)").expect("a view");
+    for sql in statements.iter().cycle().take(1000) {
+        let error = session.query(sql).expect_err(sql);
+        assert!(error.message().contains("on purpose"), "{sql}: {error}");
+    }
+    let most_memory = session.query("SELECT len(list(value)) FROM range(500000)");
+    assert!(most_memory.expect("answers").to_string().contains("500000"));
+}
+
+/// Each would overflow the stack, fill the memory or take minutes.
+#[test]
+fn texts_without_measure_are_errors_with_a_place() {
+    let dir = tempfile::tempdir().expect("dir");
+    let asked = |name: &str, text: String| {
+        let path = dir.path().join(name);
+        fs::write(&path, text).expect("written");
+        let answer = engine(2).query(&format!("SELECT * FROM '{}'", path.display()));
+        answer.map(|answer| answer.row_count()).map_err(|error| error.to_string())
+    };
+    let nested = |depth: usize| format!("{{\"a\":{}{}}}", "[".repeat(depth), "]".repeat(depth));
+    assert_eq!(asked("deep.json", nested(999)), Ok(1));
+    assert_eq!(asked("blank.csv", format!("a\n1\n{}2\n\n", "\n".repeat(400_000))), Ok(400_002));
+    let commas = ",".repeat(300_000);
+    for (name, text, said, line) in [
+        ("deeper.json", nested(100_000), "nested more than", 1),
+        ("wide.csv", commas.clone(), "more than 250,000 fields", 1),
+        ("late.csv", format!("a,b\n1,2\n{commas}\"x\n"), "more than 250,000 fields", 3),
+    ] {
+        let error = asked(name, text).expect_err(name);
+        assert!(error.contains(said) && error.contains(&format!("{name}:{line}")), "{error}");
     }
 }
 

@@ -257,7 +257,11 @@ fn killed_writers_leave_whole_commits_only() {
     }
     assert!(last > COMMIT_ROWS, "no writer got anything in before it was killed");
     // The next writer mends what they left, and nothing else than data stays.
+    let dead = [dir.path().join(".t.swath-dead"), target.join(".swath/stage-dead")];
+    dead.iter().for_each(|stage| std::fs::create_dir(stage).expect("made"));
     rows(&copy);
+    assert!(!dead.iter().any(|stage| stage.exists()));
+    assert!(!files(dir.path()).keys().any(|name| name.contains("stage-")));
     assert_eq!(number(&count), last + COMMIT_ROWS);
     let readable = rows(&format!("SELECT sum(v) FROM '{path}'"));
     let sum = (last / COMMIT_ROWS + 1) * COMMIT_ROWS * (COMMIT_ROWS + 1) / 2;

@@ -165,7 +165,7 @@ Examples:
   swath -o sales.svg \"SELECT day, sum(amount) FROM 'sales' GROUP BY day\"
   zcat log.csv.gz | swath \"SELECT count(*) FROM stdin\"
 
-Exit codes: 0 done, 1 the SQL, 2 the flags, 3 the data, 4 a limit, 130 interrupted";
+Exit codes: 0 done (also if a pipe was closed early), 1 the SQL, 2 the flags, 3 the data, 4 a limit, 130 interrupted";
 
 fn given(matches: &ArgMatches) -> Vec<(&'static str, String)> {
     csv_options()
@@ -221,7 +221,9 @@ pub(super) enum Color {
 
 /// The options of `read_csv` that are flags: `--csv-delim ';'`.
 fn csv_options() -> impl Iterator<Item = &'static OptionDoc> {
-    OPTIONS.iter().filter(|option| option.csv || option.name == "types")
+    OPTIONS
+        .iter()
+        .filter(|option| option.csv || ["types", "columns", "schema"].contains(&option.name))
 }
 
 impl Args {

@@ -1,5 +1,6 @@
 //! One-shot: statements from arguments, files or a pipe, answers to stdout or a file.
 
+use std::io::IsTerminal;
 use std::io::{self, Read};
 use std::path::Path;
 
@@ -33,6 +34,7 @@ pub(super) fn run(
         _ => (None, false, None),
     };
     let checked_count = own_texts.as_ref().filter(|_| is_check).map_or(0, Vec::len);
+    let is_verb = own_texts.is_some();
     let texts = texts(args, own_texts).map_err(|error| failed(&error, None))?;
     if texts.iter().any(|text| shell::has_commands(text)) {
         if args.output.is_some() {
@@ -66,8 +68,9 @@ pub(super) fn run(
     let output = args.output.as_deref().filter(|_| last.is_some());
     let last = last.unwrap_or(statements.len() - 1);
     // Among rows that a program reads, a count of those that were written would be one more.
-    let has_data = settings.format.is_some_and(Format::is_data)
-        && statements.iter().any(|(one, _)| one.gives_rows() && !one.gives_count());
+    let has_data = is_verb && !std::io::stdout().is_terminal()
+        || settings.format.is_some_and(Format::is_data)
+            && statements.iter().any(|(one, _)| one.gives_rows() && !one.gives_count());
     let mut found_any = false;
     for (idx, (statement, text)) in statements.iter().enumerate() {
         let job = Job {

@@ -7,7 +7,7 @@
 
 use std::io::{ErrorKind, Write};
 
-use clap::ValueEnum;
+use clap::{Arg, Command, ValueEnum, ValueHint};
 use clap_complete::Shell;
 
 use super::args::Args;
@@ -125,15 +125,18 @@ pub(super) fn meant(text: &str) -> Option<String> {
     Some(format!("did you mean swath {verb}?"))
 }
 
-/// The verbs for the help text.
-pub(super) fn help() -> String {
+/// The verbs, with those of clusters.
+fn all() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
     #[cfg(feature = "cluster")]
     let roles = super::cluster::ROLES;
     #[cfg(not(feature = "cluster"))]
     let roles = [("", "", ""); 0];
-    let lines = VERBS
-        .iter()
-        .chain(&roles)
+    VERBS.into_iter().chain(roles)
+}
+
+/// The verbs for the help text.
+pub(super) fn help() -> String {
+    let lines = all()
         .map(|(name, arguments, help)| format!("  {:<22} {help}\n", format!("{name} {arguments}")));
     format!("Instead of SQL:\n{}", lines.collect::<String>())
 }
@@ -144,7 +147,19 @@ pub(super) fn help() -> String {
 /// When stdout cannot be written to.
 pub(super) fn write_completions(shell: Shell) -> Result<()> {
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut Args::whole_command(), "swath", &mut script);
+    let verbs = all().map(|(name, _, help)| {
+        let paths = Arg::new("path").num_args(0..).value_hint(ValueHint::AnyPath);
+        Command::new(name.split(' ').next().unwrap_or(name)).about(help).arg(paths)
+    });
+    let mut verbs: Vec<_> = verbs.collect();
+    verbs.dedup_by_key(|verb| verb.get_name().to_string());
+    // A statement is nothing that could be completed, and would take the place of the verb.
+    let whole = Args::whole_command();
+    let flags = whole.get_arguments().filter(|flag| !flag.is_positional());
+    let flags = flags.map(|flag| flag.clone().global(true));
+    let mut command =
+        Command::new("swath").args(flags).subcommands(verbs).disable_help_subcommand(true);
+    clap_complete::generate(shell, &mut command, "swath", &mut script);
     write_all(&script)
 }
 

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result, internal_err};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -19,12 +18,10 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, replace_children_if_necessary,
 };
-use futures::{StreamExt, TryStreamExt};
+use futures::StreamExt;
 
 use crate::buffers;
 
-/// Buffers that are longer than this many times what is used of them are left behind.
-const WASTE_MAX: f64 = 2.0;
 /// How often a task lets go of its thread at least, as far as single batches allow it.
 const PAUSE_EVERY: Duration = Duration::from_millis(10);
 
@@ -118,12 +115,7 @@ impl ExecutionPlan for StepExec {
             });
             return Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), paused)));
         }
-        let batches = batches.and_then(|batch| async move {
-            let columns = batch.columns().iter();
-            let columns = columns.map(|column| buffers::compact(column, WASTE_MAX)).collect();
-            let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
-            Ok(RecordBatch::try_new_with_options(batch.schema(), columns, &options)?)
-        });
+        let batches = batches.map(|batch| Ok(buffers::compact_batch(&batch?)?));
         Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches)))
     }
 }

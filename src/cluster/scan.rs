@@ -177,6 +177,7 @@ struct SentColumn {
     null_words: Option<Vec<String>>,
     decimal: u8,
     thousands: Option<u8>,
+    units: Vec<String>,
     date_format: Option<String>,
     timestamp_format: Option<String>,
 }
@@ -190,6 +191,7 @@ impl SentColumn {
             null_words: spec.null_words.as_ref().map(|words| words.to_vec()),
             decimal: spec.notation.decimal,
             thousands: spec.notation.thousands,
+            units: spec.notation.units.clone(),
             date_format: text(&spec.notation.date_format),
             timestamp_format: text(&spec.notation.timestamp_format),
         }
@@ -204,6 +206,7 @@ impl SentColumn {
             notation: Notation {
                 decimal: self.decimal,
                 thousands: self.thousands,
+                units: self.units.clone(),
                 date_format: text(&self.date_format),
                 timestamp_format: text(&self.timestamp_format),
             },

@@ -13,7 +13,7 @@ use crate::formats::file::SourceFile;
 use crate::store::Store;
 
 /// Goes up when [`LayoutEntry`] changes: its encoding does not say what it holds.
-const LAYOUTS_VERSION: u32 = 3;
+const LAYOUTS_VERSION: u32 = 4;
 /// All entries together are not longer than this.
 const LEN_MAX_BYTES: u64 = 256 * 1024 * 1024;
 

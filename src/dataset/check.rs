@@ -97,6 +97,7 @@ pub(crate) fn findings_table(
             // Rejects follow one by one; NULL words are as they should be.
             NoteKind::Rejected | NoteKind::NullWord => false,
             NoteKind::Skipped => !USUALLY_SKIPPED.iter().any(|why| note.message.ends_with(why)),
+            NoteKind::DateOrder => !note.message.ends_with(super::schema::ONLY_ORDER),
             _ => true,
         })
         .map(|note| (note.kind.name(), of_its_file(dataset, note.message)))

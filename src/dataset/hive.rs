@@ -49,7 +49,11 @@ pub(crate) fn find(paths: &[&str], notes: &Notes) -> Partitions {
                         .and_then(|(_, text)| text.as_deref())
                 })
                 .collect();
-            (type_of(&texts), texts)
+            let data_type = type_of(&texts);
+            if data_type == DataType::Utf8View {
+                report_stray(key, &texts, notes);
+            }
+            (data_type, texts)
         })
         .collect();
     let fields = keys
@@ -101,6 +105,21 @@ fn report_outsiders(
                 keys.iter().map(|key| format!("{key}=")).collect::<Vec<_>>().join("/"),
             ),
         );
+    }
+}
+
+/// Says which value makes texts of a key whose values are mostly numbers or dates.
+fn report_stray(key: &str, texts: &[Option<&str>], notes: &Notes) {
+    let values: BTreeSet<&str> = texts.iter().flatten().copied().collect();
+    let is_stray = |text: &&&str| {
+        !text.bytes().all(|byte| byte.is_ascii_digit())
+            && type_of(&[Some(**text)]) == DataType::Utf8View
+    };
+    let strays: Vec<_> = values.iter().filter(is_stray).collect();
+    if let (Some(first), true) = (strays.first(), 3 * strays.len() <= values.len()) {
+        let note =
+            format!("the folder {key}={first} is unlike the others: `{key}` is read as text");
+        notes.add(NoteKind::Layout, note);
     }
 }
 
@@ -164,6 +183,7 @@ mod tests {
         check(&["d=2024-01-01/a", "d=2024-01-02/a"], "d Date32: 2024-01-01, 2024-01-02; 0");
         check(&["id=007/a", "id=8/a"], "id Utf8View: 007, 8; 0");
         check(&["k=1/a", "k=x/a"], "k Utf8View: 1, x; 0");
+        check(&["y=2023/a", "y=2024/a", "y=20x4/a"], "y Utf8View: 2023, 2024, 20x4; 1");
         check(&["k=a%20b/a", "k=__HIVE_DEFAULT_PARTITION__/a"], "k Utf8View: a b, NULL; 0");
         check(&["t/k=1/a", "t/root.csv"], "k Int64: 1, NULL; 1");
         check(&["a/b.csv", "x=1.csv"], ": , ; 0");

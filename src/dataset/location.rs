@@ -676,7 +676,11 @@ fn nothing_matched(location: &str, places: &Places, skipped: u64) -> Error {
     if places.roots.is_confined() {
         return error;
     }
-    // Down the path as far as it exists.
+    with_nearest(error, &path)
+}
+
+/// The error of a path that is not there, with what stands where it stops to exist.
+pub(crate) fn with_nearest(error: Error, path: &str) -> Error {
     let mut reached = PathBuf::from(if path.starts_with('/') { "/" } else { "." });
     for component in path.split('/').filter(|component| !component.is_empty()) {
         let next = reached.join(component);

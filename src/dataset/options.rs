@@ -155,7 +155,7 @@ fn own_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub(crate) const OPTIONS: [OptionDoc; 31] = [
+pub(crate) const OPTIONS: [OptionDoc; 32] = [
     csv("delim", "BYTE", "between two fields, a blank may follow [sniffed]"),
     csv("quote", "BYTE", "around a field; '' if there is none [sniffed]"),
     csv("escape", "BYTE", "before a quote inside quotes, where it is not doubled [sniffed]"),
@@ -167,6 +167,7 @@ pub(crate) const OPTIONS: [OptionDoc; 31] = [
     csv("nullstr", "LIST", "texts that are NULL in every column [NA, NULL, - and the like]"),
     csv("decimal", "BYTE", "the decimal mark, . or , [.]"),
     csv("thousands", "BYTE", "between groups of three digits [none]"),
+    csv("units", "LIST", "left out before or behind numbers, as in $,%: 5% is 5 [none]"),
     csv("dateformat", "FORMAT", "of dates, as in %d/%m/%Y [sniffed]"),
     csv("timestampformat", "FORMAT", "of timestamps, as in %d/%m/%Y %H:%M:%S [sniffed]"),
     csv("all_varchar", "BOOL", "no types are guessed"),
@@ -251,6 +252,7 @@ impl ReadOptions {
                 _ => return Err(wrong(name, "'.' or ','", value)),
             },
             "thousands" => csv.notation.thousands = one_byte(name, text(name, value)?)?,
+            "units" => csv.notation.units = list(name, value)?,
             "dateformat" => csv.notation.date_format = Some(time_format(name, value)?.into()),
             "timestampformat" => {
                 csv.notation.timestamp_format = Some(time_format(name, value)?.into());

@@ -42,6 +42,9 @@ struct Column {
     file_count: usize,
 }
 
+/// How a note ends that tells of nothing wrong.
+pub(super) const ONLY_ORDER: &str = "no other order fits its dates";
+
 /// Merges the columns of all files; `spelling` gives names that the statement uses elsewhere. Those in
 /// `partitions` come from folders: no file lacks them.
 ///
@@ -223,6 +226,10 @@ impl Column {
                 ),
             );
         }
+        if let Some(first) = spec.order.first().filter(|_| spec.data_type.is_temporal()) {
+            let note = format!("`{}` is read with the {first} first: {ONLY_ORDER}", self.name);
+            notes.add(NoteKind::DateOrder, note);
+        }
         if spec.order.is_short() && spec.data_type.is_temporal() {
             notes.add(
                 NoteKind::DateOrder,
@@ -295,7 +302,7 @@ impl Column {
             notes.add(
                 NoteKind::DateOrder,
                 format!(
-                    "`{}` holds dates that files write in different orders: read as text; read each \
+                    "`{}` holds dates that files write in different orders, or with a zone and without: read as text; read each \
                      with a FROM of its own",
                     self.name
                 ),

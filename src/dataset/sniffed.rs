@@ -11,6 +11,7 @@ use datafusion::arrow::error::ArrowError;
 use super::Dataset;
 use crate::formats::csv::CsvLayout;
 use crate::formats::{FileLayout, Found};
+use crate::notes::NoteKind;
 use crate::sql_type::sql_type_name;
 use crate::units::show_literal;
 
@@ -58,11 +59,48 @@ pub(crate) fn sniffed(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
         ("header", Arc::new(header)),
         ("skip", Arc::new(skip)),
         ("columns", text(&|layout| Some(columns_of(layout)))),
+        ("why", text(&|layout| Some(why(layout, layout.csv.as_ref()?, dataset)))),
         ("notes", Arc::new(notes)),
         ("call", Arc::new(calls)),
     ];
     RecordBatch::try_from_iter_with_nullable(
         columns.into_iter().map(|(name, array)| (name, array, name != "file")),
+    )
+}
+
+/// What has decided each phase of sniffing.
+fn why(layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> String {
+    let given = &dataset.options.format.csv;
+    let columns = layout.columns.iter().filter_map(|column| match &column.found {
+        Found::Sniffed(evidence) => Some((&column.name, evidence)),
+        Found::Typed(_) => None,
+    });
+    let encoding = match csv.dialect.encoding {
+        _ if given.encoding.is_some() => "given",
+        _ if layout.notes.iter().any(|(kind, _)| *kind == NoteKind::Encoding) => {
+            "no UTF-8, and the likeliest other"
+        }
+        encoding if encoding == encoding_rs::UTF_8 => "the first bytes are valid",
+        _ => "by the first bytes",
+    };
+    let delimiter = match layout.columns.len() {
+        _ if given.delimiter.is_some() => "given".to_string(),
+        0 | 1 => "none cuts the records evenly".to_string(),
+        width => format!("cuts the records most evenly, into {width} fields"),
+    };
+    let typed = columns.clone().find(|(_, evidence)| !evidence.decide().data_type.is_string());
+    let header = match (csv.dialect.header, typed) {
+        _ if given.header.is_some() => "given".to_string(),
+        (true, Some((name, _))) => format!("`{name}` is unlike the values below it"),
+        (true, None) => "all is text, and the first record could be names".to_string(),
+        (false, _) => "the first record does not look like names".to_string(),
+    };
+    let sample = if csv.all_seen { "all rows" } else { "a sample" };
+    let types: Vec<_> =
+        columns.map(|(name, evidence)| format!("`{name}` {}", evidence.why())).collect();
+    let types = if given.all_varchar { "given".to_string() } else { types.join(", ") };
+    format!(
+        "encoding: {encoding}; delim: {delimiter}; header: {header}; types, by {sample}: {types}"
     )
 }
 
@@ -136,6 +174,10 @@ fn call(name: &str, layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> 
     }
     if notation.thousands.is_some() {
         options.push(format!("thousands => {}", byte(notation.thousands)));
+    }
+    if !notation.units.is_empty() {
+        let units: Vec<_> = notation.units.iter().map(|unit| show_literal(unit)).collect();
+        options.push(format!("units => [{}]", units.join(", ")));
     }
     for (option, format) in
         [("dateformat", &notation.date_format), ("timestampformat", &notation.timestamp_format)]

@@ -30,9 +30,10 @@ use crate::plan::literals;
 /// Batches that may wait for the disk.
 const BATCHES_WAITING_MAX: usize = 4;
 /// The options of COPY.
-pub(crate) const OPTIONS: [&str; 15] = [
+pub(crate) const OPTIONS: [&str; 16] = [
     "FORMAT",
     "PARTITION_BY",
+    "ERROR",
     "OVERWRITE",
     "APPEND",
     "REPLACE_PARTITIONS",
@@ -69,6 +70,10 @@ struct Folder {
     keys: Vec<String>,
     /// The columns that the folder's files have, keys last; rows are cast to them.
     columns: Option<Vec<Field>>,
+}
+
+fn is_stdout(path: &Path) -> bool {
+    path == Path::new("/dev/stdout") || path == Path::new("/dev/fd/1")
 }
 
 /// Whether names are those of the columns, but stand elsewhere.
@@ -114,7 +119,7 @@ impl Target {
         let mut format = copy.stored_as.clone();
         let mut file = FileOptions::default();
         let mut options = FolderOptions::default();
-        let mut returns_stats = false;
+        let (mut returns_stats, mut is_new) = (false, false);
         let mut is_folder =
             !copy.partitioned_by.is_empty() || copy.target.ends_with('/') || path.is_dir();
         for (name, value) in &copy.options {
@@ -135,7 +140,9 @@ impl Target {
                 "replace_partitions" if value.flag()? => {
                     (options.if_exists, is_folder) = (IfExists::ReplacePartitions, true);
                 }
-                "overwrite" | "overwrite_or_ignore" | "append" | "replace_partitions" => {}
+                "error" if value.flag()? => is_new = true,
+                "error" | "overwrite" | "overwrite_or_ignore" | "append" | "replace_partitions" => {
+                }
                 "batch" => (options.batch, is_folder) = (Some(value.text()), true),
                 "file_size_bytes" => {
                     let len = value.len_bytes()?;
@@ -174,6 +181,12 @@ impl Target {
                 }
             }
         }
+        if is_new && (is_object || options.if_exists != IfExists::Error) {
+            return Err(Error::sql(
+                "ERROR goes with no other way to write, and not into an object store",
+            )
+            .hint("leave it out: a folder that is not empty is an error by default"));
+        }
         if options.if_exists == IfExists::ReplacePartitions && copy.partitioned_by.is_empty() {
             return Err(Error::sql("REPLACE_PARTITIONS needs PARTITION_BY")
                 .hint("COPY .. TO 'folder' (PARTITION_BY (day), REPLACE_PARTITIONS)")
@@ -184,6 +197,7 @@ impl Target {
             Some(name) => Format::parse(&name)?,
             // What is added is as what is there.
             None if is_folder => format_within(&path).unwrap_or(Format::Parquet),
+            None if is_stdout(&path) => Format::Csv,
             None => Format::of_path(&path)?,
         };
         check_fits(format, &file)?;
@@ -206,7 +220,9 @@ impl Target {
         }
         let folder = is_folder.then_some(Folder { options, keys, columns: None });
         let objects = places.objects.clone();
-        Ok((Target { path, format, file, folder, returns_stats, objects }, query))
+        let target = Target { path, format, file, folder, returns_stats, objects };
+        target.check_free(is_folder || !is_new)?;
+        Ok((target, query))
     }
 
     /// More rows for a dataset that is one folder.
@@ -256,7 +272,7 @@ impl Target {
 
     /// Whether rows go to where answers go.
     pub(super) fn is_stdout(&self) -> bool {
-        self.path == Path::new("/dev/stdout") || self.path == Path::new("/dev/fd/1")
+        is_stdout(&self.path)
     }
 
     /// Whether rows get the columns of a folder.

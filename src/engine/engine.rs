@@ -53,7 +53,7 @@ pub(super) struct Inner {
     pub(super) column_cache: ColumnCache,
     pub(super) options: EngineBuilder,
     /// Dropped behind the environment, whose files lie in it.
-    _spill_folder: SpillFolder,
+    pub(super) spill_folder: SpillFolder,
 }
 
 impl Inner {
@@ -304,13 +304,8 @@ impl EngineBuilder {
         let Limited { environment, column_cache, spill_folder } =
             crate::exec::limits::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
         let workers = Workers::new(self.thread_count())?;
-        let inner = Arc::new(Inner {
-            workers,
-            environment,
-            column_cache,
-            options: self,
-            _spill_folder: spill_folder,
-        });
+        let inner =
+            Arc::new(Inner { workers, environment, column_cache, options: self, spill_folder });
         let session = Session::new(Arc::clone(&inner));
         Ok(Engine { inner, session })
     }

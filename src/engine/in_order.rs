@@ -7,25 +7,12 @@ use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
 
 use crate::dataset::table::DatasetTable;
+use crate::exec::in_turn::ORDERED;
 
 /// Up to so much is read by one task where that keeps the rows in their order ...
 const IN_ORDER_LEN_MAX_BYTES: u64 = 32 * 1024 * 1024;
 /// ... and up to so many rows of a table in memory.
 const IN_ORDER_ROWS_MAX: usize = 1_000_000;
-
-/// Functions whose values depend on the order of rows.
-const ORDERED: [&str; 10] = [
-    "array_agg",
-    "first_value",
-    "lag",
-    "last_value",
-    "lead",
-    "nth_value",
-    "ntile",
-    "row_number",
-    "string_agg",
-    "any_value",
-];
 
 /// Whether rows are to come as they lie in files: those of a head whatever there is, for others it must cost
 /// no time that anyone notices.

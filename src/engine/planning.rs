@@ -14,9 +14,9 @@ use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::{ScalarValue, SchemaError, TableReference};
 use datafusion::error::DataFusionError;
+use datafusion::execution::SendableRecordBatchStream;
 use datafusion::execution::memory_pool::MemoryPool;
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
-use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::{
     DdlStatement, Expr as LogicalExpr, LogicalPlan, LogicalPlanBuilder,
     Statement as LogicalStatement,
@@ -43,10 +43,10 @@ use crate::dataset::{Dataset, OpenRequest, check, inventory, sniffed};
 use crate::error::{Error, ErrorKind, Place, Result};
 use crate::exec::fragment;
 use crate::exec::in_turn::{first_rows, in_turn};
-use crate::exec::limits::whole_sorts;
 use crate::exec::progress::Elsewhere;
 use crate::exec::shared::SharedTable;
 use crate::exec::stage::{Exchange, Run};
+use crate::formats::csv::dialect::Ragged;
 use crate::formats::csv::reject::OnError;
 use crate::notes::{NoteKind, Notes};
 use crate::plan;
@@ -55,6 +55,7 @@ use crate::plan::names::view_key;
 use crate::plan::parse::ExplainView;
 use crate::plan::place::WrittenCasts;
 use crate::plan::prepared::PreparedAction;
+use crate::plan::rules::frugal::{frugal, whole_sorts};
 use crate::plan::sugar::Lookups;
 use crate::units::unique_names;
 
@@ -217,13 +218,15 @@ impl Session {
         };
         // One task reads files in their order.
         let in_order = counts_rows || comes_in_order(&logical);
-        let state = if in_order { one_task(state) } else { state };
+        let state = match state.config().target_partitions() {
+            _ if in_order => with_tasks(state, 1),
+            // DataFusion merges only what it has cut into partitions.
+            1 if attempt.sorts_joins => with_tasks(state, 2),
+            _ => state,
+        };
         let mut physical = self.physical(state, &logical, attempt).await?;
         if !attempt.remote.is_set() {
             physical = if in_order { in_turn(physical)? } else { first_rows(physical)? };
-        }
-        if attempt.sorts_whole {
-            physical = whole_sorts(physical)?;
         }
         // Columns that were made for a folder have its names.
         let headers = headers.filter(|_| !target.as_ref().is_some_and(Target::has_columns));
@@ -306,7 +309,7 @@ impl Session {
             _ => {}
         }
         let context = match in_order {
-            true => SessionContext::new_with_state(one_task(self.shared.context.state())),
+            true => SessionContext::new_with_state(with_tasks(self.shared.context.state(), 1)),
             false => self.shared.context.clone(),
         };
         let frame = context.execute_logical_plan(logical).await?;
@@ -360,7 +363,8 @@ impl Session {
         let is_on = may_reuse
             && options.extensions.get::<Settings>().is_some_and(|settings| settings.reuse);
         let reuses = is_on || may_reuse && self.reuses;
-        let fragments = self.shared.engine.options.fragments.as_ref().filter(|_| reuses);
+        let fragments = self.shared.engine.options.fragments.clone().filter(|_| reuses);
+        let fragments = fragments.map(|kept| if self.reuses { kept.by_file() } else { kept });
         if is_on && fragments.is_none() {
             return Err(Error::usage(
                 "swath.reuse is on, but there is no folder to keep anything in",
@@ -387,20 +391,25 @@ impl Session {
         }
         let is_here = fragments.is_none() && !attempt.remote.is_set();
         let is_own = is_here && !self.shared.engine.options.plain_plans;
-        if is_own {
+        // What is computed once stays in memory.
+        if is_own && !attempt.is_frugal {
             let shared = with_shared_aggregates(&state, logical).await;
             logical = shared.map_err(not_decorrelated)?;
         }
         let mut physical = state.query_planner().create_physical_plan(&logical, &state).await;
         if physical.as_ref().is_err_and(is_unmet) {
             // Where rows cannot be dealt as its operators ask, one task has all of them.
-            let state = one_task(state);
+            let state = with_tasks(state, 1);
             physical = state.query_planner().create_physical_plan(&logical, &state).await;
         }
-        let physical = physical.map_err(not_decorrelated)?;
+        let physical = match physical.map_err(not_decorrelated)? {
+            physical if !attempt.is_frugal => physical,
+            physical if attempt.remote.is_set() => whole_sorts(physical)?,
+            physical => frugal(physical, &self.shared.engine.environment.disk_manager)?,
+        };
         match fragments {
             Some(fragments) => {
-                let reused = fragment::reuse(physical, fragments, &time_zone, &attempt.notes)?;
+                let reused = fragment::reuse(physical, &fragments, &time_zone, &attempt.notes)?;
                 // What nothing can be kept of runs as ever.
                 match self.shared.engine.options.plain_plans || fragment::is_reused(&reused)? {
                     true => Ok(reused),
@@ -432,7 +441,7 @@ impl Session {
         logical: &LogicalPlan,
         attempt: &Attempt,
     ) -> Result<Vec<RecordBatch>> {
-        self.rows(one_task(self.shared.context.state()), logical, attempt).await
+        self.rows(with_tasks(self.shared.context.state(), 1), logical, attempt).await
     }
 
     async fn rows(
@@ -448,7 +457,7 @@ impl Session {
         let work = async {
             let physical =
                 attempt.remote.placed(physical, &attempt.notes, &Elsewhere::default()).await?;
-            let batches = execute_stream(physical, self.task_context(attempt))?;
+            let batches = execute_stream(physical, self.shared.context.task_ctx())?;
             Ok(batches.try_collect().await?)
         };
         bounded(work, &attempt.cancel, attempt.deadline).await
@@ -503,17 +512,6 @@ impl Session {
         plan::macros::expand(sql, &macros, &is_aggregate)
     }
 
-    /// What the operators of an attempt run in.
-    pub(super) fn task_context(&self, attempt: &Attempt) -> Arc<TaskContext> {
-        if !attempt.sorts_in_place {
-            return self.shared.context.task_ctx();
-        }
-        let state = self.shared.context.state();
-        let mut config = state.config().clone();
-        config.options_mut().execution.sort_in_place_threshold_bytes = usize::MAX;
-        SessionContext::new_with_state(reconfigured(state, config)).task_ctx()
-    }
-
     /// Puts values in the place of parameters; those that are not given may be variables.
     pub(super) fn bind_params(&self, parsed: &mut DfStatement, params: &Params) -> Result<()> {
         let macros = self.shared.macros.lock();
@@ -535,6 +533,7 @@ impl Session {
                     shared.context.table_exist(TableReference::bare(name)).unwrap_or(false)
                 },
                 view: &|name| self.view(name),
+                rejecting: &|locations| shared.rejecting.lock().get(locations).cloned(),
                 defaults: &shared.engine.options.csv_options,
                 parse_type: &|text| self.parse_type(text),
                 next_id: &mut || shared.next_id.fetch_add(1, Ordering::Relaxed),
@@ -601,6 +600,12 @@ impl Session {
         spelling: &HashMap<String, String>,
         attempt: &Attempt,
     ) -> Result<OpenTable> {
+        let csv = &source.options.format.csv;
+        if source.purpose == Purpose::Read
+            && (csv.on_error != OnError::Error || csv.ragged == Ragged::Reject)
+        {
+            self.shared.rejecting.lock().insert(source.locations.clone(), source.options.clone());
+        }
         let mut source = source.clone();
         let mut hidden = Vec::new();
         let options = &mut source.options;
@@ -733,7 +738,7 @@ impl Session {
             self.check_scan(&physical)?;
             let elsewhere = Elsewhere::default();
             physical = attempt.remote.placed(physical, &attempt.notes, &elsewhere).await?;
-            let context = self.task_context(attempt);
+            let context = self.shared.context.task_ctx();
             let pool = Arc::clone(context.memory_pool());
             run = Some(measured(execute_stream(Arc::clone(&physical), context)?, &pool).await?);
             if let Some(there) = &mut there {
@@ -1059,8 +1064,8 @@ fn is_query(plan: &LogicalPlan) -> bool {
     )
 }
 
-fn one_task(state: SessionState) -> SessionState {
-    let config = state.config().clone().with_target_partitions(1);
+fn with_tasks(state: SessionState, count: usize) -> SessionState {
+    let config = state.config().clone().with_target_partitions(count);
     reconfigured(state, config)
 }
 

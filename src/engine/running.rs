@@ -15,7 +15,7 @@ use super::clock::{self, Clock};
 use super::engine::{EngineBuilder, Inner};
 use super::remote::Remote;
 use crate::dataset::seen::FileSelection;
-use crate::error::{Error, ErrorKind, Result};
+use crate::error::{Error, ErrorKind, Place, Result};
 use crate::exec::limits::held_bytes;
 use crate::formats::parquet::InFlight;
 use crate::notes::Notes;
@@ -36,11 +36,8 @@ pub(super) struct Attempt {
     pub(super) started: std::time::Instant,
     /// Whether joins sort their inputs, which can spill, and do not hash one in memory.
     pub(super) sorts_joins: bool,
-    /// Whether the first rows of an order are those of a whole sort, which can spill.
-    pub(super) sorts_whole: bool,
-    /// Whether sorts make one batch of what they hold before they spill it: to merge many by several keys takes more
-    /// memory than they have (DataFusion 55).
-    pub(super) sorts_in_place: bool,
+    /// Whether the plan is one for little memory.
+    pub(super) is_frugal: bool,
     /// Bounds the time of planning.
     pub(super) clock: Clock,
     /// Where it runs.
@@ -60,8 +57,7 @@ impl Default for Attempt {
             seen: FileSelection::default(),
             started: std::time::Instant::now(),
             sorts_joins: false,
-            sorts_whole: false,
-            sorts_in_place: false,
+            is_frugal: false,
             clock: Clock::new(clock::LIMIT_DEFAULT, Handle::default()),
             remote: Remote::default(),
             casts: WrittenCasts::default(),
@@ -70,8 +66,11 @@ impl Default for Attempt {
 }
 
 impl Attempt {
-    /// Gives an error of a cast its place, and one of a decoder, which comes without a name, the file that it came from.
-    pub(super) async fn located(&self, error: Error) -> Error {
+    /// Gives an error of a cast or of spilling its place, and one of a decoder, which comes without a name, the file that it came from.
+    pub(super) async fn located(&self, error: Error, engine: &Inner) -> Error {
+        if error.is_short_of_disk() && !self.remote.is_set() {
+            return error.at(Place::file(engine.spill_folder.path().to_string_lossy()));
+        }
         let error = self.casts.placed(error);
         if !error.is_nameless() {
             return error;
@@ -103,7 +102,7 @@ pub(super) async fn pump(
     };
     let message = match guarded(bounded(rest, &attempt.cancel, attempt.deadline)).await {
         Ok(Ok(())) => Message::End,
-        Ok(Err(error)) | Err(error) => Message::Failed(attempt.located(error).await),
+        Ok(Err(error)) | Err(error) => Message::Failed(attempt.located(error, &engine).await),
     };
     engine.keep_what_was_learned();
     let _ = sender.send(message).await;

@@ -28,7 +28,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use super::answer::{Answer, AnswerKind, AnswerStream, Handle, Message, Running};
-use super::clock::{self, Clock};
+use super::clock::Clock;
 use super::engine::{Inner, done};
 use super::params::Params;
 use super::remote::Remote;
@@ -39,9 +39,10 @@ use super::settings::Settings;
 use super::watch::Watch;
 use crate::dataset::LayoutCache;
 use crate::dataset::location::Places;
+use crate::dataset::options::ReadOptions;
 use crate::dataset::schema::read_wider;
 use crate::dataset::seen::FileSelection;
-use crate::error::{Error, ErrorKind, JOIN, Misfit, Place, Result, SORT, TOP, nearest};
+use crate::error::{Error, ErrorKind, Misfit, Place, Result, nearest};
 use crate::exec::progress::Elsewhere;
 use crate::formats::file::SourceFile;
 use crate::notes::{NoteKind, Notes};
@@ -88,6 +89,8 @@ pub(super) struct Shared {
     pub(super) layouts: LayoutCache,
     /// What did not fit, by location: guessed types stay wide once they had to be.
     pub(super) misfits: Mutex<HashMap<String, Vec<Met>>>,
+    /// How locations were read last where rows could be left out: what `rejects` is about.
+    pub(super) rejecting: Mutex<HashMap<Vec<String>, ReadOptions>>,
     pub(super) next_id: AtomicU64,
     /// Where statements run.
     pub(super) remote: Mutex<Remote>,
@@ -177,6 +180,7 @@ impl Session {
                 prepared: Mutex::default(),
                 layouts: LayoutCache::default(),
                 misfits: Mutex::default(),
+                rejecting: Mutex::default(),
                 next_id: AtomicU64::new(1),
                 has_own_functions: AtomicBool::new(false),
             }),
@@ -344,7 +348,7 @@ impl Session {
         cancel: Handle,
     ) -> Result<AnswerStream> {
         let text = Arc::clone(&statement.text);
-        let clock = Clock::new(self.planning_limit(), cancel.clone());
+        let clock = Clock::new(self.settings().planning_limit, cancel.clone());
         let handle = cancel.clone();
         let (session, known) = (self.clone(), clock.clone());
         let work =
@@ -408,10 +412,9 @@ impl Session {
         }
     }
 
-    fn planning_limit(&self) -> Duration {
-        let state = self.shared.context.state();
-        let settings = state.config().options().extensions.get::<Settings>();
-        settings.map_or(clock::LIMIT_DEFAULT, |settings| settings.planning_limit)
+    fn settings(&self) -> Settings {
+        let config = self.shared.context.copied_config();
+        config.options().extensions.get::<Settings>().cloned().unwrap_or_default()
     }
 
     async fn until_first_rows(
@@ -426,7 +429,8 @@ impl Session {
         let deadline = timeout.map(|timeout| Instant::now() + timeout);
         let mut widened: Vec<String> = Vec::new();
         let mut misfit: Option<Error> = None;
-        let (mut sorts_joins, mut sorts_whole, mut sorts_in_place) = (false, false, false);
+        let mut is_frugal = self.settings().frugal;
+        let mut sorts_joins = is_frugal;
         let mut change_count = 0;
         let seen = FileSelection::default();
         loop {
@@ -444,8 +448,7 @@ impl Session {
                 seen: seen.clone(),
                 started,
                 sorts_joins,
-                sorts_whole,
-                sorts_in_place,
+                is_frugal,
                 clock,
                 remote,
                 ..Attempt::default()
@@ -459,18 +462,10 @@ impl Session {
             if seen.sees_more_after(&error) {
                 continue;
             }
-            // A join that does not fit into memory is done by sorting, which spills.
-            if error.is_short_of_memory_for(JOIN) && !sorts_joins {
-                sorts_joins = true;
-                continue;
-            }
-            // So are the first rows of an order, if they do not fit.
-            if error.is_short_of_memory_for(TOP) && !sorts_whole {
-                sorts_whole = true;
-                continue;
-            }
-            if error.is_short_of_memory_for(SORT) && !sorts_in_place {
-                sorts_in_place = true;
+            // What does not fit into memory is tried in a way that spills; joins that are not at fault hash once more.
+            if error.is_short_of_memory() && !sorts_joins && !reads_stdin(&attempt.sources) {
+                sorts_joins = is_frugal || error.is_of_a_join();
+                is_frugal = true;
                 continue;
             }
             if error.is_passing() && change_count < CHANGES_MAX && !reads_stdin(&attempt.sources) {
@@ -483,7 +478,8 @@ impl Session {
                     misfit.get_or_insert(error);
                 }
                 _ => {
-                    let error = first_cause(attempt.located(error).await, misfit);
+                    let error =
+                        first_cause(attempt.located(error, &self.shared.engine).await, misfit);
                     return Err(with_readings(error, &attempt.notes));
                 }
             }
@@ -557,7 +553,7 @@ impl Session {
             return Ok(answer(planned.schema, planned.kind));
         };
         self.check_scan(&physical)?;
-        let context = self.task_context(attempt);
+        let context = self.shared.context.task_ctx();
         let elsewhere = Elsewhere::default();
         attempt.cancel.watch(Some(Running {
             plan: Arc::clone(&physical),
@@ -600,10 +596,8 @@ impl Session {
 
     /// Refuses a plan that would read more from files than is allowed.
     pub(super) fn check_scan(&self, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
-        let state = self.shared.context.state();
-        let settings = state.config().options().extensions.get::<Settings>();
         let of_engine = self.shared.engine.options.max_scan_bytes;
-        let of_session = settings.and_then(|settings| settings.max_scan_bytes);
+        let of_session = self.settings().max_scan_bytes;
         // A statement may ask for less, and not for more.
         let Some(max) = of_session.into_iter().chain(of_engine).min() else { return Ok(()) };
         let graph = plan::stage::split(plan, false);
@@ -729,6 +723,15 @@ impl Session {
                 Err(error)
             }
         }
+    }
+
+    /// The scheduler that statements go to; None if they run here.
+    pub fn cluster_address(&self) -> Option<String> {
+        #[cfg(feature = "cluster")]
+        if let Some(cluster) = &self.shared.remote.lock().cluster {
+            return Some(cluster.address().to_string());
+        }
+        None
     }
 
     /// What `~` stands for in locations.

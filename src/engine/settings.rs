@@ -6,7 +6,7 @@ use std::time::Duration;
 use datafusion::common::config::{ConfigEntry, ConfigExtension, ExtensionOptions};
 use datafusion::error::{DataFusionError, Result};
 
-use crate::error::Error;
+use crate::error::{Error, nearest};
 
 /// The settings whose names begin with `swath.`.
 #[derive(Debug, Clone)]
@@ -15,6 +15,8 @@ pub(super) struct Settings {
     pub(super) reuse: bool,
     /// Whether columns that are read more than once stay in memory.
     pub(super) column_cache: bool,
+    /// Whether statements begin with the plan that they would get when memory is short.
+    pub(super) frugal: bool,
     /// How long planning a statement may take.
     pub(super) planning_limit: Duration,
     /// What a statement may read from files.
@@ -24,12 +26,23 @@ pub(super) struct Settings {
 impl Default for Settings {
     fn default() -> Self {
         let planning_limit = super::clock::LIMIT_DEFAULT;
-        Settings { reuse: false, column_cache: true, planning_limit, max_scan_bytes: None }
+        Settings {
+            reuse: false,
+            column_cache: true,
+            frugal: false,
+            planning_limit,
+            max_scan_bytes: None,
+        }
     }
 }
 
-const NAMES: [&str; 4] =
-    ["swath.reuse", "swath.column_cache", "swath.planning_limit", "swath.max_scan_bytes"];
+const NAMES: [&str; 5] = [
+    "swath.reuse",
+    "swath.column_cache",
+    "swath.frugal",
+    "swath.planning_limit",
+    "swath.max_scan_bytes",
+];
 
 impl ConfigExtension for Settings {
     const PREFIX: &'static str = "swath";
@@ -51,7 +64,7 @@ impl ExtensionOptions for Settings {
     fn set(&mut self, key: &str, value: &str) -> Result<()> {
         let fail = |error: Error| Err(DataFusionError::from(error));
         match (key, value.to_lowercase().as_str()) {
-            ("reuse" | "column_cache", text) => {
+            ("reuse" | "column_cache" | "frugal", text) => {
                 let is_on = match text {
                     "on" | "true" | "1" => true,
                     "off" | "false" | "0" => false,
@@ -64,6 +77,7 @@ impl ExtensionOptions for Settings {
                 };
                 match key {
                     "reuse" => self.reuse = is_on,
+                    "frugal" => self.frugal = is_on,
                     _ => self.column_cache = is_on,
                 }
             }
@@ -77,10 +91,12 @@ impl ExtensionOptions for Settings {
                 Err(error) => return fail(error),
             },
             _ => {
-                return fail(
-                    Error::sql(format!("no setting named swath.{key}"))
-                        .hint(format!("there are {}", NAMES.join(", "))),
-                );
+                let keys = NAMES.map(|name| name.trim_start_matches("swath."));
+                let hint = match nearest(key, keys) {
+                    Some(key) => format!("did you mean swath.{key}?"),
+                    None => format!("there are {}", NAMES.join(", ")),
+                };
+                return fail(Error::sql(format!("no setting named swath.{key}")).hint(hint));
             }
         }
         Ok(())
@@ -93,11 +109,12 @@ impl ExtensionOptions for Settings {
         let descriptions = [
             "whether partial aggregates of files are kept and used again",
             "whether columns that are read more than once stay in memory",
+            "whether statements go by way of the disk at once, and not when memory has run out",
             "how long planning a statement may take",
             "what a statement may read from files at most",
         ];
         let (reuse, column_cache) = (switch(self.reuse), switch(self.column_cache));
-        let values = [reuse, column_cache, planning_limit, max_scan_bytes];
+        let values = [reuse, column_cache, switch(self.frugal), planning_limit, max_scan_bytes];
         let entries = NAMES.into_iter().zip(values).zip(descriptions);
         entries
             .map(|((key, value), description)| ConfigEntry {

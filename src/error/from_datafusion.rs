@@ -170,9 +170,11 @@ fn of_data(text: &str) -> Error {
         return Error::data(format!("{column} is NOT NULL, and would be NULL"))
             .hint("coalesce(x, 0) gives another value where x is NULL");
     }
-    if text.contains("No space left on device") {
-        let message = "the disk is full where rows go that do not fit into memory";
-        return Error::new(ErrorKind::Limit, message.to_string())
+    if ["No space left on device", "quota exceeded", "ile too large"]
+        .iter()
+        .any(|full| text.contains(full))
+    {
+        return Error::new(ErrorKind::Limit, SHORT_OF_DISK)
             .hint("--spill-dir DIR names another place, --memory 8GB keeps more in memory");
     }
     if let Some(name) = between("able '", "' doesn't exist") {
@@ -519,19 +521,28 @@ fn memory_limit(text: &str) -> Error {
     let text: Vec<&str> = text.lines().map(str::trim).collect();
     let text = lower_first(&text.join(" "));
     let text = refused_memory(&text).unwrap_or(text);
-    Error::new(ErrorKind::Limit, format!("the memory limit is reached: {text}"))
-        .hint("give it more with --memory 8GB, or a place to spill with --spill-dir DIR")
+    Error::new(ErrorKind::Limit, format!("{SHORT_OF_MEMORY}: {text}"))
+        .hint("give it more with --memory 8GB; if it has given rows already or reads stdin, SET swath.frugal = on may do")
 }
 
-/// Operators for which there is another way when memory is short.
-pub(crate) const JOIN: &str = "a join";
-pub(crate) const SORT: &str = "a sort";
-pub(crate) const TOP: &str = "a LIMIT of so many rows";
+const SHORT_OF_MEMORY: &str = "the memory limit is reached";
+const SHORT_OF_DISK: &str = "the disk is full where rows go that do not fit into memory";
+const JOIN: &str = "a join";
 
 impl Error {
-    /// Whether this operator wanted more memory than there is.
-    pub(crate) fn is_short_of_memory_for(&self, operator: &str) -> bool {
-        self.kind() == ErrorKind::Limit && self.message().contains(&format!("{operator} needs "))
+    /// Whether an operator wanted more memory than there is.
+    pub(crate) fn is_short_of_memory(&self) -> bool {
+        self.kind() == ErrorKind::Limit && self.message().starts_with(SHORT_OF_MEMORY)
+    }
+
+    /// Whether there was no room for what was spilled.
+    pub(crate) fn is_short_of_disk(&self) -> bool {
+        self.message() == SHORT_OF_DISK
+    }
+
+    /// Whether it was a join that wanted more memory.
+    pub(crate) fn is_of_a_join(&self) -> bool {
+        self.message().contains(&format!("{JOIN} needs "))
     }
 }
 
@@ -542,12 +553,12 @@ fn refused_memory(text: &str) -> Option<String> {
         between("ailed to allocate additional ", " with ")?.split_once(" for ")?;
     let limit = between("pool_size: ", ")")?;
     const OPERATORS: [(&str, &str); 7] = [
-        ("TopK", TOP),
+        ("TopK", "a LIMIT of so many rows"),
         ("Aggregate", "an aggregation"),
         ("Group", "a grouping"),
         ("Window", "a window"),
         ("Join", JOIN),
-        ("Sort", SORT),
+        ("Sort", "a sort"),
         ("Repartition", "an exchange"),
     ];
     let known = OPERATORS.iter().find(|(name, _)| operator.contains(name));
@@ -589,7 +600,7 @@ fn no_column<'a>(name: &str, valid: impl Iterator<Item = &'a str>) -> Error {
 fn first_paragraph(text: &str) -> String {
     let text = text.split("\nbacktrace:").next().unwrap_or(text);
     let text = text.split(".\nThis issue was likely caused by").next().unwrap_or(text);
-    text.trim_end().to_string()
+    text.trim_end().replace("Overflow happened on: ", "")
 }
 
 /// Drops the class names that DataFusion puts in front of its messages.

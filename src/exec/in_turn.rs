@@ -11,15 +11,32 @@ use datafusion::common::{Result, internal_err};
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::{EquivalenceProperties, Partitioning, PhysicalExpr};
+use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::common::spawn_buffered;
 use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::limit::GlobalLimitExec;
+use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
+    replace_children_if_necessary,
 };
 use futures::{StreamExt, TryStreamExt, stream};
+
+/// Functions whose values depend on the order of rows.
+pub(crate) const ORDERED: [&str; 10] = [
+    "array_agg",
+    "first_value",
+    "lag",
+    "last_value",
+    "lead",
+    "nth_value",
+    "ntile",
+    "row_number",
+    "string_agg",
+    "any_value",
+];
 
 /// The same plan with all of its partitions read in turn.
 ///
@@ -55,31 +72,61 @@ fn waits_for_all(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
     plan.exists(|node| Ok(node.is::<HashJoinExec>()))
 }
 
-/// The same plan with the first rows of files where DataFusion would take whichever rows come first.
+/// The same plan with rows as they lie in files where DataFusion would take whichever come first: in heads, and in
+/// aggregates such as `list` and `first`.
 ///
 /// # Errors
 /// Those of putting the plan together.
 pub(crate) fn first_rows(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let of_heads = |node: Arc<dyn ExecutionPlan>| {
-        let head = node.downcast_ref::<CoalescePartitionsExec>();
-        let Some((merge, count)) = head.and_then(|merge| Some((merge, merge.fetch()?))) else {
+    let in_order = |node: Arc<dyn ExecutionPlan>| {
+        let is_exchange = node.is::<CoalescePartitionsExec>() || node.is::<RepartitionExec>();
+        let (&[input], true) = (&node.children()[..], is_exchange) else {
             return Ok(Transformed::no(node));
         };
-        if count > WAITING_ROWS_MAX || !comes_from_files(merge.input()) {
-            return Ok(Transformed::no(node));
-        }
-        let files_stay = |node: Arc<dyn ExecutionPlan>| {
-            // Else a task that is done takes files from another one.
-            Ok(match node.with_preserve_order(true) {
-                Some(scan) => Transformed::yes(scan),
-                None => Transformed::no(node),
-            })
-        };
-        let input = Arc::clone(merge.input()).transform_up(files_stay).data()?;
-        let rows = Arc::new(InTurnExec::new(input, true));
-        Ok(Transformed::yes(Arc::new(GlobalLimitExec::new(rows, 0, Some(count))) as _))
+        Ok(match node.fetch() {
+            Some(count) if count <= WAITING_ROWS_MAX && comes_from_files(input) => {
+                Transformed::yes(Arc::new(GlobalLimitExec::new(
+                    side_by_side(input)?,
+                    0,
+                    Some(count),
+                )) as _)
+            }
+            None if has_ordered_states(input) => {
+                let states = side_by_side(input)?;
+                Transformed::yes(match node.is::<RepartitionExec>() {
+                    true => replace_children_if_necessary(node, vec![states])?,
+                    false => states,
+                })
+            }
+            _ => Transformed::no(node),
+        })
     };
-    plan.transform_up(of_heads).data()
+    plan.transform_up(in_order).data()
+}
+
+/// Whether a plan gives states of files, of which it matters in what order they are put together.
+fn has_ordered_states(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    plan.downcast_ref::<AggregateExec>().is_some_and(|partial| {
+        let mut functions = partial.aggr_expr().iter();
+        *partial.mode() == AggregateMode::Partial
+            && plan.output_ordering().is_none()
+            && functions
+                .any(|call| call.order_bys().is_empty() && ORDERED.contains(&call.fun().name()))
+            && comes_from_files(partial.input())
+    })
+}
+
+/// Partitions that work beside each other, each on its own files, and are taken in turn.
+fn side_by_side(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    let files_stay = |node: Arc<dyn ExecutionPlan>| {
+        // Else batches are dealt to tasks, or a task that is done takes files from another one.
+        let undealt = node.downcast_ref::<RepartitionExec>().map(|deal| Arc::clone(deal.input()));
+        Ok(match undealt.or_else(|| node.with_preserve_order(true)) {
+            Some(rows) => Transformed::yes(rows),
+            None => Transformed::no(node),
+        })
+    };
+    Ok(Arc::new(InTurnExec::new(Arc::clone(plan).transform_up(files_stay).data()?, true)))
 }
 
 /// The partitions that an operator of ours reads beside each other.
@@ -92,7 +139,16 @@ pub(crate) fn gathered(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<dyn Executi
 fn comes_from_files(plan: &Arc<dyn ExecutionPlan>) -> bool {
     match plan.children()[..] {
         [] => plan.is::<DataSourceExec>(),
-        [input] => plan.maintains_input_order() == [true] && comes_from_files(input),
+        [input] => {
+            let keeps_order = match plan.downcast_ref::<RepartitionExec>() {
+                Some(deal) => {
+                    matches!(deal.partitioning(), Partitioning::RoundRobinBatch(_))
+                        && !deal.preserve_order()
+                }
+                None => plan.maintains_input_order() == [true],
+            };
+            keeps_order && comes_from_files(input)
+        }
         _ => false,
     }
 }

@@ -11,15 +11,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::memory_pool::{
     FairSpillPool, MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation, TrackConsumersPool,
 };
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
-use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::limit::LocalLimitExec;
-use datafusion::physical_plan::sorts::sort::SortExec;
 
 use crate::error::{Error, Result};
 use crate::formats::column_cache::ColumnCache;
@@ -95,22 +91,6 @@ pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<L
         .with_disk_manager_builder(DiskManagerBuilder::default().with_mode(mode))
         .build_arc()?;
     Ok(Limited { environment, column_cache, spill_folder: folder })
-}
-
-/// A plan that sorts all rows, and can spill them, where it would have kept the first ones in memory.
-///
-/// # Errors
-/// Those of putting the plan together.
-pub(crate) fn whole_sorts(
-    plan: Arc<dyn ExecutionPlan>,
-) -> datafusion::common::Result<Arc<dyn ExecutionPlan>> {
-    let whole = |node: Arc<dyn ExecutionPlan>| {
-        let head = node.downcast_ref::<SortExec>().and_then(|sort| Some((sort, sort.fetch()?)));
-        let Some((sort, count)) = head else { return Ok(Transformed::no(node)) };
-        let whole = Arc::new(sort.with_fetch(None));
-        Ok(Transformed::yes(Arc::new(LocalLimitExec::new(whole, count)) as _))
-    };
-    plan.transform_up(whole).data()
 }
 
 /// A pool that takes back what is only kept before it says that memory is short.

@@ -26,6 +26,7 @@ macro_rules! as_wrapped {
 }
 
 pub(crate) mod all_of;
+pub(crate) mod disk_sort;
 pub(crate) mod fragment;
 pub(crate) mod group_top;
 pub(crate) mod groups;
@@ -40,6 +41,7 @@ pub(crate) mod stage;
 pub(crate) mod trial;
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
@@ -65,6 +67,25 @@ pub(crate) fn over_kept(
     Arc::clone(expr).transform_up(renumber).data()
 }
 
+/// After so long a task lets others have the thread, and can be stopped.
+const POLLED_MAX: Duration = Duration::from_millis(10);
+
+/// Keeps a task from holding its thread for long.
+struct Pace(Instant);
+
+impl Pace {
+    fn new() -> Self {
+        Pace(Instant::now())
+    }
+
+    async fn rest(&mut self) {
+        if self.0.elapsed() > POLLED_MAX {
+            tokio::task::yield_now().await;
+            self.0 = Instant::now();
+        }
+    }
+}
+
 /// One phase of an aggregate, over rows or over the states that another phase has made.
 fn phase(
     aggregate: &AggregateExec,
@@ -80,7 +101,7 @@ fn phase(
 }
 
 /// Aggregates whose state depends on the set of its inputs alone, by the names they go by in plans.
-const ORDERLESS: [&str; 19] = [
+pub(crate) const ORDERLESS: [&str; 19] = [
     "approx_distinct",
     "avg",
     "bit_and",

@@ -29,6 +29,10 @@ use crate::notes::{Counts, NoteKind};
 const SAMPLE_ROWS_MAX: usize = 2000;
 /// What lies deeper stays JSON text: each level is looked at by itself.
 const NESTING_MAX: usize = 64;
+/// What lies deeper than this is refused: Arrow's decoder calls itself for each level.
+const DEPTH_MAX: u32 = 1000;
+/// A batch ends when its objects are so long.
+const BATCH_LEN_MAX_BYTES: usize = 16 << 20;
 /// The longest line that is read.
 const LINE_LEN_MAX_BYTES: u64 = 64 * 1024 * 1024;
 
@@ -407,10 +411,11 @@ impl JsonReader {
     }
 
     fn next_batch(&mut self) -> Result<Option<RecordBatch>> {
-        let mut objects = Vec::new();
-        while objects.len() < self.request.batch_rows {
+        let (mut objects, mut len_bytes) = (Vec::new(), 0);
+        while objects.len() < self.request.batch_rows && len_bytes < BATCH_LEN_MAX_BYTES {
             let Some((line, text)) = self.lines.next_line()? else { break };
             self.tally_unknown(&text, line);
+            len_bytes += text.len();
             objects.push((line, text));
         }
         if objects.is_empty() {
@@ -674,6 +679,12 @@ impl Lines {
                     b'"' => in_string = !in_string,
                     b'\n' => self.line += 1,
                     _ if in_string => {}
+                    b'{' | b'[' if depth == DEPTH_MAX => {
+                        let message = format!("values are nested more than {DEPTH_MAX} deep");
+                        return Err(self
+                            .fail(message)
+                            .hint("read_csv('path') reads a file of text whatever its name"));
+                    }
                     b'{' | b'[' => depth += 1,
                     b'}' | b']' => {
                         depth = depth.saturating_sub(1);

@@ -24,7 +24,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 
@@ -34,8 +34,6 @@ use crate::error::{Error, Result};
 
 /// The folder of the journal.
 const JOURNAL: &str = ".swath";
-/// A stage without a lock is left alone for so long: its writer may be about to lock it.
-const STAGE_AGE_MIN: Duration = Duration::from_secs(60);
 
 /// In hexadecimal digits, the longest name of a batch fits into that of a file.
 const BATCH_LEN_MAX: usize = 120;
@@ -71,6 +69,23 @@ pub(crate) struct Commit {
 struct Stage {
     path: PathBuf,
     _lock: File,
+}
+
+impl Stage {
+    fn new(folder: &Path, prefix: &str) -> io::Result<Self> {
+        loop {
+            let path = folder.join(format!("{prefix}{}", new_id()));
+            fs::create_dir(&path)?;
+            match File::open(&path).and_then(|lock| Ok(claim(&lock, &path)?.then_some(lock))) {
+                Ok(Some(lock)) => return Ok(Stage { path, _lock: lock }),
+                Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                    let _ = fs::remove_dir(&path);
+                    return Err(error);
+                }
+                _ => {}
+            }
+        }
+    }
 }
 
 impl Drop for Stage {
@@ -121,27 +136,15 @@ impl Commit {
         let beside = !target.is_dir()
             || if_exists == IfExists::Overwrite
             || if_exists == IfExists::Error && !target.join(JOURNAL).is_dir();
-        let path = if beside {
-            let (parent, name) = split(&target).map_err(fail)?;
-            fs::create_dir_all(parent).map_err(fail)?;
-            sweep_stages(parent, &format!(".{name}.swath-"));
-            parent.join(format!(".{name}.swath-{id}"))
-        } else {
-            let journal = target.join(JOURNAL);
-            fs::create_dir_all(&journal).map_err(fail)?;
-            sweep_stages(&journal, "stage-");
-            journal.join(format!("stage-{id}"))
-        };
-        fs::create_dir(&path).map_err(fail)?;
-        let lock = File::open(&path).and_then(|folder| {
-            folder.try_lock()?;
-            Ok(folder)
-        });
-        let lock = lock.map_err(|error| {
-            let _ = fs::remove_dir(&path);
-            fail(error)
-        })?;
-        let stage = Stage { path, _lock: lock };
+        let (outside, within) = (split(&target), target.join(JOURNAL));
+        let outside = outside.map(|(parent, name)| (parent, format!(".{name}.swath-")));
+        let within = (within.as_path(), "stage-".to_string());
+        for (folder, prefix) in outside.iter().chain([&within]) {
+            sweep_stages(folder, prefix);
+        }
+        let (folder, prefix) = if beside { outside.map_err(fail)? } else { within };
+        fs::create_dir_all(folder).map_err(fail)?;
+        let stage = Stage::new(folder, &prefix).map_err(fail)?;
         let batch = batch.map(str::to_string);
         Ok(Some(Commit { target, if_exists, batch, id, stage, files: Vec::new() }))
     }
@@ -504,17 +507,25 @@ fn files_below(target: &Path, folder: &Path, found: &mut Vec<PathBuf>) -> io::Re
     Ok(())
 }
 
+/// Locks what has just been made; false if another writer has taken it for that of a dead one meanwhile.
+pub(super) fn claim(stage: &File, path: &Path) -> io::Result<bool> {
+    match stage.try_lock() {
+        Err(fs::TryLockError::WouldBlock) => Ok(false),
+        locked => locked.map_err(io::Error::from).and_then(|()| path.try_exists()),
+    }
+}
+
 /// Deletes what dead writers left: the lock of a file or folder that they staged is free.
 pub(super) fn sweep_stages(folder: &Path, prefix: &str) {
     let Ok(listing) = fs::read_dir(folder) else { return };
     for entry in listing.flatten() {
-        if !entry.file_name().to_string_lossy().starts_with(prefix) {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        // Where folders cannot be exchanged in one step, that may be all that is left of the old one.
+        if !name.starts_with(prefix) || name.ends_with("-old") {
             continue;
         }
-        let made = entry.metadata().and_then(|metadata| metadata.modified());
-        let age = made.ok().and_then(|made| made.elapsed().ok());
         let Ok(stage) = File::open(entry.path()) else { continue };
-        if age.is_some_and(|age| age >= STAGE_AGE_MIN) && stage.try_lock().is_ok() {
+        if stage.try_lock().is_ok() {
             let path = entry.path();
             let _ = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
         }

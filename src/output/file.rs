@@ -153,10 +153,14 @@ impl OutputFile {
         if let Some(permissions) = permissions {
             builder.permissions(permissions);
         }
-        let stage = builder.tempfile_in(folder).map_err(fail)?;
+        let stage = loop {
+            let stage = builder.tempfile_in(folder).map_err(fail)?;
+            // Held as long as this process lives; where there are no locks, nothing is swept.
+            if super::commit::claim(stage.as_file(), stage.path()).unwrap_or(true) {
+                break stage;
+            }
+        };
         let file = stage.as_file().try_clone().map_err(fail)?;
-        // Held as long as this process lives; where there are no locks, nothing is swept.
-        let _ = file.try_lock();
         let packer = Arc::new(Mutex::new(Packer::new(file, &target).map_err(fail)?));
         Ok(OutputFile { target, stage: Stage::Beside(stage), packer })
     }

@@ -490,7 +490,10 @@ impl<W: Write> TableWriter<W> {
                     }
                 });
             let line = cells.collect::<Vec<_>>().join("│");
-            writeln!(self.out, "{}", line.trim_end())?;
+            match self.table.options.style {
+                TableStyle::Light => writeln!(self.out, "{}", line.trim_end())?,
+                TableStyle::Box => writeln!(self.out, "│{line}│")?,
+            }
         }
         Ok(())
     }
@@ -500,14 +503,15 @@ impl<W: Write + Send> RowWriter for TableWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
         self.table.add(batch)?;
         let options = &self.table.options;
-        let goes_on = options.rows_max == usize::MAX && options.style == TableStyle::Light;
+        let goes_on = options.rows_max == usize::MAX;
         if let Some(widths) = self.widths.take() {
             self.write_on(&widths)?;
             self.widths = Some(widths);
         } else if goes_on && self.table.head.len() > ROWS_MEASURED {
             let text = self.table.to_string();
-            let end = text.trim_end().rfind('\n').map_or(0, |at| at + 1);
-            // Without the line that counts them.
+            // Without the line that counts them, and the border below.
+            let closing_count = if options.style == TableStyle::Box { 2 } else { 1 };
+            let end = text.rmatch_indices('\n').nth(closing_count).map_or(0, |(at, _)| at + 1);
             self.out.write_all(&text.as_bytes()[..end])?;
             self.widths = Some(self.table.widths());
             self.table.head.clear();
@@ -516,6 +520,10 @@ impl<W: Write + Send> RowWriter for TableWriter<W> {
     }
 
     fn finish(mut self: Box<Self>) -> io::Result<()> {
+        if let (Some(widths), TableStyle::Box) = (&self.widths, self.table.options.style) {
+            let lines: Vec<_> = widths.iter().map(|width| "─".repeat(width + 2)).collect();
+            writeln!(self.out, "└{}┘", lines.join("┴"))?;
+        }
         match self.widths {
             Some(_) => writeln!(self.out, "{}", show_counted(self.table.row_count as u64, "row"))?,
             None => write!(self.out, "{}", self.table)?,

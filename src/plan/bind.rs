@@ -97,6 +97,8 @@ pub(crate) struct Context<'a> {
     pub table_exists: &'a dyn Fn(&str) -> bool,
     /// The query of a view, by lower-case name.
     pub view: &'a dyn Fn(&str) -> Option<Query>,
+    /// The options under which locations have had rows rejected.
+    pub rejecting: &'a dyn Fn(&[String]) -> Option<ReadOptions>,
     /// Options that are set for all locations, by name.
     pub defaults: &'a [(String, OptionValue)],
     /// Reads a type's name as SQL does.
@@ -220,7 +222,9 @@ impl Binder<'_> {
                 if purpose == Purpose::Answer {
                     self.check_answer(&locations)?;
                 }
-                (locations, options)
+                let is_bare = purpose == Purpose::Rejects && args.args.len() == 1;
+                let earlier = is_bare.then(|| (self.context.rejecting)(&locations)).flatten();
+                (locations, earlier.unwrap_or(options))
             }
             None => match self.location_of(name)? {
                 Some(location) => (vec![location], self.defaults(ReadOptions::default())?),
@@ -421,6 +425,7 @@ mod tests {
         let mut statement = crate::plan::parse::parse(sql).expect("parses").remove(0).statement;
         let mut id = 0;
         let context = Context {
+            rejecting: &|_| None,
             table_exists: &|name| name == "known",
             view: &|_| None,
             defaults: &[],

@@ -145,7 +145,7 @@ fn with_quotes(error: Error, text: &str) -> Error {
     }
 }
 
-/// What a message names: `a`, 'b', or behind "named".
+/// What a message names: `a`, 'b', behind "named", a call, the keywords of a clause, an operator.
 fn names_in(message: &str) -> Vec<&str> {
     let mut names = Vec::new();
     for quote in ['`', '\''] {
@@ -153,6 +153,17 @@ fn names_in(message: &str) -> Vec<&str> {
     }
     if let Some((_, rest)) = message.split_once(" named ") {
         names.extend(rest.split([' ', ',', ';']).next());
+    }
+    if let Some(call) = message.strip_prefix("no function ") {
+        names.extend(call.split_once('(').map(|(name, _)| name));
+    }
+    if let Some((clause, _)) = message.split_once(" is not supported") {
+        names.extend(
+            words(clause).filter(|word| word.bytes().all(|byte| byte.is_ascii_uppercase())),
+        );
+    }
+    if let Some(sum) = message.strip_prefix("arithmetic overflow: ") {
+        names.extend(sum.split(' ').filter(|word| ["+", "-", "*"].contains(word)));
     }
     let plain = |name: &&str| !name.is_empty() && name.len() < 200;
     names.into_iter().map(|name| name.trim_matches(['`', '\'', '"'])).filter(plain).collect()
@@ -166,6 +177,7 @@ fn is_named(token: &Token, name: &str) -> bool {
             word.value.eq_ignore_ascii_case(name) || word.value.eq_ignore_ascii_case(last)
         }
         Token::SingleQuotedString(text) | Token::Number(text, _) => text == name,
+        Token::Plus | Token::Minus | Token::Mul => token.to_string() == name,
         _ => false,
     }
 }

@@ -71,6 +71,7 @@ impl Cutter {
         let estimate = |of: fn(&Statistics) -> Precision<usize>| {
             estimate.as_ref().and_then(|known| of(known).get_value().map(|value| *value as u64))
         };
+        let row_estimate = estimate(|known| known.num_rows);
         let id = self.graph.stages.len() + 1;
         self.graph.stages.push(Stage {
             id,
@@ -79,8 +80,9 @@ impl Cutter {
             scans,
             pipelines: draft.pipelines,
             exchange,
-            row_estimate: estimate(|known| known.num_rows),
-            len_estimate_bytes: estimate(|known| known.total_byte_size),
+            row_estimate,
+            len_estimate_bytes: estimate(|known| known.total_byte_size)
+                .or_else(|| Some(row_estimate?.saturating_mul(row_len_bytes(top)))),
             measured: self.measured.then(|| measure(top, &draft.nodes)),
         });
         id
@@ -129,6 +131,14 @@ impl Cutter {
         }
         draft.nodes.push(Arc::clone(node));
     }
+}
+
+/// How long the rows of an operator are, about.
+fn row_len_bytes(node: &Plan) -> u64 {
+    const TEXT_LEN_BYTES: usize = 24;
+    let schema = node.schema();
+    let widths = schema.fields().iter().map(|field| field.data_type().primitive_width());
+    widths.map(|width| width.unwrap_or(TEXT_LEN_BYTES) as u64).sum()
 }
 
 /// A stage that someone else has cut: `input` tells the number of the stage that a node stands for.
@@ -298,6 +308,7 @@ pub(crate) fn draw(graph: &StageGraph) -> String {
         let _ = write!(text, "Stage {}: {tasks}", stage.id);
         if let (None, Some(rows)) = (&stage.measured, stage.row_estimate) {
             let _ = write!(text, ", about {}", show_counted(rows, "row"));
+            text.extend(stage.len_estimate_bytes.map(|len| format!(", {}", show_bytes(len))));
         }
         if let Some(measured) = &stage.measured {
             let _ = write!(text, "  [{}]", show_measured(measured));

@@ -463,6 +463,7 @@ impl Rewriter<'_> {
                 other => other,
             };
         }
+        columns::unnested_series(select)?;
         windows::spelled(select)?;
         columns::unqualified(select);
         self.whole_rows(select)?;

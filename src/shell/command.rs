@@ -541,8 +541,10 @@ impl Shell<'_> {
     /// Runs a script up to its end, the first error, or where it leaves the shell.
     pub(super) fn run_file(&mut self, path: &Path) -> Done {
         let shown = path.display();
-        let text = std::fs::read_to_string(path)
-            .map_err(|error| Error::usage(format!("cannot read {shown}: {error}")))?;
+        let text = std::fs::read_to_string(path).map_err(|error| {
+            let error = Error::usage(format!("cannot read {shown}: {error}"));
+            crate::dataset::location::with_nearest(error, &shown.to_string())
+        })?;
         let text = text.trim_start_matches(crate::units::BOM);
         if self.depth == DEPTH_MAX {
             return Err(Error::usage(format!("{shown} reads itself")));

@@ -108,7 +108,7 @@ pub(crate) fn run(
             Outcome::Edit(text) => text,
             Outcome::Stay => String::new(),
         };
-        match editor.readline_with_initial(&prompt(), (&initial, "")) {
+        match editor.readline_with_initial(&prompt(&shell.session), (&initial, "")) {
             Ok(line) => {
                 if line.trim().is_empty() {
                     continue;
@@ -162,14 +162,14 @@ pub(crate) fn run_scripts(
     }
 }
 
-/// The prompt says where relative paths begin.
-fn prompt() -> String {
+/// The prompt says where relative paths begin, and where statements run if that is elsewhere.
+fn prompt(session: &Session) -> String {
     let here = std::env::current_dir().ok();
-    let name = here.as_deref().and_then(Path::file_name).map(|name| name.to_string_lossy());
-    match name {
-        Some(name) if !name.contains(char::is_control) => format!("{name} swath> "),
-        _ => "swath> ".to_string(),
-    }
+    let name =
+        here.as_deref().and_then(Path::file_name).map(|name| name.to_string_lossy().into_owned());
+    let places = name.into_iter().chain(session.cluster_address());
+    let places = places.filter(|place| !place.contains(char::is_control));
+    places.map(|place| place + " ").collect::<String>() + "swath> "
 }
 
 /// What lasts from line to line.

@@ -44,12 +44,12 @@ mod slots;
 mod table;
 mod texts;
 
-use super::{ORDERLESS, phase};
+use super::{ORDERLESS, Pace, phase};
 use disk::SpillContext;
 use keys::Keys;
 use parts::Exchange;
 use run::{Aggregation, Done};
-use table::GroupingSpec;
+use table::{GroupingSpec, Table};
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -131,6 +131,44 @@ pub(crate) fn replacement(plan: &Plan) -> Result<Option<Plan>> {
         }
         _ => Ok(None),
     }
+}
+
+/// What a partial aggregate of one task gives, by a table of ours if that can hold its groups.
+///
+/// # Errors
+/// Those of starting its input.
+pub(crate) fn partial_states(
+    plan: &Plan,
+    context: Arc<TaskContext>,
+) -> Result<SendableRecordBatchStream> {
+    let partial = plan.downcast_ref::<AggregateExec>().filter(|partial| can_group(partial));
+    let by = partial.and_then(|partial| Exchange::new(None, partial.group_expr().expr().len()));
+    let Some((partial, by)) = partial.zip(by) else { return plan.execute(0, context) };
+    let spec = Arc::new(GroupingSpec::new(partial, by));
+    let consumer = MemoryConsumer::new("groups").with_can_spill(true);
+    let memory = Arc::new(consumer.register(context.memory_pool()));
+    let batch_size = context.session_config().batch_size();
+    let input = partial.input().execute(0, context)?.fuse();
+    // A table is handed on when it is full.
+    let tables = futures::stream::try_unfold(input, move |mut input| {
+        let (spec, memory) = (Arc::clone(&spec), Arc::clone(&memory));
+        async move {
+            let (mut table, mut pace) = (Table::new(&spec, &memory)?, Pace::new());
+            while let Some(batch) = input.try_next().await? {
+                pace.rest().await;
+                table.groups.update(&spec.look_at(&batch, None)?)?;
+                if !table.book() {
+                    break;
+                }
+            }
+            if table.groups.len() == 0 && input.is_done() {
+                return Ok::<_, DataFusionError>(None);
+            }
+            let states = table.into_states()?.batches(Arc::clone(spec.states()), batch_size);
+            Ok(Some((futures::stream::iter(states), input)))
+        }
+    });
+    Ok(Box::pin(RecordBatchStreamAdapter::new(plan.schema(), tables.try_flatten())))
 }
 
 /// The two phases of an aggregate that has one.

@@ -8,7 +8,6 @@
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 
 use datafusion::arrow::array::{RecordBatch, UInt32Array};
 use datafusion::arrow::compute::concat_batches;
@@ -23,6 +22,7 @@ use parking_lot::Mutex;
 use super::disk::{self, Disk, SpillContext};
 use super::parts::{Parts, chunks, ranges};
 use super::table::{Finished, Rows, Table, TableReservation};
+use crate::exec::Pace;
 
 /// Shared tables, about, where tasks leave the groups that they have made, ...
 const PARTS_LEFT: usize = 32;
@@ -47,25 +47,6 @@ const BATCHES_APART_MAX: usize = 256;
 const PIECES_AT_ONCE: usize = 32;
 /// Rows that take less memory than this, all parts together, wait until all have come.
 const WAITING_MIN_BYTES: usize = 512 << 20;
-
-/// After so long a task lets others have the thread, and can be stopped.
-const POLLED_MAX: Duration = Duration::from_millis(10);
-
-/// Keeps a task from holding its thread for long.
-pub(super) struct Pace(Instant);
-
-impl Pace {
-    pub(super) fn new() -> Self {
-        Pace(Instant::now())
-    }
-
-    pub(super) async fn rest(&mut self) {
-        if self.0.elapsed() > POLLED_MAX {
-            tokio::task::yield_now().await;
-            self.0 = Instant::now();
-        }
-    }
-}
 
 /// What all tasks share.
 pub(super) struct Aggregation {

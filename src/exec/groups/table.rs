@@ -316,7 +316,11 @@ impl Finished {
     }
 
     /// All groups in batches of at most so many rows; what is booked is held until the last has gone.
-    fn batches(self, schema: SchemaRef, len: usize) -> impl Iterator<Item = Result<RecordBatch>> {
+    pub(super) fn batches(
+        self,
+        schema: SchemaRef,
+        len: usize,
+    ) -> impl Iterator<Item = Result<RecordBatch>> {
         let count = self.keys.len();
         (0..count).step_by(len.max(1)).map(move |start| {
             let Finished { keys, columns, _held } = &self;

@@ -123,7 +123,7 @@ impl ColumnBuilder {
             spec.data_type,
             DataType::Int8 | DataType::Int16 | DataType::Int32 | DataType::Float32
         );
-        let has_rules = spec.null_words.is_some() || spec.notation.thousands.is_some() || is_narrow;
+        let has_rules = spec.null_words.is_some() || spec.notation.adorns_numbers() || is_narrow;
         ColumnBuilder { spec, values, null_words_seen: None, rounded_count: 0, has_rules }
     }
 
@@ -265,9 +265,11 @@ impl ColumnBuilder {
     fn push_value(&mut self, text: &[u8]) -> bool {
         let (notation, guessed) = (&self.spec.notation, self.spec.guessed);
         let decimal = notation.decimal;
-        if notation.thousands.is_some() && self.values.are_numbers() {
-            return self.push_grouped(text);
-        }
+        let bare = match notation.adorns_numbers() && self.values.are_numbers() {
+            true => notation.bare(trim_blanks(text)),
+            false => Some(text.into()),
+        };
+        let Some(text) = bare.as_deref() else { return false };
         match &mut self.values {
             Values::Text(builder) => match std::str::from_utf8(text) {
                 Ok(text) => builder.append_value(text),
@@ -346,15 +348,6 @@ impl ColumnBuilder {
             }
         }
         true
-    }
-
-    /// [`Self::push_value`] for a number that may have its digits in groups.
-    fn push_grouped(&mut self, text: &[u8]) -> bool {
-        let Some(plain) = self.spec.notation.ungrouped(trim_blanks(text)) else { return false };
-        let thousands = self.spec.notation.thousands.take();
-        let is_taken = self.push_value(&plain);
-        self.spec.notation.thousands = thousands;
-        is_taken
     }
 
     /// Forgets all values since the last call of `finish`.

@@ -34,7 +34,7 @@ use super::compression::Compression;
 use super::encoding::Utf8Reader;
 use super::file::SourceFile;
 use super::{FileColumn, FileLayout, Format, Found, ReadRequest, Rows, rows_of};
-use crate::error::{Error, Result};
+use crate::error::{Error, Place, Result};
 
 /// Bytes of one sample.
 const SAMPLE_LEN_BYTES: usize = 64 * 1024;
@@ -83,7 +83,7 @@ pub fn inspect(
 ) -> Result<FileLayout> {
     let mut len = SAMPLE_LEN_BYTES;
     let (mut sniffed, is_utf8, cut) = loop {
-        let (raw, cut) = head(file, compression, options.sample_rows, len)?;
+        let (raw, cut) = head(file, compression, options, len)?;
         len = raw.len();
         let encoding = sniff::encoding_of(&raw, cut, options);
         let is_utf8 = encoding.encoding == encoding_rs::UTF_8;
@@ -136,14 +136,16 @@ pub fn inspect(
     })
 }
 
-/// The first decompressed bytes, `len` of them or more, with `rows` lines if they are not too long, and whether more
+/// The first decompressed bytes, `len` of them or more, with the lines of a sample if they are not too long, and whether more
 /// follow.
 fn head(
     file: &Arc<SourceFile>,
     compression: Compression,
-    rows: Option<usize>,
+    options: &CsvOptions,
     mut len: usize,
 ) -> Result<(Vec<u8>, bool)> {
+    let line_count = options.sample_rows.unwrap_or(1);
+    let len_max = options.record_len_max_bytes.unwrap_or(0).max(reader::RECORD_LEN_MAX_BYTES);
     loop {
         let mut text = if compression == Compression::None {
             file.head(len + 1)?
@@ -157,13 +159,15 @@ fn head(
         }
         text.truncate(len);
         // A sample without a whole line says nothing: take more, up to the longest record.
-        let line_ends = memchr::memchr2_iter(b'\n', b'\r', &text);
-        if line_ends.take(rows.unwrap_or(1)).count() == rows.unwrap_or(1)
-            || len >= reader::RECORD_LEN_MAX_BYTES
-        {
+        let found = memchr::memchr2_iter(b'\n', b'\r', &text).take(line_count).count();
+        if found == line_count || found > 0 && len >= reader::RECORD_LEN_MAX_BYTES {
             return Ok((text, true));
         }
-        len *= 8;
+        if len >= len_max {
+            let place = Place::File { path: file.name.clone(), line: Some(1), column: None };
+            return Err(reader::too_long(&file.name, len_max).at(place));
+        }
+        len = (8 * len).min(len_max);
     }
 }
 

@@ -27,7 +27,7 @@ use super::decode::{ColumnBuilder, Misread};
 use super::dialect::{Dialect, Ragged};
 use super::learned::{Learner, RangeWalk};
 use super::prefilter::{self, Prefilter};
-use super::records::{Field, Malformed, Tokenizer};
+use super::records::{Field, Malformed, Tokenizer, too_wide};
 use super::reject::{OnError, Reject};
 use super::scan::fields::{ColumnFields, RunText};
 use super::scan::{Scanner, Structure};
@@ -93,6 +93,8 @@ pub struct CsvReader {
     buffer_start: u64,
     /// Newlines between `input.start` and `buffer[0]`.
     lines_dropped: u64,
+    /// Up to this offset there are only blank lines: each is looked at once.
+    blank_end: u64,
     row_number: i64,
     /// Rows of the current batch that are left out at its end.
     bad_rows: Vec<usize>,
@@ -156,6 +158,7 @@ impl CsvReader {
             at_end: false,
             buffer_start: input.start,
             lines_dropped: 0,
+            blank_end: 0,
             row_number: 0,
             bad_rows: Vec::new(),
             input,
@@ -387,7 +390,9 @@ impl CsvReader {
                 self.columns.iter().any(|column| matches!(column, Column::Field { .. }));
             self.scanned.start = self.position;
             self.scanned.used_count = 0;
-            let text = &self.buffer[self.position..self.filled];
+            // A buffer has grown for a long record, which is the tokenizer's.
+            let text =
+                &self.buffer[self.position..self.filled.min(self.position + BUFFER_LEN_BYTES)];
             scanner.scan(text, positions, &mut self.scanned.structure);
         }
         let first = self.scanned.used_count;
@@ -626,13 +631,13 @@ impl CsvReader {
 
     /// Whether nothing but newlines follows: blank lines at the end of a file are no rows.
     fn rest_is_blank(&mut self) -> Result<bool> {
+        self.blank_end = self.blank_end.max(self.offset());
         loop {
-            let rest = &self.buffer[self.position..self.filled];
-            if rest.iter().any(|byte| !matches!(byte, b'\n' | b'\r')) {
-                return Ok(false);
-            }
-            if self.at_end {
-                return Ok(true);
+            let rest = &self.buffer[(self.blank_end - self.buffer_start) as usize..self.filled];
+            let other = rest.iter().position(|byte| !matches!(byte, b'\n' | b'\r'));
+            self.blank_end += other.unwrap_or(rest.len()) as u64;
+            if other.is_some() || self.at_end {
+                return Ok(other.is_none());
             }
             self.fill()?;
         }
@@ -862,6 +867,7 @@ impl CsvReader {
         let file = &self.input.name;
         let hint = format!("if quotes are plain text here: read_csv('{file}', quote => '')");
         match malformed {
+            Malformed::TooWide => return too_wide(file).at(self.place(self.position, 0)),
             Malformed::UnclosedQuote(at) => Error::data("a quote is opened here and never closed")
                 .at(self.place(self.position, at)),
             Malformed::TextAfterQuote(at) => {
@@ -872,20 +878,17 @@ impl CsvReader {
     }
 
     fn too_long(&self) -> Error {
-        Error::new(
-            ErrorKind::Limit,
-            format!(
-                "a record is longer than {}",
-                crate::units::show_bytes(self.input.record_len_max_bytes as u64)
-            ),
-        )
-        .at(self.place(self.position, 0))
-        .hint(format!(
-            "is a quote missing? if quotes are plain text here: read_csv('{0}', quote => ''); \
-             for longer records: read_csv('{0}', max_line_size => 1000000000)",
-            self.input.name
-        ))
+        too_long(&self.input.name, self.input.record_len_max_bytes).at(self.place(self.position, 0))
     }
+}
+
+/// The error of a record that does not end, without its place.
+pub(super) fn too_long(name: &str, len_max_bytes: usize) -> Error {
+    let len_max = crate::units::show_bytes(len_max_bytes as u64);
+    Error::new(ErrorKind::Limit, format!("a record is longer than {len_max}")).hint(format!(
+        "is a quote missing? if quotes are plain text here: read_csv('{name}', quote => ''); \
+         for longer records: read_csv('{name}', max_line_size => 1000000000)"
+    ))
 }
 
 fn shorten(text: &str) -> String {

@@ -7,6 +7,8 @@
 use std::borrow::Cow;
 
 use super::dialect::Dialect;
+use crate::error::Error;
+use crate::units::show_count;
 
 /// One field: a range of bytes without its quotes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,6 +27,17 @@ pub(crate) enum Malformed {
     UnclosedQuote(usize),
     /// Text stands here, between a closing quote and the next delimiter.
     TextAfterQuote(usize),
+    /// It has more than [`FIELDS_MAX`] fields.
+    TooWide,
+}
+
+/// A field takes 24 times the memory of its delimiter, and no statement over so many columns could be planned.
+const FIELDS_MAX: usize = 250_000;
+
+/// The error of [`Malformed::TooWide`], without its place.
+pub(crate) fn too_wide(file_name: &str) -> Error {
+    Error::data(format!("a record has more than {} fields", show_count(FIELDS_MAX as u64)))
+        .hint(format!("if something else parts them: read_csv('{file_name}', delim => ';')"))
 }
 
 /// What a quote means that does not pair.
@@ -85,7 +98,7 @@ impl Tokenizer {
         fields: &mut Vec<Field>,
     ) -> Result<Option<usize>, Malformed> {
         match self.cut(bytes, at_end, Stray::Refused, fields) {
-            Err(_) if !self.strict => Ok(self.record_with_strays(bytes, at_end, fields)),
+            Err(_) if !self.strict => self.record_with_strays(bytes, at_end, fields),
             result => result,
         }
     }
@@ -97,7 +110,7 @@ impl Tokenizer {
         bytes: &[u8],
         at_end: bool,
         fields: &mut Vec<Field>,
-    ) -> Option<usize> {
+    ) -> Result<Option<usize>, Malformed> {
         let mut cut = |bytes: &[u8], at_end, stray| {
             let used = self.cut(bytes, at_end, stray, fields).unwrap_or_default();
             (used, fields.len())
@@ -106,15 +119,15 @@ impl Tokenizer {
         let near = &bytes[..bytes.len().min(STRAY_LEN_MAX_BYTES)];
         let (opening, width) = cut(near, is_all, Stray::Opening);
         if opening.is_some() && width == self.width {
-            return opening;
+            return Ok(opening);
         }
         let (inner, width) = cut(near, is_all, Stray::Inner);
         match inner {
-            Some(_) if width == self.width => return inner,
-            None if !at_end && near.len() < STRAY_LEN_MAX_BYTES => return None,
+            Some(_) if width == self.width => return Ok(inner),
+            None if !at_end && near.len() < STRAY_LEN_MAX_BYTES => return Ok(None),
             _ => {}
         }
-        cut(bytes, at_end, Stray::Opening).0
+        self.cut(bytes, at_end, Stray::Opening, fields)
     }
 
     /// Whether a record read by [`Tokenizer::record`] has quotes that do not pair, or stand where
@@ -143,6 +156,9 @@ impl Tokenizer {
         let is_feed = |byte: &&u8| self.newline == b'\r' && **byte == b'\n';
         let mut position = bytes.iter().take_while(is_feed).count();
         loop {
+            if fields.len() == FIELDS_MAX {
+                return Err(Malformed::TooWide);
+            }
             if self.trims {
                 position += bytes[position..].iter().take_while(|byte| **byte == b' ').count();
             }

@@ -11,7 +11,7 @@
 use datafusion::arrow::datatypes::DataType;
 
 use super::dialect::{CsvOptions, Dialect};
-use super::records::{Field, Tokenizer};
+use super::records::{Field, Malformed, Tokenizer, too_wide};
 use super::types::Evidence;
 use super::value::{DateOrder, Notation};
 use crate::error::{Error, Place, Result};
@@ -160,6 +160,9 @@ pub fn sniff(
     if options.notation == Notation::default() && dialect.delimiter == Some(b';') {
         report_points(data, &names, &evidence, file_name, &mut notes);
     }
+    if options.delimiter.is_none() && dialect.delimiter == Some(b',') {
+        report_prose(&records, &evidence, file_name, &mut notes);
+    }
     report_offsets(data, &names, &evidence, file_name, &mut notes);
     if options.notation.date_format.is_none() {
         report_short_years(data, &names, &evidence, file_name, &mut notes);
@@ -203,14 +206,16 @@ fn check_first_record(
     start: usize,
     cut: bool,
 ) -> Result<()> {
-    if walk_records(dialect, &body[start..], cut, 1, |_, _, _| {}) {
+    let Some(malformed) = walk_records(dialect, &body[start..], cut, 1, |_, _, _| {}) else {
         return Ok(());
-    }
+    };
     let line = memchr::memchr_iter(dialect.newline, &body[..start]).count() as u64 + 1;
-    let path = file_name.to_string();
-    Err(Error::data("the first record cannot be read: its quotes do not pair")
-        .at(Place::File { path, line: Some(line), column: Some(1) })
-        .hint(format!("if quotes are plain text here: read_csv('{file_name}', quote => '')")))
+    let error = match malformed {
+        Malformed::TooWide => too_wide(file_name),
+        _ => Error::data("the first record cannot be read: its quotes do not pair")
+            .hint(format!("if quotes are plain text here: read_csv('{file_name}', quote => '')")),
+    };
+    Err(error.at(Place::File { path: file_name.to_string(), line: Some(line), column: Some(1) }))
 }
 
 /// Evidence from a piece in the middle or at the end of a file.
@@ -272,15 +277,15 @@ fn read_records(dialect: &Dialect, text: &[u8], cut: bool, count_max: usize) -> 
 }
 
 /// Shows the complete records of a sample one by one, without blank and comment lines: the fields,
-/// where the record ends in the sample, and the bytes in which the fields stand. Returns whether
-/// all of the sample could be cut into records.
+/// where the record ends in the sample, and the bytes in which the fields stand. Returns what keeps
+/// the rest of the sample from being cut into records, if anything does.
 fn walk_records(
     dialect: &Dialect,
     text: &[u8],
     cut: bool,
     count_max: usize,
     mut visit: impl FnMut(&[Field], usize, &[u8]),
-) -> bool {
+) -> Option<Malformed> {
     let mut tokenizer = Tokenizer::new(dialect);
     let mut fields: Vec<Field> = Vec::new();
     let (mut position, mut count) = (0, 0);
@@ -294,7 +299,7 @@ fn walk_records(
             Ok(Some(used)) => used,
             // The sample ends inside a record.
             Ok(None) => break,
-            Err(_) => return false,
+            Err(malformed) => return Some(malformed),
         };
         position += used;
         let is_blank =
@@ -307,7 +312,7 @@ fn walk_records(
             count += 1;
         }
     }
-    true
+    None
 }
 
 /// Whether a text only looks like a number with an exponent: programs write 1.2E+05 and 1e20, but `12E4` is
@@ -426,6 +431,24 @@ fn report_points(
             );
             notes.push((NoteKind::Dialect, note));
         }
+    }
+}
+
+/// Says of lines such as `Smith, John` that they may be one column.
+fn report_prose(
+    records: &[Record],
+    evidence: &[Evidence],
+    file_name: &str,
+    notes: &mut Vec<(NoteKind, String)>,
+) {
+    let is_prose =
+        |record: &Record| matches!(&record.values[..], [_, second] if second.starts_with(' '));
+    if records.len() > 1 && records.iter().all(is_prose) && evidence.iter().all(is_text) {
+        let note = format!(
+            "{file_name}: `{}` is cut at its comma; if each line is one value: delim => '\\t', header => false",
+            records[0].values.join(",")
+        );
+        notes.push((NoteKind::Dialect, note));
     }
 }
 
@@ -829,7 +852,7 @@ fn score(dialect: &Dialect, body: &[u8], cut: bool, guesses_quote: bool) -> Opti
     let mut texts: Vec<(usize, usize)> = Vec::new();
     let is_apostrophe = guesses_quote && dialect.quote == Some(b'\'');
     let mut is_over_lines = false;
-    let well_formed = walk_records(dialect, body, cut, SCORED_RECORDS_MAX, |fields, _, bytes| {
+    let malformed = walk_records(dialect, body, cut, SCORED_RECORDS_MAX, |fields, _, bytes| {
         if is_apostrophe && !widths.is_empty() {
             texts.resize(texts.len().max(fields.len()), (0, 0));
             for (field, counts) in fields.iter().zip(&mut texts) {
@@ -881,7 +904,7 @@ fn score(dialect: &Dialect, body: &[u8], cut: bool, guesses_quote: bool) -> Opti
     let preamble = if is_preamble { preamble } else { 0 };
     let body = &widths[preamble..];
     let mut even = body.iter().filter(|&&found| found == width).count() as f64 / body.len() as f64;
-    if !well_formed {
+    if malformed.is_some() {
         // Quotes that do not pair are a sign against the dialect, not proof.
         even *= 0.5;
     }

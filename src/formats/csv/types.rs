@@ -9,7 +9,7 @@ use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use serde::{Deserialize, Serialize};
 
 use super::value::{self, DateOrder, Notation};
-use crate::units::NULL_WORDS;
+use crate::units::{NULL_WORDS, show_counted, show_literal};
 
 /// More digits than this do not survive in a DOUBLE.
 pub const DOUBLE_DIGITS_MAX: u32 = 17;
@@ -136,9 +136,9 @@ impl Evidence {
 
     /// Whether it is a number.
     fn observe_number(&mut self, text: &str, notation: &Notation) -> bool {
-        let ungrouped = notation.ungrouped(text.as_bytes());
-        let shape = ungrouped.as_ref().and_then(|text| value::number_shape(text, notation.decimal));
-        let (Some(text), Some(shape)) = (&ungrouped, shape) else {
+        let bare = notation.bare(text.as_bytes());
+        let shape = bare.as_ref().and_then(|text| value::number_shape(text, notation.decimal));
+        let (Some(text), Some(shape)) = (&bare, shape) else {
             self.integer = false;
             self.number = false;
             return false;
@@ -324,6 +324,27 @@ impl Evidence {
             return decision(DataType::Date32);
         }
         decision(self.timestamp_type())
+    }
+
+    /// What has led to the decision, in a few words.
+    pub(crate) fn why(&self) -> String {
+        let Decision { data_type, order, ambiguous_order } = self.decide();
+        let values = show_counted(self.value_count, "value");
+        match (data_type, self.words.first()) {
+            _ if self.is_empty() => "has no values".to_string(),
+            _ if ambiguous_order => "could have day or month first".to_string(),
+            (DataType::Utf8View, _) if self.number => {
+                "has too many digits for a number".to_string()
+            }
+            (DataType::Utf8View, Some(word)) => format!("holds {}", show_literal(word)),
+            (DataType::Utf8View, None) => {
+                format!("has {values} that no other type keeps as written")
+            }
+            (data_type, _) => match order.first().filter(|_| data_type.is_temporal()) {
+                Some(first) => format!("has {values} of its type with the {first} first"),
+                None => format!("has {values} of its type"),
+            },
+        }
     }
 
     fn timestamp_type(&self) -> DataType {

@@ -20,6 +20,8 @@ pub struct Notation {
     pub decimal: u8,
     /// The byte between groups of three digits.
     pub thousands: Option<u8>,
+    /// What may stand before or behind a number, such as `$` or `%`.
+    pub units: Vec<String>,
     /// The format of dates, with `%d`, `%m`, `%Y` and the like.
     pub date_format: Option<Arc<str>>,
     /// The format of timestamps, with `%H`, `%M`, `%S` and the like.
@@ -28,7 +30,13 @@ pub struct Notation {
 
 impl Default for Notation {
     fn default() -> Self {
-        Notation { decimal: b'.', thousands: None, date_format: None, timestamp_format: None }
+        Notation {
+            decimal: b'.',
+            thousands: None,
+            units: Vec::new(),
+            date_format: None,
+            timestamp_format: None,
+        }
     }
 }
 
@@ -58,6 +66,21 @@ impl Notation {
         }
         let formats = [&self.timestamp_format, &self.date_format];
         formats.into_iter().flatten().find_map(|format| formatted_moment(text, format))
+    }
+
+    /// Whether numbers may hold more than their sign, digits and decimal mark.
+    pub(crate) fn adorns_numbers(&self) -> bool {
+        self.thousands.is_some() || !self.units.is_empty()
+    }
+
+    /// A number without its unit and the bytes between its groups: `-$1,200` is -1200, `5 %` is 5.
+    pub(crate) fn bare<'a>(&self, text: &'a [u8]) -> Option<Cow<'a, [u8]>> {
+        let (sign, rest) = text.split_at(usize::from(text.starts_with(b"-")));
+        let mut units = self.units.iter().map(String::as_bytes);
+        match units.find_map(|unit| rest.strip_prefix(unit).or_else(|| rest.strip_suffix(unit))) {
+            Some(number) => Some([sign, &self.ungrouped(number.trim_ascii())?].concat().into()),
+            None => self.ungrouped(text),
+        }
     }
 
     /// A number without the bytes between its groups; `None` if they do not part groups of three.
@@ -110,6 +133,15 @@ pub enum DateOrder {
 }
 
 impl DateOrder {
+    /// What comes first, where that had to be found out.
+    pub(crate) fn first(self) -> Option<&'static str> {
+        match self {
+            DateOrder::DayFirst | DateOrder::DayFirstShort => Some("day"),
+            DateOrder::MonthFirst | DateOrder::MonthFirstShort => Some("month"),
+            DateOrder::Iso | DateOrder::Given => None,
+        }
+    }
+
     /// All orders.
     pub const ALL: [DateOrder; 6] = [
         DateOrder::Iso,

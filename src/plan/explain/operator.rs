@@ -30,6 +30,7 @@ use datafusion::physical_plan::work_table::WorkTableExec;
 use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 
 use super::words;
+use crate::exec::disk_sort::DiskSortExec;
 use crate::exec::fragment::ReuseExec;
 use crate::exec::groups::{GroupsExec, PartialGroupsExec};
 use crate::exec::padded::PaddedExec;
@@ -87,6 +88,8 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
     } else if let Some(sort) = plan.downcast_ref::<SortExec>() {
         let top = sort.fetch().map_or_else(String::new, |count| format!(", top {count}"));
         ("Sort".into(), words::order(sort.expr()) + &top)
+    } else if let Some(sort) = plan.downcast_ref::<DiskSortExec>() {
+        ("Sort on disk".into(), words::order(sort.order()))
     } else if let Some(sort) = plan.downcast_ref::<PartialSortExec>() {
         ("Sort what is sorted in part".into(), words::order(sort.expr()))
     } else if let Some(merge) = plan.downcast_ref::<SortPreservingMergeExec>() {
@@ -161,7 +164,7 @@ fn show_rows(count: usize) -> String {
 
 /// The partial aggregate of each file, and how many were not read.
 fn describe_reuse(reuse: &ReuseExec) -> String {
-    let aggregate = describe(reuse.template());
+    let aggregate = describe(&reuse.template());
     let files = show_count(reuse.file_count() as u64);
     match reuse.reused_count() {
         0 => format!("Reuse by file: {aggregate} over {files} files"),

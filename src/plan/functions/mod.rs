@@ -12,6 +12,7 @@ pub(crate) mod bounds;
 pub(crate) mod by_type;
 pub(crate) mod calls;
 pub(crate) mod counted;
+pub(crate) mod disk_percentile;
 pub(crate) mod distribution;
 pub(crate) mod double;
 pub(crate) mod extremes;

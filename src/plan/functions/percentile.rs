@@ -31,7 +31,7 @@ struct Percentile {
 }
 
 /// The part of the values that lies below, if it is for us to find.
-fn part_of(args: &AccumulatorArgs) -> Option<f64> {
+pub(super) fn part_of(args: &AccumulatorArgs) -> Option<f64> {
     let is_double = *args.expr_fields.first()?.data_type() == DataType::Float64;
     let literal = args.exprs.get(1)?.downcast_ref::<Literal>()?;
     let ScalarValue::Float64(Some(part)) = literal.value() else { return None };
@@ -74,7 +74,7 @@ impl AggregateUDFImpl for Percentile {
 }
 
 /// The value below which a part of the values lies, between two of them if need be.
-fn percentile(values: &mut [f64], part: f64) -> Option<f64> {
+pub(super) fn percentile(values: &mut [f64], part: f64) -> Option<f64> {
     let place = part * values.len().checked_sub(1)? as f64;
     let below = place.floor() as usize;
     let (_, low, above) = values.select_nth_unstable_by(below, f64::total_cmp);

@@ -14,6 +14,7 @@
 //! | `elapsed_parts` | analyser | hours between timestamps are those within a day |
 //! | `far_times` | analyser | times that nanoseconds do not reach can be compared |
 //! | `first_of_groups` * | physical | of numbered groups only the first rows are sorted |
+//! | `frugal` | at the end | a statement that has outgrown memory sorts, and keeps on disk what grows |
 //! | `grouped` * | at the end | groups are made by operators of our own (`exec::groups`) |
 //! | `interval_keys` | analyser | intervals are compared, ordered and grouped by their length |
 //! | `join_order` * | logical | inner and semi joins are ordered by what files say of their sizes |
@@ -21,6 +22,7 @@
 //! | `kept_casts` | analyser | a comparison does not drop a cast that rounds |
 //! | `keyless_groups` | logical | a condition without columns does not go below `count(*)` |
 //! | `late_columns` * | physical | a top-n reads the columns that do not decide of just its rows |
+//! | `left_out` | physical | a LIMIT takes no groups from a window, a projection no columns from a merge join |
 //! | `lists_apart` | logical | lists of one expression are not merged where that changes what they mean |
 //! | `literals_right` | analyser | `3 = x` is `x = 3`, in conditions of joins too |
 //! | `min_max` | a setting | rows are left out by bounds of aggregates only if no other aggregate needs them |
@@ -36,7 +38,6 @@
 //! | `sound_keys` | analyser, logical | the groups of an aggregate are its key, and not those of a join below |
 //! | `texts_once` * | physical | patterns and the like are decided once for texts that come again |
 //! | `timestamp_texts` | analyser | timestamps are texts as SQL writes them, and texts to the minute are timestamps |
-//! | `top_groups` | physical | a LIMIT above a window does not take groups from it |
 //! | `unambiguous_filters` | physical | a filter is not pushed to another column of the same name |
 //! | `zones` | analyser | instants are in the session's zone; casts between them and times without one keep its offset |
 
@@ -69,12 +70,14 @@ pub(crate) mod early_filters;
 pub(crate) mod elapsed_parts;
 pub(crate) mod far_times;
 pub(crate) mod first_of_groups;
+pub(crate) mod frugal;
 pub(crate) mod interval_keys;
 pub(crate) mod join_order;
 pub(crate) mod joins_begin;
 pub(crate) mod kept_casts;
 pub(crate) mod keyless_groups;
 pub(crate) mod late_columns;
+pub(crate) mod left_out;
 pub(crate) mod lists_apart;
 pub(crate) mod literals_right;
 pub(crate) mod min_max;
@@ -90,7 +93,6 @@ pub(crate) mod short_literals;
 pub(crate) mod sound_keys;
 pub(crate) mod texts_once;
 pub(crate) mod timestamp_texts;
-pub(crate) mod top_groups;
 pub(crate) mod unambiguous_filters;
 pub(crate) mod zones;
 
@@ -166,12 +168,10 @@ pub(crate) fn logical(purpose: Purpose) -> Vec<Arc<dyn OptimizerRule + Send + Sy
 
 /// DataFusion's rules with ours.
 pub(crate) fn physical(purpose: Purpose) -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Sync>> {
-    let mut rules = PhysicalOptimizer::new().rules;
+    let mut rules: Vec<_> =
+        PhysicalOptimizer::new().rules.into_iter().map(left_out::where_wrong).collect();
     for rule in rules.iter_mut().filter(|rule| rule.name().starts_with("FilterPushdown")) {
         *rule = Arc::new(unambiguous_filters::UnambiguousFilters(Arc::clone(rule)));
-    }
-    for rule in rules.iter_mut().filter(|rule| rule.name() == "LimitAggregation") {
-        *rule = Arc::new(top_groups::TopGroups(Arc::clone(rule)));
     }
     if purpose != Purpose::Plain {
         // Before exchanges are put in; filters have found their place by then.
@@ -477,7 +477,7 @@ mod tests {
         let pushed = |name: &&&str| name.starts_with("FilterPushdown");
         assert_eq!(names.iter().filter(pushed).count(), 2);
         let last = names.iter().rfind(pushed).expect("two of them");
-        assert!(names.contains(&"LimitAggregation"));
+        assert!(names.contains(&"LimitAggregation") && names.contains(&"ProjectionPushdown"));
         assert_eq!(names[0], "partition_keys");
         assert_eq!(at(&names, "first_of_groups") + 1, at(&names, "late_columns"));
         assert_eq!(at(&names, "late_columns") + 1, at(&names, "WindowTopN"));

@@ -64,6 +64,30 @@ pub(super) fn unqualified(select: &mut Select) {
     }
 }
 
+/// `SELECT unnest(range(n))` takes its rows from the table `range(n)`, and makes no list of them first.
+pub(super) fn unnested_series(select: &mut Select) -> Result<()> {
+    let ([item], []) = (&select.projection[..], &select.from[..]) else { return Ok(()) };
+    let Some(Expr::Function(call)) = expr_of(item) else { return Ok(()) };
+    let Some(Expr::Function(series)) = only_arg(&call.args) else { return Ok(()) };
+    let bounds = series.args.to_string();
+    let bounds: Vec<&str> = bounds.trim_matches(['(', ')']).split(", ").collect();
+    let is_series = is_called(series, "range") || is_called(series, "generate_series");
+    let are_numbers = bounds.len() <= 2 && bounds.iter().all(|bound| bound.parse::<i64>().is_ok());
+    if !is_called(call, "unnest") || !is_series || !are_numbers {
+        return Ok(());
+    }
+    let alias = match item {
+        SelectItem::ExprWithAlias { alias, .. } => alias.clone(),
+        _ => literals::name(&call.to_string()),
+    };
+    let table = series.to_string().to_lowercase();
+    let rows = super::query(&format!("SELECT {alias} FROM {table} AS swath_series({alias})"))?;
+    if let SetExpr::Select(rows) = *rows.body {
+        (select.projection, select.from) = (rows.projection, rows.from);
+    }
+    Ok(())
+}
+
 impl Rewriter<'_> {
     /// Puts the fields of a struct in the place of `s.*` and `unnest(s)`.
     pub(super) fn fields(&self, select: &mut Select) -> Result<()> {
@@ -98,6 +122,12 @@ impl Rewriter<'_> {
                 _ => Vec::new(),
             };
             let fields = match &value {
+                Some(Expr::Dictionary(fields)) => (fields.iter())
+                    .map(|field| SelectItem::ExprWithAlias {
+                        expr: *field.value.clone(),
+                        alias: literals::name(&field.key.value),
+                    })
+                    .collect(),
                 Some(value) if !above.is_empty() => self.fields_of(select, value, &above)?,
                 _ => Vec::new(),
             };
