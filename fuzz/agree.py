@@ -5,30 +5,46 @@
 
 An answer that is another one there on purpose says so: a comment above the question names the engine and the
 reason. What it has no answer to is counted, and is no difference. Run from the project's root.
-Needs: pip install duckdb, or datafusion, or psycopg and the DSN of a database that may be emptied.
+Needs: pip install duckdb pytz, or datafusion, or psycopg and the DSN of a database that may be emptied.
 """
 
 import argparse
+import datetime
 import pathlib
 import re
 import sys
+from decimal import Decimal
 
-FILES = "testdata/slt/sql/*.slt"
+FILES = "testdata/slt/**/*.slt"
+SECONDS = {"mons": 30 * 86400, "days": 86400, "hours": 3600, "mins": 60, "secs": 1}
+INTERVAL = "".join(rf"(?: (-?\d+(?:\.\d+)?) {unit}\b)?" for unit in SECONDS)
 
 
-def records(text):
-    """The records of an slt file: (comment, kind, sort, sql, expected rows)."""
+def records(text, peer):
+    """The records of an slt file that are for this peer: (comment, head, sql, expected rows)."""
     comment = []
     for block in re.split(r"\n\n+", text):
         lines = block.split("\n")
-        while lines and lines[0].startswith("#"):
-            comment.append(lines.pop(0))
+        skipped = False
+        while lines and lines[0].startswith(("#", "skipif ", "onlyif ")):
+            line = lines.pop(0)
+            if line.startswith("#"):
+                comment.append(line)
+            else:
+                skipped |= line.startswith("skipif") == (line.split()[1].lower() == peer.lower())
         if not lines or not lines[0]:
             continue
         head, *body = lines
         sql, _, expected = "\n".join(body).partition("\n----")
-        yield "\n".join(comment), head, sql, [row for row in expected.split("\n") if row]
+        if not skipped:
+            yield "\n".join(comment), head, sql, [row for row in expected.split("\n") if row]
         comment = []
+
+
+def length(*counts):
+    """An interval by its length, as SQL compares it: Python is not told of its months and days by every peer."""
+    seconds = sum(Decimal(count or 0) * unit for count, unit in zip(counts, SECONDS.values()))
+    return f"{'-' * (seconds < 0)}PT{abs(seconds).normalize():f}S"
 
 
 def shown(value):
@@ -37,7 +53,15 @@ def shown(value):
         return "NULL"
     if isinstance(value, bool):
         return str(value).lower()
-    if isinstance(value, list) and value and all(isinstance(item, tuple) for item in value):
+    if isinstance(value, float) and value != value:
+        return "NaN"
+    if isinstance(value, datetime.datetime) and value.tzinfo:
+        return value.isoformat().replace("+00:00", "Z")
+    if isinstance(value, datetime.timedelta):
+        return length(0, value.days, 0, 0, value.seconds + Decimal(value.microseconds) / 10**6)
+    if hasattr(value, "months"):
+        return length(value.months, value.days, 0, 0, Decimal(value.nanoseconds) / 10**9)
+    if isinstance(value, list) and value and all(type(item) is tuple for item in value):
         value = dict(value)
     if isinstance(value, list):
         return "[" + ", ".join(shown(item) for item in value) + "]"
@@ -47,13 +71,14 @@ def shown(value):
 
 
 def comparable(row):
-    """Numbers of a row without the ways of writing them."""
+    """Numbers and intervals of a row without the ways of writing them."""
     def plain(match):
         number = float(match.group())
         return f"{number:.10g}"
 
-    words = re.sub(r"(?<![\w.-])-?\d+(\.\d+)?([eE][-+]?\d+)?(?![\w.:-])", plain, row.strip())
-    words = re.sub(r"(\d\d:\d\d:\d\d)(\.0+)?", r"\1", words)
+    words = re.sub(INTERVAL, lambda match: match.group() and " " + length(*match.groups()), " " + row)
+    words = re.sub(r"(?<![\w.:-])-?\d+(\.\d+)?([eE][-+]?\d+)?(?![\w.:-])", plain, words.strip())
+    words = re.sub(r"(\d\d:\d\d:\d\d)(?:(\.\d*[1-9])0*|\.0+)", r"\1\2", words)
     return re.sub(r"\s+", " ", words.replace("T00:00:00", " 00:00:00"))
 
 
@@ -103,7 +128,7 @@ def main():
     same, refused, explained, different = 0, 0, 0, 0
     for name in names:
         answer = PEERS[asked.peer](asked.dsn)
-        for comment, head, sql, expected in records(pathlib.Path(name).read_text()):
+        for comment, head, sql, expected in records(pathlib.Path(name).read_text(), asked.peer):
             kind, *rest = head.split()
             if rest and rest[0] == "error":
                 continue
