@@ -9,8 +9,18 @@ const KEPT_MS: std::ffi::c_long = 10_000;
 
 fn main() -> std::process::ExitCode {
     keep_free_memory(KEPT_MS);
-    // What is kept counts against a limit.
-    swath::cli::main(|| keep_free_memory(0))
+    swath::cli::main(hold_little)
+}
+
+/// What is kept counts against a limit, and so does all of a huge page of which little is used.
+fn hold_little() {
+    keep_free_memory(0);
+    #[cfg(target_os = "linux")]
+    #[expect(unsafe_code, reason = "a call of the system")]
+    // SAFETY: sets a flag of the process; all arguments are numbers.
+    unsafe {
+        libc::prctl(libc::PR_SET_THP_DISABLE, 1_usize, 0_usize, 0_usize, 0_usize);
+    }
 }
 
 /// Has the allocator return memory when it has been free for so many milliseconds.

@@ -481,3 +481,8 @@ fn a_file_of_the_web_may_change_without_a_sign() {
     *page.lock().expect("a page") = Arc::from(changed);
     assert_eq!(count(), "0");
 }
+
+/// The variables by which a process knows the store.
+pub(crate) fn environment() -> [(String, String); 3] {
+    settings(store().address).map(|(name, value)| (name.to_uppercase(), value))
+}

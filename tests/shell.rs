@@ -12,16 +12,21 @@ fn shell_with(
     timeout_ms: u64,
     environment: &[(&str, &str)],
 ) -> PtySession {
+    let mut command = command(state, terminal);
+    command.envs(environment.iter().copied());
+    let mut shell = spawn_command(command, Some(timeout_ms)).expect("a terminal");
+    shell.exp_string("swath> ").expect("a prompt");
+    shell
+}
+
+fn command(state: &std::path::Path, terminal: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
     command
         .env_clear()
         .env("TERM", terminal)
         .env("PATH", std::env::var("PATH").unwrap_or_default());
     command.env("XDG_STATE_HOME", state).env("XDG_CONFIG_HOME", state);
-    command.envs(environment.iter().copied());
-    let mut shell = spawn_command(command, Some(timeout_ms)).expect("a terminal");
-    shell.exp_string("swath> ").expect("a prompt");
-    shell
+    command
 }
 
 fn send(shell: &mut PtySession, line: &str) {
@@ -431,4 +436,395 @@ fn history_is_searched_statements_are_watched_and_clusters_named() {
     ask(&mut shell, ".connect df://127.0.0.1:9", "swath scheduler");
     send(&mut shell, ".quit");
     shell.exp_eof().expect("the end");
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Look {
+    Dumb,
+    Plain,
+    Colored,
+}
+
+const LOOKS: &[Look] = &[Look::Dumb, Look::Plain, Look::Colored];
+/// Those that have a line editor.
+const EDITING_LOOKS: &[Look] = &[Look::Plain, Look::Colored];
+/// The editor writes this when it has taken a line: what follows is no echo.
+const LINE_TAKEN: &str = "\u{1b}[?2004l";
+
+/// A shell whose answers are told from the echo of what is typed.
+struct Terminal {
+    shell: PtySession,
+    look: Look,
+    width: usize,
+    state: tempfile::TempDir,
+}
+
+impl Terminal {
+    fn open(look: Look, width: usize, prepare: impl Fn(&mut Command)) -> Self {
+        let state = tempfile::tempdir().expect("dir");
+        let mut command = command(state.path(), if look == Look::Dumb { "dumb" } else { "xterm" });
+        command.env("COLUMNS", width.to_string()).env("LINES", "24");
+        if look == Look::Plain {
+            command.env("NO_COLOR", "1");
+        }
+        prepare(&mut command);
+        let mut shell = spawn_command(command, Some(60_000)).expect("a terminal");
+        shell.exp_string("swath> ").expect("a prompt");
+        Terminal { shell, look, width, state }
+    }
+
+    /// The editor asks the terminal for its width, and not COLUMNS.
+    fn resize(&mut self) {
+        let line = format!(".shell stty cols {} rows 24", self.width);
+        assert_eq!(self.answer(&line).trim(), "");
+    }
+
+    /// Types keys and Enter; gives what the editor drew meanwhile.
+    fn enter(&mut self, keys: &str) -> String {
+        send(&mut self.shell, keys);
+        match self.look {
+            Look::Dumb => String::new(),
+            _ => self.shell.exp_string(LINE_TAKEN).expect("the line is taken"),
+        }
+    }
+
+    /// What is shown before a text, without colours.
+    fn until(&mut self, text: &str) -> String {
+        uncolored(&self.shell.exp_string(text).expect("it is shown")).replace("\r\n", "\n")
+    }
+
+    /// The lines between what is typed and the next prompt.
+    fn answer(&mut self, keys: &str) -> String {
+        self.enter(keys);
+        let mut said = self.until("swath> ");
+        said.truncate(said.rfind('\n').map_or(0, |at| at + 1));
+        said
+    }
+
+    /// Each answer has the parts between `…` in order, and is an error only if it says so.
+    fn check(&mut self, lines: &[(&str, &str)]) {
+        for &(keys, parts) in lines {
+            let said = self.answer(keys);
+            assert_eq!(said.contains("error:"), parts.contains("error:"), "{keys:?}: {said}");
+            let mut rest = said.as_str();
+            for part in parts.split('…') {
+                let found = rest.split_once(part);
+                rest = found.unwrap_or_else(|| panic!("{keys:?}: no {part:?} in {said}")).1;
+            }
+        }
+    }
+}
+
+/// Runs a session at 80 and 200 columns in each look; side by side, as rexpect mostly waits.
+fn in_terminals(
+    looks: &[Look],
+    prepare: impl Fn(&mut Command) + Sync,
+    session: impl Fn(&mut Terminal) + Sync,
+) {
+    let (prepare, session) = (&prepare, &session);
+    for width in [80, 200] {
+        std::thread::scope(|scope| {
+            for &look in looks {
+                let run = move || {
+                    let mut terminal = Terminal::open(look, width, prepare);
+                    session(&mut terminal);
+                    send(&mut terminal.shell, ".quit");
+                    terminal.shell.exp_eof().expect("the end");
+                };
+                let thread = std::thread::Builder::new().name(format!("{look:?} at {width}"));
+                thread.spawn_scoped(scope, run).expect("a thread");
+            }
+        });
+    }
+}
+
+fn press(shell: &mut PtySession, keys: &str) {
+    shell.send(keys).expect("takes keys");
+    shell.flush().expect("sent");
+}
+
+#[test]
+fn tab_completes_names_of_all_kinds_and_lists_them() {
+    const COMPLETED: &[(&str, &str)] = &[
+        ("CREATE VIEW harvest AS SELECT 6 * 7 AS apples;", ""),
+        ("SELE\t 6 * 7 WHE\t true;", " 42\n"),
+        ("FROM harv\t;", " 42\n"),
+        ("SELECT uppe\t'loud');", "LOUD"),
+        ("SHOW swath.reu\t;", "swath.reuse…off"),
+        // The cursor goes back before the glob.
+        (" FROM 'testdata/sales/*/*/*.csv' LIMIT 1;\x01SELECT amou\t", "amount…1 row"),
+        ("FROM 'testdata/sales' ORDER BY regi\t DESC LIMIT 1;", "west"),
+        ("FROM harvest orchard WHERE orch\t.\t > 0;", " 42\n"),
+        ("SELECT 6 * 7 AS product ORDER BY prod\t;", " 42\n"),
+        ("FROM harvest WHERE apls\t > 0;", " 42\n"),
+    ];
+    const LISTED: &[(&str, [&str; 2])] = &[
+        ("SELECT date_", ["date_part(part, expression)", "date_trunc(precision, expression)"]),
+        ("FROM 'testdata/sales' WHERE year = 202", ["2023", "2024"]),
+        ("FROM harvest ORDER BY apples ", ["DESC", "LIMIT"]),
+    ];
+    let with_store = |command: &mut Command| {
+        command.envs(super::objects::environment());
+    };
+    in_terminals(EDITING_LOOKS, with_store, |terminal| {
+        terminal.resize();
+        terminal.check(COMPLETED);
+        // Tab gives up on a store that is slow to answer.
+        let object = "FROM 's3://test/testdata/traps/zer\t\x15";
+        let is_found = (0..5)
+            .any(|_| ask(&mut terminal.shell, object, LINE_TAKEN).contains("traps/zeros.csv'"));
+        assert!(is_found);
+        for &(keys, offers) in LISTED {
+            let list = terminal.enter(&format!("{keys}\t\t\x15"));
+            assert!(offers.iter().all(|offer| list.contains(*offer)), "{keys}: {list:?}");
+            terminal.until("swath> ");
+        }
+    });
+}
+
+#[test]
+fn keys_move_within_a_statement() {
+    const EDITED: &[(&str, &str)] = &[
+        // Up, End, Down, End; Left twice and Right; Up into the history.
+        ("SELECT 10\n+ 2\x1b[A\x1b[F0\x1b[B\x1b[F3;", " 123\n"),
+        ("SELECT 13;\x1b[D\x1b[D2\x1b[C4", " 1234\n"),
+        ("\x1b[A\x1b[D5", " 12345\n"),
+        // Ctrl-A, Ctrl-K, Ctrl-Y; Ctrl-W, Alt-B, Ctrl-E.
+        ("6 * 7;\x01\x0bSELECT \x19", " 42\n"),
+        ("SELECT 7 wrong\x17\x1bb8 * \x05;", " 56\n"),
+        (".keys vi", ""),
+        ("SELECT 1 * 7\x1b0wcw9\x1bA;", " 63\n"),
+        ("wrong\x1bddiSELECT 19 * 9;\x1b0wx", " 81\n"),
+        (".keys emacs", ""),
+    ];
+    let session = |terminal: &mut Terminal| {
+        terminal.resize();
+        terminal.check(EDITED);
+        // The cursor has to go up only where the line was wrapped.
+        let drawn = terminal.enter(&format!("{}\x01\x0b", "x".repeat(90)));
+        assert_eq!(drawn.contains("\x1b[A"), terminal.width == 80, "{drawn:?}");
+        terminal.until("swath> ");
+    };
+    in_terminals(EDITING_LOOKS, |_| {}, session);
+}
+
+#[test]
+fn what_is_typed_is_coloured_to_suit_the_background() {
+    // Keys, the piece, its colour on black and on white.
+    const PIECES: &[(&str, &str, [&str; 2])] = &[
+        ("SELECT", "SELECT", ["1;94", "1;34"]),
+        ("abs(x)", "abs", ["96", "36"]),
+        ("x + 1.5", "1.5", ["95", "35"]),
+        ("x -- why", "-- why", ["90", "90"]),
+        ("(x", "(", ["1;91", "1;31"]),
+        ("x]", "]", ["1;91", "1;31"]),
+        ("'open", "'open", ["1;91", "1;31"]),
+        ("'shut'", "'shut'", ["92", "32"]),
+    ];
+    let (black, white) = ("rgb:0000/0000/0000", "rgb:ffff/ffff/ffff");
+    for (idx, (ink, paper)) in [(white, black), (black, white)].into_iter().enumerate() {
+        let state = tempfile::tempdir().expect("dir");
+        let command = command(state.path(), "xterm");
+        let mut shell = spawn_command(command, Some(60_000)).expect("a terminal");
+        // Before it is asked for: the shell does not wait as long as a busy machine may take.
+        press(&mut shell, &format!("\x1b]10;{ink}\x07\x1b]11;{paper}\x07\x1b[?62c"));
+        shell.exp_string("\x1b]11;?").expect("the question");
+        shell.exp_string("swath> ").expect("a prompt");
+        for &(keys, piece, codes) in PIECES {
+            let drawn = ask(&mut shell, &format!("{keys}\x15"), LINE_TAKEN);
+            let colored = format!("\x1b[{}m{piece}\x1b[0m", codes[idx]);
+            assert!(drawn.contains(&colored), "{keys} on {paper}: {drawn:?}");
+        }
+        let drawn = ask(&mut shell, "(x)\x15", LINE_TAKEN);
+        assert!(drawn.contains("(x)"), "partners have no colour: {drawn:?}");
+        send(&mut shell, ".quit");
+        shell.exp_eof().expect("the end");
+    }
+}
+
+#[test]
+fn statements_end_where_sql_says_and_errors_point_and_suggest() {
+    const LINES: &[(&str, &str)] = &[
+        ("SELECT 6 -- not yet;\n* /* nor;\nhere; */ 7;", " 42\n"),
+        ("SELECT length($$a;\nb$$ || $tag$$$;\n$tag$) * 11 AS n;", " 88\n"),
+        ("CREATE VIEW harvest AS SELECT 1 AS apples;", ""),
+        ("FROM harvets;", "error:…1 | FROM harvets;\n  |      ^^^^^^^\n…did you mean harvest?"),
+        ("SELECT appels FROM harvest;", "error:…did you mean `apples`?"),
+        ("SELECT uper('a');", "error:…did you mean upper?"),
+        ("FROM 'testdata/traps/zerso.csv';", "error:…did you mean 'testdata/traps/zeros.csv'?"),
+        ("SET swath.resue = 'on';", "error:…did you mean swath.reuse?"),
+        (
+            "FROM read_csv('testdata/tpch/nation.csv', types => {'n_name': 'INT'});",
+            "error:…--> testdata/tpch/nation.csv:2:3\n…2 | 0,ALGERIA,…\n  |   ^^^^^^^\n",
+        ),
+    ];
+    in_terminals(LOOKS, |_| {}, |terminal| terminal.check(LINES));
+}
+
+#[test]
+fn results_have_formats_times_and_notes() {
+    const NOTED: &[(&str, &str)] = &[
+        ("FROM read_csv('testdata/traps/ragged.csv', ragged => 'reject');", ""),
+        (".notes", "rejected: …ragged.csv: left out"),
+        (".timer on", ""),
+        ("SELECT 1;", "1 row\nTime: … s\n"),
+        (".timer off", ""),
+    ];
+    const MODES: &[(&str, &str)] = &[
+        ("box", "┌─…│     42 │ x       │\n└─"),
+        ("csv", "a,b\n42,x\n"),
+        ("tsv", "a\tb\n42\tx\n"),
+        ("json", "[{\"a\":42,\"b\":\"x\"}]\n"),
+        ("jsonl", "{\"a\":42,\"b\":\"x\"}\n"),
+        ("markdown", "| a | b |\n| ---: | --- |\n| 42 | x |\n"),
+        ("line", "a = 42\nb = x\n"),
+        ("html", "<tr><td>42</td><td>x</td></tr>\n"),
+        ("insert", "INSERT INTO … VALUES (42, 'x');\n"),
+        ("table", "\n     42 │ x\n1 row"),
+    ];
+    let session = |terminal: &mut Terminal| {
+        terminal.check(NOTED);
+        assert!(!terminal.answer("SELECT 6 * 7 AS a, 'x' AS b;").contains("Time:"));
+        for &(mode, shown) in MODES {
+            terminal.check(&[(format!(".mode {mode}").as_str(), ""), ("FROM _;", shown)]);
+        }
+    };
+    in_terminals(LOOKS, |_| {}, session);
+}
+
+#[test]
+fn results_are_drawn() {
+    const DRAWN: &[(&str, &str)] = &[
+        ("SELECT bar(3, 0, 4, 4) AS b, sparkline([1, 8, 4]) AS s;", " ███ … ▁█▄\n"),
+        // Least, most, distinct, mean, quartiles, count, share of NULLs, distribution.
+        (
+            "SUMMARIZE FROM (VALUES (10), (20), (20), (90), (NULL)) t(v);",
+            " 10… 90… 3… 35.0… 17.5… 20.0… 37.5… 5… 20.0… ▅█         ▅",
+        ),
+        ("SELECT v AS x, v * v AS y FROM range(5) t(v);", "5 rows"),
+        ("\\chart bar", "y by x\n0  0…\n1  1 █…\n4 16 █"),
+        (".chart histogram y", "rows by y\n0 ..  3 █…\n10 .. 0…\n15 .. 1 █"),
+    ];
+    let session = |terminal: &mut Terminal| {
+        terminal.check(DRAWN);
+        let width = terminal.width;
+        for (line, dots) in [(".chart scatter", 5..6), (".chart line", width - 10..2 * width)] {
+            let chart = terminal.answer(line);
+            let dot_count = chart.chars().filter(|c| ('\u{2801}'..='\u{28ff}').contains(c)).count();
+            assert!(dots.contains(&dot_count), "{line}: {chart}");
+            assert!(chart.lines().all(|row| row.chars().count() <= width), "{line}: {chart}");
+        }
+        for (name, mark) in [("chart.png", "PNG\r\n"), ("chart.html", "<body>\n<svg")] {
+            let path = terminal.state.path().join(name);
+            terminal.answer(&format!(".chart > {}", path.display()));
+            let bytes = std::fs::read(path).expect("drawn");
+            assert!(String::from_utf8_lossy(&bytes).contains(mark), "{name}");
+        }
+    };
+    in_terminals(LOOKS, |_| {}, session);
+}
+
+#[test]
+fn without_a_pager_the_shell_pages_by_itself() {
+    let no_programs = |command: &mut Command| {
+        command.env("PATH", "/nowhere");
+    };
+    in_terminals(LOOKS, no_programs, |terminal| {
+        terminal.check(&[(".mode csv", ""), (".pager on", "")]);
+        terminal.enter("FROM range(101, 200);");
+        // A dumb terminal cannot take a question back, and is given all rows.
+        if terminal.look != Look::Dumb {
+            for (last, key) in [("\n122\n", " "), ("\n145\n", "q")] {
+                let page = terminal.until("-- more");
+                assert!(page.ends_with(last), "{page}");
+                press(&mut terminal.shell, key);
+            }
+        }
+        let rest = terminal.until("swath> ");
+        assert_eq!(rest.contains("\n199\n"), terminal.look == Look::Dumb, "{rest}");
+    });
+}
+
+#[test]
+fn a_watched_statement_answers_again_after_a_change() {
+    let session = |terminal: &mut Terminal| {
+        let folder = terminal.state.path().to_path_buf();
+        std::fs::write(folder.join("a.csv"), "n\n4000\n").expect("written");
+        std::fs::write(folder.join("b.new"), "n\n321\n").expect("written");
+        terminal.enter(&format!(".watch 100ms SELECT sum(n) FROM '{}/*.csv'", folder.display()));
+        terminal.until(" 4000");
+        std::fs::rename(folder.join("b.new"), folder.join("b.csv")).expect("renamed");
+        terminal.until(" 4321");
+        terminal.shell.send_control('c').expect("interrupts");
+        terminal.until("swath> ");
+    };
+    in_terminals(LOOKS, |_| {}, session);
+}
+
+#[test]
+fn the_prompt_names_the_cluster_that_statements_run_on() {
+    let address = super::cluster::address().trim_start_matches("df://");
+    let session = |terminal: &mut Terminal| {
+        terminal.enter(&format!(".connect {address}"));
+        terminal.until("statements run on ");
+        let said = terminal.until("swath> ");
+        assert!(said.ends_with(&format!("{address} ")), "{said}");
+        terminal.check(&[("SELECT sum(n) * 14 FROM 'testdata/traps/zeros.csv';", " 42\n")]);
+        terminal.enter(".connect off");
+        terminal.until("statements run here");
+        assert!(!terminal.until("swath> ").contains(address));
+    };
+    in_terminals(LOOKS, |_| {}, session);
+}
+
+#[test]
+fn a_big_scan_is_announced_and_shows_its_progress() {
+    // One file under many names: the zeros of a sparse one are no CSV.
+    let folder = tempfile::tempdir().expect("dir");
+    let (file, big) = (folder.path().join("rows"), folder.path().join("big"));
+    let rows = format!("1,{}\n", "x".repeat(997)).repeat(32_000);
+    std::fs::write(&file, format!("n,text\n{rows}")).expect("written");
+    for part in 0..32 {
+        let partition = big.join(format!("part={part}"));
+        std::fs::create_dir_all(&partition).expect("made");
+        std::fs::hard_link(&file, partition.join("rows.csv")).expect("linked");
+    }
+    let endless = format!(
+        "SELECT count(*) FROM '{}', range(100000000000) t(v) WHERE (n + v) % 7 = 8;",
+        big.display()
+    );
+    let session = |terminal: &mut Terminal| {
+        terminal.enter(&endless);
+        terminal.until("reading ");
+        let scan = terminal.until("\r\n");
+        let parts = ["32 files", "32 partitions", "1.02 GB"];
+        assert!(parts.iter().all(|part| scan.contains(*part)), "{scan}");
+        if terminal.look != Look::Dumb {
+            terminal.until("\r\x1b[K");
+            let bar = terminal.until("\r\x1b[K");
+            assert!(bar.contains('%') && bar.chars().count() < terminal.width, "{bar}");
+        }
+        terminal.shell.send_control('c').expect("interrupts");
+        terminal.until("interrupted");
+        terminal.until("swath> ");
+    };
+    in_terminals(LOOKS, |_| {}, session);
+}
+
+#[test]
+fn limits_stop_the_statement_and_not_the_shell() {
+    const LIMITS: &[(&str, &str, &str)] = &[
+        ("--max-scan-bytes=1kB", "FROM 'testdata/sales';", "error:…1.00 kB is allowed"),
+        (
+            "--timeout=50ms",
+            "SELECT count(*) FROM range(100000000000) t(v) WHERE v % 7 = 8;",
+            "error: the time limit is reached…--timeout",
+        ),
+    ];
+    for &(flag, sql, refusal) in LIMITS {
+        let limited = |command: &mut Command| {
+            command.arg(flag);
+        };
+        in_terminals(LOOKS, limited, |terminal| terminal.check(&[(sql, refusal)]));
+    }
 }

@@ -80,6 +80,7 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     }
     let sql_from_stdin = !args.has_statement() && !std::io::stdin().is_terminal();
     let engine = engine(args, sql_from_stdin).map_err(shown)?;
+    let _sweep = Sweep(&engine);
     if let Some(Task::Watch(sql)) = &task {
         let every = crate::units::parse_duration(&args.every).map_err(shown)?;
         if args.output.is_some() {
@@ -97,6 +98,15 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     }
     let files = Files { history: history_path(), rc: rc_path().filter(|_| !args.no_rc) };
     crate::shell::run(&engine, settings.clone(), &interrupt, &files).map_err(shown)
+}
+
+/// Deletes what was spilled when the program ends: a statement that did not stop keeps the engine from doing so.
+struct Sweep<'a>(&'a Engine);
+
+impl Drop for Sweep<'_> {
+    fn drop(&mut self) {
+        crate::exec::limits::remove_spilled(self.0.spill_path());
+    }
 }
 
 /// `swath cache stats` and `swath cache clear`.
@@ -220,7 +230,8 @@ fn report(args: &Args) -> Report {
         quiet: args.quiet,
         timer: args.timer,
         progress: match args.progress {
-            ProgressArg::Auto if terminal && !is_dumb() => ProgressForm::Bar,
+            ProgressArg::Auto if terminal && is_dumb() => ProgressForm::Announcement,
+            ProgressArg::Auto if terminal => ProgressForm::Bar,
             ProgressArg::Json => ProgressForm::Json,
             ProgressArg::Auto | ProgressArg::Never => ProgressForm::Off,
         },

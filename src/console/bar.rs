@@ -22,6 +22,8 @@ pub(crate) enum ProgressForm {
     /// Not at all.
     #[default]
     Off,
+    /// Only that a large scan begins: for terminals that cannot write over a line.
+    Announcement,
     /// One line that is written over.
     Bar,
     /// One JSON object each second.
@@ -74,7 +76,7 @@ fn show(form: ProgressForm, handle: &Handle, stopped: &Receiver<()>) {
         let Some(progress) = handle.progress() else { continue };
         if !is_announced {
             is_announced = true;
-            if form == ProgressForm::Bar && progress.bytes_total >= LARGE_LEN_BYTES {
+            if form != ProgressForm::Json && progress.bytes_total >= LARGE_LEN_BYTES {
                 write_stderr(&format!("reading {}\n", progress.scan()));
             }
         }
@@ -92,11 +94,15 @@ fn show(form: ProgressForm, handle: &Handle, stopped: &Receiver<()>) {
             ProgressForm::Bar => {
                 // Windows change their size.
                 let width = terminal_width().unwrap_or(80).saturating_sub(1);
-                let line: String = progress.to_string().chars().take(width).collect();
+                let mut line = progress.to_string();
+                // Two blanks part what it says.
+                while line.chars().count() > width {
+                    line.truncate(line.rfind("  ").unwrap_or(0));
+                }
                 write_stderr(&format!("\r\x1b[K{line}"));
                 is_drawn = true;
             }
-            ProgressForm::Off => {}
+            ProgressForm::Off | ProgressForm::Announcement => {}
         }
     }
     if is_drawn {

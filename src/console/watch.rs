@@ -97,7 +97,8 @@ fn screen(answer: &Answer, settings: &Settings) -> String {
     let table = Table::of(answer.schema(), answer.batches(), &options);
     let now = chrono::DateTime::<chrono::Utc>::from(std::time::SystemTime::now());
     let now = now.format("%H:%M:%S");
-    format!("\x1b[H\x1b[2J{table}\n{}as of {now} UTC; Ctrl-C ends it\n", notes.concat())
+    let clear = if super::pager::is_dumb() { "\n" } else { "\x1b[H\x1b[2J" };
+    format!("{clear}{table}\n{}as of {now} UTC; Ctrl-C ends it\n", notes.concat())
 }
 
 /// One JSON object: the rows, and what is to be known about them.

@@ -31,7 +31,7 @@ use crate::units::show_seconds;
 
 /// How long planning may take unless the session says otherwise; debug builds are slower.
 pub(super) const LIMIT_DEFAULT: Duration =
-    Duration::from_millis(if cfg!(debug_assertions) { 30_000 } else { 1_900 });
+    Duration::from_millis(if cfg!(debug_assertions) { 30_000 } else { 1_500 });
 /// What is asked to stop and can, does so in this time.
 pub(super) const GRACE: Duration = Duration::from_millis(100);
 

@@ -275,6 +275,12 @@ impl Target {
         is_stdout(&self.path)
     }
 
+    /// Whether rows are out as soon as they are written.
+    pub(super) fn is_pipe(&self) -> bool {
+        self.is_stdout()
+            || self.path.metadata().is_ok_and(|there| !there.is_file() && !there.is_dir())
+    }
+
     /// Whether rows get the columns of a folder.
     pub(super) fn has_columns(&self) -> bool {
         self.folder.as_ref().is_some_and(|folder| folder.columns.is_some())

@@ -338,6 +338,11 @@ impl Engine {
         EngineBuilder::default()
     }
 
+    /// Where it spills.
+    pub(crate) fn spill_path(&self) -> &std::path::Path {
+        self.inner.spill_folder.path()
+    }
+
     /// A new session with tables and views of its own, on the same threads and limits.
     pub fn session(&self) -> Session {
         Session::new(Arc::clone(&self.inner))

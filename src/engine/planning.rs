@@ -56,6 +56,7 @@ use crate::plan::parse::ExplainView;
 use crate::plan::place::WrittenCasts;
 use crate::plan::prepared::PreparedAction;
 use crate::plan::rules::frugal::{frugal, whole_sorts};
+use crate::plan::rules::window_texts::{self, Windows};
 use crate::plan::sugar::Lookups;
 use crate::units::unique_names;
 
@@ -395,6 +396,10 @@ impl Session {
         if is_own && !attempt.is_frugal {
             let shared = with_shared_aggregates(&state, logical).await;
             logical = shared.map_err(not_decorrelated)?;
+        }
+        if is_own {
+            let which = if attempt.is_frugal { Windows::Any } else { Windows::OverAllRows };
+            logical = window_texts::copied(logical, which)?;
         }
         let mut physical = state.query_planner().create_physical_plan(&logical, &state).await;
         if physical.as_ref().is_err_and(is_unmet) {

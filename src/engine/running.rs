@@ -38,6 +38,8 @@ pub(super) struct Attempt {
     pub(super) sorts_joins: bool,
     /// Whether the plan is one for little memory.
     pub(super) is_frugal: bool,
+    /// Whether rows have gone where they cannot be taken back.
+    pub(super) has_given_rows: bool,
     /// Bounds the time of planning.
     pub(super) clock: Clock,
     /// Where it runs.
@@ -58,6 +60,7 @@ impl Default for Attempt {
             started: std::time::Instant::now(),
             sorts_joins: false,
             is_frugal: false,
+            has_given_rows: false,
             clock: Clock::new(clock::LIMIT_DEFAULT, Handle::default()),
             remote: Remote::default(),
             casts: WrittenCasts::default(),
@@ -170,14 +173,22 @@ pub(super) async fn does_not_stop(cancel: &Handle, deadline: Option<Instant>) ->
 
 /// Waits until the process holds far more memory than the limit for all of it: no operator counts what expressions build.
 pub(super) async fn outgrown(engine: &EngineBuilder) -> Error {
+    // What the program itself takes, and what operators count too late.
+    holds_more(engine, |limit| limit / 3 + (150 << 20)).await
+}
+
+/// Waits until the process holds so much that a frugal plan had better take over: lists and windows count too little.
+pub(super) async fn outgrowing(engine: &EngineBuilder) -> Error {
+    holds_more(engine, |limit| limit / 8 + (24 << 20)).await
+}
+
+async fn holds_more(engine: &EngineBuilder, beside_bytes: fn(usize) -> usize) -> Error {
     const LOOKED_AT_EVERY: Duration = Duration::from_millis(20);
-    /// What the program itself takes, and what operators count too late.
-    const BESIDE_BYTES: usize = 150 << 20;
     // Most statements end before that, and need not know.
     tokio::time::sleep(LOOKED_AT_EVERY).await;
     let limit = engine.process_bytes();
     while let Some((limit, held)) = limit.zip(held_bytes()) {
-        if held > limit + limit / 3 + BESIDE_BYTES {
+        if held > limit + beside_bytes(limit) {
             let (held, limit) = (show_bytes(held as u64), show_bytes(limit as u64));
             let message =
                 format!("the memory limit is reached: the statement has taken {held}, not {limit}");

@@ -28,12 +28,12 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use super::answer::{Answer, AnswerKind, AnswerStream, Handle, Message, Running};
-use super::clock::Clock;
+use super::clock::{self, Clock};
 use super::engine::{Inner, done};
 use super::params::Params;
 use super::remote::Remote;
 use super::running::{
-    Attempt, bounded, does_not_stop, guarded, outgrown, pump, relabel, stop, watch_over,
+    Attempt, bounded, does_not_stop, guarded, outgrowing, outgrown, pump, relabel, stop, watch_over,
 };
 use super::settings::Settings;
 use super::watch::Watch;
@@ -192,6 +192,7 @@ impl Session {
     /// # Errors
     /// When the text is not SQL, or uses a clause that is not supported.
     pub fn parse(&self, sql: &str) -> Result<Vec<Statement>> {
+        plan::parse::check_len(sql, self.settings().planning_limit)?;
         plan::parse::with_stack(|| {
             let statements = plan::parse::parse(sql)?;
             for parsed in &statements {
@@ -459,6 +460,9 @@ impl Session {
                 Ok(Ok(stream)) => return Ok(stream),
                 Ok(Err(error)) | Err(error) => error,
             };
+            if attempt.has_given_rows {
+                return Err(attempt.located(error, &self.shared.engine).await);
+            }
             if seen.sees_more_after(&error) {
                 continue;
             }
@@ -466,6 +470,9 @@ impl Session {
             if error.is_short_of_memory() && !sorts_joins && !reads_stdin(&attempt.sources) {
                 sorts_joins = is_frugal || error.is_of_a_join();
                 is_frugal = true;
+                // A plan holds the tables of its joins, and tasks take a moment to notice that they are given up.
+                attempt.cancel.watch(None);
+                tokio::time::sleep(clock::GRACE).await;
                 continue;
             }
             if error.is_passing() && change_count < CHANGES_MAX && !reads_stdin(&attempt.sources) {
@@ -564,14 +571,33 @@ impl Session {
         }));
         let schema = Arc::clone(&planned.schema);
         let placed = attempt.remote.placed(physical, &attempt.notes, &elsewhere).await?;
-        let mut batches = execute_stream(placed, context)?.map(move |batch| {
+        let mut batches = execute_stream(placed, context)?.fuse().map(move |batch| {
             let batch = batch.map_err(Error::from)?;
             relabel(&batch, &schema)
         });
+        let may_begin_anew = !attempt.is_frugal && !reads_stdin(&attempt.sources);
+        let engine = Arc::clone(&self.shared.engine);
+        let first = futures::stream::once(async move {
+            let first = tokio::select! {
+                biased;
+                first = batches.next() => first,
+                error = outgrowing(&engine.options), if may_begin_anew => Some(Err(error)),
+            };
+            futures::stream::iter(first).chain(batches)
+        });
+        let mut batches = first.flatten().boxed();
         if let Some(target) = planned.target {
             // Nothing is out before the file is whole, so that any error can still be cured.
             // Rows in a pipe are the answer: no count follows them.
             let kind = if target.is_stdout() { AnswerKind::Done } else { planned.kind };
+            let mut batches = batches.peekable();
+            if target.is_pipe() {
+                // It would get its header before any row.
+                if let Some(Err(error)) = std::pin::Pin::new(&mut batches).peek().await {
+                    return Err(error.clone());
+                }
+                attempt.has_given_rows = true;
+            }
             let written = target.write(planned.schema, &attempt.notes, batches).await?;
             self.shared.engine.keep_what_was_learned();
             let schema = written.schema();

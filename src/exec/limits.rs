@@ -194,8 +194,19 @@ impl SpillFolder {
 
 impl Drop for SpillFolder {
     fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.path);
+        remove_spilled(&self.path);
     }
+}
+
+/// Deletes a folder into which threads that were given up may still spill.
+pub(crate) fn remove_spilled(folder: &Path) {
+    // Under another name it gets no more files, and is still swept if this process is killed.
+    let aside = folder.with_added_extension("gone");
+    let _ = std::fs::remove_dir_all(if std::fs::rename(folder, &aside).is_ok() {
+        &aside
+    } else {
+        folder
+    });
 }
 
 /// Deletes what processes that are no more have left behind: those that were killed. Who lives holds a lock, which

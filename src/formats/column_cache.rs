@@ -62,8 +62,9 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    /// Columns of files that were decoded in all rows.
-    seen: HashMap<String, HashSet<String>>,
+    /// Columns of files that were decoded in all rows of a piece, and for which dataset first: its other pieces are
+    /// no second pass.
+    seen: HashMap<String, HashMap<String, u64>>,
     /// What was read of Parquet files: where each stretch begins and ends.
     read: HashMap<String, BTreeMap<u64, u64>>,
     pieces: HashMap<String, Piece>,
@@ -301,7 +302,10 @@ impl CacheRequest {
         let has_seen = || {
             let state = self.cache.state();
             let seen = state.seen.get(&self.reading);
-            seen.is_some_and(|seen| self.columns.iter().all(|column| seen.contains(column)))
+            let first = |column| seen?.get(column);
+            self.columns
+                .iter()
+                .all(|column| first(column).is_some_and(|id| *id != self.request.dataset))
         };
         let keeps = (self.is_known || has_seen()) && self.cache.has_room(self.len_bytes);
         let pass = keeps.then(|| self.cache.begin(self.columns.len()));
@@ -326,7 +330,10 @@ impl CacheRequest {
         if state.seen.len() >= SEEN_MAX {
             state.seen.clear();
         }
-        state.seen.entry(self.reading.clone()).or_default().extend(self.columns.iter().cloned());
+        let seen = state.seen.entry(self.reading.clone()).or_default();
+        for column in &self.columns {
+            seen.entry(column.clone()).or_insert(self.request.dataset);
+        }
     }
 
     /// Takes what a pass has held into the cache, but for columns that are there.

@@ -1,6 +1,7 @@
 //! Parsing: text into statements, with the place of a mistake.
 
 use std::ops::ControlFlow;
+use std::time::Duration;
 
 use datafusion::common::format::ExplainStatementOptions;
 use datafusion::error::DataFusionError;
@@ -18,7 +19,8 @@ use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Toke
 use super::dialect::SwathDialect;
 use super::place::Offsets;
 use super::respell::{Respelled, respell};
-use crate::error::{Error, Place, Result};
+use crate::error::{Error, ErrorKind, Place, Result};
+use crate::units::show_count;
 
 /// Expressions nested deeper than this are refused before they can exhaust the stack.
 const DEPTH_MAX: usize = 200;
@@ -79,6 +81,35 @@ pub(crate) fn parse(sql: &str) -> Result<Vec<Parsed>> {
             all.iter_mut().for_each(|parsed| finish(&mut parsed.statement, has_arrows));
             all
         })
+}
+
+/// Refuses a statement that could not be planned in so much time, before its tokens take a thousand times its memory.
+///
+/// # Errors
+/// When there are too many words and signs between two semicolons; a text in quotes is one.
+pub(crate) fn check_len(sql: &str, planning_limit: Duration) -> Result<()> {
+    const WORDS_PER_SECOND: f64 = 200_000.0;
+    /// What only parts words makes no node of a tree, and counts so much less.
+    const WORD_WEIGHT: usize = 4;
+    let words_max = (planning_limit.as_secs_f64().max(1.0) * WORDS_PER_SECOND) as usize;
+    let is_letter =
+        |byte: &u8| byte.is_ascii_alphanumeric() || b"_.".contains(byte) || !byte.is_ascii();
+    let weight = |token: &[u8]| if b" \t\r\n,)".contains(&token[0]) { 1 } else { WORD_WEIGHT };
+    for statement in sql.split(';') {
+        let unquoted = statement.split('\'').step_by(2).map(str::as_bytes);
+        let tokens = unquoted
+            .flat_map(|part| part.chunk_by(|a, b| is_letter(a) && is_letter(b)).chain([&b"'"[..]]));
+        if tokens.map(weight).sum::<usize>() / WORD_WEIGHT > words_max {
+            let message = format!(
+                "a statement has more than {} words and signs",
+                show_count(words_max as u64)
+            );
+            return Err(Error::new(ErrorKind::Limit, message)
+                .hint("put its values into a file: FROM 'values.csv'")
+                .hint("or allow more, in the shell or by an earlier call: SET swath.planning_limit = '1min'"));
+        }
+    }
+    Ok(())
 }
 
 fn finish(mut statement: &mut Statement, has_arrows: bool) {

@@ -525,7 +525,11 @@ fn report_short_years(
             continue;
         }
         let values: Vec<&str> = values_of(records, idx).collect();
-        if values.is_empty() || values.iter().any(|v| v.len() > "31-Dec-99 12:00:00 PM".len()) {
+        let may_be_one = |value: &&str| {
+            value.len() <= "31-Dec-99 12:00:00 PM".len()
+                && value.starts_with(|c: char| c.is_ascii_digit())
+        };
+        if values.is_empty() || !values.iter().all(may_be_one) {
             continue;
         }
         let formats = TIMES.iter().flat_map(|time| DATES.map(|date| format!("{date}{time}")));

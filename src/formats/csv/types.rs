@@ -207,7 +207,10 @@ impl Evidence {
         }
         let mut orders = 0;
         let mut is_date = false;
-        for order in DateOrder::ALL {
+        // Most values are no dates, which all but the user's own show by two marks behind a first digit.
+        let mut marks = text.iter().filter(|byte| !byte.is_ascii_digit());
+        let may_be_one = text.first().is_some_and(u8::is_ascii_digit) && marks.nth(1).is_some();
+        for &order in if may_be_one { &DateOrder::ALL[..] } else { &[DateOrder::Given] } {
             if notation.date(text, order).is_some() {
                 orders |= order.mask();
                 is_date = true;

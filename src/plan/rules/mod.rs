@@ -39,6 +39,7 @@
 //! | `texts_once` * | physical | patterns and the like are decided once for texts that come again |
 //! | `timestamp_texts` | analyser | timestamps are texts as SQL writes them, and texts to the minute are timestamps |
 //! | `unambiguous_filters` | physical | a filter is not pushed to another column of the same name |
+//! | `window_texts` * | behind the logical ones | a window does not hold on to all texts that have passed it |
 //! | `zones` | analyser | instants are in the session's zone; casts between them and times without one keep its offset |
 
 use std::sync::Arc;
@@ -94,6 +95,7 @@ pub(crate) mod sound_keys;
 pub(crate) mod texts_once;
 pub(crate) mod timestamp_texts;
 pub(crate) mod unambiguous_filters;
+pub(crate) mod window_texts;
 pub(crate) mod zones;
 
 /// DataFusion's rules with ours around its coercion of types.

@@ -230,6 +230,7 @@ impl TextBuilder {
 /// Whether two long texts of one length are equal; short ones by their two ends, without a call.
 #[inline(always)]
 fn are_same(one: &[u8], other: &[u8]) -> bool {
+    #[inline(always)]
     fn by_ends<const N: usize>(one: &[u8], other: &[u8]) -> bool {
         one.first_chunk::<N>() == other.first_chunk::<N>()
             && one.last_chunk::<N>() == other.last_chunk::<N>()
