@@ -641,3 +641,15 @@ fn a_box_of_many_rows_goes_out_as_they_come() {
     let run = swath(&["--format", "box", "SELECT 1 // (value - 29999) FROM range(30000)"]);
     assert!(run.code == 3 && run.stdout.lines().count() > 10_000);
 }
+
+/// A value that widens its column comes when rows are in the pipe already.
+#[test]
+fn a_copy_into_a_pipe_gives_no_row_twice() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("late.csv");
+    let row = |row| if row == 60_000 { "odd,1\n".to_string() } else { format!("{row},1\n") };
+    std::fs::write(&path, format!("a,b\n{}", (0..150_000).map(row).collect::<String>()))
+        .expect("written");
+    let run = swath(&[&format!("COPY (FROM '{}') TO '/dev/stdout'", path.display())]);
+    assert_eq!((run.code, run.stdout.matches("\n7,1\n").count()), (3, 1), "{}", run.stderr);
+}

@@ -178,3 +178,17 @@ fn memory_is_given_back_to_statements() {
     assert!(answer.contains("599999"), "{answer}");
     assert!(in_memory(session, &sql) > 0);
 }
+
+/// Pieces that come late are of the same pass as those before them.
+#[test]
+fn a_first_pass_in_pieces_keeps_nothing() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("long.csv");
+    let rows = format!("1,{}\n", "x".repeat(997)).repeat(48_000);
+    fs::write(&path, format!("n,text\n{rows}")).expect("written");
+    age(&path, 60);
+    let engine = Engine::builder().threads(2).build().expect("opens");
+    let sql = format!("SELECT sum(n) FROM '{}'", path.display());
+    let from_memory = [(); 3].map(|()| ask(engine.default_session(), &sql).1 > 0);
+    assert_eq!(from_memory, [false, false, true]);
+}

@@ -116,7 +116,7 @@ fn the_library_reads_no_environment_and_no_terminal() {
 #[test]
 fn one_folder_has_all_unsafe_code() {
     const SCANNER: &str = "src/formats/csv/scan";
-    // Sets an option of the allocator.
+    // Says how memory is to be held.
     const PROGRAM: &str = "src/main.rs";
     let unsafe_files: Vec<_> = sources(Path::new("src"))
         .into_iter()

@@ -446,3 +446,13 @@ fn a_broken_file_in_a_pruned_partition_is_not_an_error() {
     let error = engine.query(&format!("SELECT id FROM '{root}'")).expect_err("not pruned");
     assert!(error.to_string().contains("k=2/file"), "{error}");
 }
+
+#[test]
+fn a_statement_of_too_many_words_is_not_even_parsed() {
+    let session = engine(1).session();
+    session.query("SET swath.planning_limit = '1s'").expect("set");
+    let words = "a, ".repeat(200_000);
+    let error = session.parse(&format!("SELECT {words}")).expect_err("too long");
+    assert!(error.message().contains("more than 200,000 words"), "{error}");
+    assert!(session.parse(&format!("SELECT '{words}'")).is_ok());
+}

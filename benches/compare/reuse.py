@@ -44,25 +44,30 @@ def main():
     parser.add_argument("--repeat", type=int, default=7)
     asked = parser.parse_args()
     folder = pathlib.Path(tempfile.gettempdir(), f"swath-reuse-{asked.rows}")
-    os.environ["XDG_CACHE_HOME"] = cache = str(folder / "cache")
     make(asked.swath, folder, asked.rows)
     new = folder / "days/new.csv"
     print("| question | without, seconds | first run with `--reuse` | one file added |\n|---|---|---|---|")
     for name, (key, values) in QUESTIONS.items():
         sql = f"SELECT {key}, {values} FROM '{folder}/days' GROUP BY 1 ORDER BY 1"
-        ask = lambda flag: engines.process([asked.swath, flag, sql])[:2]  # noqa: E731
+
+        def ask(way):
+            os.environ["XDG_CACHE_HOME"] = str(folder / "cache" / way)
+            return engines.process([asked.swath, *(["--reuse"] if way == "on" else []), sql])[:2]
+
         rounds = []
-        for _ in range(asked.repeat):
+        for number in range(asked.repeat):
             new.unlink(missing_ok=True)
-            shutil.rmtree(cache, ignore_errors=True)
-            (without, expected), (first, found) = ask("--no-cache"), ask("--reuse")
+            shutil.rmtree(folder / "cache", ignore_errors=True)
+            # Each with an empty cache of its own, and first by turns.
+            runs = {way: ask(way) for way in ["off", "on"][:: 1 if number % 2 else -1]}
+            (without, expected), (first, found) = runs["off"], runs["on"]
             assert found == expected
             os.link(folder / "new.csv", new)
             # Of a file that has just changed nothing would be kept.
             time.sleep(0.2)
-            added, found = ask("--reuse")
+            added, found = ask("on")
             rounds.append((without, first / without, added / without))
-        assert found == ask("--no-cache")[1]
+        assert found == ask("off")[1]
         print(f"| {name} | " + " | ".join(f"{statistics.median(column):.3f}" for column in zip(*rounds)) + " |", flush=True)
 
 

@@ -31,7 +31,7 @@ use crate::units::show_seconds;
 
 /// How long planning may take unless the session says otherwise; debug builds are slower.
 pub(super) const LIMIT_DEFAULT: Duration =
-    Duration::from_millis(if cfg!(debug_assertions) { 30_000 } else { 1_500 });
+    Duration::from_millis(if cfg!(debug_assertions) { 30_000 } else { 1_700 });
 /// What is asked to stop and can, does so in this time.
 pub(super) const GRACE: Duration = Duration::from_millis(100);
 
@@ -67,6 +67,12 @@ struct Start {
 impl Start {
     fn now() -> Self {
         Start { at: Instant::now(), worked: worked() }
+    }
+
+    /// Later by the time that has passed since a pause began.
+    fn without(self, pause: Start) -> Self {
+        let later = || Some(self.worked? + worked()?.saturating_sub(pause.worked?));
+        Start { at: self.at + pause.at.elapsed(), worked: later() }
     }
 
     /// How much is left of a limit, at least; zero if it is over.
@@ -125,7 +131,8 @@ impl Clock {
 
     /// Lets it stand still until the guard is dropped, if it runs.
     pub(super) fn pause(&self) -> Paused<'_> {
-        Paused(self, matches!(self.turn(Hand::Still), Hand::Since(_)))
+        let Hand::Since(start) = self.turn(Hand::Still) else { return Paused(self, None) };
+        Paused(self, Some((start, Start::now())))
     }
 
     /// Fails when the time is up, the statement was given up, or the user wants no more.
@@ -220,12 +227,12 @@ impl Drop for Running<'_> {
 }
 
 /// Lets a clock go on when dropped.
-pub(super) struct Paused<'a>(&'a Clock, bool);
+pub(super) struct Paused<'a>(&'a Clock, Option<(Start, Start)>);
 
 impl Drop for Paused<'_> {
     fn drop(&mut self) {
-        if self.1 {
-            self.0.turn(Hand::Since(Start::now()));
+        if let Some((start, pause)) = self.1 {
+            self.0.turn(Hand::Since(start.without(pause)));
         }
     }
 }

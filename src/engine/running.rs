@@ -23,6 +23,8 @@ use crate::plan::bind::Source;
 use crate::plan::place::WrittenCasts;
 use crate::units::show_bytes;
 
+type Batches = futures::stream::BoxStream<'static, Result<RecordBatch>>;
+
 /// What goes with one attempt to run a statement.
 #[derive(Debug, Clone)]
 pub(super) struct Attempt {
@@ -177,9 +179,26 @@ pub(super) async fn outgrown(engine: &EngineBuilder) -> Error {
     holds_more(engine, |limit| limit / 3 + (150 << 20)).await
 }
 
-/// Waits until the process holds so much that a frugal plan had better take over: lists and windows count too little.
-pub(super) async fn outgrowing(engine: &EngineBuilder) -> Error {
-    holds_more(engine, |limit| limit / 8 + (24 << 20)).await
+/// The same batches, or an error if the process comes to hold so much before the first that a frugal plan had better take
+/// over: lists and windows count too little.
+pub(super) fn unless_outgrowing(batches: Batches, engine: &Inner) -> Batches {
+    let ((mut alarm, heard), options) = (oneshot::channel(), engine.options.clone());
+    drop(engine.workers.wait(async move {
+        tokio::select! {
+            () = alarm.closed() => {}
+            error = holds_more(&options, |limit| limit / 8 + (8 << 20)) => drop(alarm.send(error)),
+        }
+    }));
+    let mut batches = batches.fuse();
+    let all = async move {
+        let first = tokio::select! {
+            biased;
+            Ok(error) = heard => Some(Err(error)),
+            first = batches.next() => first,
+        };
+        futures::stream::iter(first).chain(batches)
+    };
+    all.flatten_stream().boxed()
 }
 
 async fn holds_more(engine: &EngineBuilder, beside_bytes: fn(usize) -> usize) -> Error {

@@ -16,6 +16,7 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::Schema;
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
+use datafusion::datasource::sink::DataSinkExec;
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::{Documentation, ScalarUDF};
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
@@ -33,7 +34,8 @@ use super::engine::{Inner, done};
 use super::params::Params;
 use super::remote::Remote;
 use super::running::{
-    Attempt, bounded, does_not_stop, guarded, outgrowing, outgrown, pump, relabel, stop, watch_over,
+    Attempt, bounded, does_not_stop, guarded, outgrown, pump, relabel, stop, unless_outgrowing,
+    watch_over,
 };
 use super::settings::Settings;
 use super::watch::Watch;
@@ -571,21 +573,16 @@ impl Session {
         }));
         let schema = Arc::clone(&planned.schema);
         let placed = attempt.remote.placed(physical, &attempt.notes, &elsewhere).await?;
-        let mut batches = execute_stream(placed, context)?.fuse().map(move |batch| {
+        let may_begin_anew =
+            !attempt.is_frugal && !reads_stdin(&attempt.sources) && !placed.is::<DataSinkExec>();
+        let batches = execute_stream(placed, context)?.map(move |batch| {
             let batch = batch.map_err(Error::from)?;
             relabel(&batch, &schema)
         });
-        let may_begin_anew = !attempt.is_frugal && !reads_stdin(&attempt.sources);
-        let engine = Arc::clone(&self.shared.engine);
-        let first = futures::stream::once(async move {
-            let first = tokio::select! {
-                biased;
-                first = batches.next() => first,
-                error = outgrowing(&engine.options), if may_begin_anew => Some(Err(error)),
-            };
-            futures::stream::iter(first).chain(batches)
-        });
-        let mut batches = first.flatten().boxed();
+        let mut batches = match may_begin_anew {
+            true => unless_outgrowing(batches.boxed(), &self.shared.engine),
+            false => batches.boxed(),
+        };
         if let Some(target) = planned.target {
             // Nothing is out before the file is whole, so that any error can still be cured.
             // Rows in a pipe are the answer: no count follows them.

@@ -38,7 +38,7 @@ const STATE_LEN_MAX_BYTES: usize = 64 << 20;
 /// After so many files whose states were too large a task reads the others as if nothing were to be kept.
 const REFUSED_MAX: usize = 2;
 /// Files are bundled until they are so many times as long as their states.
-const BUNDLE_LEN_FACTOR: u64 = 200;
+const BUNDLE_LEN_FACTOR: u64 = 1000;
 /// So many bundles that are much shorter, as those of files that came one by one, are kept as one more.
 const SHORT_BUNDLES_MAX: usize = 8;
 /// Fast rather than small.

@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, ArrowPrimitiveType, BooleanBuilder, Date32Builder, Decimal128Builder,
-    Float64Builder, Int64Builder, PrimitiveBuilder, StringArray,
+    Array, ArrayRef, BooleanBuilder, Date32Builder, Decimal128Builder, Float64Builder,
+    Int64Builder, StringArray,
 };
 use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
@@ -100,32 +100,6 @@ impl Values {
     }
 }
 
-/// Appends what `read` makes of fields, and returns the record of the first that it does not take.
-///
-/// Values wait on the stack: a builder keeps its lengths in memory, where each value would wait for the one before.
-#[inline(never)]
-fn push_all<T: ArrowPrimitiveType>(
-    builder: &mut PrimitiveBuilder<T>,
-    fields: &ColumnFields<'_>,
-    records: &mut (impl Iterator<Item = usize> + Clone),
-    read: impl Fn(usize, usize) -> Option<T::Native>,
-) -> Option<usize> {
-    let (mut values, mut rest) = ([T::Native::default(); 32], records.clone());
-    loop {
-        for count in 0..values.len() {
-            let record = rest.next();
-            let bounds = record.map(|record| fields.bounds(record));
-            let Some(value) = bounds.and_then(|(start, end)| read(start, end)) else {
-                builder.append_slice(&values[..count]);
-                *records = rest;
-                return record;
-            };
-            values[count] = value;
-        }
-        builder.append_slice(&values);
-    }
-}
-
 impl ColumnBuilder {
     pub(crate) fn new(spec: ColumnSpec) -> Self {
         let values = match &spec.data_type {
@@ -179,7 +153,7 @@ impl ColumnBuilder {
     pub(crate) fn push_fields(
         &mut self,
         fields: &ColumnFields<'_>,
-        mut records: impl Iterator<Item = usize> + Clone,
+        mut records: impl Iterator<Item = usize>,
         tokenizer: &Tokenizer,
         stops: bool,
     ) -> Vec<(Misread, Field, usize)> {
@@ -204,7 +178,7 @@ impl ColumnBuilder {
     fn push_plain(
         &mut self,
         fields: &ColumnFields<'_>,
-        records: &mut (impl Iterator<Item = usize> + Clone),
+        records: &mut impl Iterator<Item = usize>,
     ) -> Option<usize> {
         if self.has_rules {
             return records.next();
@@ -222,25 +196,32 @@ impl ColumnBuilder {
                         || !builder.append_part(text, start - text_start, end - text_start)
                 })
             }
-            Values::Integer(builder) => push_all(builder, fields, records, move |start, end| {
-                value::integer_within(bytes, start, end, guessed)
+            Values::Integer(builder) => records.find(|&record| {
+                let (start, end) = fields.bounds(record);
+                let number = value::integer_within(bytes, start, end, guessed);
+                number.map(|number| builder.append_value(number)).is_none()
             }),
-            Values::Double(builder) => push_all(builder, fields, records, move |start, end| {
-                value::double_within(bytes, start, end, decimal, guessed)
+            Values::Double(builder) => records.find(|&record| {
+                let (start, end) = fields.bounds(record);
+                let number = value::double_within(bytes, start, end, decimal, guessed);
+                number.map(|number| builder.append_value(number)).is_none()
             }),
             Values::Decimal(builder, precision, scale) => {
                 let Some(limit) = 10_i128.checked_pow(u32::from(*precision)) else {
                     return records.next();
                 };
                 let shape = value::DecimalShape { limit, scale: scale.unsigned_abs().into() };
-                push_all(builder, fields, records, move |start, end| {
-                    value::decimal_within(bytes, start, end, decimal, guessed, shape)
+                records.find(|&record| {
+                    let (start, end) = fields.bounds(record);
+                    let number = value::decimal_within(bytes, start, end, decimal, guessed, shape);
+                    number.map(|number| builder.append_value(number)).is_none()
                 })
             }
             Values::Date(builder) if self.spec.order != DateOrder::Given => {
-                let order = self.spec.order;
-                push_all(builder, fields, records, move |start, end| {
-                    value::parse_date(&bytes[start..end], order)
+                records.find(|&record| {
+                    let (start, end) = fields.bounds(record);
+                    let days = value::parse_date(&bytes[start..end], self.spec.order);
+                    days.map(|days| builder.append_value(days)).is_none()
                 })
             }
             _ => records.find(|&record| {

@@ -27,7 +27,7 @@ use super::decode::{ColumnBuilder, Misread};
 use super::dialect::{Dialect, Ragged};
 use super::learned::{Learner, RangeWalk};
 use super::prefilter::{self, Prefilter};
-use super::records::{Field, Malformed, Tokenizer, too_wide};
+use super::records::{FIELDS_MAX, Field, Malformed, Tokenizer};
 use super::reject::{OnError, Reject};
 use super::scan::fields::{ColumnFields, RunText};
 use super::scan::{Scanner, Structure};
@@ -889,6 +889,15 @@ pub(super) fn too_long(name: &str, len_max_bytes: usize) -> Error {
         "is a quote missing? if quotes are plain text here: read_csv('{name}', quote => ''); \
          for longer records: read_csv('{name}', max_line_size => 1000000000)"
     ))
+}
+
+/// The error of [`Malformed::TooWide`], without its place.
+pub(super) fn too_wide(file_name: &str) -> Error {
+    Error::data(format!(
+        "a record has more than {} fields",
+        crate::units::show_count(FIELDS_MAX as u64)
+    ))
+    .hint(format!("if something else parts them: read_csv('{file_name}', delim => ';')"))
 }
 
 fn shorten(text: &str) -> String {

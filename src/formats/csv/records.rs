@@ -7,8 +7,6 @@
 use std::borrow::Cow;
 
 use super::dialect::Dialect;
-use crate::error::Error;
-use crate::units::show_count;
 
 /// One field: a range of bytes without its quotes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,13 +30,7 @@ pub(crate) enum Malformed {
 }
 
 /// A field takes 24 times the memory of its delimiter, and no statement over so many columns could be planned.
-const FIELDS_MAX: usize = 250_000;
-
-/// The error of [`Malformed::TooWide`], without its place.
-pub(crate) fn too_wide(file_name: &str) -> Error {
-    Error::data(format!("a record has more than {} fields", show_count(FIELDS_MAX as u64)))
-        .hint(format!("if something else parts them: read_csv('{file_name}', delim => ';')"))
-}
+pub(crate) const FIELDS_MAX: usize = 250_000;
 
 /// What a quote means that does not pair.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

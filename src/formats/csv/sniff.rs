@@ -11,7 +11,8 @@
 use datafusion::arrow::datatypes::DataType;
 
 use super::dialect::{CsvOptions, Dialect};
-use super::records::{Field, Malformed, Tokenizer, too_wide};
+use super::reader::too_wide;
+use super::records::{Field, Malformed, Tokenizer};
 use super::types::Evidence;
 use super::value::{DateOrder, Notation};
 use crate::error::{Error, Place, Result};

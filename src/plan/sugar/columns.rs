@@ -78,7 +78,7 @@ pub(super) fn unnested_series(select: &mut Select) -> Result<()> {
     }
     let alias = match item {
         SelectItem::ExprWithAlias { alias, .. } => alias.clone(),
-        _ => literals::name(&call.to_string()),
+        _ => literals::name(call.to_string()),
     };
     let table = series.to_string().to_lowercase();
     let rows = super::query(&format!("SELECT {alias} FROM {table} AS swath_series({alias})"))?;

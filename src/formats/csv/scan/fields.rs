@@ -17,7 +17,7 @@ impl<'a> RunText<'a> {
     /// Looks whether a part of the text is UTF-8.
     pub(crate) fn new(bytes: &'a [u8], part: Option<Range<usize>>) -> Self {
         let valid_start = part.as_ref().map_or(0, |part| part.start);
-        let valid = part.and_then(|part| simdutf8::basic::from_utf8(&bytes[part]).ok());
+        let valid = part.and_then(|part| std::str::from_utf8(&bytes[part]).ok());
         RunText { bytes, valid, valid_start }
     }
 

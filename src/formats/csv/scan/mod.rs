@@ -23,9 +23,6 @@ use super::dialect::Dialect;
 const BLOCK_LEN: usize = 64;
 /// Blocks that are classified before their bits are used: few enough for the first-level cache.
 const BLOCKS_MAX: usize = 32;
-/// Few blocks have more ends of records, and of fields.
-const RECORDS_AT_ONCE: usize = 2;
-const ENDS_AT_ONCE: usize = 12;
 
 /// Which bytes of 64 are what, one bit each, the first byte lowest.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -34,15 +31,6 @@ struct Masks {
     newline: u64,
     quote: u64,
     carriage_return: u64,
-}
-
-impl Masks {
-    /// Forgets the delimiters and newlines that end no field.
-    #[inline(always)]
-    fn keep(&mut self, ends: u64) {
-        self.delimiter &= ends;
-        self.newline &= ends;
-    }
 }
 
 type Scan = fn(&Scanner, &[u8], bool, &mut Structure);
@@ -87,68 +75,27 @@ impl Structure {
         self.odd = false;
     }
 
-    /// Adds what ends in blocks from `offset` on, of whose masks only delimiters and newlines outside quotes are left.
+    /// Adds the ends of fields in a block at `offset`, given as bits.
     ///
-    /// More is written than there is, and written over: how many a block has is nothing that a processor can foresee.
+    /// Eight are written at a time, whether there are as many or not: the number of fields in a block
+    /// is nothing that a processor can foresee.
     #[inline(always)]
-    fn add(&mut self, blocks: &[Masks], offset: u32, positions: bool) {
-        let count = |of: fn(&Masks) -> u64| {
-            blocks
-                .iter()
-                .fold(0_usize, |count, masks| count.wrapping_add(of(masks).count_ones() as usize))
-        };
-        let offsets =
-            || (0..BLOCKS_MAX as u32).map(|idx| offset.wrapping_add(idx * BLOCK_LEN as u32));
-        let (mut at, mut field_count) = (self.records.len(), self.field_count as u32);
-        self.records.resize(at + count(|masks| masks.newline) + RECORDS_AT_ONCE, (0, 0));
-        let records = &mut self.records[..];
-        for (masks, offset) in blocks.iter().zip(offsets()) {
-            let ends = masks.delimiter | masks.newline;
-            at = spread::<_, RECORDS_AT_ONCE>(masks.newline, records, at, |newlines| {
-                let upto = ends & (newlines ^ newlines.wrapping_sub(1));
-                (
-                    field_count.wrapping_add(upto.count_ones()),
-                    offset.wrapping_add(newlines.trailing_zeros() + 1),
-                )
-            });
-            field_count = field_count.wrapping_add(ends.count_ones());
-        }
-        self.records.truncate(at);
-        let mut at = 1 + std::mem::replace(&mut self.field_count, field_count as usize);
-        if !positions {
-            return;
-        }
-        let room = 1 + self.field_count + ENDS_AT_ONCE;
+    fn push_ends(&mut self, mut ends: u64, offset: u32) {
+        let start = self.field_count.wrapping_add(1);
+        let room = start.wrapping_add(BLOCK_LEN);
         if self.ends.len() < room {
             self.ends.resize(2 * room, 0);
         }
-        let all = &mut self.ends[..];
-        for (masks, offset) in blocks.iter().zip(offsets()) {
-            let ends = masks.delimiter | masks.newline;
-            at = spread::<_, ENDS_AT_ONCE>(ends, all, at, |ends| {
-                offset.wrapping_add(ends.trailing_zeros())
-            });
-        }
-    }
-}
-
-/// Writes an entry for each bit from `at` on, `N` at a time, and returns where they end; `entry` sees its bit as the lowest.
-#[inline(always)]
-fn spread<T, const N: usize>(
-    mut bits: u64,
-    into: &mut [T],
-    mut at: usize,
-    entry: impl Fn(u64) -> T,
-) -> usize {
-    let end = at.wrapping_add(bits.count_ones() as usize);
-    loop {
-        for place in &mut into[at..][..N] {
-            *place = entry(bits);
-            bits &= bits.wrapping_sub(1);
-        }
-        at = at.wrapping_add(N);
-        if at >= end {
-            return end;
+        self.field_count = self.field_count.wrapping_add(ends.count_ones() as usize);
+        let (eights, _) = self.ends[start..room].as_chunks_mut::<8>();
+        for eight in eights {
+            for end in eight {
+                *end = offset.wrapping_add(ends.trailing_zeros());
+                ends &= ends.wrapping_sub(1);
+            }
+            if ends == 0 {
+                break;
+            }
         }
     }
 }
@@ -184,26 +131,21 @@ impl Scanner {
         let mut walk = Walk { may_open: 1, ..Walk::default() };
         let mut masks = [Masks::default(); BLOCKS_MAX];
         let (blocks, tail) = text.as_chunks::<BLOCK_LEN>();
-        let mut last = [[0; BLOCK_LEN]];
-        last[0][..tail.len()].copy_from_slice(tail);
-        let whole = blocks.chunks(BLOCKS_MAX).map(|some| (some, u64::MAX));
         let mut offset = 0;
-        for (some, valid) in whole.chain([(&last[..], (1 << tail.len()) - 1)]) {
+        for some in blocks.chunks(BLOCKS_MAX) {
             classify(some, &mut masks);
-            let masks = &mut masks[..some.len()];
-            // Asked of all at once: whether one block has a quote cannot be foreseen either.
-            let pending = walk.inside | walk.closed | walk.closed_return | !valid;
-            let has_quotes = masks.iter().fold(pending, |all, masks| all | masks.quote) != 0;
-            // Without any, only what the last block hands on matters.
-            let first = if has_quotes { 0 } else { masks.len() - 1 };
-            let odd =
-                masks[first..].iter_mut().position(|masks| !walk.step(masks, valid, &prefix_xor));
-            found.add(&masks[..odd.map_or(some.len(), |odd| first + odd + 1)], offset, positions);
-            found.odd = odd.is_some();
-            if found.odd {
-                return;
+            for masks in &masks[..some.len()] {
+                if !walk.step(masks, offset, u64::MAX, positions, found, &prefix_xor) {
+                    return;
+                }
+                offset += BLOCK_LEN as u32;
             }
-            offset += (some.len() * BLOCK_LEN) as u32;
+        }
+        if !tail.is_empty() {
+            let mut last = [0; BLOCK_LEN];
+            last[..tail.len()].copy_from_slice(tail);
+            classify(&[last], &mut masks);
+            walk.step(&masks[0], offset, (1 << tail.len()) - 1, positions, found, &prefix_xor);
         }
     }
 }
@@ -219,13 +161,27 @@ struct Walk {
     closed: u64,
     /// 1 if the two bytes before were a closing quote and a return.
     closed_return: u64,
+    field_count: u32,
 }
 
 impl Walk {
-    /// Takes in one block, and leaves in it what ends fields; returns false where the scanner must stop.
+    /// Takes in one block; returns false where the scanner must stop.
     #[inline(always)]
-    fn step(&mut self, masks: &mut Masks, valid: u64, prefix_xor: &impl Fn(u64) -> u64) -> bool {
+    fn step(
+        &mut self,
+        masks: &Masks,
+        offset: u32,
+        valid: u64,
+        positions: bool,
+        found: &mut Structure,
+        prefix_xor: &impl Fn(u64) -> u64,
+    ) -> bool {
         let ends = (masks.delimiter | masks.newline) & valid;
+        if masks.quote & valid | self.inside | self.closed | self.closed_return == 0 {
+            self.may_open = ends >> 63;
+            self.emit(ends, masks.newline, offset, positions, found);
+            return true;
+        }
         let quote = masks.quote & valid;
         let inside = prefix_xor(quote) ^ self.inside;
         let ends_outside = ends & !inside;
@@ -240,15 +196,39 @@ impl Walk {
                 & valid;
         if odd != 0 {
             let before = (1 << odd.trailing_zeros()) - 1;
-            masks.keep(ends_outside & before);
+            self.emit(ends_outside & before, masks.newline, offset, positions, found);
+            found.odd = true;
             return false;
         }
         self.inside = ((inside as i64) >> 63) as u64;
         self.may_open = (ends_outside | closes) >> 63;
         self.closed = closes >> 63;
         self.closed_return = return_after_close >> 63;
-        masks.keep(ends_outside);
+        self.emit(ends_outside, masks.newline, offset, positions, found);
         true
+    }
+
+    #[inline(always)]
+    fn emit(
+        &mut self,
+        ends: u64,
+        newline: u64,
+        offset: u32,
+        positions: bool,
+        found: &mut Structure,
+    ) {
+        let mut newlines = ends & newline;
+        while newlines != 0 {
+            let lowest = newlines & newlines.wrapping_neg();
+            let upto = ends & (lowest | (lowest - 1));
+            let at = offset + lowest.trailing_zeros();
+            found.records.push((self.field_count + upto.count_ones(), at + 1));
+            newlines ^= lowest;
+        }
+        self.field_count += ends.count_ones();
+        if positions {
+            found.push_ends(ends, offset);
+        }
     }
 }
 
@@ -431,10 +411,7 @@ mod tests {
         let mut state = 1;
         for round in 0..20_000 {
             let len = (next_random(&mut state) % 300) as usize;
-            // Some quotes stand where blocks that are classified together end.
-            let plain_len = if round % 20 == 0 { BLOCKS_MAX * BLOCK_LEN - len % 9 } else { 0 };
-            let mut text = random_text(&mut state, plain_len, 0);
-            text.extend(random_text(&mut state, len, round % 9));
+            let text = random_text(&mut state, len, round % 9);
             check(&text, &best);
             check(&text, &narrow);
         }
