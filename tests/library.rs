@@ -47,6 +47,8 @@ fn notes_say_what_was_guessed() {
     encoding: testdata/traps/latin1.csv: read as windows-1252, a guess
     dialect: testdata/traps/preamble.csv: 2 lines before the header skipped
     renamed: testdata/traps/duplicate.csv: column 2 is a second `a`, read as `a_1`
+    date_order: `d1` is read with the day first: no other order fits its dates
+    date_order: `d2` is read with the month first: no other order fits its dates
     date_order: `d3` holds dates, but day and month could be either way: read as text; name the order with dateformat => '%d/%m/%Y'
     null_word: `NA` and the like read as NULL: 1 time, first at testdata/traps/na.csv, `x`
     widened: `stock` holds numbers but is read as text because of 'sold out'; nullstr => 'sold out' reads it as NULL
@@ -125,16 +127,16 @@ fn stages_are_drawn_measured_and_told() {
                WHERE l_quantity > 10 GROUP BY l_returnflag ORDER BY q";
     let show = |view: &str| engine.query(&format!("{view} {sql}")).expect("plans").to_string();
     insta::assert_snapshot!(show("EXPLAIN STAGES"), @r"
-    Stage 1: 1 task, about 5,578 rows
+    Stage 1: 1 task, about 5,578 rows, 178 kB
       Scan csv testdata/tpch/lineitem.csv: 1 of 1 file, 714 kB in 1 task; columns l_quantity, l_returnflag; filter l_quantity > 10
       exchange: dealt into 2 tasks
-    Stage 2: 2 tasks, about 5,578 rows
+    Stage 2: 2 tasks, about 5,578 rows, 268 kB
       stage 1 -> Filter: l_quantity > 10 -> Aggregate (partial): sum(lineitem.l_quantity) by l_returnflag
       exchange: hash(l_returnflag) into 2 tasks
-    Stage 3: 2 tasks, about 5,578 rows
+    Stage 3: 2 tasks, about 5,578 rows, 178 kB
       stage 2 -> Aggregate (final): sum(lineitem.l_quantity) by l_returnflag -> Sort: sum(lineitem.l_quantity) -> Project: l_returnflag, q
       exchange: merged into 1 task by q
-    Stage 4: 1 task, about 5,578 rows
+    Stage 4: 1 task, about 5,578 rows, 178 kB
       stage 3
       the answer
     ");

@@ -226,6 +226,8 @@ fn a_head_is_the_same_for_any_number_of_tasks() {
         let rows = |threads| super::slt::rows(&engine(threads).query(&sql).expect("answers"));
         let expected = rows(1);
         assert!([2, 5, 8].into_iter().all(|threads| rows(threads) == expected), "{sql}");
+        let frugal = engine(5).query(&format!("SET swath.frugal = on; {sql}")).expect("answers");
+        assert_eq!(super::slt::rows(&frugal), expected, "{sql}");
     }
 }
 

@@ -299,3 +299,13 @@ fn columns_of_one_name_are_told_apart_in_files() {
         assert_eq!(read.to_string().lines().nth(3).map(str::trim), Some("1 │      2"), "{name}");
     }
 }
+
+/// A scan that tried the filter as well would leave a tenth of a tenth.
+#[test]
+fn a_sample_of_parquet_is_drawn_once() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("t.parquet").display().to_string();
+    rows(&format!("COPY (FROM range(40000)) TO '{path}'"));
+    let count = number(&format!("SELECT count(*) FROM '{path}' TABLESAMPLE BERNOULLI (10)"));
+    assert!((3400..4600).contains(&count), "{count}");
+}

@@ -278,7 +278,8 @@ impl Target {
     /// Whether rows are out as soon as they are written.
     pub(super) fn is_pipe(&self) -> bool {
         self.is_stdout()
-            || self.path.metadata().is_ok_and(|there| !there.is_file() && !there.is_dir())
+            || self.path != Path::new("/dev/null")
+                && self.path.metadata().is_ok_and(|there| !there.is_file() && !there.is_dir())
     }
 
     /// Whether rows get the columns of a folder.

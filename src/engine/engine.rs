@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use datafusion::arrow::datatypes::DataType;
@@ -51,6 +52,8 @@ pub(super) struct Inner {
     pub(super) environment: Arc<RuntimeEnv>,
     /// Columns that statements have read more than once.
     pub(super) column_cache: ColumnCache,
+    /// Numbers the datasets of all sessions: those columns tell passes apart by it.
+    pub(super) next_id: AtomicU64,
     pub(super) options: EngineBuilder,
     /// Dropped behind the environment, whose files lie in it.
     pub(super) spill_folder: SpillFolder,
@@ -304,8 +307,14 @@ impl EngineBuilder {
         let Limited { environment, column_cache, spill_folder } =
             crate::exec::limits::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
         let workers = Workers::new(self.thread_count())?;
-        let inner =
-            Arc::new(Inner { workers, environment, column_cache, options: self, spill_folder });
+        let inner = Arc::new(Inner {
+            workers,
+            environment,
+            column_cache,
+            next_id: AtomicU64::new(1),
+            options: self,
+            spill_folder,
+        });
         let session = Session::new(Arc::clone(&inner));
         Ok(Engine { inner, session })
     }

@@ -541,7 +541,7 @@ impl Session {
                 rejecting: &|locations| shared.rejecting.lock().get(locations).cloned(),
                 defaults: &shared.engine.options.csv_options,
                 parse_type: &|text| self.parse_type(text),
-                next_id: &mut || shared.next_id.fetch_add(1, Ordering::Relaxed),
+                next_id: &mut || shared.engine.next_id.fetch_add(1, Ordering::Relaxed),
             },
         )
     }

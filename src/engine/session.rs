@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use datafusion::arrow::array::RecordBatch;
@@ -93,7 +93,6 @@ pub(super) struct Shared {
     pub(super) misfits: Mutex<HashMap<String, Vec<Met>>>,
     /// How locations were read last where rows could be left out: what `rejects` is about.
     pub(super) rejecting: Mutex<HashMap<Vec<String>, ReadOptions>>,
-    pub(super) next_id: AtomicU64,
     /// Where statements run.
     pub(super) remote: Mutex<Remote>,
     /// Whether functions were added, of which nothing is known.
@@ -183,7 +182,6 @@ impl Session {
                 layouts: LayoutCache::default(),
                 misfits: Mutex::default(),
                 rejecting: Mutex::default(),
-                next_id: AtomicU64::new(1),
                 has_own_functions: AtomicBool::new(false),
             }),
         }

@@ -91,7 +91,7 @@ pub(crate) fn first_rows(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn Executi
                     Some(count),
                 )) as _)
             }
-            None if has_ordered_states(input) => {
+            None if input.downcast_ref().is_some_and(has_ordered_states) => {
                 let states = side_by_side(input)?;
                 Transformed::yes(match node.is::<RepartitionExec>() {
                     true => replace_children_if_necessary(node, vec![states])?,
@@ -104,20 +104,25 @@ pub(crate) fn first_rows(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn Executi
     plan.transform_up(in_order).data()
 }
 
-/// Whether a plan gives states of files, of which it matters in what order they are put together.
-fn has_ordered_states(plan: &Arc<dyn ExecutionPlan>) -> bool {
-    plan.downcast_ref::<AggregateExec>().is_some_and(|partial| {
-        let mut functions = partial.aggr_expr().iter();
-        *partial.mode() == AggregateMode::Partial
-            && plan.output_ordering().is_none()
-            && functions
-                .any(|call| call.order_bys().is_empty() && ORDERED.contains(&call.fun().name()))
-            && comes_from_files(partial.input())
-    })
+/// Whether an aggregate gives states of files, of which it matters in what order they are put together.
+pub(crate) fn has_ordered_states(partial: &AggregateExec) -> bool {
+    let mut functions = partial.aggr_expr().iter();
+    *partial.mode() == AggregateMode::Partial
+        && partial.properties().output_ordering().is_none()
+        && functions.any(|call| call.order_bys().is_empty() && ORDERED.contains(&call.fun().name()))
+        && comes_from_files(partial.input())
 }
 
-/// Partitions that work beside each other, each on its own files, and are taken in turn.
+/// Partitions that work beside each other, and are taken in turn.
 fn side_by_side(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    Ok(Arc::new(InTurnExec::new(with_own_files(plan)?, true)))
+}
+
+/// The same plan, of which each partition keeps to its own files.
+///
+/// # Errors
+/// Those of putting the plan together.
+pub(crate) fn with_own_files(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let files_stay = |node: Arc<dyn ExecutionPlan>| {
         // Else batches are dealt to tasks, or a task that is done takes files from another one.
         let undealt = node.downcast_ref::<RepartitionExec>().map(|deal| Arc::clone(deal.input()));
@@ -126,7 +131,7 @@ fn side_by_side(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>>
             None => Transformed::no(node),
         })
     };
-    Ok(Arc::new(InTurnExec::new(Arc::clone(plan).transform_up(files_stay).data()?, true)))
+    Arc::clone(plan).transform_up(files_stay).data()
 }
 
 /// The partitions that an operator of ours reads beside each other.

@@ -15,6 +15,7 @@ use datafusion::arrow::error::ArrowError;
 use datafusion::physical_expr::expressions::DynamicFilterTracking;
 use datafusion::physical_expr::utils::{collect_columns, reassign_expr_columns};
 use datafusion::physical_expr::{PhysicalExpr, conjunction, split_conjunction};
+use datafusion::physical_expr_common::physical_expr::is_volatile;
 
 use crate::buffers;
 use crate::formats::{ReadRequest, Wanted};
@@ -59,7 +60,7 @@ impl Prefilter {
         let columns: BTreeSet<usize> =
             collect_columns(predicate).iter().map(|column| column.index()).collect();
         let columns: Vec<usize> = columns.into_iter().collect();
-        if columns.is_empty() {
+        if columns.is_empty() || is_volatile(predicate) {
             return None;
         }
         let schema = Arc::new(schema.project(&columns).ok()?);

@@ -20,6 +20,7 @@ use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_expr::expressions::DynamicFilterTracking;
 use datafusion::physical_expr::utils::{collect_columns, conjunction};
 use datafusion::physical_expr::{PhysicalExpr, split_conjunction};
+use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::filter::FilterExec;
@@ -73,6 +74,8 @@ fn trying(scan: &DataSourceExec) -> Option<Arc<dyn ExecutionPlan>> {
     let filter = source.filter()?;
     let (dynamic, fixed): (Vec<_>, Vec<_>) = split_conjunction(&filter)
         .into_iter()
+        // The filter above draws its own `random()`.
+        .filter(|filter| !is_volatile(filter))
         .cloned()
         .partition(|filter| DynamicFilterTracking::classify(filter).contains_dynamic_filter());
     let fixed = Some(conjunction(fixed.iter().cloned()))

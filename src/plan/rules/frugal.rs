@@ -31,6 +31,7 @@ use datafusion::physical_plan::{ExecutionPlanProperties, InputOrderMode};
 use super::{Plan, replaced};
 use crate::exec::ORDERLESS;
 use crate::exec::disk_sort::DiskSortExec;
+use crate::exec::in_turn::{has_ordered_states, in_turn, with_own_files};
 use crate::plan::functions::disk_percentile;
 
 /// A plan that sorts all rows, and can spill them, where it would have kept the first ones in memory: all of this rule
@@ -104,6 +105,9 @@ fn by_sorting(whole: &AggregateExec, disk: &Arc<DiskManager>) -> Result<Option<P
     // Functions may count on the order that rows have had.
     let within = rows.output_ordering().cloned().into_iter().flatten();
     let order = keys.iter().cloned().map(PhysicalSortExpr::new_default).chain(within);
+    if has_ordered_states(first) {
+        rows = in_turn(with_own_files(&rows)?)?;
+    }
     match exchange {
         Some(Partitioning::Hash(columns, count)) => {
             let key = |column: &Arc<dyn PhysicalExpr>| {

@@ -81,7 +81,9 @@ pub(super) fn unnested_series(select: &mut Select) -> Result<()> {
         _ => literals::name(call.to_string()),
     };
     let table = series.to_string().to_lowercase();
-    let rows = super::query(&format!("SELECT {alias} FROM {table} AS swath_series({alias})"))?;
+    let rows = super::query(&format!(
+        "SELECT swath_item AS {alias} FROM {table} AS swath_series(swath_item)"
+    ))?;
     if let SetExpr::Select(rows) = *rows.body {
         (select.projection, select.from) = (rows.projection, rows.from);
     }
