@@ -13,7 +13,7 @@ use crate::error::{Error, ErrorKind, Result};
 
 /// Threads get this much stack: planning recurses.
 const STACK_LEN_BYTES: usize = 64 << 20;
-const SHUTDOWN_WAIT: Duration = Duration::from_secs(2);
+const SHUTDOWN_WAIT: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
 pub(super) struct Workers {

@@ -18,7 +18,7 @@ mod bundles;
 mod key;
 mod task;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -37,10 +37,11 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
 };
 use futures::TryStreamExt;
+use parking_lot::Mutex;
 
 use self::bundles::{Bundle, Index};
 use self::key::Key;
-use self::task::Task;
+use self::task::{Queue, Task};
 use super::phase;
 use crate::formats::source::{FilePlan, SkippedRanges};
 use crate::notes::Notes;
@@ -137,7 +138,7 @@ fn rewrite(
         return Ok(None);
     }
     let store = fragments.store.clone();
-    let index = may_bundle(&partial).then(|| Index::load(&store, &key));
+    let index = (may_move(&partial) && has_sketches(&partial)).then(|| Index::load(&store, &key));
     let is_by_file = fragments.is_by_file || index.is_none();
     let fragment = Arc::new(Fragment {
         partial,
@@ -148,7 +149,8 @@ fn rewrite(
         notes: notes.clone(),
     });
     let metrics = ExecutionPlanMetricsSet::new();
-    let reused = ReuseExec { fragment, tasks, bundles: OnceLock::new(), metrics };
+    let reused =
+        ReuseExec { fragment, tasks, bundles: OnceLock::new(), queues: Mutex::default(), metrics };
     let reused = reduced(Arc::new(reused), aggregate, file_count)?;
     if *aggregate.mode() == AggregateMode::Partial {
         return Ok(Some(reused));
@@ -169,13 +171,16 @@ fn rewrite(
     Ok((whole.schema() == aggregate.schema()).then(|| Arc::new(whole) as Arc<dyn ExecutionPlan>))
 }
 
-/// Whether states have sketches, and may come out of any task: groups of a partition key are expected of one.
-fn may_bundle(partial: &AggregateExec) -> bool {
-    let is_free = matches!(
+/// Whether the states of a file may come out of any task: groups of a partition key are expected of one.
+fn may_move(partial: &AggregateExec) -> bool {
+    matches!(
         partial.properties().output_partitioning(),
         Partitioning::UnknownPartitioning(_) | Partitioning::RoundRobinBatch(_)
-    );
-    is_free && partial.aggr_expr().iter().any(|function| function.fun().name() == "approx_distinct")
+    )
+}
+
+fn has_sketches(partial: &AggregateExec) -> bool {
+    partial.aggr_expr().iter().any(|function| function.fun().name() == "approx_distinct")
 }
 
 /// The states of many files put together by each task before they are exchanged: sketches are long, and those of a file
@@ -247,6 +252,8 @@ pub(crate) struct ReuseExec {
     tasks: Vec<Vec<PartitionedFile>>,
     /// The same files as they were kept: found out once for all tasks, so that none counts twice.
     bundles: OnceLock<Vec<Vec<Bundle>>>,
+    /// The same queue for each task that has not begun; one that runs again begins another.
+    queues: Mutex<HashMap<usize, Queue>>,
     metrics: ExecutionPlanMetricsSet,
 }
 
@@ -260,6 +267,19 @@ impl ReuseExec {
     /// The partial aggregate that it stands for, over all files.
     pub(crate) fn template(&self) -> Arc<dyn ExecutionPlan> {
         Arc::clone(&self.fragment.partial) as _
+    }
+
+    fn queue(&self, task: usize) -> Queue {
+        if !may_move(&self.fragment.partial) {
+            return Queue::new(1);
+        }
+        let mut queues = self.queues.lock();
+        queues.remove(&task).unwrap_or_else(|| {
+            let queue = Queue::new(self.tasks.len().max(1));
+            let others = (0..self.tasks.len()).filter(|other| *other != task);
+            *queues = others.map(|other| (other, queue.clone())).collect();
+            queue
+        })
     }
 
     /// How many files it answers for.
@@ -315,7 +335,13 @@ impl ExecutionPlan for ReuseExec {
         let Fragment { index, key, .. } = &*self.fragment;
         let bundles = self.bundles.get_or_init(|| bundles::of(&self.tasks, index.as_ref(), key));
         let bundles = bundles.get(partition).cloned().unwrap_or_default();
-        let task = Task::new(Arc::clone(&self.fragment), context, &self.metrics, partition)?;
+        let task = Task::new(
+            Arc::clone(&self.fragment),
+            self.queue(partition),
+            context,
+            &self.metrics,
+            partition,
+        )?;
         let baseline = BaselineMetrics::new(&self.metrics, partition);
         let states =
             task.states(bundles).inspect_ok(move |batch| baseline.record_output(batch.num_rows()));

@@ -22,6 +22,7 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, collect};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
+use parking_lot::Mutex;
 use zstd::bulk::Compressor;
 
 use super::bundles::Bundle;
@@ -46,11 +47,28 @@ const PACKING_LEVEL: i32 = 1;
 
 type States = BoxStream<'static, Result<RecordBatch>>;
 
+/// Files that have to be read, and whether each may be read with others.
+type Unread = VecDeque<(PartitionedFile, bool)>;
+
+/// What tasks have still to read: whichever is done first takes more. Who adds files stays until there are none.
+#[derive(Clone)]
+pub(super) struct Queue {
+    unread: Arc<Mutex<Unread>>,
+    task_count: usize,
+}
+
+impl Queue {
+    pub(super) fn new(task_count: usize) -> Self {
+        Queue { unread: Arc::default(), task_count }
+    }
+}
+
 pub(super) struct Task {
     fragment: Arc<Fragment>,
     context: Arc<TaskContext>,
-    /// Files of which nothing was kept, and whether each may be read with others.
-    unread: VecDeque<(PartitionedFile, bool)>,
+    /// Own files of which nothing was kept; they go into the queue together, so that neighbours stay neighbours.
+    unread: Unread,
+    queue: Queue,
     /// Bundles that were loaded and are short.
     short: Vec<(Vec<PartitionedFile>, Vec<RecordBatch>)>,
     /// How long the files of a bundle should be, by the last states.
@@ -67,6 +85,7 @@ pub(super) struct Task {
 impl Task {
     pub(super) fn new(
         fragment: Arc<Fragment>,
+        queue: Queue,
         context: Arc<TaskContext>,
         metrics: &ExecutionPlanMetricsSet,
         partition: usize,
@@ -75,6 +94,7 @@ impl Task {
             fragment,
             context,
             unread: VecDeque::new(),
+            queue,
             short: Vec::new(),
             bundle_len_bytes: 0,
             packer: Compressor::new(PACKING_LEVEL)?,
@@ -90,8 +110,10 @@ impl Task {
         let next = async |(mut task, mut bundles): (Task, std::vec::IntoIter<Bundle>)| {
             let states = match bundles.next() {
                 Some(bundle) => ready(task.kept(bundle).await?),
-                None if task.unread.is_empty() => return Ok(None),
-                None => task.computed().await?,
+                None => match task.next_unread() {
+                    files if files.is_empty() => return Ok(None),
+                    files => task.computed(files).await?,
+                },
             };
             Ok::<_, DataFusionError>(Some((states, (task, bundles))))
         };
@@ -135,13 +157,12 @@ impl Task {
         Ok(())
     }
 
-    /// The states of the next files that have to be read.
-    async fn computed(&mut self) -> Result<States> {
+    /// The states of files that have to be read.
+    async fn computed(&mut self, files: Vec<PartitionedFile>) -> Result<States> {
         if self.refused_count >= REFUSED_MAX {
-            let files: Vec<_> = self.unread.drain(..).map(|(file, _)| file).collect();
             return self.execute(&files, Notes::default());
         }
-        let (files, own_notes) = (self.next_unread(), Notes::default());
+        let own_notes = Notes::default();
         let work = self.work.clone();
         let _timer = work.timer();
         let mut rest = self.execute(&files, own_notes.clone())?;
@@ -166,16 +187,22 @@ impl Task {
         Ok(ready(states))
     }
 
-    /// The next file, with those behind it if states are long.
+    /// The next file, with those behind it if states are long or not kept; none at the end.
     fn next_unread(&mut self) -> Vec<PartitionedFile> {
-        let mut len = 0;
-        let joining = self.unread.iter().take(self.fragment.bundle_files_max);
+        let mut unread = self.queue.unread.lock();
+        unread.append(&mut self.unread);
+        let (share, mut len) = (unread.len().div_ceil(self.queue.task_count), 0);
+        let joining = unread.iter().take(self.fragment.bundle_files_max);
         let joining = joining.take_while(|(file, may_join)| {
             len += file.object_meta.size;
             *may_join && len <= self.bundle_len_bytes
         });
-        let count = joining.count().max(1);
-        self.unread.drain(..count).map(|(file, _)| file).collect()
+        let count = if self.refused_count >= REFUSED_MAX {
+            share
+        } else {
+            joining.count().max(1).min(share)
+        };
+        unread.drain(..count).map(|(file, _)| file).collect()
     }
 
     /// The states of files as they come; at their end the statement hears what was noted on the way.
