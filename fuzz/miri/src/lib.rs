@@ -42,11 +42,8 @@ pub mod dialect {
 
 #[cfg(test)]
 mod tests {
-    use datafusion::arrow::array::Array;
-
     use crate::dialect::Dialect;
     use crate::records::Tokenizer;
-    use crate::scan::texts::TextBuilder;
     use crate::scan::{Scanner, Structure};
 
     #[test]
@@ -80,29 +77,6 @@ mod tests {
                 assert_eq!(fields.len(), count as usize - before);
                 (start, before) = (end as usize, count as usize);
             }
-        }
-    }
-
-    #[test]
-    fn texts_are_what_they_were() {
-        let text: String = (0..400).map(|at| ['a', 'ä', '€', ' ', '7'][at % 5]).collect();
-        let mut builder = TextBuilder::new();
-        for round in 0..3 {
-            let mut expected = Vec::new();
-            let parts = (0..text.len()).step_by(3);
-            for (start, len) in parts.flat_map(|at| [(at, at % 41), (at, at % 13)]) {
-                let part = text.get(start..start + len);
-                let is_part = builder.append_part(&text, start, start + len);
-                assert_eq!(is_part, part.is_some());
-                expected.extend(part.map(Some));
-                if start % 7 == round {
-                    builder.append_null();
-                    expected.push(None);
-                }
-            }
-            let array = builder.finish();
-            let found = (0..array.len()).map(|row| array.is_valid(row).then(|| array.value(row)));
-            assert_eq!(found.collect::<Vec<_>>(), expected);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Which group a row belongs to.
 //!
-//! A key is packed into one to four words of 64 bits: numbers, dates and the like as they are, a text as
+//! A key is packed into one to six words of 64 bits: numbers, dates and the like as they are, a text as
 //! the number that a table of texts gave it.
 //!
 //! Equal is what is equal to GROUP BY elsewhere: NULL is one value, -0.0 is 0.0, each pattern of NaN is
@@ -81,6 +81,8 @@ enum Table {
     Two(Packed<2>),
     Three(Packed<3>),
     Four(Packed<4>),
+    /// Also for five.
+    Six(Packed<6>),
 }
 
 /// Does the same with whichever table it is.
@@ -92,6 +94,7 @@ macro_rules! of_table {
             Table::Two($packed) => $then,
             Table::Three($packed) => $then,
             Table::Four($packed) => $then,
+            Table::Six($packed) => $then,
         }
     };
 }
@@ -149,7 +152,7 @@ fn layout(types: &[DataType]) -> Option<(Vec<Column>, usize)> {
     let columns = types.iter().cloned().zip(places);
     let columns: Option<Vec<Column>> =
         columns.map(|(data_type, place)| Some(Column { data_type, place: place? })).collect();
-    (taken.len() <= 4).then_some((columns?, taken.len()))
+    (taken.len() <= 6).then_some((columns?, taken.len()))
 }
 
 /// Mixes a value into a hash by a multiplication of which both halves are kept, as wyhash does.
@@ -186,7 +189,8 @@ impl Keys {
             (_, 1) => Table::One(Packed::default()),
             (_, 2) => Table::Two(Packed::default()),
             (_, 3) => Table::Three(Packed::default()),
-            _ => Table::Four(Packed::default()),
+            (_, 4) => Table::Four(Packed::default()),
+            _ => Table::Six(Packed::default()),
         };
         Ok(Keys { columns, table, row_nulls: Vec::new() })
     }
@@ -209,7 +213,9 @@ impl Keys {
     pub(super) fn reserve(&mut self, lens: &[usize]) {
         let mut lens = lens.iter();
         for column in &mut self.columns {
-            if let (Place::Text { texts, .. }, Some(len)) = (&mut column.place, lens.next()) {
+            if let Place::Text { texts, .. } = &mut column.place
+                && let Some(len) = lens.next()
+            {
                 texts.reserve(*len);
             }
         }
@@ -828,7 +834,7 @@ mod tests {
     fn what_cannot_be_packed_is_refused() {
         let wide = DataType::Decimal128(38, 0);
         assert!(!Keys::can_hold(&[]));
-        assert!(!Keys::can_hold(&[wide.clone(), wide, DataType::Int8]));
+        assert!(!Keys::can_hold(&[wide.clone(), wide.clone(), wide, DataType::Int8]));
         assert!(!Keys::can_hold(&[DataType::Binary]));
         assert!(Keys::can_hold(&vec![DataType::Boolean; 64]));
         assert!(!Keys::can_hold(&vec![DataType::Boolean; 65]));

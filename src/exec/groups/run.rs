@@ -46,7 +46,7 @@ const BATCHES_APART_MAX: usize = 256;
 /// As many pieces of rows, as they are dealt, are added to a table at once.
 const PIECES_AT_ONCE: usize = 32;
 /// Rows that take less memory than this, all parts together, wait until all have come.
-const WAITING_MIN_BYTES: usize = 512 << 20;
+const WAITING_MIN_BYTES: usize = 1 << 30;
 
 /// What all tasks share.
 pub(super) struct Aggregation {

@@ -214,8 +214,9 @@ impl Rows {
         });
         let size = |column: &ArrayRef| {
             let fixed = column.to_data().get_slice_memory_size().unwrap_or(0);
-            let long = column.as_string_view_opt().map_or(0, |texts| texts.lengths().sum());
-            fixed + long as usize * LONG_TEXT_WEIGHT
+            let long =
+                column.as_string_view_opt().map_or(0, |texts| texts.total_buffer_bytes_used());
+            fixed + long * LONG_TEXT_WEIGHT
         };
         self.keys.iter().chain(arguments).map(size).sum()
     }

@@ -24,10 +24,15 @@ const BLOCK_LEN_MIN: usize = 1 << 13;
 
 /// So many views are kept at hand with their numbers, each at one of two places beside each other.
 const RECENT_COUNT: usize = 1024;
+/// So many where some hundred texts push each other out.
+const RECENT_COUNT_MAX: usize = 4096;
 /// After so many rows it is seen whether that is of use ...
 const RECENT_TRIAL: usize = 1 << 14;
 /// ... and if not, for so many it is left.
 const RECENT_PAUSE: usize = 1 << 19;
+
+/// A block of texts up to this length is held on to, in case that the next rows have it too.
+const SHARED_LEN_MAX: usize = 64 * 1024;
 
 /// A table of texts; NULL is one of them.
 #[derive(Debug)]
@@ -47,6 +52,8 @@ pub(super) struct Texts {
 struct Recent {
     views: Vec<u128>,
     numbers: Vec<u32>,
+    /// What the views of long texts point into, if that is one short block.
+    block: Option<Buffer>,
     /// Rows that were looked up since the last decision, and those of them that were not found.
     looked_up: usize,
     missed: usize,
@@ -54,22 +61,22 @@ struct Recent {
     pause: usize,
 }
 
-impl Default for Recent {
-    fn default() -> Self {
+impl Recent {
+    fn new(count: usize) -> Self {
         Recent {
-            views: vec![NULL_VIEW; RECENT_COUNT],
-            numbers: vec![0; RECENT_COUNT],
+            views: vec![NULL_VIEW; count],
+            numbers: vec![0; count],
+            block: None,
             looked_up: 0,
             missed: 0,
             pause: 0,
         }
     }
-}
 
-impl Recent {
-    fn place(view: u128) -> usize {
+    #[inline(always)]
+    fn place(view: u128, count: usize) -> usize {
         let folded = (view as u64).wrapping_add(((view >> u64::BITS) as u64).rotate_left(29));
-        (folded.wrapping_mul(HASH_FACTOR) >> (u64::BITS - RECENT_COUNT.trailing_zeros())) as usize
+        (folded.wrapping_mul(HASH_FACTOR) >> (u64::BITS - count.trailing_zeros())) as usize
     }
 
     /// The numbers of texts that are known, and the rows of those that are not.
@@ -80,9 +87,31 @@ impl Recent {
             missed.extend(0..views.len());
             return;
         }
-        let (known, known_numbers) = (&self.views[..RECENT_COUNT], &self.numbers[..RECENT_COUNT]);
+        match self.views.len() {
+            RECENT_COUNT => self.find::<RECENT_COUNT>(views, numbers, missed),
+            _ => self.find::<RECENT_COUNT_MAX>(views, numbers, missed),
+        }
+        self.looked_up += views.len();
+        self.missed += missed.len();
+        if self.looked_up >= RECENT_TRIAL {
+            if self.missed > self.looked_up / 2 {
+                self.pause = RECENT_PAUSE;
+            } else if self.missed > self.looked_up / 64 && self.views.len() < RECENT_COUNT_MAX {
+                *self = Recent::new(RECENT_COUNT_MAX);
+            }
+            (self.looked_up, self.missed) = (0, 0);
+        }
+    }
+
+    fn find<const COUNT: usize>(
+        &self,
+        views: &[u128],
+        numbers: &mut [u32; STRIDE],
+        missed: &mut Vec<usize>,
+    ) {
+        let (known, known_numbers) = (&self.views[..COUNT], &self.numbers[..COUNT]);
         for (row, (view, number)) in views.iter().zip(numbers).enumerate() {
-            let place = Recent::place(*view) % RECENT_COUNT;
+            let place = Recent::place(*view, COUNT) % COUNT;
             // Which of the two it is, no processor can foresee: a branch would cost more than all the rest.
             let place = place ^ usize::from(known[place] != *view);
             *number = known_numbers[place];
@@ -90,18 +119,13 @@ impl Recent {
                 missed.push(row);
             }
         }
-        self.looked_up += views.len();
-        self.missed += missed.len();
-        if self.looked_up >= RECENT_TRIAL {
-            if self.missed > self.looked_up / 2 {
-                self.pause = RECENT_PAUSE;
-            }
-            (self.looked_up, self.missed) = (0, 0);
-        }
     }
 
     fn put(&mut self, view: u128, number: u32) {
-        let place = Recent::place(view);
+        let place = Recent::place(view, self.views.len());
+        if self.views[place] == view {
+            return;
+        }
         // The one that was here goes next door, and the one from there goes.
         self.views[place ^ 1] = self.views[place];
         self.numbers[place ^ 1] = self.numbers[place];
@@ -109,8 +133,14 @@ impl Recent {
         self.numbers[place] = number;
     }
 
-    /// The views of long texts say where these lie among the rows that they came with.
-    fn forget_long(&mut self) {
+    /// The views of long texts say where these lie among the rows that they came with: with other blocks they are forgotten.
+    fn turn_to(&mut self, blocks: &[Buffer]) {
+        self.block = match blocks {
+            [] => return,
+            [block] if self.block.as_ref().is_some_and(|known| known.ptr_eq(block)) => return,
+            [block] if (1..=SHARED_LEN_MAX).contains(&block.capacity()) => Some(block.clone()),
+            _ => None,
+        };
         for view in &mut self.views {
             *view = if *view as u32 <= INLINE_MAX { *view } else { NULL_VIEW };
         }
@@ -125,7 +155,7 @@ impl Default for Texts {
             blocks: Vec::new(),
             finished: StringViewArray::new_null(0),
             null: None,
-            recent: Recent::default(),
+            recent: Recent::new(RECENT_COUNT),
             is_frozen: false,
         }
     }
@@ -167,9 +197,7 @@ impl Texts {
         mut give: impl FnMut(u32),
     ) -> Result<()> {
         self.slots.prepare();
-        if !rows.data_buffers().is_empty() {
-            self.recent.forget_long();
-        }
+        self.recent.turn_to(rows.data_buffers());
         let nulls = rows.nulls().filter(|nulls| nulls.null_count() > 0);
         let mut numbers = [0; STRIDE];
         let mut missed = Vec::with_capacity(STRIDE);

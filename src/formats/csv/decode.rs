@@ -1,19 +1,20 @@
-//! Text columns into typed Arrow arrays, one value at a time, exactly or with an error.
+//! Text columns into typed Arrow arrays, exactly or with an error.
 //!
 //! Shared by CSV and JSON: whatever writes a value as text is read by the same rules.
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, BooleanBuilder, Date32Builder, Decimal128Builder, Float64Builder,
-    Int64Builder, StringArray,
+    Array, ArrayRef, ArrowPrimitiveType, BooleanBuilder, Date32Builder, Decimal128Builder,
+    Float64Builder, Int64Builder, PrimitiveBuilder, StringArray,
 };
 use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::arrow::error::ArrowError;
 
-use super::records::{Field, Tokenizer};
-use super::scan::fields::ColumnFields;
+use super::records::Field;
+use super::scan::fields::{ColumnFields, Lanes, STRIDE, Span};
+use super::scan::numbers;
 use super::scan::texts::TextBuilder;
 use super::value::{self, DateOrder, Notation};
 use crate::units::NULL_WORDS;
@@ -94,6 +95,13 @@ enum Values {
     Cast(TextBuilder),
 }
 
+/// The numbers of a stride, which are read before their turn.
+struct Ahead {
+    integers: [i64; STRIDE],
+    doubles: [f64; STRIDE],
+    refused: Lanes,
+}
+
 impl Values {
     fn are_numbers(&self) -> bool {
         matches!(self, Values::Integer(_) | Values::Double(_) | Values::Decimal(..))
@@ -153,81 +161,81 @@ impl ColumnBuilder {
     pub(crate) fn push_fields(
         &mut self,
         fields: &ColumnFields<'_>,
-        mut records: impl Iterator<Item = usize>,
-        tokenizer: &Tokenizer,
         stops: bool,
     ) -> Vec<(Misread, Field, usize)> {
-        let mut misreads = Vec::new();
-        while let Some(record) = self.push_plain(fields, &mut records) {
-            let field = fields.get(record);
-            let value = tokenizer.value(fields.text.bytes, field);
-            if let Err(misread) = self.push(&value, field.quoted) {
-                misreads.push((misread, field, record));
-                if stops {
-                    break;
+        let (mut misreads, mut spans) = (Vec::new(), [Span::default(); STRIDE]);
+        let mut ahead = Ahead { integers: [0; STRIDE], doubles: [0.0; STRIDE], refused: 0 };
+        for row in (0..fields.len()).step_by(STRIDE) {
+            let spans = &mut spans[..STRIDE.min(fields.len() - row)];
+            fields.locate(row, spans);
+            let mut lane = 0;
+            while lane < spans.len() {
+                lane += self.push_plain(fields, spans, lane, &mut ahead);
+                let Some(span) = spans.get(lane) else { break };
+                let field = span.field(fields.text, fields.tokenizer.quote());
+                let value = fields.tokenizer.value(fields.text, field);
+                if let Err(misread) = self.push(&value, field.quoted) {
+                    misreads.push((misread, field, fields.record(row + lane)));
+                    if stops {
+                        return misreads;
+                    }
+                    self.push_null();
                 }
-                self.push_null();
+                lane += 1;
             }
         }
         misreads
     }
 
-    /// Takes in fields as long as they are written as nearly all are, and returns the record of the
-    /// first that is not. One loop for each type: what type it is, is asked once.
+    /// Takes in the fields of a stride from a lane on as long as they are written as nearly all are, and says how many.
     #[inline]
     fn push_plain(
         &mut self,
         fields: &ColumnFields<'_>,
-        records: &mut impl Iterator<Item = usize>,
-    ) -> Option<usize> {
+        spans: &[Span],
+        lane: usize,
+        ahead: &mut Ahead,
+    ) -> usize {
         if self.has_rules {
-            return records.next();
+            return 0;
         }
         let (bytes, guessed, decimal) =
-            (fields.text.bytes, self.spec.guessed, self.spec.notation.decimal);
+            (fields.text, self.spec.guessed, self.spec.notation.decimal);
+        let rest = spans[lane..].iter().map(|span| span.range());
         match &mut self.values {
             Values::Text(builder) => {
-                let Some((text, text_start)) = fields.text.valid() else { return records.next() };
-                records.find(|&record| {
-                    let (start, end) = fields.bounds(record);
-                    start == end
-                        || Some(bytes[start]) == fields.quote
-                        || start < text_start
-                        || !builder.append_part(text, start - text_start, end - text_start)
-                })
+                builder.append_fields(fields.text, &spans[lane..], fields.tokenizer)
             }
-            Values::Integer(builder) => records.find(|&record| {
-                let (start, end) = fields.bounds(record);
-                let number = value::integer_within(bytes, start, end, guessed);
-                number.map(|number| builder.append_value(number)).is_none()
-            }),
-            Values::Double(builder) => records.find(|&record| {
-                let (start, end) = fields.bounds(record);
-                let number = value::double_within(bytes, start, end, decimal, guessed);
-                number.map(|number| builder.append_value(number)).is_none()
-            }),
+            Values::Integer(builder) => {
+                if lane == 0 {
+                    ahead.refused = numbers::integers(bytes, spans, guessed, &mut ahead.integers);
+                }
+                append_up_to(builder, &ahead.integers[lane..spans.len()], ahead.refused >> lane)
+            }
+            Values::Double(builder) => {
+                if lane == 0 {
+                    ahead.refused =
+                        numbers::doubles(bytes, spans, decimal, guessed, &mut ahead.doubles);
+                }
+                append_up_to(builder, &ahead.doubles[lane..spans.len()], ahead.refused >> lane)
+            }
             Values::Decimal(builder, precision, scale) => {
-                let Some(limit) = 10_i128.checked_pow(u32::from(*precision)) else {
-                    return records.next();
-                };
+                let Some(limit) = 10_i128.checked_pow(u32::from(*precision)) else { return 0 };
                 let shape = value::DecimalShape { limit, scale: scale.unsigned_abs().into() };
-                records.find(|&record| {
-                    let (start, end) = fields.bounds(record);
-                    let number = value::decimal_within(bytes, start, end, decimal, guessed, shape);
-                    number.map(|number| builder.append_value(number)).is_none()
-                })
+                append_all(
+                    builder,
+                    rest.map_while(|at| {
+                        value::decimal_within(bytes, at.start, at.end, decimal, guessed, shape)
+                    }),
+                )
             }
-            Values::Date(builder) if self.spec.order != DateOrder::Given => {
-                records.find(|&record| {
-                    let (start, end) = fields.bounds(record);
-                    let days = value::parse_date(&bytes[start..end], self.spec.order);
-                    days.map(|days| builder.append_value(days)).is_none()
-                })
+            Values::Date(builder) if self.spec.order != DateOrder::Given => append_all(
+                builder,
+                rest.map_while(|at| value::parse_date(&bytes[at], self.spec.order)),
+            ),
+            _ => {
+                rest.take_while(|at| !at.is_empty() && self.push_value(&bytes[at.clone()])).count()
             }
-            _ => records.find(|&record| {
-                let (start, end) = fields.bounds(record);
-                start == end || !self.push_value(&bytes[start..end])
-            }),
         }
     }
 
@@ -271,10 +279,7 @@ impl ColumnBuilder {
         };
         let Some(text) = bare.as_deref() else { return false };
         match &mut self.values {
-            Values::Text(builder) => match std::str::from_utf8(text) {
-                Ok(text) => builder.append_value(text),
-                Err(_) => return false,
-            },
+            Values::Text(builder) => return builder.append(text),
             Values::Integer(builder) => match value::parse_integer(trim_blanks(text), guessed) {
                 Some(number) if fits(number, &self.spec.data_type) => {
                     builder.append_value(number);
@@ -344,7 +349,7 @@ impl ColumnBuilder {
                 if strict_cast(&StringArray::from(vec![text]), &self.spec.data_type).is_err() {
                     return false;
                 }
-                builder.append_value(text);
+                return builder.append(text.as_bytes());
             }
         }
         true
@@ -360,12 +365,12 @@ impl ColumnBuilder {
         let wanted = &self.spec.data_type;
         let array: ArrayRef = match &mut self.values {
             Values::Boolean(builder) => Arc::new(builder.finish()),
-            Values::Integer(builder) => Arc::new(builder.finish()),
-            Values::Double(builder) => Arc::new(builder.finish()),
+            Values::Integer(builder) => Arc::new(renewed(builder).finish()),
+            Values::Double(builder) => Arc::new(renewed(builder).finish()),
             Values::Decimal(builder, precision, scale) => {
                 Arc::new(builder.finish().with_precision_and_scale(*precision, *scale)?)
             }
-            Values::Date(builder) => Arc::new(builder.finish()),
+            Values::Date(builder) => Arc::new(renewed(builder).finish()),
             Values::Timestamp(builder, _) | Values::Time(builder) => {
                 let ticks = builder.finish();
                 return Ok(datafusion::arrow::array::make_array(
@@ -376,6 +381,36 @@ impl ColumnBuilder {
         };
         if array.data_type() == wanted { Ok(array) } else { strict_cast(&array, wanted) }
     }
+}
+
+/// Appends the values before the first that is refused, and says how many.
+#[inline]
+fn append_up_to<T: ArrowPrimitiveType>(
+    builder: &mut PrimitiveBuilder<T>,
+    values: &[T::Native],
+    refused: Lanes,
+) -> usize {
+    let count = values.len().min(refused.trailing_zeros() as usize);
+    if count > 0 {
+        builder.append_slice(&values[..count]);
+    }
+    count
+}
+
+/// Appends at most a stride of values, and says how many.
+#[inline]
+fn append_all<T: ArrowPrimitiveType>(
+    builder: &mut PrimitiveBuilder<T>,
+    values: impl Iterator<Item = T::Native>,
+) -> usize {
+    let mut stride = [T::Native::default(); STRIDE];
+    let count = stride.iter_mut().zip(values).map(|(place, value)| *place = value).count();
+    append_up_to(builder, &stride[..count], 0)
+}
+
+/// Takes a builder, and leaves one with room for as many values: growing would copy them.
+fn renewed<T: ArrowPrimitiveType>(builder: &mut PrimitiveBuilder<T>) -> PrimitiveBuilder<T> {
+    std::mem::replace(builder, PrimitiveBuilder::with_capacity(builder.values_slice().len()))
 }
 
 /// A cast that fails where a value does not fit.

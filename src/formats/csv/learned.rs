@@ -213,7 +213,13 @@ fn text_bounds(texts: &StringViewArray) -> Option<(&str, &str)> {
             rows.for_each(take);
         }
     } else {
+        // Texts that come again have the same view, and lie more than eight bytes apart.
+        let mut seen = vec![u128::MAX; 1024];
         for row in rows {
+            let place = (views[row] >> 99) as usize % 1024;
+            if std::mem::replace(&mut seen[place], views[row]) == views[row] {
+                continue;
+            }
             let text = texts.value(row);
             if text < texts.value(low) {
                 low = row;

@@ -3,8 +3,8 @@
 use std::io::Read;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, AsArray};
-use datafusion::arrow::datatypes::{DataType, Field, Int64Type, Schema};
+use datafusion::arrow::array::{AsArray, RecordBatch};
+use datafusion::arrow::datatypes::{DataType, Field, Float64Type, Int64Type, Schema};
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::expressions::binary;
 
@@ -12,7 +12,9 @@ use super::decode::ColumnSpec;
 use super::dialect::{Dialect, Ragged};
 use super::reader::{CsvReader, Input, LinesBefore, RECORD_LEN_MAX_BYTES};
 use super::reject::{OnError, Rejects};
-use crate::formats::{ReadRequest, Wanted, rows_of};
+use super::split::Splits;
+use crate::formats::file::SourceFile;
+use crate::formats::{ReadRequest, Rows, Wanted, rows_of};
 
 /// Hands out a few bytes at a time, so that buffers end anywhere.
 struct Trickle(std::io::Cursor<Vec<u8>>, usize);
@@ -37,7 +39,7 @@ pub struct How {
     pub with_prefilter: bool,
 }
 
-fn request(how: How) -> ReadRequest {
+fn request(how: How, batch_rows: usize) -> ReadRequest {
     let names = ["a", "b", "c"];
     let types = [DataType::Int64, DataType::Utf8View, DataType::Float64];
     let fields: Vec<_> = names
@@ -62,7 +64,7 @@ fn request(how: How) -> ReadRequest {
         dataset: 0,
         schema,
         columns,
-        batch_rows: 3,
+        batch_rows,
         predicate,
         checked: Vec::new(),
         rejects: Arc::new(Rejects::listed()),
@@ -70,14 +72,15 @@ fn request(how: How) -> ReadRequest {
     }
 }
 
-/// Reads columns `a` (BIGINT), `b` (VARCHAR) and `c` (DOUBLE), `step` bytes at a time: all rows as `a` and the whole row, or the error with its place; then what was left out.
-pub fn read(text: &[u8], step: usize, end: u64, how: How) -> (Vec<(Option<i64>, String)>, String) {
-    let request = request(how);
+/// Reads columns `a` (BIGINT), `b` (VARCHAR) and `c` (DOUBLE), `step` bytes at a time.
+fn batches(text: &[u8], step: usize, end: u64, how: How) -> (Rows, Arc<Rejects>) {
+    // Both many arrays and whole strides.
+    let request = request(how, [3, 100][text.len() % 2]);
     let input = Input {
         bytes: Box::new(Trickle(std::io::Cursor::new(text.to_vec()), step)),
         start: 0,
         end,
-        len_max: None,
+        len_max: Some(text.len() as u64),
         dialect: Dialect { strict: how.ragged != Ragged::Fit, ..Dialect::default() },
         width: 3,
         ragged: how.ragged,
@@ -93,15 +96,24 @@ pub fn read(text: &[u8], step: usize, end: u64, how: How) -> (Vec<(Option<i64>, 
     if !how.with_scanner {
         reader.forget_scanner();
     }
+    (rows_of(move || reader.next_batch()), rejects)
+}
+
+/// All rows of [`batches`] as `a` and the rest, or the error with its place; then what was left out.
+pub fn read(text: &[u8], step: usize, end: u64, how: How) -> (Vec<(Option<i64>, String)>, String) {
+    let (batches, rejects) = batches(text, step, end, how);
     let (mut rows, mut failed) = (Vec::new(), String::new());
-    for batch in rows_of(move || reader.next_batch()) {
+    for batch in batches {
         match batch {
             Ok(batch) => {
-                let keys = batch.column(0).as_primitive::<Int64Type>();
-                rows.extend((0..batch.num_rows()).map(|row| {
-                    let key = keys.is_valid(row).then(|| keys.value(row));
-                    (key, format!("{:?}", batch.slice(row, 1).columns()))
-                }));
+                let keys = batch.column(0).as_primitive::<Int64Type>().iter();
+                let rest = batch
+                    .column(1)
+                    .as_string_view()
+                    .iter()
+                    .zip(batch.column(2).as_primitive::<Float64Type>())
+                    .zip(batch.column(3).as_primitive::<Int64Type>());
+                rows.extend(keys.zip(rest.map(|rest| format!("{rest:?}"))));
             }
             Err(error) => {
                 rows.clear();
@@ -110,4 +122,71 @@ pub fn read(text: &[u8], step: usize, end: u64, how: How) -> (Vec<(Option<i64>, 
         }
     }
     (rows, format!("{failed}{:?}", rejects.sorted()))
+}
+
+/// Makes a file with newlines, quotes and seeming rows in its texts, and reads it in 25 ways.
+///
+/// # Panics
+/// Unless each gives the rows that were written.
+pub fn check_cuts(seed: &[u8]) {
+    const PARTS: [&str; 9] =
+        ["a", "ä€", ",", "\"", "\n", "\r\n", "\n7,fake row,1.5\n", "\",1\n8,\"", "of some length"];
+    let (mut state, mut seed) = (seed.len() as u64, seed.iter().cycle());
+    let mut random = |below: usize| {
+        state = state
+            .wrapping_add(seed.next().map_or(1, |byte| 1 + u64::from(*byte)))
+            .wrapping_mul(6_364_136_223_846_793_005);
+        (state >> 33) as usize % below
+    };
+    let (newline, mut text, mut expected) = (["\n", "\r\n"][random(2)], String::new(), Vec::new());
+    for row in 0..=random(12) as i64 {
+        let value: String = (0..=random(4)).map(|_| PARTS[random(PARTS.len())]).collect();
+        let is_quoted = value.starts_with('"') || value.contains([',', '\n']) || random(3) == 0;
+        let field =
+            if is_quoted { format!("\"{}\"", value.replace('"', "\"\"")) } else { value.clone() };
+        text += &format!("{row},{field},2.5{newline}");
+        expected.push((row, value));
+    }
+    text.truncate(text.len() - random(2) * newline.len());
+    let (_dir, file) = written(text.as_bytes());
+    for piece_count in [1, 2, 3, 7, 16] {
+        for len in [3, 17, 64, 100, 4096] {
+            let mut found = Vec::new();
+            for batch in rows_in_pieces(&file, text.as_bytes(), piece_count, len) {
+                let rows = batch.column(0).as_primitive::<Int64Type>().iter().flatten();
+                found.extend(
+                    rows.zip(batch.column(1).as_string_view().iter().flatten().map(str::to_string)),
+                );
+            }
+            assert_eq!(found, expected, "{text:?} in {piece_count} pieces by {len}");
+        }
+    }
+}
+
+/// The rows of a file that is read in pieces, each of which looks back so far and is buffered in such steps.
+fn rows_in_pieces(
+    file: &Arc<SourceFile>,
+    text: &[u8],
+    piece_count: usize,
+    len: usize,
+) -> Vec<RecordBatch> {
+    let mut splits = Splits::new(Arc::clone(file), Dialect::default(), 0, piece_count, 1);
+    splits.look_back_len_bytes = len as u64;
+    let (ragged, on_error) = (Ragged::Error, OnError::Error);
+    let how = How { ragged, on_error, with_scanner: true, with_prefilter: false };
+    let read = |piece| {
+        let (start, end) = splits.record_range(piece).expect("range");
+        batches(&text[start as usize..], len, end.saturating_sub(start), how).0
+    };
+    (0..splits.piece_count()).flat_map(read).map(|batch| batch.expect("well-formed")).collect()
+}
+
+/// A file that holds a text, as long as its folder is there.
+pub(super) fn written(text: &[u8]) -> (tempfile::TempDir, Arc<SourceFile>) {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("f.csv");
+    std::fs::write(&path, text).expect("write");
+    let metadata = std::fs::metadata(&path).expect("metadata");
+    let file = Arc::new(SourceFile::local("f.csv", path, &metadata));
+    (dir, file)
 }

@@ -29,7 +29,7 @@ use super::learned::{Learner, RangeWalk};
 use super::prefilter::{self, Prefilter};
 use super::records::{FIELDS_MAX, Field, Malformed, Tokenizer};
 use super::reject::{OnError, Reject};
-use super::scan::fields::{ColumnFields, RunText};
+use super::scan::fields::ColumnFields;
 use super::scan::{Scanner, Structure};
 use crate::error::{Error, ErrorKind, Misfit, Place, Result};
 use crate::formats::{ReadRequest, Wanted};
@@ -93,6 +93,8 @@ pub struct CsvReader {
     buffer_start: u64,
     /// Newlines between `input.start` and `buffer[0]`.
     lines_dropped: u64,
+    /// A position in the buffer, and the newlines before it.
+    counted: (usize, u64),
     /// Up to this offset there are only blank lines: each is looked at once.
     blank_end: u64,
     row_number: i64,
@@ -158,6 +160,7 @@ impl CsvReader {
             at_end: false,
             buffer_start: input.start,
             lines_dropped: 0,
+            counted: (0, 0),
             blank_end: 0,
             row_number: 0,
             bad_rows: Vec::new(),
@@ -240,11 +243,7 @@ impl CsvReader {
         let first_record = records.start;
         let mut run = RecordRun { records: records.clone(), kept: None, misreads: Vec::new() };
         let buffer = std::mem::take(&mut self.buffer);
-        let text = RunText::new(&buffer[self.scanned.start..self.filled], {
-            let has_text = self.columns.iter().any(Column::is_text);
-            has_text.then(|| self.scanned.offsets(&records))
-        });
-        let result = self.take_columns(&text, taken, &mut run);
+        let result = self.take_columns(&buffer[self.scanned.start..self.filled], taken, &mut run);
         self.buffer = buffer;
         result?;
         for (misread, column_idx, field, record) in std::mem::take(&mut run.misreads) {
@@ -257,15 +256,14 @@ impl CsvReader {
         self.row_number += records.len() as i64;
         self.scanned.used_count = records.end;
         self.position = self.scanned.record_start(records.end);
+        if !self.scanned.structure.has_quoted_newlines {
+            let before = self.newlines_before(self.scanned.record_start(first_record));
+            self.counted = (self.position, before + records.len() as u64);
+        }
         Ok(Some(run.row_count()))
     }
 
-    fn take_columns(
-        &mut self,
-        text: &RunText<'_>,
-        taken: usize,
-        run: &mut RecordRun,
-    ) -> Result<()> {
+    fn take_columns(&mut self, text: &[u8], taken: usize, run: &mut RecordRun) -> Result<()> {
         let prefilter = self.prefilter.take_if(|prefilter| prefilter.is_due());
         let Some(mut prefilter) = prefilter else {
             (0..self.columns.len()).for_each(|column_idx| self.take_column(column_idx, text, run));
@@ -283,7 +281,7 @@ impl CsvReader {
     fn take_filtered(
         &mut self,
         prefilter: &mut Prefilter,
-        text: &RunText<'_>,
+        text: &[u8],
         taken: usize,
         run: &mut RecordRun,
     ) -> Result<()> {
@@ -323,7 +321,7 @@ impl CsvReader {
     }
 
     /// Decodes one column of the records of a run.
-    fn take_column(&mut self, column_idx: usize, text: &RunText<'_>, run: &mut RecordRun) {
+    fn take_column(&mut self, column_idx: usize, text: &[u8], run: &mut RecordRun) {
         match &mut self.columns[column_idx] {
             Column::Missing => {}
             Column::RowNumber(builder) => {
@@ -340,28 +338,19 @@ impl CsvReader {
                 }
             }
             Column::Field { idx, builder, .. } => {
-                let first_record = run.records.start;
-                let before = self.scanned.before(first_record).0 as usize;
+                let before = self.scanned.before(run.records.start).0 as usize;
                 let fields = ColumnFields {
                     text,
                     structure: &self.scanned.structure,
                     first: before + *idx,
-                    first_record,
+                    records: run.records.clone(),
+                    kept: run.kept.as_deref(),
                     width: self.input.width,
-                    quote: self.input.dialect.quote,
+                    tokenizer: &self.tokenizer,
                     is_last: *idx + 1 == self.input.width,
                 };
                 let stops = self.input.on_error == OnError::Error;
-                let misreads = match &run.kept {
-                    Some(kept) => {
-                        let records = kept.iter().copied();
-                        builder.push_fields(&fields, records, &self.tokenizer, stops)
-                    }
-                    None => {
-                        let records = run.records.clone();
-                        builder.push_fields(&fields, records, &self.tokenizer, stops)
-                    }
-                };
+                let misreads = builder.push_fields(&fields, stops);
                 if stops && let Some(&(.., record)) = misreads.first() {
                     run.end_at(record);
                 }
@@ -403,13 +392,12 @@ impl CsvReader {
         let own_len = end.saturating_sub(self.buffer_start + self.scanned.start as u64);
         let mut before = self.scanned.before(first);
         let len_max_bytes = self.input.record_len_max_bytes;
-        let run_len = records[first..]
+        let run_len = records[first..records.len().min(first.saturating_add(len_max))]
             .iter()
-            .take(len_max)
             .take_while(|record| {
-                let is_good = record.0 - before.0 == width
+                let is_good = record.0.wrapping_sub(before.0) == width
                     && u64::from(before.1) < own_len
-                    && (record.1 - before.1) as usize <= len_max_bytes;
+                    && record.1.wrapping_sub(before.1) as usize <= len_max_bytes;
                 before = **record;
                 is_good
             })
@@ -495,9 +483,8 @@ impl CsvReader {
         self.scanned.used_count = 0;
         self.scanned.start = 0;
         if self.position > 0 {
-            let dropped = &self.buffer[..self.position];
-            self.lines_dropped +=
-                memchr::memchr_iter(self.input.dialect.newline, dropped).count() as u64;
+            self.lines_dropped += self.newlines_before(self.position);
+            self.counted = (0, 0);
             self.buffer.copy_within(self.position..self.filled, 0);
             self.buffer_start += self.position as u64;
             self.filled -= self.position;
@@ -810,9 +797,15 @@ impl CsvReader {
 
     /// The line, counted from 1, of a position in the buffer.
     fn line_of(&self, position: usize) -> u64 {
-        let here =
-            memchr::memchr_iter(self.input.dialect.newline, &self.buffer[..position]).count();
-        *self.input.lines_before + self.lines_dropped + here as u64 + 1
+        *self.input.lines_before + self.lines_dropped + self.newlines_before(position) + 1
+    }
+
+    /// Newlines in the buffer before a position.
+    fn newlines_before(&self, position: usize) -> u64 {
+        let (from, count) = if self.counted.0 <= position { self.counted } else { (0, 0) };
+        count
+            + memchr::memchr_iter(self.input.dialect.newline, &self.buffer[from..position]).count()
+                as u64
     }
 
     /// The place of the byte `at` of the record that starts at `record` in the buffer.
@@ -917,20 +910,9 @@ impl Scanned {
         }
     }
 
-    /// Where records begin and end in the scanned text.
-    fn offsets(&self, records: &Range<usize>) -> Range<usize> {
-        self.before(records.start).1 as usize..self.before(records.end).1 as usize
-    }
-
     /// Where a record begins in the buffer.
     fn record_start(&self, record: usize) -> usize {
         self.start + self.before(record).1 as usize
-    }
-}
-
-impl Column {
-    fn is_text(&self) -> bool {
-        matches!(self, Column::Field { builder, .. } if builder.is_text())
     }
 }
 

@@ -294,6 +294,12 @@ impl Tokenizer {
         }
         Cow::Owned(value)
     }
+
+    /// The quote of the dialect.
+    #[inline]
+    pub(crate) fn quote(&self) -> Option<u8> {
+        self.quote
+    }
 }
 
 /// The first position from `start` on that holds `a` or `b`, eight bytes at a time.

@@ -229,13 +229,12 @@ pub(crate) fn sniff_piece(
     width: usize,
     options: &CsvOptions,
 ) -> Vec<Evidence> {
-    let records = read_records(dialect, text, cut, usize::MAX);
-    let fitting = records.iter().filter(|record| record.values.len() == width).count();
+    let piece = look_at_piece(dialect, text, cut, width, options);
     // Inside quotes the fields are nonsense: take the piece only if it looks like the file.
-    if fitting * 10 < records.len() * 9 {
+    if piece.fitting_count * 10 < piece.record_count * 9 {
         return vec![Evidence::default(); width];
     }
-    evidence_of_width(records, width, options)
+    piece.evidence
 }
 
 /// Evidence from text that begins with a record, and how much of it whole records make up.
@@ -246,15 +245,41 @@ pub(crate) fn sniff_records(
     width: usize,
     options: &CsvOptions,
 ) -> (Vec<Evidence>, usize) {
-    let records = read_records(dialect, text, cut, usize::MAX);
-    let used = records.last().map_or(0, |record| record.end);
-    (evidence_of_width(records, width, options), if cut { used } else { text.len() })
+    let piece = look_at_piece(dialect, text, cut, width, options);
+    (piece.evidence, if cut { piece.end } else { text.len() })
 }
 
-fn evidence_of_width(records: Vec<Record>, width: usize, options: &CsvOptions) -> Vec<Evidence> {
-    let fitting: Vec<_> =
-        records.into_iter().filter(|record| record.values.len() == width).collect();
-    gather_evidence(&fitting, width, options)
+/// What a piece of a file shows.
+#[derive(Default)]
+struct Piece {
+    /// Of the records that have the file's width.
+    evidence: Vec<Evidence>,
+    fitting_count: usize,
+    record_count: usize,
+    /// Offset behind the last record.
+    end: usize,
+}
+
+fn look_at_piece(
+    dialect: &Dialect,
+    text: &[u8],
+    cut: bool,
+    width: usize,
+    options: &CsvOptions,
+) -> Piece {
+    let tokenizer = Tokenizer::new(dialect);
+    let mut piece = Piece { evidence: gather_evidence(&[], width, options), ..Piece::default() };
+    walk_records(dialect, text, cut, usize::MAX, |fields, end, bytes| {
+        (piece.record_count, piece.end) = (piece.record_count + 1, end);
+        if fields.len() != width {
+            return;
+        }
+        piece.fitting_count += 1;
+        for (column, field) in piece.evidence.iter_mut().zip(fields) {
+            observe(column, &String::from_utf8_lossy(&tokenizer.value(bytes, *field)), options);
+        }
+    });
+    piece
 }
 
 struct Record {
@@ -319,22 +344,26 @@ fn walk_records(
 /// Whether a text only looks like a number with an exponent: programs write 1.2E+05 and 1e20, but `12E4` is
 /// the code of something.
 fn is_code(text: &str) -> bool {
-    let Some((digits, exponent)) = text.split_once('E') else { return false };
-    let are_digits =
-        |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    are_digits(digits) && are_digits(exponent)
+    let len = text.bytes().take_while(u8::is_ascii_digit).count();
+    let [b'E', exponent @ ..] = &text.as_bytes()[len..] else { return false };
+    len > 0 && !exponent.is_empty() && exponent.iter().all(u8::is_ascii_digit)
+}
+
+fn observe(column: &mut Evidence, value: &str, options: &CsvOptions) {
+    let is_null =
+        options.null_words.as_ref().is_some_and(|words| words.iter().any(|word| word == value));
+    if is_code(value) {
+        column.force_text();
+    } else if !is_null {
+        column.observe(value, &options.notation);
+    }
 }
 
 fn gather_evidence(records: &[Record], width: usize, options: &CsvOptions) -> Vec<Evidence> {
     let mut evidence = vec![Evidence::default(); width];
     for record in records {
         for (column, value) in evidence.iter_mut().zip(&record.values) {
-            let is_null = options.null_words.as_ref().is_some_and(|words| words.contains(value));
-            if is_code(value) {
-                column.force_text();
-            } else if !is_null {
-                column.observe(value, &options.notation);
-            }
+            observe(column, value, options);
         }
     }
     if options.all_varchar {

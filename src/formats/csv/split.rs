@@ -45,7 +45,7 @@ pub struct Splits {
     file: Arc<SourceFile>,
     dialect: Dialect,
     cuts: Cuts,
-    look_back_len_bytes: u64,
+    pub(super) look_back_len_bytes: u64,
     transitions: Vec<OnceLock<Result<Transition>>>,
 }
 
@@ -227,7 +227,7 @@ fn for_blocks(
     end: u64,
     mut visit: impl FnMut(&[u8], Option<u8>) -> bool,
 ) -> Result<()> {
-    let mut buffer = vec![0; FIRST_LEN_BYTES];
+    let mut buffer = vec![0; end.saturating_sub(start).min(FIRST_LEN_BYTES as u64) as usize];
     let mut position = start;
     let mut previous = None;
     if start > 0 {
@@ -317,6 +317,7 @@ impl Walk {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::formats::csv::probe::{check_cuts, written};
     use crate::formats::csv::records::Tokenizer;
 
     fn record_starts(text: &[u8], from: usize) -> Vec<u64> {
@@ -334,11 +335,7 @@ mod tests {
 
     /// Every record is owned by exactly one piece, whatever the cut and however far back it looks.
     fn check(text: &[u8]) {
-        let dir = tempfile::tempdir().expect("dir");
-        let path = dir.path().join("f.csv");
-        std::fs::write(&path, text).expect("write");
-        let metadata = std::fs::metadata(&path).expect("metadata");
-        let file = Arc::new(SourceFile::local("f.csv", path, &metadata));
+        let (_dir, file) = written(text);
         let expected = record_starts(text, 0);
         for count in 1..=text.len() {
             for look_back in [0, 1, 2, 5, 1000] {
@@ -359,5 +356,10 @@ mod tests {
     fn pieces_share_the_records_without_gap_or_overlap() {
         check(b"a,\"x\n\"\"y\"\"\n\"\nb \"inch,\"\"\nc,\"\n\n\"\r\nd,\"\"\"\"\n\"e\",f\"\n");
         check(b"1,\"a,b\"\n2,\"\"\n3,4\" 5\"\n6,7\n\"8\n\n9\",0\n");
+    }
+
+    #[test]
+    fn generated_files_have_the_same_rows_wherever_they_are_cut() {
+        (0..100).for_each(|seed| check_cuts(&[seed]));
     }
 }

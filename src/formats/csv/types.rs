@@ -8,6 +8,7 @@ use datafusion::arrow::datatypes::{DataType, TimeUnit};
 
 use serde::{Deserialize, Serialize};
 
+use super::scan::digits::Digits;
 use super::value::{self, DateOrder, Notation};
 use crate::units::{NULL_WORDS, show_counted, show_literal};
 
@@ -100,6 +101,11 @@ impl Evidence {
         if text.is_empty() {
             return;
         }
+        if self.is_like_numbers_before(text.as_bytes(), notation) {
+            self.value_count += 1;
+            self.number_count += 1;
+            return;
+        }
         if NULL_WORDS.contains(&text) {
             self.null_word_count += 1;
             return;
@@ -118,6 +124,21 @@ impl Evidence {
             self.observe_word(text);
         }
         self.time &= value::parse_time(trimmed.as_bytes()).is_some();
+    }
+
+    /// Whether a value is one more number in a column of numbers, and no longer than others, as nearly all are.
+    fn is_like_numbers_before(&self, text: &[u8], notation: &Notation) -> bool {
+        let is_open = self.boolean || self.time || self.orders != 0;
+        if !self.number || is_open || notation.adorns_numbers() {
+            return false;
+        }
+        Digits::read(text, 0, text.len(), notation.decimal).is_some_and(|digits| {
+            let count = text.len() as u32 - u32::from(digits.negative) - u32::from(digits.has_mark);
+            !(digits.zero_first || digits.has_mark && self.integer)
+                && count <= self.significant_max.min(f64::DIGITS)
+                && digits.fraction_len <= self.scale_max
+                && count - digits.fraction_len <= self.integer_digits_max
+        })
     }
 
     /// Takes in a value that is a text by itself, as in JSON: of dates and times only those are taken for

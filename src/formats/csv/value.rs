@@ -12,6 +12,7 @@ use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use serde::{Deserialize, Serialize};
 
 use super::scan::digits::{self, Digits};
+use super::scan::numbers::EXACT_MAX;
 
 /// How numbers, dates and timestamps are written in a file; what is `None` is found or not used.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -222,19 +223,6 @@ pub(crate) fn parse_integer(text: &[u8], guessed: bool) -> Option<i64> {
     if negative { 0_i64.checked_sub_unsigned(number) } else { i64::try_from(number).ok() }
 }
 
-/// [`parse_integer`] of `text[start..end]`, at once where it is short.
-#[inline(always)]
-pub(crate) fn integer_within(text: &[u8], start: usize, end: usize, guessed: bool) -> Option<i64> {
-    match Digits::read(text, start, end, b'.') {
-        Some(digits) if !(digits.has_mark || guessed && digits.zero_first) => {
-            let sign = i64::from(digits.negative).wrapping_neg();
-            Some((digits.number.cast_signed() ^ sign).wrapping_sub(sign))
-        }
-        Some(_) => None,
-        None => parse_integer(text.get(start..end)?, guessed),
-    }
-}
-
 /// A DOUBLE of at most sixteen characters in `text[start..end]`: both it and the power of ten are exact
 /// in a DOUBLE, so that one division rounds correctly (Clinger, "How to Read Floating Point Numbers
 /// Accurately", PLDI 1990).
@@ -246,12 +234,10 @@ pub(crate) fn double_within(
     decimal: u8,
     guessed: bool,
 ) -> Option<f64> {
-    /// Fifteen digits: so many survive in a DOUBLE, whatever they are.
-    const NUMBER_MAX: u64 = 999_999_999_999_999;
     const POWERS: [f64; digits::LEN_MAX] =
         [1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15];
     let digits = Digits::read(text, start, end, decimal)?;
-    if digits.number > NUMBER_MAX || (guessed && digits.zero_first) {
+    if digits.number > EXACT_MAX || (guessed && digits.zero_first) {
         return None;
     }
     let number = digits.number as f64 / POWERS[digits.fraction_len as usize % POWERS.len()];
@@ -374,7 +360,8 @@ pub(crate) fn parse_double(text: &[u8], decimal: u8, guessed: bool) -> Option<(f
     if !number.is_finite() && text.iter().any(u8::is_ascii_digit) {
         return None;
     }
-    let rounded = loses_digits(text, b'.') || number == 0.0 && is_not_zero(text);
+    let rounded =
+        !gives_back(number, text) && loses_digits(text, b'.') || number == 0.0 && is_not_zero(text);
     // There is one NaN, whatever sign a text gives it.
     Some((if number.is_nan() { f64::NAN } else { number }, rounded))
 }
@@ -403,13 +390,42 @@ pub(crate) fn loses_digits(text: &[u8], decimal: u8) -> bool {
     // Written with as many digits, the DOUBLE has the same ones, if they survived.
     let plain: String =
         text.iter().map(|byte| if *byte == decimal { '.' } else { char::from(*byte) }).collect();
+    let Ok(number) = plain.parse::<f64>() else { return false };
     let digits = |text: &str| {
         let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
         let digits: String = mantissa.chars().filter(char::is_ascii_digit).collect();
         digits.trim_matches('0').to_string()
     };
     let last = shape.significant as usize - 1;
-    plain.parse::<f64>().is_ok_and(|number| digits(&format!("{number:.last$e}")) != digits(&plain))
+    !gives_back(number, plain.as_bytes()) && digits(&format!("{number:.last$e}")) != digits(&plain)
+}
+
+/// Whether whole numbers show that a DOUBLE is less than half of the last digit away from a text, as with all that
+/// programs write of one. Printing it to find that out takes ten times as long as reading it.
+fn gives_back(number: f64, text: &[u8]) -> bool {
+    const MANTISSA_BITS: u32 = f64::MANTISSA_DIGITS - 1;
+    const WRITTEN_LIMIT: u64 = 10_u64.pow(super::types::DOUBLE_DIGITS_MAX);
+    let unsigned = text.strip_prefix(b"-").unwrap_or(text);
+    let Some(point) = unsigned.iter().position(|byte| *byte == b'.') else { return false };
+    let (whole, fraction) = (&unsigned[..point], &unsigned[point + 1..]);
+    let mut written = 0_u64;
+    for part in [whole, fraction] {
+        for byte in part {
+            let digit = byte.wrapping_sub(b'0');
+            written = written.wrapping_mul(10).wrapping_add(digit.into());
+            if digit > 9 || written >= WRITTEN_LIMIT {
+                return false;
+            }
+        }
+    }
+    // In units of the last digit the DOUBLE is mantissa * 5^scale / 2^shift.
+    let (bits, scale) = (number.abs().to_bits(), fraction.len() as u32);
+    let mantissa = (bits & ((1 << MANTISSA_BITS) - 1)) | (1 << MANTISSA_BITS);
+    let shift =
+        1023 + i64::from(MANTISSA_BITS) - (bits >> MANTISSA_BITS).cast_signed() - i64::from(scale);
+    let (Some(fives), 1..=64) = (5_u64.checked_pow(scale), shift) else { return false };
+    (u128::from(mantissa) * u128::from(fives)).abs_diff(u128::from(written) << shift)
+        < 1 << (shift - 1)
 }
 
 /// Whether a number has a zero before its first digit, as identifiers have.
@@ -478,14 +494,23 @@ fn strip_zeros(text: &[u8]) -> &[u8] {
 }
 
 /// A date as days since 1970-01-01.
+#[inline]
 pub(crate) fn parse_date(text: &[u8], order: DateOrder) -> Option<i32> {
     let (days, rest) = date_prefix(text, order)?;
     rest.is_empty().then_some(days)
 }
 
-const EPOCH_DAYS_FROM_CE: i32 = 719_163;
-
+#[inline(always)]
 fn date_prefix(text: &[u8], order: DateOrder) -> Option<(i32, &[u8])> {
+    if order == DateOrder::Iso
+        && let Some(found) = iso_prefix(text)
+    {
+        return Some(found);
+    }
+    any_date_prefix(text, order)
+}
+
+fn any_date_prefix(text: &[u8], order: DateOrder) -> Option<(i32, &[u8])> {
     let (first, separator, second, third, rest) = three_numbers(text)?;
     let (year, month, day) = match order {
         DateOrder::Iso => (first, second, third),
@@ -509,9 +534,7 @@ fn date_prefix(text: &[u8], order: DateOrder) -> Option<(i32, &[u8])> {
         // Who was born in 45, and which lease ends then?
         _ => return None,
     };
-    let date = NaiveDate::from_ymd_opt(i32::try_from(century + year.0).ok()?, month.0, day.0)?;
-    use chrono::Datelike;
-    Some((date.num_days_from_ce() - EPOCH_DAYS_FROM_CE, rest))
+    Some((days_of(century + year.0, month.0, day.0)?, rest))
 }
 
 /// A number and how many digits it was written in.
@@ -519,9 +542,6 @@ type Counted = (u32, usize);
 
 /// Three numbers with one separator twice, and what follows.
 fn three_numbers(text: &[u8]) -> Option<(Counted, u8, Counted, Counted, &[u8])> {
-    if let Some(found) = iso_numbers(text) {
-        return Some(found);
-    }
     let (first, rest) = number_prefix(text, 4)?;
     let (&separator, rest) = rest.split_first()?;
     let (second, rest) = number_prefix(rest, 2)?;
@@ -530,21 +550,20 @@ fn three_numbers(text: &[u8]) -> Option<(Counted, u8, Counted, Counted, &[u8])> 
     Some((first, separator, second, third, rest))
 }
 
-/// `2024-12-31`, as nearly all dates are written.
-fn iso_numbers(text: &[u8]) -> Option<(Counted, u8, Counted, Counted, &[u8])> {
-    let (date, rest) = text.split_first_chunk::<10>()?;
-    let &[y1, y2, y3, y4, first, m1, m2, second, d1, d2] = date;
-    let digits = [y1, y2, y3, y4, m1, m2, d1, d2].map(|byte| byte.wrapping_sub(b'0'));
-    let is_whole = digits.iter().all(|digit| *digit <= 9)
-        && first == second
-        && !first.is_ascii_digit()
-        && !rest.first().is_some_and(u8::is_ascii_digit);
-    if !is_whole {
+/// `2024-12-31`, as nearly all dates are written, and what follows.
+#[inline(always)]
+fn iso_prefix(text: &[u8]) -> Option<(i32, &[u8])> {
+    let (&[y1, y2, y3, y4, b'-', m1, m2, b'-', d1, d2], rest) = text.split_first_chunk()? else {
         return None;
-    }
-    let [y1, y2, y3, y4, m1, m2, d1, d2] = digits.map(u32::from);
-    let year = ((y1 * 10 + y2) * 10 + y3) * 10 + y4;
-    Some(((year, 4), first, (m1 * 10 + m2, 2), (d1 * 10 + d2, 2), rest))
+    };
+    let [century, year, month, day] = digits::pairs([y1, y2, y3, y4, m1, m2, d1, d2])?;
+    let is_whole = !rest.first().is_some_and(u8::is_ascii_digit);
+    is_whole.then_some((days_of(century * 100 + year, month, day)?, rest))
+}
+
+#[inline(always)]
+fn days_of(year: u32, month: u32, day: u32) -> Option<i32> {
+    Some(NaiveDate::from_ymd_opt(i32::try_from(year).ok()?, month, day)?.to_epoch_days())
 }
 
 /// One to `len_max` digits, their number and count, and what follows.
@@ -575,10 +594,8 @@ impl Moment {
             TimeUnit::Microsecond => 1_000,
             TimeUnit::Nanosecond => 1,
         };
-        if self.nanos % divisor != 0 {
-            return None;
-        }
-        i64::try_from(self.nanos / divisor).ok()
+        let ticks = self.nanos / divisor;
+        i64::try_from(ticks).ok().filter(|_| ticks.wrapping_mul(divisor) == self.nanos)
     }
 }
 
@@ -620,6 +637,13 @@ pub(crate) fn parse_time(text: &[u8]) -> Option<i64> {
 
 /// A time of day in nanoseconds, the digits of its fraction of a second, and what follows.
 fn clock_prefix(text: &[u8]) -> Option<(i64, u32, &[u8])> {
+    // As nearly all are written.
+    if let &[h1, h2, b':', m1, m2, b':', s1, s2] = text
+        && let Some([_, hour @ ..24, minute @ ..60, second @ ..60]) =
+            digits::pairs([b'0', b'0', h1, h2, m1, m2, s1, s2])
+    {
+        return Some((i64::from(hour * 3600 + minute * 60 + second) * 1_000_000_000, 0, &[]));
+    }
     let (hours, rest) = number_prefix(text, 2)?;
     let (minutes, rest) = number_prefix(rest.strip_prefix(b":")?, 2)?;
     let (seconds, rest) = match rest.strip_prefix(b":") {
@@ -807,8 +831,6 @@ mod tests {
         for (text, guessed) in texts.iter().flat_map(|text| [(text, true), (text, false)]) {
             let line = format!("x,{text},y");
             let (line, start, end) = (line.as_bytes(), 2, 2 + text.len());
-            let integer = integer_within(line, start, end, guessed);
-            assert_eq!(integer, parse_integer(text.as_bytes(), guessed), "{text}");
             let shape = DecimalShape { limit: 10_i128.pow(10), scale: 2 };
             if let Some(number) = decimal_within(line, start, end, b'.', guessed, shape) {
                 let expected = parse_decimal(text.as_bytes(), 10, 2, b'.', guessed);
@@ -841,6 +863,35 @@ mod tests {
         assert_eq!(short("12345678901234567"), None);
         assert_eq!(short("1.2.3"), None);
         assert_eq!(short("-"), None);
+    }
+
+    #[test]
+    fn digits_that_are_said_to_come_back_do() {
+        let (mut state, mut back_count) = (1_u64, 0);
+        for round in 0..50_000 {
+            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            let digits = format!("{:024}", (state >> 7) / [1, 10, 100][round % 3]);
+            let (whole, fraction) = digits.split_at(1 + round % 23);
+            let text = format!("{}.{fraction}", whole.parse::<u64>().expect("digits"));
+            let number = text.parse().expect("a number");
+            if gives_back(number, text.as_bytes()) {
+                assert_eq!(format!("{number:.0$}", fraction.len()), text);
+                back_count += 1;
+            }
+        }
+        assert!((20_000..45_000).contains(&back_count), "{back_count}");
+    }
+
+    #[test]
+    fn dates_are_the_same_at_once_and_in_parts() {
+        for year in ["0000", "1900", "1969", "2000", "2024", "9999", "20:4"] {
+            for (month, day) in (0..14).flat_map(|month| (0..33).map(move |day| (month, day))) {
+                for rest in ["", "1", " 1"] {
+                    let text = format!("{year}-{month:02}-{day:02}{rest}").into_bytes();
+                    assert_eq!(iso_prefix(&text), any_date_prefix(&text, DateOrder::Iso));
+                }
+            }
+        }
     }
 
     #[test]

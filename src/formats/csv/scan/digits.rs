@@ -15,10 +15,10 @@ pub(crate) const LEN_MAX: usize = 16;
 const HALF: usize = LEN_MAX / 2;
 
 /// 0x30 in each byte: taken off the character of a digit by XOR, it leaves the digit.
-const ZEROS: u64 = u64::from_ne_bytes([b'0'; HALF]);
+pub(super) const ZEROS: u64 = u64::from_ne_bytes([b'0'; HALF]);
 /// Brings each byte above 9 to its highest bit.
-const ABOVE_NINE: u64 = u64::from_ne_bytes([0x7f - 9; HALF]);
-const HIGHEST_BITS: u64 = u64::from_ne_bytes([0x80; HALF]);
+pub(super) const ABOVE_NINE: u64 = u64::from_ne_bytes([0x7f - 9; HALF]);
+pub(super) const HIGHEST_BITS: u64 = u64::from_ne_bytes([0x80; HALF]);
 
 /// A number as it was written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,6 +60,16 @@ impl Digits {
         let fraction_len = if has_mark { point } else { 0 };
         Some(Digits { number, fraction_len, has_mark, negative, zero_first })
     }
+}
+
+/// Eight digits as four numbers of two.
+#[inline(always)]
+pub(crate) fn pairs(characters: [u8; HALF]) -> Option<[u32; 4]> {
+    let digits = u64::from_le_bytes(characters) ^ ZEROS;
+    let [first, _, second, _, third, _, fourth, _] =
+        digits.wrapping_mul(10).wrapping_add(digits >> 8).to_le_bytes();
+    let are_digits = (digits.wrapping_add(ABOVE_NINE) | digits) & HIGHEST_BITS == 0;
+    are_digits.then_some([first.into(), second.into(), third.into(), fourth.into()])
 }
 
 /// Instead of the count of digits behind a decimal mark.
@@ -110,12 +120,9 @@ fn long(text: &[u8], end: usize, len: usize, last: u64, mark: u8) -> Option<(u64
 }
 
 /// The last eight characters of a text that may have fewer, behind zeros.
-#[cold]
+#[inline]
 fn at_front(text: &[u8]) -> u64 {
-    let mut characters = [b'0'; HALF];
-    let len = text.len().min(HALF);
-    characters[HALF - len..].copy_from_slice(&text[text.len() - len..]);
-    u64::from_le_bytes(characters)
+    text.iter().fold(ZEROS, |characters, byte| (characters >> 8) | (u64::from(*byte) << 56))
 }
 
 /// Eight digits, the first in the lowest byte, as a number.

@@ -3,71 +3,135 @@
 use std::ops::Range;
 
 use super::Structure;
-use crate::formats::csv::records::Field;
+use crate::formats::csv::records::{Field, Tokenizer};
 
-/// The scanned text, and the part of it that is known to be UTF-8.
-pub(crate) struct RunText<'a> {
-    /// All of it.
-    pub(crate) bytes: &'a [u8],
-    valid: Option<&'a str>,
-    valid_start: usize,
+/// So many fields are decoded at once: one for each bit of a [`Lanes`].
+pub(crate) const STRIDE: usize = Lanes::BITS as usize;
+
+/// Some fields of a stride, a bit for each, the first lowest.
+pub(crate) type Lanes = u64;
+
+/// The places of the bits that are set, in order.
+#[inline]
+pub(crate) fn each_lane(mut lanes: Lanes) -> impl Iterator<Item = usize> {
+    std::iter::from_fn(move || {
+        let lane = (lanes != 0).then_some(lanes.trailing_zeros() as usize);
+        lanes &= lanes.wrapping_sub(1);
+        lane
+    })
 }
 
-impl<'a> RunText<'a> {
-    /// Looks whether a part of the text is UTF-8.
-    pub(crate) fn new(bytes: &'a [u8], part: Option<Range<usize>>) -> Self {
-        let valid_start = part.as_ref().map_or(0, |part| part.start);
-        let valid = part.and_then(|part| std::str::from_utf8(&bytes[part]).ok());
-        RunText { bytes, valid, valid_start }
+/// Where a field stands in the text, with its quotes.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Span {
+    /// Offset of the byte before it, which wraps around at the front of the text.
+    pub(super) before: u32,
+    /// Offset of the byte behind it.
+    pub(super) end: u32,
+}
+
+impl Span {
+    /// Fields with a comma behind each, and where they stand.
+    #[cfg(test)]
+    pub(super) fn joined(fields: &[impl AsRef<[u8]>]) -> (Vec<u8>, Vec<Span>) {
+        let (mut text, mut spans) = (Vec::new(), Vec::new());
+        for field in fields {
+            let before = (text.len() as u32).wrapping_sub(1);
+            text.extend(field.as_ref());
+            spans.push(Span { before, end: text.len() as u32 });
+            text.push(b',');
+        }
+        (text, spans)
     }
 
-    /// The part that is UTF-8, and where it begins in the text.
-    pub(crate) fn valid(&self) -> Option<(&'a str, usize)> {
-        Some((self.valid?, self.valid_start))
+    #[inline(always)]
+    pub(crate) fn range(self) -> Range<usize> {
+        self.before.wrapping_add(1) as usize..self.end as usize
+    }
+
+    #[inline(always)]
+    pub(super) fn len(self) -> u32 {
+        self.end.wrapping_sub(self.before).wrapping_sub(1)
+    }
+
+    /// So many bytes from its start on, whether they are its own or not; None where the text ends sooner.
+    #[inline(always)]
+    pub(super) fn front<const N: usize>(self, text: &[u8]) -> Option<&[u8; N]> {
+        let start = self.range().start;
+        text.get(start..start.wrapping_add(N))?.first_chunk()
+    }
+
+    /// The field without its quotes.
+    #[inline(always)]
+    pub(crate) fn field(self, text: &[u8], quote: Option<u8>) -> Field {
+        let Range { start, end } = self.range();
+        match &text[start..end] {
+            [first, inner @ .., _] if Some(*first) == quote => Field {
+                start: start + 1,
+                end: end - 1,
+                quoted: true,
+                escaped: inner.iter().fold(false, |found, byte| found | (byte == first)),
+            },
+            _ => Field { start, end, quoted: false, escaped: false },
+        }
     }
 }
 
 /// The fields of one column in a run of records, each of the right width.
 pub(crate) struct ColumnFields<'a> {
     /// Where they stand.
-    pub(crate) text: &'a RunText<'a>,
+    pub(crate) text: &'a [u8],
     /// Where all fields end.
     pub(crate) structure: &'a Structure,
     /// Which field of the text is that of the column in the first record of the run.
     pub(crate) first: usize,
-    /// The first record of the run.
-    pub(crate) first_record: usize,
+    /// The records of the run.
+    pub(crate) records: Range<usize>,
+    /// Those of them that are asked for, if not all.
+    pub(crate) kept: Option<&'a [usize]>,
     /// How many fields a record has.
     pub(crate) width: usize,
-    /// The quote of the dialect.
-    pub(crate) quote: Option<u8>,
+    /// Knows what quotes mean.
+    pub(crate) tokenizer: &'a Tokenizer,
     /// Whether the column is the last one, behind which a return may stand.
     pub(crate) is_last: bool,
 }
 
 impl ColumnFields<'_> {
-    /// Where the field stands in the text, with its quotes.
-    #[inline(always)]
-    pub(crate) fn bounds(&self, record: usize) -> (usize, usize) {
-        // Both are counts of what is in memory: no sum of them wraps.
-        let rows = record.wrapping_sub(self.first_record);
-        let idx = self.first.wrapping_add(rows.wrapping_mul(self.width));
-        let (start, mut end) = self.structure.bounds(idx);
-        while self.is_last && end > start && self.text.bytes[end - 1] == b'\r' {
-            end -= 1;
-        }
-        (start, end)
+    /// How many are asked for.
+    pub(crate) fn len(&self) -> usize {
+        self.kept.map_or(self.records.len(), <[_]>::len)
     }
 
-    /// The field without its quotes.
-    pub(crate) fn get(&self, record: usize) -> Field {
-        let (start, end) = self.bounds(record);
-        if end > start && Some(self.text.bytes[start]) == self.quote {
-            let (start, end) = (start + 1, end - 1);
-            let inner = &self.text.bytes[start..end];
-            let escaped = self.quote.is_some_and(|quote| inner.contains(&quote));
-            return Field { start, end, quoted: true, escaped };
+    /// The record of one of them.
+    pub(crate) fn record(&self, row: usize) -> usize {
+        self.kept.map_or(self.records.start + row, |kept| kept[row])
+    }
+
+    /// Where those stand that begin with a row, as many as there is room for.
+    pub(crate) fn locate(&self, row: usize, spans: &mut [Span]) {
+        // All are counts of what is in memory: no sum of them wraps.
+        let at = |record: usize| {
+            self.structure.span(self.first.wrapping_add(record.wrapping_mul(self.width)))
+        };
+        match self.kept {
+            Some(kept) => {
+                for (span, record) in spans.iter_mut().zip(&kept[row..]) {
+                    *span = at(record.wrapping_sub(self.records.start));
+                }
+            }
+            None => {
+                for (lane, span) in spans.iter_mut().enumerate() {
+                    *span = at(row.wrapping_add(lane));
+                }
+            }
         }
-        Field { start, end, quoted: false, escaped: false }
+        if self.is_last && self.structure.has_returns {
+            for span in spans {
+                while self.text[span.range()].ends_with(b"\r") {
+                    span.end -= 1;
+                }
+            }
+        }
     }
 }

@@ -10,14 +10,16 @@
 //! that record. (Bits and prefix XOR as in Langdale and Lemire, "Parsing Gigabytes of JSON per
 //! Second", VLDB Journal 28, 2019.)
 //!
-//! All `unsafe` of swath is in this folder: two places, each with a twin that does without.
+//! All `unsafe` of swath is in this folder: three places, each with a twin that does without.
 
 pub(super) mod digits;
 pub(super) mod fields;
+pub(super) mod numbers;
 pub(super) mod texts;
 
-use wide::u8x16;
+use wide::{u8x16, u32x8};
 
+use self::fields::Span;
 use super::dialect::Dialect;
 
 const BLOCK_LEN: usize = 64;
@@ -54,6 +56,10 @@ pub(crate) struct Structure {
     pub(crate) records: Vec<(u32, u32)>,
     /// Whether the record behind the last complete one must be read with all care.
     pub(crate) odd: bool,
+    /// False if no return stands in the records, ...
+    has_returns: bool,
+    /// ... and if each of them is one line.
+    pub(crate) has_quoted_newlines: bool,
 }
 
 /// The offset before the first byte.
@@ -62,9 +68,9 @@ const BEFORE_TEXT: u32 = u32::MAX;
 impl Structure {
     /// Where a field begins and ends in the text.
     #[inline(always)]
-    pub(crate) fn bounds(&self, field: usize) -> (usize, usize) {
+    fn span(&self, field: usize) -> Span {
         let ends = &self.ends[field..field.wrapping_add(2)];
-        (ends[0].wrapping_add(1) as usize, ends[1] as usize)
+        Span { before: ends[0], end: ends[1] }
     }
 
     fn clear(&mut self) {
@@ -72,33 +78,82 @@ impl Structure {
         self.ends[0] = BEFORE_TEXT;
         self.field_count = 0;
         self.records.clear();
-        self.odd = false;
+        (self.odd, self.has_returns, self.has_quoted_newlines) = (false, false, false);
     }
 
-    /// Adds the ends of fields in a block at `offset`, given as bits.
+    /// Adds the records that end in blocks from `offset` on, before which so many fields end; returns how many then do.
+    #[inline(always)]
+    fn push_records(
+        &mut self,
+        ends: &[u64],
+        masks: &[Masks],
+        mut field_count: u32,
+        mut offset: u32,
+    ) -> u32 {
+        let mut records = std::mem::take(&mut self.records);
+        for block in 0..ends.len() {
+            let mut newlines = ends[block] & masks[block].newline;
+            while newlines != 0 {
+                let upto = newlines ^ newlines.wrapping_sub(1);
+                records.push((
+                    field_count.wrapping_add((ends[block] & upto).count_ones()),
+                    offset.wrapping_add(upto.count_ones()),
+                ));
+                newlines &= !upto;
+            }
+            field_count = field_count.wrapping_add(ends[block].count_ones());
+            offset = offset.wrapping_add(BLOCK_LEN as u32);
+        }
+        self.records = records;
+        field_count
+    }
+
+    /// Adds the ends of fields in blocks from `offset` on, given as bits.
     ///
-    /// Eight are written at a time, whether there are as many or not: the number of fields in a block
+    /// Eight are written for each eight bytes, whether there are as many or not: the number of fields in a block
     /// is nothing that a processor can foresee.
     #[inline(always)]
-    fn push_ends(&mut self, mut ends: u64, offset: u32) {
-        let start = self.field_count.wrapping_add(1);
-        let room = start.wrapping_add(BLOCK_LEN);
+    fn push_ends(&mut self, blocks: &[u64], offset: u32, add: &impl Fn(Eight, Eight) -> Eight) {
+        let mut offsets = [offset; 8];
+        let mut next = self.field_count + 1;
+        let room = next + blocks.len() * BLOCK_LEN;
         if self.ends.len() < room {
             self.ends.resize(2 * room, 0);
         }
-        self.field_count = self.field_count.wrapping_add(ends.count_ones() as usize);
-        let (eights, _) = self.ends[start..room].as_chunks_mut::<8>();
-        for eight in eights {
-            for end in eight {
-                *end = offset.wrapping_add(ends.trailing_zeros());
-                ends &= ends.wrapping_sub(1);
+        let ends = &mut self.ends[..];
+        for block in blocks {
+            let Some(room) = ends[next..].first_chunk_mut::<BLOCK_LEN>() else { break };
+            let mut count = 0_usize;
+            for byte in 0..8 {
+                let bits = (block >> (8 * byte)) as u8;
+                let eight = add(SET_BITS[usize::from(bits)], offsets);
+                if let Some(place) = room[count..].first_chunk_mut() {
+                    *place = eight;
+                }
+                count += bits.count_ones() as usize;
+                offsets = add(offsets, [8; 8]);
             }
-            if ends == 0 {
-                break;
-            }
+            next = next.wrapping_add(count);
         }
+        self.field_count = next - 1;
     }
 }
+
+/// Offsets that are added to at once.
+type Eight = [u32; 8];
+
+/// For each byte the places of its bits that are set.
+static SET_BITS: [Eight; 256] = {
+    let (mut table, mut at) = ([[0; 8]; 256], 0_usize);
+    while at < 256 * 8 {
+        let (byte, bit) = (at / 8, at % 8);
+        if byte >> bit & 1 == 1 {
+            table[byte][(byte & ((1 << bit) - 1)).count_ones() as usize] = bit as u32;
+        }
+        at += 1;
+    }
+    table
+};
 
 impl Scanner {
     /// A scanner for this dialect, if it is one in which quotes can be paired.
@@ -126,26 +181,46 @@ impl Scanner {
         found: &mut Structure,
         classify: impl Fn(&[[u8; BLOCK_LEN]], &mut [Masks; BLOCKS_MAX]),
         prefix_xor: impl Fn(u64) -> u64,
+        add: impl Fn(Eight, Eight) -> Eight,
     ) {
         found.clear();
         let mut walk = Walk { may_open: 1, ..Walk::default() };
         let mut masks = [Masks::default(); BLOCKS_MAX];
         let (blocks, tail) = text.as_chunks::<BLOCK_LEN>();
-        let mut offset = 0;
-        for some in blocks.chunks(BLOCKS_MAX) {
+        let (mut offset, mut last) = (0, [[0; BLOCK_LEN]]);
+        last[0][..tail.len()].copy_from_slice(tail);
+        let whole = blocks.chunks(BLOCKS_MAX).map(|some| (some, u64::MAX));
+        for (some, valid) in whole.chain([(&last[..], (1 << tail.len()) - 1)]) {
             classify(some, &mut masks);
-            for masks in &masks[..some.len()] {
-                if !walk.step(masks, offset, u64::MAX, positions, found, &prefix_xor) {
-                    return;
-                }
-                offset += BLOCK_LEN as u32;
+            let (masks, mut ends) = (&masks[..some.len()], [0; BLOCKS_MAX]);
+            let ends = &mut ends[..some.len()];
+            let (mut quotes, mut returns) = (walk.inside | walk.closed | walk.closed_return, 0);
+            for block in 0..masks.len() {
+                quotes |= masks[block].quote;
+                returns |= masks[block].carriage_return;
+                ends[block] = (masks[block].delimiter | masks[block].newline) & valid;
             }
-        }
-        if !tail.is_empty() {
-            let mut last = [0; BLOCK_LEN];
-            last[..tail.len()].copy_from_slice(tail);
-            classify(&[last], &mut masks);
-            walk.step(&masks[0], offset, (1 << tail.len()) - 1, positions, found, &prefix_xor);
+            found.has_returns |= returns != 0;
+            if quotes == 0 {
+                walk.may_open = ends[ends.len() - 1] >> 63;
+            } else {
+                for block in 0..masks.len() {
+                    if !walk.step(&masks[block], valid, &mut ends[block], &prefix_xor) {
+                        ends[block + 1..].fill(0);
+                        found.odd = true;
+                        break;
+                    }
+                }
+                found.has_quoted_newlines = walk.quoted_newlines != 0;
+            }
+            walk.field_count = found.push_records(ends, masks, walk.field_count, offset);
+            if positions {
+                found.push_ends(ends, offset, &add);
+            }
+            if found.odd {
+                return;
+            }
+            offset += (some.len() * BLOCK_LEN) as u32;
         }
     }
 }
@@ -161,30 +236,24 @@ struct Walk {
     closed: u64,
     /// 1 if the two bytes before were a closing quote and a return.
     closed_return: u64,
+    quoted_newlines: u64,
     field_count: u32,
 }
 
 impl Walk {
-    /// Takes in one block; returns false where the scanner must stop.
+    /// Takes those that stand within quotes from the ends of one block; returns false where the scanner must stop.
     #[inline(always)]
     fn step(
         &mut self,
         masks: &Masks,
-        offset: u32,
         valid: u64,
-        positions: bool,
-        found: &mut Structure,
+        ends: &mut u64,
         prefix_xor: &impl Fn(u64) -> u64,
     ) -> bool {
-        let ends = (masks.delimiter | masks.newline) & valid;
-        if masks.quote & valid | self.inside | self.closed | self.closed_return == 0 {
-            self.may_open = ends >> 63;
-            self.emit(ends, masks.newline, offset, positions, found);
-            return true;
-        }
         let quote = masks.quote & valid;
         let inside = prefix_xor(quote) ^ self.inside;
-        let ends_outside = ends & !inside;
+        let ends_outside = *ends & !inside;
+        self.quoted_newlines |= masks.newline & inside;
         let (opens, closes) = (quote & inside, quote & !inside);
         let may_open = ((ends_outside | closes) << 1) | self.may_open;
         let after_close = (closes << 1) | self.closed;
@@ -196,39 +265,15 @@ impl Walk {
                 & valid;
         if odd != 0 {
             let before = (1 << odd.trailing_zeros()) - 1;
-            self.emit(ends_outside & before, masks.newline, offset, positions, found);
-            found.odd = true;
+            *ends = ends_outside & before;
             return false;
         }
         self.inside = ((inside as i64) >> 63) as u64;
         self.may_open = (ends_outside | closes) >> 63;
         self.closed = closes >> 63;
         self.closed_return = return_after_close >> 63;
-        self.emit(ends_outside, masks.newline, offset, positions, found);
+        *ends = ends_outside;
         true
-    }
-
-    #[inline(always)]
-    fn emit(
-        &mut self,
-        ends: u64,
-        newline: u64,
-        offset: u32,
-        positions: bool,
-        found: &mut Structure,
-    ) {
-        let mut newlines = ends & newline;
-        while newlines != 0 {
-            let lowest = newlines & newlines.wrapping_neg();
-            let upto = ends & (lowest | (lowest - 1));
-            let at = offset + lowest.trailing_zeros();
-            found.records.push((self.field_count + upto.count_ones(), at + 1));
-            newlines ^= lowest;
-        }
-        self.field_count += ends.count_ones();
-        if positions {
-            found.push_ends(ends, offset);
-        }
     }
 }
 
@@ -239,6 +284,22 @@ fn prefix_xor_by_steps(mut bits: u64) -> u64 {
         bits ^= bits << shift;
     }
     bits
+}
+
+/// Does work with the widest vectors that the processor has, as far as it is inlined.
+#[inline(always)]
+fn vectorised<T>(work: impl FnOnce() -> T) -> T {
+    #[cfg(target_arch = "x86_64")]
+    if std::arch::is_x86_feature_detected!("avx2") {
+        #[target_feature(enable = "avx2")]
+        fn with_avx2<T>(work: impl FnOnce() -> T) -> T {
+            work()
+        }
+        #[expect(unsafe_code, reason = "the compiler does not know the processor")]
+        // SAFETY: the processor has just said that it has these instructions.
+        return unsafe { with_avx2(work) };
+    }
+    work()
 }
 
 fn best_scan() -> Scan {
@@ -273,7 +334,8 @@ fn scan_narrow(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Stru
             };
         }
     };
-    scanner.scan_with(text, positions, found, classify, prefix_xor_by_steps);
+    let add = |one, other| (u32x8::new(one) + u32x8::new(other)).to_array();
+    scanner.scan_with(text, positions, found, classify, prefix_xor_by_steps, add);
 }
 
 /// The twin without vector instructions: the oracle of the others.
@@ -291,15 +353,18 @@ fn scan_scalar(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Stru
             *masks = found;
         }
     };
-    scanner.scan_with(text, positions, found, classify, prefix_xor_by_steps);
+    let add = |one: Eight, other: Eight| std::array::from_fn(|idx| one[idx] + other[idx]);
+    scanner.scan_with(text, positions, found, classify, prefix_xor_by_steps, add);
 }
 
 #[cfg(target_arch = "x86_64")]
 mod avx2 {
     use std::arch::x86_64::{
         __m256i, _mm_clmulepi64_si128, _mm_cvtsi128_si64, _mm_set_epi64x, _mm_set1_epi8,
-        _mm256_cmpeq_epi8, _mm256_movemask_epi8, _mm256_set1_epi8,
+        _mm256_add_epi32, _mm256_cmpeq_epi8, _mm256_movemask_epi8, _mm256_set1_epi8,
     };
+
+    use wide::bytemuck::cast;
 
     use super::{BLOCK_LEN, BLOCKS_MAX, Masks, Scanner, Structure};
 
@@ -322,7 +387,8 @@ mod avx2 {
             let product = _mm_clmulepi64_si128::<0>(bits, _mm_set1_epi8(-1));
             _mm_cvtsi128_si64(product).cast_unsigned()
         };
-        scanner.scan_with(text, positions, found, classify, prefix_xor);
+        let add = |one, other| cast(_mm256_add_epi32(cast(one), cast(other)));
+        scanner.scan_with(text, positions, found, classify, prefix_xor, add);
     }
 
     #[target_feature(enable = "avx2")]
@@ -332,7 +398,7 @@ mod avx2 {
         let quote = scanner.quote.map(splat);
         let (newline, carriage_return) = (splat(b'\n'), splat(b'\r'));
         for (block, masks) in blocks.iter().zip(masks) {
-            let [low, high]: [__m256i; 2] = wide::bytemuck::cast(*block);
+            let [low, high]: [__m256i; 2] = cast(*block);
             let equal = |wanted: __m256i| {
                 let low = _mm256_movemask_epi8(_mm256_cmpeq_epi8(low, wanted)).cast_unsigned();
                 let high = _mm256_movemask_epi8(_mm256_cmpeq_epi8(high, wanted)).cast_unsigned();
@@ -389,7 +455,7 @@ mod tests {
             let own = fields_before..field_count as usize;
             assert_eq!(own.len(), fields.len());
             for (field, idx) in fields.iter().zip(own) {
-                let (first, stop) = found.bounds(idx);
+                let std::ops::Range { start: first, end: stop } = found.span(idx).range();
                 assert!(first - start <= field.start && field.start <= first - start + 1);
                 let between = &text[start + field.end..stop];
                 let are_ends = between.iter().all(|byte| matches!(byte, b'"' | b'\r'));
@@ -439,7 +505,8 @@ mod tests {
             let structure = |scanner: &Scanner| {
                 let mut found = Structure::default();
                 scanner.scan(&text, true, &mut found);
-                let fields: Vec<_> = (0..found.field_count).map(|idx| found.bounds(idx)).collect();
+                let fields: Vec<_> =
+                    (0..found.field_count).map(|idx| found.span(idx).range()).collect();
                 (fields, found.records, found.odd)
             };
             let expected = structure(&scalar);

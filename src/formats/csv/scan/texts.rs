@@ -1,26 +1,34 @@
 //! Texts into Arrow's views: short ones stand in their view, long ones in blocks beside them.
 //!
-//! Arrow's own builder copies each text by a call and looks at it again; here sixteen or thirty-two
-//! bytes are taken at once, whatever the length of the text, and cut in the view. A long text that has
-//! just come gets the view that it had: whoever groups by it need not look at its bytes.
+//! Arrow's own builder copies each text by a call and looks at it again; here sixteen or sixty-four
+//! bytes are taken at once, whatever the length of the text, and cut in the view. While there are few
+//! long texts, each keeps its view from array to array: whoever groups by them need not look at their bytes.
 
 use datafusion::arrow::array::{MAX_INLINE_VIEW_LEN, NullBufferBuilder, StringViewArray};
 use datafusion::arrow::buffer::Buffer;
 
+use super::digits::HIGHEST_BITS;
+use super::fields::{Lanes, STRIDE, Span, each_lane};
+use super::vectorised;
+use crate::formats::csv::records::Tokenizer;
+
 const VIEW_LEN: usize = size_of::<u128>();
+const INLINE_LEN_MAX: usize = MAX_INLINE_VIEW_LEN as usize;
 /// Where a view says at which offset its text lies.
 const OFFSET_SHIFT: u32 = u64::BITS + u32::BITS;
 /// Texts up to this length are copied as if they had it.
-const COPY_LEN: usize = 2 * VIEW_LEN;
+const COPY_LEN: usize = 4 * VIEW_LEN;
 const BLOCK_LEN_MIN: usize = 8 * 1024;
 const BLOCK_LEN_MAX: usize = 2 * 1024 * 1024;
 
-/// So many long texts are remembered with their views, each at one of two places beside each other.
-const RECENT_COUNT: usize = 1024;
-/// After an array in which fewer than one in so many long texts had just come ...
-const RECENT_SHARE_MIN: usize = 4;
-/// ... for so many arrays it is not asked.
-const RECENT_PAUSE: usize = 64;
+/// A dictionary has so many slots, most of them empty, ...
+const SLOT_COUNT: usize = 1 << 14;
+/// ... of which so many are tried for a text.
+const PROBES_MAX: usize = 8;
+/// Its texts together are no longer: each array holds on to all of them.
+const DICTIONARY_LEN_MAX: usize = 48 * 1024;
+/// For so many arrays there is no dictionary after one has overflowed.
+const DICTIONARY_PAUSE: usize = 64;
 const HASH_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Collects the texts of one column.
@@ -33,66 +41,125 @@ pub(crate) struct TextBuilder {
     blocks: Vec<Buffer>,
     /// What the long texts of the last array took: the next one will need about as much.
     last_len: usize,
-    recent: Recent,
-}
-
-/// The views of long texts that came last and lie in the block; 0 is none.
-#[derive(Debug, Default)]
-struct Recent {
-    views: Vec<u128>,
-    /// What [`Recent::key`] makes of each: which of two texts it is, shows without a look at them.
-    keys: Vec<u64>,
-    asked: usize,
-    found: usize,
+    /// Its texts are the first block of the array.
+    dictionary: Option<Dictionary>,
+    /// Arrays until a dictionary is tried again.
     pause: usize,
 }
 
-impl Recent {
-    /// Both ends of a text in one number.
-    #[inline(always)]
-    fn key(text: &[u8]) -> u64 {
-        match (text.first_chunk::<8>(), text.last_chunk::<8>()) {
-            (Some(first), Some(last)) => {
-                let both = u64::from_le_bytes(*first) ^ u64::from_le_bytes(*last).rotate_left(23);
-                both.wrapping_mul(HASH_FACTOR)
+/// Long texts, each once.
+#[derive(Debug)]
+struct Dictionary {
+    /// Places in `entries`, the first of which is no text.
+    slots: Box<[u16; SLOT_COUNT]>,
+    entries: Vec<Entry>,
+    texts: Vec<u8>,
+    /// The texts as the last array has them.
+    shared: Buffer,
+    has_overflowed: bool,
+}
+
+#[derive(Debug, Default)]
+struct Entry {
+    /// The first and the last eight bytes.
+    ends: [u64; 2],
+    view: u128,
+}
+
+impl Dictionary {
+    fn new() -> Self {
+        Dictionary {
+            slots: Box::new([0; SLOT_COUNT]),
+            entries: vec![Entry::default()],
+            texts: Vec::new(),
+            shared: Buffer::default(),
+            has_overflowed: false,
+        }
+    }
+
+    /// Gives the views of those fields that are here just as they stand, and returns the others.
+    #[inline(never)]
+    fn known_views(
+        &self,
+        text: &[u8],
+        spans: &[Span],
+        quote: Option<u8>,
+        asked: Lanes,
+        views: &mut [u128; STRIDE],
+    ) -> Lanes {
+        let mut others = 0;
+        for lane in each_lane(asked) {
+            let field = &text[spans[lane].range()];
+            if field.len() > INLINE_LEN_MAX
+                && Some(field[0]) != quote
+                && let Ok(view) = self.find(field)
+            {
+                views[lane] = view;
+            } else {
+                others |= 1 << lane;
             }
-            _ => 0,
         }
+        others
     }
 
-    /// Where a text is, if it is there.
+    /// The view of a long text, if it is here, or is UTF-8 and finds room.
     #[inline(always)]
-    fn place(&self, key: u64) -> usize {
-        let place = Recent::home(key);
-        place ^ usize::from(self.keys[place] != key)
+    fn view(&mut self, text: &[u8]) -> Option<u128> {
+        match self.find(text) {
+            Ok(view) => Some(view),
+            Err(slot) => self.add(text, slot?),
+        }
     }
 
+    /// The view of a long text, or else a slot that is free for it.
     #[inline(always)]
-    fn home(key: u64) -> usize {
-        (key >> (u64::BITS - RECENT_COUNT.trailing_zeros())) as usize
+    fn find(&self, text: &[u8]) -> Result<u128, Option<usize>> {
+        let [first, last] = ends_of(text).ok_or(None)?;
+        let are_all = text.len() <= VIEW_LEN;
+        let mut mixed = first;
+        if !are_all {
+            for word in &text.as_chunks().0[1..] {
+                mixed = mixed.wrapping_mul(HASH_FACTOR).rotate_left(32) ^ u64::from_le_bytes(*word);
+            }
+        }
+        let product = u128::from(mixed ^ HASH_FACTOR) * u128::from(last ^ HASH_FACTOR.swap_bytes());
+        let home = (((product >> 64) ^ product) as u64 >> 32) as usize;
+        for probe in 0..PROBES_MAX {
+            let slot = (home ^ probe) % SLOT_COUNT;
+            let Entry { ends, view } = &self.entries[usize::from(self.slots[slot])];
+            if ends[0] == first
+                && ends[1] == last
+                && *view as u32 as usize == text.len()
+                && (are_all || self.texts[(view >> OFFSET_SHIFT) as usize..].starts_with(text))
+            {
+                return Ok(*view);
+            }
+            if self.slots[slot] == 0 {
+                return Err(Some(slot));
+            }
+        }
+        Err(None)
     }
 
-    fn put(&mut self, key: u64, view: u128) {
-        // The one that was here goes next door, and the one from there goes.
-        let place = Recent::home(key);
-        self.views[place ^ 1] = self.views[place];
-        self.keys[place ^ 1] = self.keys[place];
-        self.views[place] = view;
-        self.keys[place] = key;
+    #[cold]
+    fn add(&mut self, text: &[u8], slot: usize) -> Option<u128> {
+        self.has_overflowed |= self.texts.len() + text.len() > DICTIONARY_LEN_MAX;
+        if self.has_overflowed || std::str::from_utf8(text).is_err() {
+            return None;
+        }
+        let (ends, view) = (ends_of(text)?, long_view(text, 0, self.texts.len())?);
+        self.slots[slot] = u16::try_from(self.entries.len()).ok()?;
+        self.entries.push(Entry { ends, view });
+        self.texts.extend_from_slice(text);
+        Some(view)
     }
 
-    /// Decides at the end of an array whether to go on.
-    fn review(&mut self) {
-        if self.found * RECENT_SHARE_MIN < self.asked {
-            self.pause = RECENT_PAUSE;
+    /// The block of its texts: the same one until there are more.
+    fn block(&mut self) -> Buffer {
+        if self.shared.len() != self.texts.len() {
+            self.shared = Buffer::from_slice_ref(&self.texts);
         }
-        self.pause = self.pause.saturating_sub(1);
-        (self.asked, self.found) = (0, 0);
-        self.views.clear();
-        if self.pause == 0 {
-            self.views.resize(RECENT_COUNT, 0);
-            self.keys.resize(RECENT_COUNT, 0);
-        }
+        self.shared.clone()
     }
 }
 
@@ -104,7 +171,8 @@ impl TextBuilder {
             block: Vec::new(),
             blocks: Vec::new(),
             last_len: 0,
-            recent: Recent::default(),
+            dictionary: None,
+            pause: 0,
         }
     }
 
@@ -113,61 +181,80 @@ impl TextBuilder {
         self.nulls.append_null();
     }
 
-    /// Appends a text.
-    pub(crate) fn append_value(&mut self, text: &str) {
-        self.append_part(text, 0, text.len());
-    }
-
-    /// Appends `text[start..end]`; returns false, and leaves all as it was, if that is no text.
-    #[inline(always)]
-    pub(crate) fn append_part(&mut self, text: &str, start: usize, end: usize) -> bool {
-        let Some(part) = text.get(start..end) else { return false };
-        let (part, behind) = (part.as_bytes(), &text.as_bytes()[start..]);
-        let len = part.len();
-        let Ok(len_bits) = u32::try_from(len) else { return false };
-        let head = match behind.first_chunk::<VIEW_LEN>() {
-            Some(head) => u128::from_le_bytes(*head),
-            None => at_end(part),
-        };
-        let view = if len_bits <= MAX_INLINE_VIEW_LEN {
-            let own = head & !(u128::MAX << len_bits.wrapping_mul(u8::BITS));
-            (own << u32::BITS) | u128::from(len_bits)
-        } else {
-            let start = u64::from(len_bits) | ((head as u64) << u32::BITS);
-            self.view_of_long(part, behind, u128::from(start))
-        };
+    /// Appends a text; returns false, and leaves all as it was, if it is no UTF-8.
+    pub(crate) fn append(&mut self, text: &[u8]) -> bool {
+        let Some(view) = self.view(text, text.len()) else { return false };
         self.views.push(view);
         self.nulls.append_non_null();
         true
     }
 
-    /// The view of a long text, which begins with its length and first four bytes.
-    #[inline(always)]
-    fn view_of_long(&mut self, part: &[u8], behind: &[u8], start: u128) -> u128 {
-        if self.recent.views.is_empty() {
-            return start | self.copied(part, behind);
+    /// Appends at most a stride of fields, up to the first that is no UTF-8, and says how many. Nothing between two
+    /// delimiters is NULL.
+    pub(crate) fn append_fields(
+        &mut self,
+        text: &[u8],
+        spans: &[Span],
+        tokenizer: &Tokenizer,
+    ) -> usize {
+        let (mut views, quote) = ([0; STRIDE], tokenizer.quote());
+        let mut others = vectorised(
+            #[inline(always)]
+            || plain_views(text, spans, quote, &mut views),
+        );
+        if let Some(dictionary) = self.dictionary.as_ref().filter(|known| !known.has_overflowed) {
+            others = dictionary.known_views(text, spans, quote, others, &mut views);
         }
-        let key = Recent::key(part);
-        let known = self.recent.views[self.recent.place(key)];
-        self.recent.asked = self.recent.asked.wrapping_add(1);
-        let offset = (known >> OFFSET_SHIFT) as usize;
-        if known as u64 == start as u64
-            && let Some(text) = self.block.get(offset..offset.wrapping_add(part.len()))
-            && are_same(text, part)
-        {
-            self.recent.found = self.recent.found.wrapping_add(1);
-            return known;
+        let (mut count, mut marked) = (spans.len().min(STRIDE), 0);
+        for lane in each_lane(others) {
+            let field = spans[lane].field(text, quote);
+            let view = if field.escaped {
+                let value = tokenizer.value(text, field);
+                self.view(&value, value.len())
+            } else if field.quoted || field.start < field.end {
+                self.view(&text[field.start..], field.end - field.start)
+            } else {
+                self.nulls.append_n_non_nulls(lane - marked);
+                self.nulls.append_null();
+                marked = lane + 1;
+                Some(0)
+            };
+            let Some(view) = view else {
+                count = lane;
+                break;
+            };
+            views[lane] = view;
         }
-        let view = start | self.copied(part, behind);
-        self.recent.put(key, view);
-        view
+        self.views.extend_from_slice(&views[..count]);
+        self.nulls.append_n_non_nulls(count - marked);
+        count
     }
 
-    /// Copies a long text into the block, and returns the end of its view.
+    /// The view of the first `len` of some bytes, if they are UTF-8.
     #[inline(always)]
-    fn copied(&mut self, part: &[u8], behind: &[u8]) -> u128 {
-        let offset = self.copy(part, behind);
-        ((self.blocks.len() as u128) << u64::BITS) | ((offset as u128) << OFFSET_SHIFT)
+    fn view(&mut self, bytes: &[u8], len: usize) -> Option<u128> {
+        let text = &bytes[..len];
+        let is_utf8 = || std::str::from_utf8(text).is_ok();
+        if len <= INLINE_LEN_MAX {
+            let head =
+                bytes.first_chunk().map_or_else(|| at_end(text), |head| u128::from_le_bytes(*head));
+            let own = head & !(u128::MAX << (len * 8));
+            let is_ascii = (own | own >> 64) as u64 & HIGHEST_BITS == 0;
+            return (is_ascii || is_utf8()).then_some((own << u32::BITS) | len as u128);
+        }
+        if let Some(dictionary) = &mut self.dictionary
+            && !dictionary.has_overflowed
+            && let Some(view) = dictionary.view(text)
+        {
+            return Some(view);
+        }
+        let is_ascii =
+            len <= COPY_LEN && bytes.first_chunk::<COPY_LEN>().is_some_and(|head| head.is_ascii());
+        if !is_ascii && !is_utf8() {
+            return None;
+        }
+        let offset = self.copy(text, bytes);
+        long_view(text, self.blocks.len() + usize::from(self.dictionary.is_some()), offset)
     }
 
     /// Copies a long text into the block, and returns where it lies there.
@@ -201,7 +288,6 @@ impl TextBuilder {
         let len = block.len();
         if len > 0 {
             self.blocks.push(Buffer::from_vec(block));
-            self.recent.views.fill(0);
         }
         len
     }
@@ -209,37 +295,78 @@ impl TextBuilder {
     /// The array of all texts since the last call.
     pub(crate) fn finish(&mut self) -> StringViewArray {
         self.flush();
-        self.recent.review();
         let (views, nulls) = (std::mem::take(&mut self.views), self.nulls.finish());
-        let blocks = std::mem::take(&mut self.blocks);
+        let mut blocks = std::mem::take(&mut self.blocks);
         self.last_len = blocks.iter().map(Buffer::len).sum();
         self.views.reserve(views.len());
+        self.pause = self.pause.saturating_sub(1);
+        if let Some(dictionary) = &mut self.dictionary {
+            // Arrays of few rows shall not have a long copy each.
+            let len = dictionary.texts.len();
+            let is_wasteful = len != dictionary.shared.len() && len > (views.len() + 16) * COPY_LEN;
+            blocks.insert(0, dictionary.block());
+            if dictionary.has_overflowed || is_wasteful {
+                (self.dictionary, self.pause) = (None, DICTIONARY_PAUSE);
+            }
+        } else if self.pause == 0 && self.last_len > 0 {
+            self.dictionary = Some(Dictionary::new());
+        }
         if cfg!(any(debug_assertions, fuzzing)) {
             return StringViewArray::new(views.into(), blocks, nulls);
         }
         #[expect(unsafe_code, reason = "each text would be looked at once more")]
-        // SAFETY: each view was made of a `str` by `append_part`: of its length, and either of all its
-        // bytes and zeros or of its first four and the place of its copy; a block is never changed
-        // behind a copy. Tests and fuzzing, by the way above, have Arrow look at every view.
+        // SAFETY: each view was made of bytes that were seen to be ASCII (`plain_views`) or UTF-8 (`view`): of
+        // their length, and either of all of them and zeros or of the first four and the place of a copy. Nothing is
+        // changed behind a copy, and a dictionary comes and goes between arrays only. Tests and fuzzing, by the
+        // way above, have Arrow look at every view.
         unsafe {
             StringViewArray::new_unchecked(views.into(), blocks, nulls)
         }
     }
 }
 
-/// Whether two long texts of one length are equal; short ones by their two ends, without a call.
+/// Makes the views of fields that are short, ASCII and not in quotes, without a branch; returns the others.
 #[inline(always)]
-fn are_same(one: &[u8], other: &[u8]) -> bool {
-    #[inline(always)]
-    fn by_ends<const N: usize>(one: &[u8], other: &[u8]) -> bool {
-        one.first_chunk::<N>() == other.first_chunk::<N>()
-            && one.last_chunk::<N>() == other.last_chunk::<N>()
+fn plain_views(
+    text: &[u8],
+    spans: &[Span],
+    quote: Option<u8>,
+    views: &mut [u128; STRIDE],
+) -> Lanes {
+    let count = spans.len().min(STRIDE);
+    let halves: &mut [[u64; 2]] = wide::bytemuck::cast_slice_mut(views);
+    for lane in 0..count {
+        // No ASCII: what lies too near the end of the text is left to others.
+        halves[lane] = wide::bytemuck::cast(*spans[lane].front(text).unwrap_or(&[0xff; VIEW_LEN]));
     }
-    match one.len() {
-        8..=16 => by_ends::<8>(one, other),
-        17..=32 => by_ends::<16>(one, other),
-        _ => one == other,
+    let (quote, mut others) = (quote.map_or(u64::MAX, u64::from), 0);
+    let below = |bits: u64| if bits < 64 { u64::MAX >> bits } else { 0 };
+    for lane in 0..count {
+        let ([first, second], len) = (halves[lane], u64::from(spans[lane].len()));
+        let spare_bits = (INLINE_LEN_MAX as u64).wrapping_sub(len) << 3;
+        let high = ((first >> 32) | (second << 32)) & below(spare_bits);
+        let low = (first & !(u64::MAX << (len.min(4) << 3))) << 32;
+        halves[lane] = [low | len, high];
+        let is_other = (len == 0)
+            | (len > INLINE_LEN_MAX as u64)
+            | ((low | high) & HIGHEST_BITS != 0)
+            | (first & 0xff == quote);
+        others |= Lanes::from(is_other | cfg!(target_endian = "big")) << lane;
     }
+    others
+}
+
+#[inline(always)]
+fn ends_of(text: &[u8]) -> Option<[u64; 2]> {
+    Some([u64::from_le_bytes(*text.first_chunk()?), u64::from_le_bytes(*text.last_chunk()?)])
+}
+
+/// The view of a long text that lies in a block.
+#[inline(always)]
+fn long_view(text: &[u8], block: usize, offset: usize) -> Option<u128> {
+    let (len, head) = (u32::try_from(text.len()).ok()?, u32::from_le_bytes(*text.first_chunk()?));
+    let place = ((block as u128) << u64::BITS) | ((offset as u128) << OFFSET_SHIFT);
+    Some(u128::from(len) | (u128::from(head) << u32::BITS) | place)
 }
 
 /// The first bytes of a text behind which fewer than sixteen bytes follow.
@@ -257,32 +384,48 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn parts_of_a_text_are_what_they_were() {
-        let text: String = (0..3000).map(|at| ['a', 'ä', '€', ' ', '7'][at % 5]).collect();
-        let mut builder = TextBuilder::new();
-        for round in 0..3 {
-            let mut expected = Vec::new();
-            for (start, len) in (0..text.len()).flat_map(|at| [(at, at % 41), (at, at % 13)]) {
-                let part = text.get(start..start + len);
-                assert_eq!(builder.append_part(&text, start, start + len), part.is_some());
-                expected.extend(part.map(Some));
-                if start % 3 == 0 {
-                    let again = ["a text of 13b", "a text of 13c", "one that is longer than 16"];
-                    let again = again[start % 5 % 3];
-                    builder.append_value(again);
-                    expected.push(Some(again));
-                }
-                if start % 7 == round {
-                    builder.append_null();
-                    expected.push(None);
-                }
+    /// Fields as they are written, and what they say.
+    fn fields(round: usize) -> Vec<(String, Option<String>)> {
+        let field = |row: usize| {
+            let letters = [['a', 'b', ' '], ['ä', '€', '7'], ['"', 'x', '\0']][row % 7 % 3];
+            let text = match row % 5 {
+                // Alike at both ends; in one round more than a dictionary holds.
+                0 => format!("the same {:0200} same end", if round == 3 { row } else { row % 3 }),
+                _ => (0..row % 71).map(|at| letters[(at + round / 2) % 3]).collect(),
+            };
+            match text.contains('"') || row.is_multiple_of(4) {
+                true => (format!("\"{}\"", text.replace('"', "\"\"")), Some(text)),
+                false => (text.clone(), Some(text).filter(|text| !text.is_empty())),
             }
-            let long = text.repeat(300 * round);
-            builder.append_value(&long);
-            expected.push(Some(&long));
-            assert_eq!(builder.finish(), StringViewArray::from(expected));
+        };
+        (0..if cfg!(miri) { 100 } else { 1500 }).map(field).collect()
+    }
+
+    #[test]
+    fn fields_are_what_they_were() {
+        let (mut builder, tokenizer) = (TextBuilder::new(), Tokenizer::new(&Default::default()));
+        let mut arrays = Vec::new();
+        for round in 0..6 {
+            let (written, expected): (Vec<_>, Vec<_>) = fields(round).into_iter().unzip();
+            let (text, spans) = Span::joined(&written);
+            for spans in spans.chunks(STRIDE) {
+                assert_eq!(builder.append_fields(&text, spans, &tokenizer), spans.len());
+            }
+            arrays.push((builder.finish(), StringViewArray::from(expected)));
         }
-        assert_eq!(builder.finish().len(), 0);
+        arrays.iter().for_each(|(found, expected)| assert_eq!(found, expected));
+    }
+
+    #[test]
+    fn what_is_no_utf8_gets_no_view() {
+        let (mut builder, tokenizer) = (TextBuilder::new(), Tokenizer::new(&Default::default()));
+        for (len, at) in (1..80).flat_map(|len| [(len, 0), (len, len / 2), (len, len - 1)]) {
+            let mut fields = [vec![b'a'; len], vec![b'a'; len], vec![b'a'; 80]];
+            fields[1][at] = 0xc3;
+            let (text, spans) = Span::joined(&fields);
+            assert_eq!(builder.append_fields(&text, &spans, &tokenizer), 1);
+            assert!(!builder.append(&fields[1]));
+            assert_eq!(builder.finish().len(), 1);
+        }
     }
 }
