@@ -334,8 +334,7 @@ pub(crate) fn hash(key: &str) -> u128 {
 }
 
 fn entry(key: &str, body: &[u8]) -> Vec<u8> {
-    let rest = [key.as_bytes(), body].concat();
-    [head(key, &rest).as_bytes(), b"\n", &rest].concat()
+    [head(key, body).as_bytes(), b"\n", key.as_bytes(), body].concat()
 }
 
 /// The body of an entry, if it is whole and of this key.
@@ -343,14 +342,16 @@ fn body(key: &str, mut bytes: Vec<u8>) -> Option<Vec<u8>> {
     let line_end = bytes.iter().position(|byte| *byte == b'\n')?;
     let body_start = line_end + 1 + key.len();
     let (line, rest) = (&bytes[..line_end], bytes.get(line_end + 1..)?);
-    (line == head(key, rest).as_bytes() && rest.starts_with(key.as_bytes()))
-        .then(|| bytes.split_off(body_start))
+    let is_whole = line == head(key, rest.strip_prefix(key.as_bytes())?).as_bytes();
+    bytes.drain(..body_start);
+    is_whole.then_some(bytes)
 }
 
-/// The first line of a file; `rest` is what follows it.
-fn head(key: &str, rest: &[u8]) -> String {
+/// The first line of a file.
+fn head(key: &str, body: &[u8]) -> String {
     let mut crc = flate2::Crc::new();
-    crc.update(rest);
+    crc.update(key.as_bytes());
+    crc.update(body);
     format!("swath {} {:08x} {}", env!("CARGO_PKG_VERSION"), crc.sum(), key.len())
 }
 

@@ -23,7 +23,7 @@ use datafusion::physical_plan::{ExecutionPlan, collect};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
-use zstd::bulk::Compressor;
+use zstd::bulk::{Compressor, Decompressor};
 
 use super::bundles::Bundle;
 use super::{FILES_REUSED, Fragment};
@@ -42,6 +42,8 @@ const REFUSED_MAX: usize = 2;
 const BUNDLE_LEN_FACTOR: u64 = 1000;
 /// So many bundles that are much shorter, as those of files that came one by one, are kept as one more.
 const SHORT_BUNDLES_MAX: usize = 8;
+/// States are not packed where their files are so many times as long.
+const UNPACKED_FACTOR: u64 = 200;
 /// Fast rather than small.
 const PACKING_LEVEL: i32 = 1;
 
@@ -75,6 +77,7 @@ pub(super) struct Task {
     bundle_len_bytes: u64,
     /// Its tables are longer than most states; they are made once.
     packer: Compressor<'static>,
+    unpacker: Decompressor<'static>,
     /// How often states were too large to keep.
     refused_count: usize,
     reused: Count,
@@ -98,6 +101,7 @@ impl Task {
             short: Vec::new(),
             bundle_len_bytes: 0,
             packer: Compressor::new(PACKING_LEVEL)?,
+            unpacker: Decompressor::new()?,
             refused_count: 0,
             reused: MetricBuilder::new(metrics).counter(FILES_REUSED, partition),
             read: MetricBuilder::new(metrics).counter(READ_BYTES, partition),
@@ -235,11 +239,13 @@ impl Task {
     }
 
     fn load(&mut self, files: &[PartitionedFile]) -> Option<Vec<RecordBatch>> {
-        let packed = self.fragment.store.load(&self.fragment.key.of(files)?)?;
-        let len = zstd::zstd_safe::get_frame_content_size(&packed).ok()??;
-        let len = usize::try_from(len).ok().filter(|len| *len <= STATE_LEN_MAX_BYTES)?;
-        let mut bytes = Buffer::from_vec(zstd::bulk::decompress(&packed, len).ok()?);
-        self.learn(len);
+        let mut bytes = self.fragment.store.load(&self.fragment.key.of(files)?)?;
+        if let Ok(len) = zstd::zstd_safe::get_frame_content_size(&bytes) {
+            let len = usize::try_from(len?).ok().filter(|len| *len <= STATE_LEN_MAX_BYTES)?;
+            bytes = self.unpacker.decompress(&bytes, len).ok()?;
+        }
+        self.learn(bytes.len());
+        let mut bytes = Buffer::from_vec(bytes);
         let (mut decoder, mut states) = (StreamDecoder::new(), Vec::new());
         while let Some(batch) = decoder.decode(&mut bytes).ok()? {
             states.push(batch);
@@ -256,10 +262,16 @@ impl Task {
             states.iter().try_for_each(|batch| writer.write(batch))?;
             writer.into_inner()
         });
-        let Some(bytes) = written.ok().filter(|bytes| bytes.len() <= STATE_LEN_MAX_BYTES) else {
+        let Some(mut bytes) = written.ok().filter(|bytes| bytes.len() <= STATE_LEN_MAX_BYTES)
+        else {
             return false;
         };
         self.learn(bytes.len());
+        if bytes.len() as u64 * UNPACKED_FACTOR <= len_bytes(files) {
+            bytes.shrink_to_fit();
+            self.fragment.store.keep(&key, bytes);
+            return true;
+        }
         // Sketches are soon loaded with those of other files: they may be as long as their own.
         let share = if self.fragment.index.is_some() { 1 } else { STATE_SHARE_MAX };
         let len_max = (len_bytes(files) / share).max(STATE_LEN_SMALL_BYTES as u64);
