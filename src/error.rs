@@ -131,6 +131,12 @@ struct Inner {
 }
 
 impl Error {
+    /// A column's name that does not say which one is meant.
+    pub(crate) fn ambiguous(name: &str) -> Self {
+        Error::sql(format!("`{name}` is a column of several tables"))
+            .hint(format!("name the table as well: t.{name}"))
+    }
+
     /// Makes an error of a kind; messages are lower case and have no full stop.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
         Error(Box::new(Inner {

@@ -35,8 +35,7 @@ impl From<DataFusionError> for Error {
                     }
                 }
                 SchemaError::AmbiguousReference { field } if field.relation.is_none() => {
-                    Error::sql(format!("`{}` is a column of several tables", field.name))
-                        .hint(format!("name the table as well: t.{}", field.name))
+                    Error::ambiguous(&field.name)
                 }
                 _ => Error::sql(lower_first(trim_prefixes(&text))),
             },

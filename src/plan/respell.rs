@@ -44,6 +44,8 @@ pub(crate) const LISTED: &str = "listed";
 pub(crate) const PERCENT: &str = "percent_of_rows";
 /// Stands for the GROUP BY of a PIVOT, among its aggregates.
 pub(crate) const GROUP_BY: &str = "pivot_group_by";
+/// Stands around a value of a PIVOT that is more than a call.
+pub(crate) const PIVOT_VALUE: &str = "pivot_value";
 /// Stands for the columns of an UNPIVOT that are no plain list of names.
 pub(crate) const UNPIVOTED: &str = "unpivoted_columns";
 /// What stands in a MATCH_CONDITION instead of a condition.
@@ -779,7 +781,7 @@ impl Writer<'_> {
         self.write(at + 1, on);
         self.add(") PIVOT (");
         if self.is(using, "using") {
-            self.write(using + 1, group);
+            self.pivot_values(using + 1, group);
         } else {
             self.add("count(*)");
         }
@@ -801,6 +803,28 @@ impl Writer<'_> {
         }
         self.add(")");
         Some(last)
+    }
+
+    /// What stands behind USING; the parser takes nothing but calls there.
+    fn pivot_values(&mut self, mut at: usize, end: usize) {
+        while at < end {
+            let comma = self.find(at, end, |own, at| own.token(at) == Some(&Token::Comma));
+            let alias = self.find(at, comma, |own, at| own.is(at, "as"));
+            let is_operator =
+                |own: &Self, at| !matches!(own.token(at), Some(Token::Word(_) | Token::LParen));
+            if self.is_open(at) || self.is(at, "case") || self.find(at, alias, is_operator) < alias
+            {
+                self.add(&format!(" {PIVOT_VALUE}("));
+                self.write(at, alias);
+                self.add(") ");
+                at = alias;
+            }
+            self.write(at, comma);
+            if comma + 1 < end {
+                self.add(",");
+            }
+            at = comma + 1;
+        }
     }
 
     /// UNPIVOT source ON columns [INTO NAME n VALUE v]

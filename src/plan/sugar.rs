@@ -27,6 +27,7 @@
 //! SELECT s.* of a struct          its fields
 //! ```
 
+mod ambiguous;
 mod calls;
 mod casts;
 mod columns;
@@ -128,6 +129,8 @@ struct Rewriter<'a> {
     is_searched: bool,
     /// How many tables got a name.
     unnamed_count: usize,
+    /// Expressions and LATERAL tables around what is visited: within one, columns from outside can be named.
+    inner_depth: usize,
 }
 
 /// A query around what is visited.
@@ -251,6 +254,8 @@ impl VisitorMut for Rewriter<'_> {
 
     fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
         joins::name_unnested(table);
+        self.inner_depth +=
+            usize::from(matches!(table, TableFactor::Derived { lateral: true, .. }));
         if let TableFactor::Derived { subquery, alias, .. } = table {
             names::as_written(subquery);
             // Without one it would pass for the tables within it, and catch columns of theirs.
@@ -264,6 +269,8 @@ impl VisitorMut for Rewriter<'_> {
     }
 
     fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
+        self.inner_depth -=
+            usize::from(matches!(table, TableFactor::Derived { lateral: true, .. }));
         let written = match table {
             TableFactor::Table { sample: Some(_), .. }
             | TableFactor::Derived { sample: Some(_), .. } => self.sampled(table),
@@ -278,6 +285,7 @@ impl VisitorMut for Rewriter<'_> {
     }
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        self.inner_depth += 1;
         if let Some(new) = calls::array_of_rows(expr, self.lookups.is_aggregate) {
             *expr = new;
         }
@@ -295,6 +303,7 @@ impl VisitorMut for Rewriter<'_> {
     }
 
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        self.inner_depth -= 1;
         if let Expr::Value(value) = &*expr
             && let Value::Number(text, _) = &value.value
             && text.contains(['e', 'E'])
@@ -380,6 +389,7 @@ impl<'a> Rewriter<'a> {
             counts_rows: Cell::new(false),
             is_searched: false,
             unnamed_count: 0,
+            inner_depth: 0,
         }
     }
 }
@@ -469,6 +479,7 @@ impl Rewriter<'_> {
         self.whole_rows(select)?;
         self.joins(select)?;
         let merged = self.merged(select)?;
+        self.check_ambiguous(select)?;
         let made = self.laterals(select)?;
         self.values_first(select)?;
         self.fields(select)?;

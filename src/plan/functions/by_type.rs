@@ -13,10 +13,13 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{AsArray, Decimal128Array, Float64Array, IntervalMonthDayNanoArray};
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, Decimal128Array, Float64Array, IntervalMonthDayNanoArray, make_array,
+    new_empty_array,
+};
 use datafusion::arrow::datatypes::{
-    DECIMAL128_MAX_PRECISION, DataType, DurationNanosecondType, Float64Type, IntervalMonthDayNano,
-    IntervalMonthDayNanoType, IntervalUnit, TimeUnit,
+    DECIMAL128_MAX_PRECISION, DataType, DurationNanosecondType, FieldRef, Float64Type,
+    IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit, TimeUnit,
 };
 use datafusion::common::{DFSchema, Result, ScalarValue, internal_err};
 use datafusion::functions::math::{ceil, floor};
@@ -261,21 +264,41 @@ impl ScalarUDFImpl for Length {
         &self.signature
     }
 
-    fn return_type(&self, _: &[DataType]) -> Result<DataType> {
-        Ok(DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0))
+    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        Ok(lengths(new_empty_array(&types[0]))?.data_type().clone())
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let array = args.args[0].to_array(args.number_rows)?;
-        let lengths: Decimal128Array = match array.data_type() {
-            DataType::Duration(_) => {
-                array.as_primitive::<DurationNanosecondType>().unary(i128::from)
-            }
-            _ => array.as_primitive::<IntervalMonthDayNanoType>().unary(length),
-        };
-        let lengths = lengths.with_precision_and_scale(DECIMAL128_MAX_PRECISION, 0)?;
-        Ok(ColumnarValue::Array(Arc::new(lengths)))
+        lengths(args.args[0].to_array(args.number_rows)?).map(ColumnarValue::Array)
     }
+}
+
+/// Lengths in the place of intervals, also within lists and structs.
+fn lengths(array: ArrayRef) -> Result<ArrayRef> {
+    if matches!(array.data_type(), DataType::Interval(_) | DataType::Duration(_)) {
+        let interval = DataType::Interval(IntervalUnit::MonthDayNano);
+        let array = ColumnarValue::Array(array).cast_to(&interval, None)?.into_array(0)?;
+        let lengths: Decimal128Array =
+            array.as_primitive::<IntervalMonthDayNanoType>().unary(length);
+        return Ok(Arc::new(lengths.with_precision_and_scale(DECIMAL128_MAX_PRECISION, 0)?));
+    }
+    let data = array.to_data();
+    let parts =
+        data.child_data().iter().map(|part| Ok(lengths(make_array(part.clone()))?.to_data()));
+    let parts = parts.collect::<Result<Vec<_>>>()?;
+    let field = |(idx, field): (usize, &FieldRef)| {
+        Arc::new(field.as_ref().clone().with_data_type(parts[idx].data_type().clone()))
+    };
+    let data_type = match array.data_type() {
+        DataType::List(item) => DataType::List(field((0, item))),
+        DataType::LargeList(item) => DataType::LargeList(field((0, item))),
+        DataType::FixedSizeList(item, len) => DataType::FixedSizeList(field((0, item)), *len),
+        DataType::Struct(fields) => {
+            DataType::Struct(fields.iter().enumerate().map(field).collect())
+        }
+        _ => return Ok(array),
+    };
+    Ok(make_array(data.into_builder().data_type(data_type).child_data(parts).build()?))
 }
 
 fn length(interval: IntervalMonthDayNano) -> i128 {

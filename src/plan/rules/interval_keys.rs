@@ -15,7 +15,7 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::functions_aggregate::expr_fn::first_value;
-use datafusion::logical_expr::expr::{AggregateFunction, Sort as SortKey};
+use datafusion::logical_expr::expr::{AggregateFunction, Case, Sort as SortKey};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{
     Aggregate, Distinct, Expr, ExprSchemable, LogicalPlan, Projection, cast, lit, when,
@@ -23,8 +23,23 @@ use datafusion::logical_expr::{
 use datafusion::optimizer::AnalyzerRule;
 
 use super::{any_expr, compares, schema_within};
+use crate::error::Error;
 use crate::plan::functions::by_type::length_of_interval;
 use crate::units::HIDDEN;
+
+/// Functions of lists that compare their first two arguments, and give no item, ...
+const SEARCHING: [&str; 5] =
+    ["array_has", "array_has_all", "array_has_any", "array_position", "array_positions"];
+/// ... and those that give items by comparing them.
+const PICKING: [&str; 7] = [
+    "array_distinct",
+    "array_except",
+    "array_intersect",
+    "array_max",
+    "array_min",
+    "array_sort",
+    "array_union",
+];
 
 /// The rule. It runs before type coercion, which looks for a frame's type at what a window is ordered by.
 #[derive(Debug)]
@@ -44,14 +59,26 @@ impl AnalyzerRule for IntervalKeys {
     }
 }
 
+/// Whether it is one, or a list or struct with some.
 fn is_interval(expr: &Expr, schema: &DFSchema) -> bool {
-    matches!(expr.get_type(schema), Ok(DataType::Interval(_)))
+    expr.get_type(schema).is_ok_and(|given| has_intervals(&given))
+}
+
+fn has_intervals(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
+            has_intervals(item.data_type())
+        }
+        DataType::Struct(fields) => fields.iter().any(|field| has_intervals(field.data_type())),
+        other => matches!(other, DataType::Interval(_)),
+    }
 }
 
 fn length(expr: Expr, schema: &DFSchema) -> Expr {
     let interval = DataType::Interval(IntervalUnit::MonthDayNano);
     let expr = match expr.get_type(schema) {
-        Ok(given) if given == interval => expr,
+        Ok(DataType::Null) => return expr,
+        Ok(given) if given == interval || given.is_nested() => expr,
         _ => cast(expr, interval),
     };
     length_of_interval().call(vec![expr])
@@ -60,11 +87,7 @@ fn length(expr: Expr, schema: &DFSchema) -> Expr {
 fn by_length(plan: LogicalPlan, schema: &DFSchema) -> Result<Transformed<LogicalPlan>> {
     let plan = match plan {
         LogicalPlan::Distinct(Distinct::All(input))
-            if input
-                .schema()
-                .fields()
-                .iter()
-                .any(|field| matches!(field.data_type(), DataType::Interval(_))) =>
+            if input.schema().fields().iter().any(|field| has_intervals(field.data_type())) =>
         {
             let columns = input.schema().columns().into_iter().map(Expr::Column).collect();
             LogicalPlan::Aggregate(Aggregate::try_new(input, columns, Vec::new())?)
@@ -78,7 +101,11 @@ fn by_length(plan: LogicalPlan, schema: &DFSchema) -> Result<Transformed<Logical
             }
             Expr::AggregateFunction(_) => true,
             Expr::Case(case) => case.expr.is_some(),
-            Expr::ScalarFunction(call) => call.name() == "nullif",
+            Expr::ScalarFunction(call) => {
+                ["nullif", "greatest", "least"].contains(&call.name())
+                    || SEARCHING.contains(&call.name())
+                    || PICKING.contains(&call.name())
+            }
             Expr::BinaryExpr(both) => compares(both.op),
             _ => false,
         })
@@ -178,6 +205,46 @@ fn compared(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
             }
             _ => Transformed::no(expr),
         },
+        Expr::ScalarFunction(mut call)
+            if SEARCHING.contains(&call.name())
+                && call.args.iter().any(|arg| is_interval(arg, schema)) =>
+        {
+            for arg in call.args.iter_mut().take(2) {
+                *arg = length(std::mem::take(arg), schema);
+            }
+            Transformed::yes(Expr::ScalarFunction(call))
+        }
+        Expr::ScalarFunction(call)
+            if PICKING.contains(&call.name())
+                && call.args.iter().any(|arg| is_interval(arg, schema)) =>
+        {
+            let error = Error::sql(format!(
+                "{} of intervals is not supported",
+                call.name().replace("array", "list")
+            ));
+            return Err(error.hint("as rows they are compared by their length: SELECT max(i) FROM unnest(list) AS t(i)").into());
+        }
+        Expr::ScalarFunction(call)
+            if ["greatest", "least"].contains(&call.name())
+                && call.args.iter().any(|arg| is_interval(arg, schema)) =>
+        {
+            let lengths: Vec<Expr> =
+                call.args.iter().map(|arg| length(arg.clone(), schema)).collect();
+            let best = Box::new(call.func.call(lengths.clone()));
+            let choices =
+                lengths.into_iter().map(Box::new).zip(call.args.into_iter().map(Box::new));
+            Transformed::yes(Expr::Case(Case::new(Some(best), choices.collect(), None)))
+        }
+        Expr::AggregateFunction(call)
+            if tells_apart(&call)
+                && call.params.args.iter().any(|arg| is_interval(arg, schema)) =>
+        {
+            let error =
+                Error::sql(format!("{} cannot tell which intervals are equal", call.func.name()));
+            return Err(error
+                .hint("GROUP BY and SELECT DISTINCT can; epoch(i) is the length in seconds")
+                .into());
+        }
         Expr::InSubquery(mut within) if is_interval(&within.expr, schema) => {
             let rows = &within.subquery.subquery;
             let value = Expr::Column(rows.schema().columns().swap_remove(0));
@@ -205,6 +272,12 @@ fn compared(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         Expr::AggregateFunction(call) => aggregated(call, schema),
         other => Transformed::no(other),
     })
+}
+
+/// Whether an aggregate keeps each of its values once.
+fn tells_apart(call: &AggregateFunction) -> bool {
+    let name = call.func.name();
+    ["histogram", "mode"].contains(&name) || call.params.distinct && name == "array_agg"
 }
 
 fn aggregated(mut call: AggregateFunction, schema: &DFSchema) -> Transformed<Expr> {

@@ -12,6 +12,7 @@
 //! | `doubles_stay` | analyser | a DOUBLE that meets a DECIMAL is not squeezed into one, nor a TIMESTAMP that meets a DATE |
 //! | `early_filters` * | physical | Parquet is decoded only where a filter holds, while that pays |
 //! | `elapsed_parts` | analyser | hours between timestamps are those within a day |
+//! | `empty_sorts` | logical | rows without columns are not sorted |
 //! | `far_times` | analyser | times that nanoseconds do not reach can be compared |
 //! | `first_of_groups` * | physical | of numbered groups only the first rows are sorted |
 //! | `frugal` | at the end | a statement that has outgrown memory sorts, and keeps on disk what grows |
@@ -69,6 +70,7 @@ pub(crate) mod distinct_keys;
 pub(crate) mod doubles_stay;
 pub(crate) mod early_filters;
 pub(crate) mod elapsed_parts;
+pub(crate) mod empty_sorts;
 pub(crate) mod far_times;
 pub(crate) mod first_of_groups;
 pub(crate) mod frugal;
@@ -141,6 +143,7 @@ pub(crate) fn logical(purpose: Purpose) -> Vec<Arc<dyn OptimizerRule + Send + Sy
     for rule in &mut rules {
         let rewrite = match rule.name() {
             "simplify_expressions" => lists_apart::rewrite,
+            "optimize_projections" => empty_sorts::rewrite,
             "push_down_filter" => keyless_groups::rewrite,
             "replace_distinct_aggregate" => sound_keys::distinct,
             "eliminate_cross_join" | "extract_equijoin_predicate" => null_keys::rewrite,

@@ -12,7 +12,7 @@ use super::names::names_in;
 use super::{Rewriter, both, is_aggregate, named, only_arg, parsed, query};
 use crate::error::{Error, Result};
 use crate::plan::literals;
-use crate::plan::respell::{GROUP_BY, UNPIVOTED};
+use crate::plan::respell::{GROUP_BY, PIVOT_VALUE, UNPIVOTED};
 
 /// More columns than this are no table that anyone reads.
 const VALUES_MAX: usize = 1000;
@@ -70,13 +70,19 @@ impl Rewriter<'_> {
         for (name, conditions) in places {
             let condition = parsed(&conditions.join(" AND "))?;
             for function in &aggregate_functions {
+                let value = match &function.expr {
+                    all @ Expr::Function(call) if is_call_of(all, PIVOT_VALUE) => {
+                        only_arg(&call.args).unwrap_or(all)
+                    }
+                    all => all,
+                };
                 let title = match (&function.alias, aggregate_functions.len()) {
                     (Some(alias), _) => format!("{name}_{}", alias.value),
                     (None, 1) => name.clone(),
-                    (None, _) => format!("{name}_{}", function.expr),
+                    (None, _) => format!("{name}_{value}"),
                 };
                 let title = literals::name(title);
-                let aggregate = self.filtered(&function.expr, &condition)?;
+                let aggregate = self.filtered(value, &condition)?;
                 items.push(format!("{aggregate} AS {title}"));
             }
         }
