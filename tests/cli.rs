@@ -273,7 +273,10 @@ fn errors_have_a_place_and_a_hint() {
     ");
     insta::assert_snapshot!(error("SELECT * FROM 'testdata/trap/case.csv'"), @r#"
     error: no file matches "testdata/trap/case.csv"
-      --> testdata/trap/case.csv
+     --> statement:1:15
+      |
+    1 | SELECT * FROM 'testdata/trap/case.csv'
+      |               ^^^^^^^^^^^^^^^^^^^^^^^^
     hint: did you mean 'testdata/traps'?
     exit 3
     "#);

@@ -423,7 +423,7 @@ fn history_is_searched_statements_are_watched_and_clusters_named() {
     ask(&mut shell, "SELECT 40 + 2 AS kept_in_history;", "1 row");
     ask(&mut shell, "SELECT 1 AS other;", "1 row");
     shell.send_control('r').expect("searches");
-    shell.send("kept_in").expect("takes keys");
+    shell.send("hist 40").expect("takes keys");
     shell.flush().expect("sent");
     shell.exp_string("SELECT 40 + 2 AS kept_in_history;").expect("found");
     send(&mut shell, "");
@@ -706,8 +706,17 @@ fn results_are_drawn() {
         (".chart histogram y", "rows by y\n0 ..  3 █…\n10 .. 0…\n15 .. 1 █"),
     ];
     let session = |terminal: &mut Terminal| {
-        terminal.check(DRAWN);
         let width = terminal.width;
+        terminal.answer(".pager off");
+        let summary = terminal.answer("SUMMARIZE 'testdata/tpch/part.csv';");
+        let has_all = ["approx_unique", "std", "q50", "distribution"]
+            .iter()
+            .all(|name| summary.contains(name));
+        assert!(
+            has_all && summary.split(['\r', '\n']).all(|row| row.chars().count() <= width),
+            "{summary}"
+        );
+        terminal.check(DRAWN);
         for (line, dots) in [(".chart scatter", 5..6), (".chart line", width - 10..2 * width)] {
             let chart = terminal.answer(line);
             let dot_count = chart.chars().filter(|c| ('\u{2801}'..='\u{28ff}').contains(c)).count();

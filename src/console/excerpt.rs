@@ -3,11 +3,13 @@
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::ops::Range;
+use std::path::Path;
 
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 
 use crate::error::Place;
 use crate::formats::compression::Compression;
+use crate::units::show_literal;
 
 /// Lines that begin behind this are not looked for.
 const FILE_LEN_MAX_BYTES: u64 = 256 << 20;
@@ -46,6 +48,14 @@ impl Excerpt {
                 }
                 let mark = start..start + value_len(&text[start..]);
                 Excerpt::new(path.clone(), line_number, &text, mark)
+            }
+            // A file that is not there has no place but where it is named.
+            (Place::File { path, line: None, .. }, Some(sql)) if !Path::new(path).exists() => {
+                let literal = show_literal(path);
+                let mut lines = (1..).zip(sql.lines());
+                let (number, line, start) =
+                    lines.find_map(|(number, line)| Some((number, line, line.find(&literal)?)))?;
+                Excerpt::new("statement".to_string(), number, line, start..start + literal.len())
             }
             _ => None,
         }

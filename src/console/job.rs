@@ -106,7 +106,8 @@ impl Job<'_> {
             form => form,
         };
         let bar = Bar::start(progress, &handle);
-        let result = self.answer(statement, &handle, bar, started);
+        let table = TableOptions { wraps: statement.is_summary(), ..self.table.clone() };
+        let result = Job { table, ..*self }.answer(statement, &handle, bar, started);
         interrupt.end();
         if let (Err(_), Some(kept)) = (&result, self.kept) {
             kept.borrow_mut().forget();
@@ -321,7 +322,11 @@ impl Job<'_> {
         let rows = kept.as_ref().and_then(|kept| kept.rows().ok());
         match rows.filter(|_| !screen.fits(&text)) {
             Some((schema, batches)) => {
-                show_rows(schema, batches, Format::Table, &self.table.whole(), Some(screen))?;
+                let table = match self.table.wraps {
+                    true => TableOptions { rows_max: usize::MAX, ..self.table.clone() },
+                    false => self.table.whole(),
+                };
+                show_rows(schema, batches, Format::Table, &table, Some(screen))?;
                 let count = crate::units::show_counted(done.0, "row");
                 println_bytes(count.as_bytes())?;
             }

@@ -141,9 +141,14 @@ impl Dataset {
     ///
     /// # Errors
     /// When nothing matches, no file can be read, or columns cannot be unified.
-    pub(crate) fn open(request: OpenRequest<'_>) -> Result<Self> {
+    pub(crate) fn open(mut request: OpenRequest<'_>) -> Result<Self> {
+        let mut listing = location::list(request.locations, request.places)?;
+        let is_glance = request.seen.is_glance();
+        if is_glance {
+            // What is remembered of all files takes longer to load than a few take to look at.
+            (listing.files, request.cache) = (seen::few_of(&listing.files), None);
+        }
         let OpenRequest { id, locations, options, notes, .. } = &request;
-        let listing = location::list(locations, request.places)?;
         report_skipped(&listing, notes);
         // It is written to disk.
         let shown: Vec<String> = locations.iter().map(|location| shown(location)).collect();
@@ -163,9 +168,10 @@ impl Dataset {
         };
         let is_mentioned = |field: &Field| request.mentioned.contains(&field.name().to_lowercase());
         let chooses_by_path = options.filename || partitions.fields.iter().any(is_mentioned);
-        let is_sampled = |idx| depth_of(idx, names.len()) == Depth::Deep;
+        let depth = |idx| if is_glance { Depth::Head } else { depth_of(idx, names.len()) };
+        let is_sampled = |idx| depth(idx) == Depth::Deep;
         let seen = request.seen.choose(&names, chooses_by_path, is_sampled);
-        let layouts = look_at(&listing.files, &seen, &known, request.thread_count);
+        let layouts = look_at(&listing.files, &seen, depth, &known, request.thread_count);
         let readable: Vec<(&str, &FileLayout)> = names
             .iter()
             .zip(&layouts)
@@ -212,14 +218,16 @@ impl Dataset {
             };
             return Err(Error::data(found).at(crate::error::Place::file(names[0])));
         }
-        let fingerprints =
-            report_duplicates(&listing.files, &seen, &known, &partitions.values, notes);
+        let fingerprints = match is_glance {
+            true => Vec::new(),
+            false => report_duplicates(&listing.files, &seen, &known, &partitions.values, notes),
+        };
         let looked_at = listing.files.iter().zip(&layouts).zip(fingerprints).enumerate();
         known.keep(
             request.cache,
             &location_key,
             looked_at.map(|(idx, ((file, layout), fingerprint))| {
-                (file, layout, depth_of(idx, layouts.len()), fingerprint)
+                (file, layout, depth(idx), fingerprint)
             }),
         );
         check_outsiders(&readable, &columns, &partitions)?;
@@ -287,11 +295,12 @@ fn remembered(
     request: &OpenRequest<'_>,
 ) -> Vec<Option<Entry>> {
     let options = options_key(&request.options);
-    let load = |file: &SourceFile, layout: &Result<Arc<FileLayout>>| {
-        let layout = layout.as_ref().ok()?;
+    let load = |idx: usize| {
+        let (file, layout) = (&files[idx], layouts[idx].as_ref().ok()?);
         request.cache?.load(file, is_worth_remembering(file, layout).then_some(&options)?)
     };
-    files.iter().zip(layouts).map(|(file, layout)| load(file, layout)).collect()
+    let thread_count = request.thread_count.min(files.len() / 64);
+    in_parallel(files.len(), thread_count, load).into_iter().map(Option::flatten).collect()
 }
 
 /// What tells entries of the cache apart besides the file: how it was read.
@@ -396,6 +405,7 @@ fn report_unseen(seen: &[bool], notes: &Notes) {
 fn look_at(
     files: &[Arc<SourceFile>],
     seen: &[bool],
+    depth: impl Fn(usize) -> Depth + Sync,
     known: &Layouts<'_>,
     thread_count: usize,
 ) -> Vec<Result<Arc<FileLayout>>> {
@@ -406,7 +416,7 @@ fn look_at(
         false => thread_count.min(files.len() / 4),
     };
     let look = |idx: usize| match seen[idx] {
-        true => known.of(&files[idx], depth_of(idx, files.len())),
+        true => known.of(&files[idx], depth(idx)),
         false => Err(seen::unseen()),
     };
     let died = |idx: usize| {

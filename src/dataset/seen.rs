@@ -14,6 +14,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use crate::error::{Error, ErrorKind};
+use crate::formats::file::SourceFile;
 
 /// Locations of so many files are looked at whole: it takes no time, and shows every column.
 const FILES_MAX: usize = 256;
@@ -32,14 +33,18 @@ struct Inner {
     is_partial: bool,
     /// Whether a sample would not do.
     all: bool,
-    /// Whether a sample will do: nothing is read.
-    samples: bool,
+    /// Whether the heads of a few files will do: only names are asked for.
+    is_glance: bool,
 }
 
 impl FileSelection {
-    /// For statements that are planned only for what can be said of their columns.
-    pub(crate) fn of_samples() -> Self {
-        FileSelection(Arc::new(Mutex::new(Inner { samples: true, ..Inner::default() })))
+    /// For statements that are planned only for the names of their columns.
+    pub(crate) fn glance() -> Self {
+        FileSelection(Arc::new(Mutex::new(Inner { is_glance: true, ..Inner::default() })))
+    }
+
+    pub(super) fn is_glance(&self) -> bool {
+        self.0.lock().is_glance
     }
 
     /// Whether to look at each file; the statement chooses among them by their paths.
@@ -50,8 +55,7 @@ impl FileSelection {
         is_sampled: impl Fn(usize) -> bool,
     ) -> Vec<bool> {
         let mut inner = self.0.lock();
-        let chooses = inner.samples || chooses_by_path;
-        if inner.all || !chooses || names.len() <= FILES_MAX {
+        if inner.all || !chooses_by_path || names.len() <= FILES_MAX {
             return vec![true; names.len()];
         }
         let is_wanted =
@@ -82,8 +86,7 @@ impl FileSelection {
 
     /// Whether a sample stands for files of this attempt that a statement to be run may need.
     pub(crate) fn is_partial(&self) -> bool {
-        let inner = self.0.lock();
-        inner.is_partial && !inner.samples
+        self.0.lock().is_partial
     }
 
     /// The statement is planned: what fails from now on has other reasons.
@@ -103,6 +106,17 @@ impl FileSelection {
         inner.all |= may_help;
         may_help
     }
+}
+
+/// As many files as are looked at between two keystrokes, evenly apart, the first and the last among them.
+pub(super) fn few_of(files: &[Arc<SourceFile>]) -> Vec<Arc<SourceFile>> {
+    const LEN_MAX_BYTES: u64 = 384 * 1024;
+    // A file costs as much as its head, and something in any case.
+    let len: u64 = files.iter().map(|file| file.identity.len.clamp(12 * 1024, 64 * 1024)).sum();
+    let stride = len.div_ceil(LEN_MAX_BYTES) as usize;
+    let chosen =
+        (0..files.len()).filter(|idx| idx.is_multiple_of(stride) || idx + 1 == files.len());
+    chosen.map(|idx| Arc::clone(&files[idx])).collect()
 }
 
 /// What stands for the layout of a file that was not looked at.

@@ -116,6 +116,11 @@ pub struct Statement {
 }
 
 impl Statement {
+    /// Whether it is a SUMMARIZE.
+    pub fn is_summary(&self) -> bool {
+        self.summarize
+    }
+
     /// Whether its answer is how many rows it has written, and not what someone has asked for.
     pub fn gives_count(&self) -> bool {
         match &self.parsed {
@@ -701,7 +706,7 @@ impl Session {
         };
         let session = self.clone();
         let work = async move {
-            let mut attempt = Attempt { seen: FileSelection::of_samples(), ..Attempt::default() };
+            let mut attempt = Attempt { seen: FileSelection::glance(), ..Attempt::default() };
             let params = Params::new();
             tokio::task::block_in_place(|| {
                 let planned = session.plan(&statement, &params, &mut attempt);

@@ -53,6 +53,8 @@ pub(crate) struct TableOptions {
     /// Rows with more columns than fit are shown one value a line if that takes no more lines than this, and a single
     /// row that would be cut in any case; 0 leaves columns out.
     pub upright: usize,
+    /// Whether columns that do not fit go on below the others, however many lines that takes.
+    pub wraps: bool,
     /// Whether the names of columns are written, also by CSV and TSV.
     pub header: bool,
     /// What stands for NULL; `None` leaves it to the format.
@@ -89,6 +91,7 @@ impl Default for TableOptions {
             color: false,
             style,
             upright: 0,
+            wraps: false,
             header: true,
             null: None,
         }
@@ -342,6 +345,25 @@ impl Table {
         writeln!(f, "{footer}")
     }
 
+    /// Layouts that show all columns between them, each behind the first one.
+    fn bands(&self) -> Vec<Vec<Option<(usize, usize)>>> {
+        let available = self.options.width.unwrap_or(usize::MAX);
+        let (widths, least) = (self.widths(), self.least_widths());
+        let width_of = |idx: usize| widths[idx].min(least[idx].max(available / 3));
+        let (mut bands, mut left) = (Vec::new(), 0);
+        for idx in 1..widths.len() {
+            if left < width_of(idx) + 3 {
+                bands.push(vec![Some((0, width_of(0)))]);
+                left = available.saturating_sub(width_of(0) + 4);
+            }
+            left = left.saturating_sub(width_of(idx) + 3);
+            if let Some(band) = bands.last_mut() {
+                band.push(Some((idx, width_of(idx))));
+            }
+        }
+        bands
+    }
+
     /// Columns as rows and rows as columns, if they fit that way.
     fn turned(&self) -> Option<Table> {
         let rows = || self.head.iter().chain(&self.tail);
@@ -437,9 +459,17 @@ impl fmt::Display for Table {
         let layout = self.layout();
         // What a cell cuts of the only row there is, nobody could see.
         let widths = self.widths();
-        let is_cut = self.row_count == 1
+        let is_cut = (self.row_count == 1 || self.options.wraps)
             && layout.iter().flatten().any(|(idx, width)| *width < widths[*idx]);
         let is_wanted = self.options.upright > 0 && (layout.contains(&None) || is_cut);
+        if is_wanted
+            && self.options.wraps
+            && self.row_count > 1
+            && let [bands @ .., last] = &self.bands()[..]
+        {
+            bands.iter().try_for_each(|band| self.write_lines(f, band, ""))?;
+            return self.write_lines(f, last, &self.footer_of_all());
+        }
         if is_wanted && self.hidden_rows() == 0 {
             let line_count_max =
                 if self.row_count == 1 { UPRIGHT_LINES_MAX } else { self.options.upright };

@@ -756,7 +756,7 @@ const KEYS: [(&str, &str); 10] = [
     ("; | COMMAND", "behind a statement sends its answer there; | COMMAND alone the last one"),
     ("Tab", "completes paths, columns, values of partitions, functions, keywords"),
     ("Up, Down", "move within the statement, then through the history"),
-    ("Ctrl-R", "searches the history"),
+    ("Ctrl-R", "searches the history, by words or letters"),
     ("Ctrl-C", "stops what runs, or clears the line"),
     ("Ctrl-L", "clears the screen"),
     ("Ctrl-D", "leaves"),

@@ -7,6 +7,7 @@
 mod command;
 mod complete;
 mod highlight;
+mod history;
 mod input;
 mod pieces;
 mod script;
@@ -17,12 +18,13 @@ use std::rc::Rc;
 
 use rustyline::config::Configurer;
 use rustyline::error::ReadlineError;
-use rustyline::history::DefaultHistory;
+use rustyline::history::FileHistory;
 use rustyline::{CompletionType, Config, EditMode, Editor};
 
 use self::command::{Outcome, STAY};
 use self::complete::Completion;
 use self::highlight::Palette;
+use self::history::FuzzyHistory;
 use self::input::Statements;
 use self::pieces::Ending;
 use crate::console::{
@@ -72,8 +74,8 @@ pub(crate) fn run(
         // As many are offered as the screen has room for.
         .completion_prompt_limit(usize::MAX)
         .build();
-    let mut editor: Editor<Statements, DefaultHistory> =
-        Editor::with_config(config).map_err(terminal)?;
+    let typed = FuzzyHistory(FileHistory::with_config(&config));
+    let mut editor = Editor::with_history(config, typed).map_err(terminal)?;
     if shell.settings.table.color {
         shell.palette = Some(Palette::of_terminal());
     }
