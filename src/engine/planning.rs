@@ -1037,7 +1037,7 @@ fn check_setting(plan: &LogicalPlan) -> Result<()> {
 async fn logical_plan(state: &SessionState, mut parsed: DfStatement) -> Result<LogicalPlan> {
     let rewrite = match state.statement_to_plan(parsed.clone()).await {
         Ok(plan) if plan::refuse::misses_fields(&plan)? => plan::sugar::name_outer,
-        Ok(plan) => return Ok(plan),
+        Ok(plan) => return plan::ambiguous::check(state, parsed, &plan).await.map(|()| plan),
         Err(error) if error.to_string().contains("have the same name") => plan::sugar::name_items,
         Err(error) if is_about_a_flag(&error) => plan::sugar::flags_as_conditions,
         Err(error) => {
@@ -1056,7 +1056,8 @@ async fn logical_plan(state: &SessionState, mut parsed: DfStatement) -> Result<L
     if let Some(sql) = plan::names::sql_of_mut(&mut parsed) {
         rewrite(sql);
     }
-    Ok(state.statement_to_plan(parsed).await?)
+    let plan = state.statement_to_plan(parsed.clone()).await?;
+    plan::ambiguous::check(state, parsed, &plan).await.map(|()| plan)
 }
 
 fn is_query(plan: &LogicalPlan) -> bool {

@@ -5,6 +5,7 @@
 //!       -> names (spelling) -> DataFusion's planner and optimiser with our rules -> explain
 //! ```
 
+pub(crate) mod ambiguous;
 pub(crate) mod bind;
 pub(crate) mod change;
 pub(crate) mod copy;

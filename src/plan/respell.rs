@@ -810,9 +810,15 @@ impl Writer<'_> {
         while at < end {
             let comma = self.find(at, end, |own, at| own.token(at) == Some(&Token::Comma));
             let alias = self.find(at, comma, |own, at| own.is(at, "as"));
-            let is_operator =
-                |own: &Self, at| !matches!(own.token(at), Some(Token::Word(_) | Token::LParen));
-            if self.is_open(at) || self.is(at, "case") || self.find(at, alias, is_operator) < alias
+            let is_operator = |own: &Self, at| {
+                !matches!(
+                    own.token(at),
+                    Some(Token::Word(_) | Token::SingleQuotedString(_) | Token::LParen)
+                )
+            };
+            if self.is_open(at)
+                || self.is_any(at, &["case", "cast", "try_cast"])
+                || self.find(at, alias, is_operator) < alias
             {
                 self.add(&format!(" {PIVOT_VALUE}("));
                 self.write(at, alias);

@@ -27,7 +27,6 @@
 //! SELECT s.* of a struct          its fields
 //! ```
 
-mod ambiguous;
 mod calls;
 mod casts;
 mod columns;
@@ -129,8 +128,6 @@ struct Rewriter<'a> {
     is_searched: bool,
     /// How many tables got a name.
     unnamed_count: usize,
-    /// Expressions and LATERAL tables around what is visited: within one, columns from outside can be named.
-    inner_depth: usize,
 }
 
 /// A query around what is visited.
@@ -254,8 +251,6 @@ impl VisitorMut for Rewriter<'_> {
 
     fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
         joins::name_unnested(table);
-        self.inner_depth +=
-            usize::from(matches!(table, TableFactor::Derived { lateral: true, .. }));
         if let TableFactor::Derived { subquery, alias, .. } = table {
             names::as_written(subquery);
             // Without one it would pass for the tables within it, and catch columns of theirs.
@@ -269,8 +264,6 @@ impl VisitorMut for Rewriter<'_> {
     }
 
     fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
-        self.inner_depth -=
-            usize::from(matches!(table, TableFactor::Derived { lateral: true, .. }));
         let written = match table {
             TableFactor::Table { sample: Some(_), .. }
             | TableFactor::Derived { sample: Some(_), .. } => self.sampled(table),
@@ -285,7 +278,6 @@ impl VisitorMut for Rewriter<'_> {
     }
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
-        self.inner_depth += 1;
         if let Some(new) = calls::array_of_rows(expr, self.lookups.is_aggregate) {
             *expr = new;
         }
@@ -303,7 +295,6 @@ impl VisitorMut for Rewriter<'_> {
     }
 
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
-        self.inner_depth -= 1;
         if let Expr::Value(value) = &*expr
             && let Value::Number(text, _) = &value.value
             && text.contains(['e', 'E'])
@@ -389,7 +380,6 @@ impl<'a> Rewriter<'a> {
             counts_rows: Cell::new(false),
             is_searched: false,
             unnamed_count: 0,
-            inner_depth: 0,
         }
     }
 }
@@ -479,7 +469,6 @@ impl Rewriter<'_> {
         self.whole_rows(select)?;
         self.joins(select)?;
         let merged = self.merged(select)?;
-        self.check_ambiguous(select)?;
         let made = self.laterals(select)?;
         self.values_first(select)?;
         self.fields(select)?;

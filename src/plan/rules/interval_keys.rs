@@ -15,8 +15,10 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::functions_aggregate::expr_fn::first_value;
+use datafusion::functions_nested::expr_fn::{array_element, array_position};
 use datafusion::logical_expr::expr::{AggregateFunction, Case, Sort as SortKey};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::utils::grouping_set_to_exprlist;
 use datafusion::logical_expr::{
     Aggregate, Distinct, Expr, ExprSchemable, LogicalPlan, Projection, cast, lit, when,
 };
@@ -31,12 +33,14 @@ use crate::units::HIDDEN;
 const SEARCHING: [&str; 5] =
     ["array_has", "array_has_all", "array_has_any", "array_position", "array_positions"];
 /// ... and those that give items by comparing them.
-const PICKING: [&str; 7] = [
+const PICKING: [&str; 9] = [
     "array_distinct",
     "array_except",
     "array_intersect",
     "array_max",
     "array_min",
+    "array_remove",
+    "array_replace",
     "array_sort",
     "array_union",
 ];
@@ -65,20 +69,27 @@ fn is_interval(expr: &Expr, schema: &DFSchema) -> bool {
 }
 
 fn has_intervals(data_type: &DataType) -> bool {
+    holds(data_type, |leaf| matches!(leaf, DataType::Interval(_)))
+}
+
+fn holds(data_type: &DataType, is_it: fn(&DataType) -> bool) -> bool {
     match data_type {
         DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
-            has_intervals(item.data_type())
+            holds(item.data_type(), is_it)
         }
-        DataType::Struct(fields) => fields.iter().any(|field| has_intervals(field.data_type())),
-        other => matches!(other, DataType::Interval(_)),
+        DataType::Struct(fields) => fields.iter().any(|field| holds(field.data_type(), is_it)),
+        leaf => is_it(leaf),
     }
 }
 
 fn length(expr: Expr, schema: &DFSchema) -> Expr {
     let interval = DataType::Interval(IntervalUnit::MonthDayNano);
+    let has_length = |leaf: &DataType| {
+        matches!(leaf, DataType::Interval(_) | DataType::Duration(_) | DataType::Null)
+    };
     let expr = match expr.get_type(schema) {
         Ok(DataType::Null) => return expr,
-        Ok(given) if given == interval || given.is_nested() => expr,
+        Ok(given) if given == interval || given.is_nested() && holds(&given, has_length) => expr,
         _ => cast(expr, interval),
     };
     length_of_interval().call(vec![expr])
@@ -104,7 +115,7 @@ fn by_length(plan: LogicalPlan, schema: &DFSchema) -> Result<Transformed<Logical
             Expr::ScalarFunction(call) => {
                 ["nullif", "greatest", "least"].contains(&call.name())
                     || SEARCHING.contains(&call.name())
-                    || PICKING.contains(&call.name())
+                    || picks(call.name())
             }
             Expr::BinaryExpr(both) => compares(both.op),
             _ => false,
@@ -153,6 +164,13 @@ fn by_length(plan: LogicalPlan, schema: &DFSchema) -> Result<Transformed<Logical
             if aggregate.group_expr.iter().any(|key| is_interval(key, schema)) =>
         {
             grouped(aggregate, schema).map(Transformed::yes)
+        }
+        LogicalPlan::Aggregate(aggregate)
+            if grouping_set_to_exprlist(&aggregate.group_expr)?
+                .iter()
+                .any(|key| is_interval(key, schema)) =>
+        {
+            refused("a grouping set")
         }
         other if is_changed => other.recompute_schema().map(Transformed::yes),
         other => Ok(Transformed::no(other)),
@@ -215,14 +233,14 @@ fn compared(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
             Transformed::yes(Expr::ScalarFunction(call))
         }
         Expr::ScalarFunction(call)
-            if PICKING.contains(&call.name())
-                && call.args.iter().any(|arg| is_interval(arg, schema)) =>
+            if picks(call.name()) && call.args.iter().any(|arg| is_interval(arg, schema)) =>
         {
-            let error = Error::sql(format!(
-                "{} of intervals is not supported",
-                call.name().replace("array", "list")
-            ));
-            return Err(error.hint("as rows they are compared by their length: SELECT max(i) FROM unnest(list) AS t(i)").into());
+            let ("array_max" | "array_min", [list]) = (call.name(), &call.args[..]) else {
+                return refused(&call.name().replace("array", "list"));
+            };
+            let lengths = length(list.clone(), schema);
+            let place = array_position(lengths.clone(), call.func.call(vec![lengths]), lit(1_i64));
+            Transformed::yes(array_element(list.clone(), cast(place, DataType::Int64)))
         }
         Expr::ScalarFunction(call)
             if ["greatest", "least"].contains(&call.name())
@@ -239,11 +257,18 @@ fn compared(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
             if tells_apart(&call)
                 && call.params.args.iter().any(|arg| is_interval(arg, schema)) =>
         {
-            let error =
-                Error::sql(format!("{} cannot tell which intervals are equal", call.func.name()));
-            return Err(error
-                .hint("GROUP BY and SELECT DISTINCT can; epoch(i) is the length in seconds")
-                .into());
+            return refused(if call.params.distinct {
+                "list(DISTINCT ..)"
+            } else {
+                call.func.name()
+            });
+        }
+        Expr::WindowFunction(call)
+            if (call.params.distinct
+                || ["histogram", "max", "min", "mode"].contains(&call.fun.name()))
+                && call.params.args.iter().any(|arg| is_interval(arg, schema)) =>
+        {
+            return refused(&format!("{}(..) OVER", call.fun.name()));
         }
         Expr::InSubquery(mut within) if is_interval(&within.expr, schema) => {
             let rows = &within.subquery.subquery;
@@ -272,6 +297,17 @@ fn compared(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         Expr::AggregateFunction(call) => aggregated(call, schema),
         other => Transformed::no(other),
     })
+}
+
+/// Also `array_remove_all` and the like.
+fn picks(function: &str) -> bool {
+    PICKING.iter().any(|name| function.starts_with(name))
+}
+
+/// What would take intervals by their bits.
+fn refused<T>(what: &str) -> Result<T> {
+    let error = Error::sql(format!("{what} of intervals is not supported"));
+    Err(error.hint("take their lengths in seconds: epoch(i)").into())
 }
 
 /// Whether an aggregate keeps each of its values once.

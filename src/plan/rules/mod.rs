@@ -476,7 +476,7 @@ mod tests {
         let guarded = |rule: &&Arc<dyn OptimizerRule + Send + Sync>| {
             format!("{rule:?}").starts_with("Guarded")
         };
-        assert_eq!(logical.iter().filter(guarded).count(), 5);
+        assert_eq!(logical.iter().filter(guarded).count(), 6);
         let physical = physical(Purpose::Here);
         let names: Vec<&str> = physical.iter().map(|rule| rule.name()).collect();
         let pushed = |name: &&&str| name.starts_with("FilterPushdown");

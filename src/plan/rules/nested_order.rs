@@ -25,6 +25,9 @@ fn orders(expr: &Expr) -> bool {
 }
 
 fn ordered(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    if !orders(&expr) {
+        return Ok(Transformed::no(expr));
+    }
     let compared = |left: Expr, op, right: Expr| nested_order::function(op).call(vec![left, right]);
     let is_nested = |expr: &Expr| expr.get_type(schema).is_ok_and(|given| given.is_nested());
     Ok(match expr {

@@ -220,7 +220,7 @@ struct Putter<'a> {
 }
 
 /// The names that a SELECT gives to its items.
-pub(super) fn aliases(select: &Select) -> impl Iterator<Item = String> {
+fn aliases(select: &Select) -> impl Iterator<Item = String> {
     select.projection.iter().filter_map(|item| match item {
         SelectItem::ExprWithAlias { alias, .. } => Some(alias.value.clone()),
         _ => None,

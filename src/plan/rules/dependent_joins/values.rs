@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::functions_aggregate::expr_fn::first_value;
 use datafusion::logical_expr::expr::{Exists, InSubquery};
@@ -27,18 +27,35 @@ pub(super) fn always_has_a_row(plan: &LogicalPlan) -> bool {
     }
 }
 
+/// DataFusion (55) counts no row for a SELECT without FROM, and too few for full joins and grouping sets.
+fn has_one_row_at_most(plan: &LogicalPlan) -> Result<bool> {
+    let mut is_miscounted = false;
+    plan.apply(|node| {
+        is_miscounted |= match node {
+            LogicalPlan::Limit(_) => return Ok(TreeNodeRecursion::Jump),
+            LogicalPlan::Aggregate(groups) => match groups.group_expr.first() {
+                None => return Ok(TreeNodeRecursion::Jump),
+                Some(key) => matches!(key, Expr::GroupingSet(_)),
+            },
+            other => matches!(other, LogicalPlan::Join(_) | LogicalPlan::Union(_)),
+        };
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(!is_miscounted && matches!(plan.max_rows(), Some(0 | 1)))
+}
+
 /// A subquery that stands for a value with a check that it has one row at most.
 pub(super) fn one_row(plan: LogicalPlan) -> Result<LogicalPlan> {
     if let LogicalPlan::Limit(limit) = &plan
         && matches!(limit.get_fetch_type()?, FetchType::Literal(Some(1)))
         && matches!(limit.get_skip_type()?, SkipType::Literal(0))
     {
-        return match limit.input.max_rows() {
-            Some(0 | 1) => Ok(limit.input.as_ref().clone()),
-            _ => first_row(limit),
+        return match has_one_row_at_most(&limit.input)? {
+            true => Ok(limit.input.as_ref().clone()),
+            false => first_row(limit),
         };
     }
-    if plan.max_rows().is_some_and(|count| count <= 1) {
+    if has_one_row_at_most(&plan)? {
         return Ok(plan);
     }
     let value = columns_of(plan.schema()).swap_remove(0);
