@@ -20,10 +20,11 @@ pub(crate) mod sniffed;
 pub(crate) mod table;
 
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::{DataType, Field, SchemaRef};
+use datafusion::common::Statistics;
 use datafusion::scalar::ScalarValue;
 
 use self::cache::{Cache, Entry};
@@ -96,6 +97,8 @@ pub(crate) struct DatasetFile {
     pub partition_values: Vec<ScalarValue>,
     /// What an earlier pass learned of it.
     pub learned: Option<Arc<Learned>>,
+    /// The same as statistics over the columns of the table, once they are asked for.
+    statistics: OnceLock<Arc<Statistics>>,
 }
 
 /// What is needed to open a dataset.
@@ -253,6 +256,7 @@ impl Dataset {
                 layout,
                 is_seen,
                 partition_values: values.clone(),
+                statistics: OnceLock::new(),
                 learned: entry
                     .map(|entry| entry.learned)
                     .filter(|learned| !learned.ranges.is_empty())

@@ -462,8 +462,15 @@ impl DatasetTable {
         let mut statistics = Vec::new();
         for file in files {
             let reading = Reading::of(file, skipper, &self.dataset.options)?;
-            statistics
-                .extend(reading.learned().map(|learned| self.learned_statistics(file, &learned)));
+            statistics.extend(match &reading {
+                Reading::Ranges { learned, survivors } if survivors.contains(&false) => {
+                    Some(self.learned_statistics(file, &learned.only(survivors)))
+                }
+                Reading::Nothing => Some(self.learned_statistics(file, &Learned::default())),
+                all => {
+                    all.whole().map(|whole| Statistics::clone(&self.whole_statistics(file, whole)))
+                }
+            });
             planned.extend(self.plan_rows(file, &reading, projection, piece_len)?);
         }
         if planned.is_empty() {
@@ -484,7 +491,7 @@ impl DatasetTable {
         let mut known = Vec::with_capacity(self.dataset.files.len());
         for file in &self.dataset.files {
             let statistics = match &file.learned {
-                Some(learned) => Some(self.learned_statistics(file, learned)),
+                Some(learned) => Some(Statistics::clone(&self.whole_statistics(file, learned))),
                 None => self.file_statistics(file, &all),
             };
             row_count += match statistics.as_ref().and_then(|known| known.num_rows.get_value()) {
@@ -530,6 +537,11 @@ impl DatasetTable {
         self.with_constants(file, skip::statistics(learned, self.dataset.columns.iter()))
     }
 
+    /// The same of all of it.
+    fn whole_statistics(&self, file: &DatasetFile, whole: &Learned) -> Arc<Statistics> {
+        Arc::clone(file.statistics.get_or_init(|| Arc::new(self.learned_statistics(file, whole))))
+    }
+
     /// Statistics of a file's own columns, and of those whose value is the same throughout it.
     fn with_constants(&self, file: &DatasetFile, mut statistics: Statistics) -> Statistics {
         let row_count = statistics.num_rows;
@@ -571,7 +583,7 @@ impl DatasetTable {
         let plan = FilePlan {
             learner,
             skipped_ranges: reading.skipped(),
-            statistics: reading.whole().map(|whole| Arc::new(self.learned_statistics(file, whole))),
+            statistics: reading.whole().map(|whole| self.whole_statistics(file, whole)),
             ..self.plan_of(file)?
         };
         let Some(splits) = splits.map(Arc::new) else {
@@ -730,15 +742,6 @@ impl Reading {
             true if is_cut => Reading::Ranges { learned, survivors },
             true => Reading::All(Some(learned)),
         })
-    }
-
-    /// What is known of just that which is read.
-    fn learned(&self) -> Option<Learned> {
-        match self {
-            Reading::All(learned) => learned.as_deref().cloned(),
-            Reading::Ranges { learned, survivors } => Some(learned.only(survivors)),
-            Reading::Nothing => Some(Learned::default()),
-        }
     }
 
     /// What is known of all of the file.

@@ -1,4 +1,4 @@
-//! One task of a fragment: first the states that were kept, then those of the other files, which it keeps.
+//! One task of a fragment: the states that were kept, and those of the other files, which it keeps.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -52,22 +52,26 @@ type States = BoxStream<'static, Result<RecordBatch>>;
 /// Files that have to be read, and whether each may be read with others.
 type Unread = VecDeque<(PartitionedFile, bool)>;
 
-/// What tasks have still to read: whichever is done first takes more. Who adds files stays until there are none.
+/// What tasks have still to read or load: whichever is done first takes more. Who adds files stays until there are none.
 #[derive(Clone)]
 pub(super) struct Queue {
     unread: Arc<Mutex<Unread>>,
+    bundles: Arc<Mutex<Vec<Bundle>>>,
     task_count: usize,
 }
 
 impl Queue {
     pub(super) fn new(task_count: usize) -> Self {
-        Queue { unread: Arc::default(), task_count }
+        Queue { unread: Arc::default(), bundles: Arc::default(), task_count }
     }
 }
 
 pub(super) struct Task {
     fragment: Arc<Fragment>,
     context: Arc<TaskContext>,
+    /// Own bundles that were not looked for yet.
+    bundles: Vec<Bundle>,
+    has_just_loaded: bool,
     /// Own files of which nothing was kept; they go into the queue together, so that neighbours stay neighbours.
     unread: Unread,
     queue: Queue,
@@ -96,6 +100,8 @@ impl Task {
         Ok(Task {
             fragment,
             context,
+            bundles: Vec::new(),
+            has_just_loaded: false,
             unread: VecDeque::new(),
             queue,
             short: Vec::new(),
@@ -110,30 +116,42 @@ impl Task {
     }
 
     /// The states of all files.
-    pub(super) fn states(self, bundles: Vec<Bundle>) -> States {
-        let next = async |(mut task, mut bundles): (Task, std::vec::IntoIter<Bundle>)| {
-            let states = match bundles.next() {
+    pub(super) fn states(mut self, bundles: Vec<Bundle>) -> States {
+        self.bundles = bundles;
+        let next = async |mut task: Task| {
+            let states = match task.next_bundle() {
                 Some(bundle) => ready(task.kept(bundle).await?),
                 None => match task.next_unread() {
                     files if files.is_empty() => return Ok(None),
                     files => task.computed(files).await?,
                 },
             };
-            Ok::<_, DataFusionError>(Some((states, (task, bundles))))
+            Ok::<_, DataFusionError>(Some((states, task)))
         };
-        stream::try_unfold((self, bundles.into_iter()), next).try_flatten().boxed()
+        stream::try_unfold(self, next).try_flatten().boxed()
+    }
+
+    /// What is to be loaded next, the last first: new files mostly have the last names. None if files are to be read
+    /// now, while others load.
+    fn next_bundle(&mut self) -> Option<Bundle> {
+        if std::mem::take(&mut self.has_just_loaded) && !self.unread.is_empty() {
+            self.queue.bundles.lock().append(&mut self.bundles);
+            return None;
+        }
+        self.bundles.pop().or_else(|| self.queue.bundles.lock().pop())
     }
 
     /// The states of a bundle from the store; none if its files have to be read.
     async fn kept(&mut self, Bundle { files, was_tried }: Bundle) -> Result<Vec<RecordBatch>> {
         let Some(states) = self.load(&files) else {
-            for file in files {
+            for file in files.into_iter().rev() {
                 let may_join = !was_tried && is_settled(&file);
-                self.unread.push_back((file, may_join));
+                self.unread.push_front((file, may_join));
             }
             return Ok(Vec::new());
         };
         let counts = self.fragment.notes.counts();
+        self.has_just_loaded = true;
         self.reused.add(files.len());
         Counts::bump(&counts.files_reused, files.len() as u64);
         Counts::bump(&counts.bytes_passed, len_bytes(&files));

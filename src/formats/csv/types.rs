@@ -123,7 +123,7 @@ impl Evidence {
         if looks && !is_number && !is_date {
             self.observe_word(text);
         }
-        self.time &= value::parse_time(trimmed.as_bytes()).is_some();
+        self.time = self.time && value::parse_time(trimmed.as_bytes()).is_some();
     }
 
     /// Whether a value is one more number in a column of numbers, and no longer than others, as nearly all are.
@@ -231,7 +231,13 @@ impl Evidence {
         // Most values are no dates, which all but the user's own show by two marks behind a first digit.
         let mut marks = text.iter().filter(|byte| !byte.is_ascii_digit());
         let may_be_one = text.first().is_some_and(u8::is_ascii_digit) && marks.nth(1).is_some();
-        for &order in if may_be_one { &DateOrder::ALL[..] } else { &[DateOrder::Given] } {
+        let possible: &[DateOrder] = match text {
+            _ if !may_be_one => &[DateOrder::Given],
+            // No day or month has three digits.
+            [_, b'0'..=b'9', b'0'..=b'9', ..] => &[DateOrder::Iso, DateOrder::Given],
+            _ => &DateOrder::ALL,
+        };
+        for &order in possible {
             if notation.date(text, order).is_some() {
                 orders |= order.mask();
                 is_date = true;

@@ -202,6 +202,15 @@ impl TextBuilder {
             #[inline(always)]
             || plain_views(text, spans, quote, &mut views),
         );
+        let is_long = |lane: usize| spans[lane].len() > MAX_INLINE_VIEW_LEN;
+        if self.dictionary.is_none()
+            && self.pause == 0
+            && self.views.is_empty()
+            && spans.len() == STRIDE
+            && each_lane(others).any(is_long)
+        {
+            self.dictionary = Some(Dictionary::new());
+        }
         if let Some(dictionary) = self.dictionary.as_ref().filter(|known| !known.has_overflowed) {
             others = dictionary.known_views(text, spans, quote, others, &mut views);
         }
