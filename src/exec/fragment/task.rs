@@ -43,7 +43,7 @@ const BUNDLE_LEN_FACTOR: u64 = 1000;
 /// So many bundles that are much shorter, as those of files that came one by one, are kept as one more.
 const SHORT_BUNDLES_MAX: usize = 8;
 /// States are not packed where their files are so many times as long.
-const UNPACKED_FACTOR: u64 = 200;
+const UNPACKED_FACTOR: u64 = 25;
 /// Fast rather than small.
 const PACKING_LEVEL: i32 = 1;
 
@@ -222,7 +222,12 @@ impl Task {
         let count = if self.refused_count >= REFUSED_MAX {
             share
         } else {
-            joining.count().max(1).min(share)
+            // The last ones are shorter, so that tasks end together; but each has to be loaded.
+            joining
+                .count()
+                .max(1)
+                .min(share.max(self.fragment.bundle_files_max / 8))
+                .min(unread.len())
         };
         unread.drain(..count).map(|(file, _)| file).collect()
     }

@@ -25,7 +25,7 @@ const WORD_BITS: u32 = u64::BITS;
 /// So many groups are made columns of at once to be hashed.
 const HASHED_AT_ONCE: usize = 8192;
 /// After so many rows it is seen whether groups have positions, and with so many times as many again.
-const DIRECT_FIRST: usize = 1 << 15;
+const DIRECT_FIRST: usize = 1 << 14;
 const DIRECT_FACTOR: usize = 4;
 /// With fewer rows for a group most of them are new.
 const DIRECT_ROWS_PER_GROUP_MIN: usize = 4;
