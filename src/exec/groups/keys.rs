@@ -26,7 +26,7 @@ const WORD_BITS: u32 = u64::BITS;
 const HASHED_AT_ONCE: usize = 8192;
 /// After so many rows it is seen whether groups have positions, and with so many times as many again.
 const DIRECT_FIRST: usize = 1 << 14;
-const DIRECT_FACTOR: usize = 4;
+const DIRECT_FACTOR: usize = 2;
 /// With fewer rows for a group most of them are new.
 const DIRECT_ROWS_PER_GROUP_MIN: usize = 4;
 /// More than this share of a batch outside, and positions are of no use.
