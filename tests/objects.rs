@@ -448,6 +448,8 @@ fn web(page: Arc<Mutex<Arc<str>>>, knows_ranges: bool) -> SocketAddr {
 fn a_file_of_the_web_is_a_table() {
     let text: Arc<str> = many_rows().into();
     let engine = Engine::open().expect("an engine");
+    let error = engine.query("FROM 'http://{a/x.csv'").expect_err("no host");
+    assert!(error.to_string().contains("cannot hold {"), "{error}");
     for knows_ranges in [true, false] {
         let address = web(Arc::new(Mutex::new(Arc::clone(&text))), knows_ranges);
         let sql = format!("SELECT count(*) AS n, sum(id) AS ids FROM 'http://{address}/a%20b.csv'");

@@ -40,6 +40,12 @@ pub(super) fn connect(root: &str, _settings: &Settings) -> Result<Arc<dyn Object
 #[cfg(feature = "cloud")]
 pub(super) fn connect(root: &str, settings: &Settings) -> Result<Arc<dyn ObjectStore>> {
     let scheme = root.split_once("://").map_or(root, |(scheme, _)| scheme);
+    // These pass for a URL, and object_store (0.13) panics when it makes a request of them.
+    let host = root.split(['/', '?', '#']).nth(2).unwrap_or_default();
+    if let Some(odd) = host.chars().find(|letter| "\"%`{}".contains(*letter)) {
+        return Err(Error::sql(format!("the name of a host or bucket cannot hold {odd}"))
+            .hint("s3://bucket/path, or https://host/path"));
+    }
     let store = match scheme {
         "s3" | "s3a" => cloud::amazon(root, settings)?,
         "gs" => cloud::google(root, settings),
