@@ -231,6 +231,60 @@ fn a_head_is_the_same_for_any_number_of_tasks() {
     }
 }
 
+/// The one answer that a statement over the view `t` has, whatever the threads.
+fn only_answer(setting: &str, sql: &str) -> Vec<Vec<String>> {
+    let view = "CREATE VIEW t AS SELECT value * 7919 % 40000 * 1009 AS k, value AS v, sin(value) * 1e6 AS x \
+                FROM range(40000)";
+    let script = format!("{setting} {view}; {sql}");
+    let rows = |threads| super::slt::rows(&engine(threads).query(&script).expect("answers"));
+    let expected = rows(1);
+    assert!([2, 3, 8].into_iter().all(|threads| rows(threads) == expected), "{sql}");
+    expected
+}
+
+#[test]
+fn a_limit_takes_the_least_keys_of_groups_that_tie() {
+    for sql in [
+        "SELECT k, count(*) FROM t GROUP BY k LIMIT 2",
+        "SELECT k AS key, count(*) AS n FROM t GROUP BY ALL HAVING n < 9 ORDER BY n DESC LIMIT 2",
+        "SELECT k, max(1) AS m FROM t GROUP BY k ORDER BY m DESC LIMIT 2",
+        "SELECT min(k), 1 FROM t GROUP BY v ORDER BY count(*) LIMIT 2",
+        "WITH g AS (SELECT k, count(*) AS n FROM t GROUP BY ROLLUP (k)) FROM g ORDER BY n LIMIT 2",
+        "CREATE TABLE g AS SELECT k, count(*) FROM t GROUP BY k LIMIT 2; FROM g ORDER BY k",
+    ] {
+        assert_eq!(only_answer("", sql), [["0", "1"], ["1009", "1"]], "{sql}");
+    }
+}
+
+#[test]
+fn sums_of_different_doubles_have_one_answer() {
+    let sql = "SELECT sum(DISTINCT x) = sum(x), avg(DISTINCT x) = avg(x), count(DISTINCT v) FROM t";
+    assert_eq!(only_answer("", sql), [["true", "true", "40000"]]);
+}
+
+#[test]
+fn what_sql_leaves_open_is_repeatable_on_request() {
+    let setting = "SET swath.repeatable = on;";
+    for (sql, has_tasks) in [
+        ("SELECT k % 99, sum(x) FROM t GROUP BY 1", true),
+        ("SELECT a.v FROM t a JOIN t b USING (k) ORDER BY k % 2 LIMIT 9", true),
+        ("SELECT DISTINCT k::VARCHAR FROM t LIMIT 3", false),
+        ("SELECT DISTINCT ON (k % 9) v FROM t ORDER BY k % 9", false),
+        ("SELECT arg_max(v, k % 7), approx_quantile(x, 0.3) FROM t", false),
+        (
+            "SELECT sum(v) FROM (FROM t QUALIFY row_number() OVER (PARTITION BY k % 99 ORDER BY k % 2) = 1)",
+            false,
+        ),
+        ("SELECT sum(v) FROM t WHERE k IN (SELECT k FROM t GROUP BY k LIMIT 5)", false),
+        ("SELECT [k % 99], count(*) FROM t GROUP BY 1", false),
+    ] {
+        only_answer(setting, sql);
+        let view = "CREATE VIEW t AS SELECT value AS k, value AS v, value AS x FROM range(40000)";
+        let stages = engine(7).query(&format!("{setting} {view}; EXPLAIN STAGES {sql}"));
+        assert_eq!(stages.expect("stages").to_string().contains("7 tasks"), has_tasks, "{sql}");
+    }
+}
+
 /// Joins sort instead, and sorts merge less at once.
 #[test]
 fn joins_and_sorts_have_another_way_when_memory_is_short() {

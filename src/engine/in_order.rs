@@ -8,6 +8,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
 
 use crate::dataset::table::DatasetTable;
 use crate::exec::in_turn::ORDERED;
+use crate::plan::rules::ties::{Ties, need_one_task};
 
 /// Up to so much is read by one task where that keeps the rows in their order ...
 const IN_ORDER_LEN_MAX_BYTES: u64 = 32 * 1024 * 1024;
@@ -15,10 +16,11 @@ const IN_ORDER_LEN_MAX_BYTES: u64 = 32 * 1024 * 1024;
 const IN_ORDER_ROWS_MAX: usize = 1_000_000;
 
 /// Whether rows are to come as they lie in files: those of a head whatever there is, for others it must cost
-/// no time that anyone notices.
-pub(super) fn comes_in_order(plan: &LogicalPlan) -> bool {
+/// no time that anyone notices, unless the user has asked for it.
+pub(super) fn comes_in_order(plan: &LogicalPlan, ties: Ties) -> bool {
     let share = share_in_order(plan, false, false);
     share.or_else(|| share_if_ordered(plan)).is_some_and(|share| share <= 1.0)
+        || need_one_task(plan, ties)
 }
 
 /// The share of all that a plan reads, if a function asks for rows in an order that the statement does not give.

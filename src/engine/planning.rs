@@ -56,6 +56,7 @@ use crate::plan::parse::ExplainView;
 use crate::plan::place::WrittenCasts;
 use crate::plan::prepared::PreparedAction;
 use crate::plan::rules::frugal::{frugal, whole_sorts};
+use crate::plan::rules::ties::{self, Ties};
 use crate::plan::rules::window_texts::{self, Windows};
 use crate::plan::sugar::Lookups;
 use crate::units::unique_names;
@@ -207,18 +208,19 @@ impl Session {
         if !is_query(&logical) {
             drop(running);
             clock.check()?;
-            return self.done(logical, is_made_of_rows).await;
+            return self.done(logical, is_made_of_rows, attempt.ties).await;
         }
         if let Some(change) = &change {
             drop(running);
             return self.change(change, logical, attempt).await;
         }
+        let logical = ties::broken(logical, attempt.ties)?;
         let logical = match &target {
             Some(target) => target.shaped(logical, &into, headers.as_deref(), &attempt.notes)?,
             None => logical,
         };
         // One task reads files in their order.
-        let in_order = counts_rows || comes_in_order(&logical);
+        let in_order = counts_rows || comes_in_order(&logical, attempt.ties);
         let state = match state.config().target_partitions() {
             _ if in_order => with_tasks(state, 1),
             // DataFusion merges only what it has cut into partitions.
@@ -293,11 +295,22 @@ impl Session {
     }
 
     /// Does what is no query: tables of the session, their rows, settings.
-    async fn done(&self, mut logical: LogicalPlan, is_made_of_rows: bool) -> Result<Planned> {
+    async fn done(
+        &self,
+        mut logical: LogicalPlan,
+        is_made_of_rows: bool,
+        ties: Ties,
+    ) -> Result<Planned> {
         let (mut made, mut in_order) = (None, false);
+        let mut settle = |rows: &mut Arc<LogicalPlan>| -> Result<()> {
+            *rows = Arc::new(ties::broken(rows.as_ref().clone(), ties)?);
+            // Of a table, the order shows later.
+            in_order = ties == Ties::All || comes_in_order(rows, ties);
+            Ok(())
+        };
         match &mut logical {
             LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(table)) => {
-                in_order = comes_in_order(&table.input);
+                settle(&mut table.input)?;
                 if is_made_of_rows {
                     // One that is there stays as it is.
                     let stays = table.if_not_exists
@@ -306,7 +319,7 @@ impl Session {
                     table.input = Arc::new(with_unique_names(&table.input)?);
                 }
             }
-            LogicalPlan::Dml(insertion) => in_order = comes_in_order(&insertion.input),
+            LogicalPlan::Dml(insertion) => settle(&mut insertion.input)?,
             _ => {}
         }
         let context = match in_order {
@@ -734,6 +747,9 @@ impl Session {
         let logical = logical_plan(&state, statement).await?;
         plan::refuse::check_plan(&logical)?;
         check_sample(&logical, attempt)?;
+        let logical = ties::broken(logical, attempt.ties)?;
+        let state =
+            if ties::need_one_task(&logical, attempt.ties) { with_tasks(state, 1) } else { state };
         let mut physical = self.physical(state, &logical, attempt).await?;
         drop(running);
         let options = self.shared.context.copied_config();

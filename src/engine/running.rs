@@ -21,6 +21,7 @@ use crate::formats::parquet::InFlight;
 use crate::notes::Notes;
 use crate::plan::bind::Source;
 use crate::plan::place::WrittenCasts;
+use crate::plan::rules::ties::Ties;
 use crate::units::show_bytes;
 
 type Batches = futures::stream::BoxStream<'static, Result<RecordBatch>>;
@@ -40,6 +41,8 @@ pub(super) struct Attempt {
     pub(super) sorts_joins: bool,
     /// Whether the plan is one for little memory.
     pub(super) is_frugal: bool,
+    /// Which ties are not left to the tasks.
+    pub(super) ties: Ties,
     /// Whether rows have gone where they cannot be taken back.
     pub(super) has_given_rows: bool,
     /// Bounds the time of planning.
@@ -62,6 +65,7 @@ impl Default for Attempt {
             started: std::time::Instant::now(),
             sorts_joins: false,
             is_frugal: false,
+            ties: Ties::OfFirstGroups,
             has_given_rows: false,
             clock: Clock::new(clock::LIMIT_DEFAULT, Handle::default()),
             remote: Remote::default(),

@@ -56,6 +56,7 @@ use crate::plan::macros::Macros;
 use crate::plan::parse::{ExplainView, Parsed};
 use crate::plan::prepared::Prepared;
 use crate::plan::rules::Purpose;
+use crate::plan::rules::ties::Ties;
 use crate::units::{show_bytes, show_counted};
 
 /// Up to so many rows, shared among the tasks, one of them builds the table of a hash join for all.
@@ -338,6 +339,12 @@ impl Session {
         }
     }
 
+    /// The folders that statements are confined to.
+    #[cfg(feature = "shell")]
+    pub(crate) fn roots(&self) -> &crate::roots::Roots {
+        &self.places().roots
+    }
+
     /// Where locations are looked up.
     pub(super) fn places(&self) -> &Places {
         &self.shared.engine.options.places
@@ -435,7 +442,7 @@ impl Session {
         let deadline = timeout.map(|timeout| Instant::now() + timeout);
         let mut widened: Vec<String> = Vec::new();
         let mut misfit: Option<Error> = None;
-        let mut is_frugal = self.settings().frugal;
+        let Settings { frugal: mut is_frugal, repeatable, .. } = self.settings();
         let mut sorts_joins = is_frugal;
         let mut change_count = 0;
         let seen = FileSelection::default();
@@ -455,6 +462,7 @@ impl Session {
                 started,
                 sorts_joins,
                 is_frugal,
+                ties: if repeatable { Ties::All } else { Ties::OfFirstGroups },
                 clock,
                 remote,
                 ..Attempt::default()

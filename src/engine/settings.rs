@@ -17,6 +17,8 @@ pub(super) struct Settings {
     pub(super) column_cache: bool,
     /// Whether statements begin with the plan that they would get when memory is short.
     pub(super) frugal: bool,
+    /// Whether a statement gives the same rows in the same order whatever the tasks, at the price of time.
+    pub(super) repeatable: bool,
     /// How long planning a statement may take.
     pub(super) planning_limit: Duration,
     /// What a statement may read from files.
@@ -30,16 +32,18 @@ impl Default for Settings {
             reuse: false,
             column_cache: true,
             frugal: false,
+            repeatable: false,
             planning_limit,
             max_scan_bytes: None,
         }
     }
 }
 
-const NAMES: [&str; 5] = [
+const NAMES: [&str; 6] = [
     "swath.reuse",
     "swath.column_cache",
     "swath.frugal",
+    "swath.repeatable",
     "swath.planning_limit",
     "swath.max_scan_bytes",
 ];
@@ -64,7 +68,7 @@ impl ExtensionOptions for Settings {
     fn set(&mut self, key: &str, value: &str) -> Result<()> {
         let fail = |error: Error| Err(DataFusionError::from(error));
         match (key, value.to_lowercase().as_str()) {
-            ("reuse" | "column_cache" | "frugal", text) => {
+            ("reuse" | "column_cache" | "frugal" | "repeatable", text) => {
                 let is_on = match text {
                     "on" | "true" | "1" => true,
                     "off" | "false" | "0" => false,
@@ -78,6 +82,7 @@ impl ExtensionOptions for Settings {
                 match key {
                     "reuse" => self.reuse = is_on,
                     "frugal" => self.frugal = is_on,
+                    "repeatable" => self.repeatable = is_on,
                     _ => self.column_cache = is_on,
                 }
             }
@@ -110,11 +115,12 @@ impl ExtensionOptions for Settings {
             "whether partial aggregates of files are kept and used again",
             "whether columns that are read more than once stay in memory",
             "whether statements go by way of the disk at once, and not when memory has run out",
+            "whether what SQL leaves open, as ties and the order of rows, is the same whatever the threads",
             "how long planning a statement may take",
             "what a statement may read from files at most",
         ];
-        let (reuse, column_cache) = (switch(self.reuse), switch(self.column_cache));
-        let values = [reuse, column_cache, switch(self.frugal), planning_limit, max_scan_bytes];
+        let switches = [self.reuse, self.column_cache, self.frugal, self.repeatable].map(switch);
+        let values = switches.into_iter().chain([planning_limit, max_scan_bytes]);
         let entries = NAMES.into_iter().zip(values).zip(descriptions);
         entries
             .map(|((key, value), description)| ConfigEntry {

@@ -84,13 +84,9 @@ pub(crate) fn first_rows(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn Executi
             return Ok(Transformed::no(node));
         };
         Ok(match node.fetch() {
-            Some(count) if count <= WAITING_ROWS_MAX && comes_from_files(input) => {
-                Transformed::yes(Arc::new(GlobalLimitExec::new(
-                    side_by_side(input)?,
-                    0,
-                    Some(count),
-                )) as _)
-            }
+            Some(count) if count <= HEAD_ROWS_MAX && comes_from_files(input) => Transformed::yes(
+                Arc::new(GlobalLimitExec::new(side_by_side(input)?, 0, Some(count))) as _,
+            ),
             None if input.downcast_ref().is_some_and(has_ordered_states) => {
                 let states = side_by_side(input)?;
                 Transformed::yes(match node.is::<RepartitionExec>() {
@@ -158,8 +154,8 @@ fn comes_from_files(plan: &Arc<dyn ExecutionPlan>) -> bool {
     }
 }
 
-/// So many rows of each partition may wait for their turn.
-const WAITING_ROWS_MAX: usize = 100_000;
+/// A LIMIT of up to so many rows takes the same ones each time: as many of each partition may have to wait.
+pub(crate) const HEAD_ROWS_MAX: usize = 100_000;
 /// So many batches of each partition wait at most; it goes on when its turn comes.
 const WAITING_BATCHES_MAX: usize = 64;
 

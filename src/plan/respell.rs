@@ -457,7 +457,8 @@ impl Writer<'_> {
             self.sample(sample + 2);
         }
         // FROM t WHERE x: the parser wants a SELECT before the WHERE.
-        if self.is_any(at, &["where", "group", "having"]) && self.lacks_select(at, start) {
+        if self.is_any(at, &["where", "group", "having", "qualify"]) && self.lacks_select(at, start)
+        {
             self.add(" SELECT *");
             return None;
         }
@@ -466,7 +467,7 @@ impl Writer<'_> {
             let is_part = |own: &Self, at: usize| {
                 own.token(at) == Some(&Token::VerticalBarRightAngleBracket)
                     || own.token(at) == Some(&Token::SemiColon)
-                    || own.is_any(at, &["select", "where", "group", "having"])
+                    || own.is_any(at, &["select", "where", "group", "having", "qualify"])
             };
             let next = self.find(at + 1, end, is_part);
             if next < end && self.token(next) == Some(&Token::VerticalBarRightAngleBracket) {

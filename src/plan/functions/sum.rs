@@ -83,8 +83,9 @@ impl AggregateUDFImpl for ExactSum {
 
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         let result = args.return_field.data_type();
-        if *result == DataType::Float64 && !args.is_distinct {
-            return Ok(double::one(Statistic::Sum));
+        if *result == DataType::Float64 {
+            let total = if args.is_distinct { double::distinct } else { double::one };
+            return Ok(total(Statistic::Sum));
         }
         if !is_exact(result) {
             return self.inner.accumulator(args);

@@ -38,6 +38,7 @@
 //! | `short_literals` | analyser | a whole number beside a DECIMAL does not make it longer than need be |
 //! | `sound_keys` | analyser, logical | the groups of an aggregate are its key, and not those of a join below |
 //! | `texts_once` * | physical | patterns and the like are decided once for texts that come again |
+//! | `ties` | before all others | which groups a LIMIT takes does not depend on tasks |
 //! | `timestamp_texts` | analyser | timestamps are texts as SQL writes them, and texts to the minute are timestamps |
 //! | `unambiguous_filters` | physical | a filter is not pushed to another column of the same name |
 //! | `window_texts` * | behind the logical ones | a window does not hold on to all texts that have passed it |
@@ -95,6 +96,7 @@ pub(crate) mod ranges_unordered;
 pub(crate) mod short_literals;
 pub(crate) mod sound_keys;
 pub(crate) mod texts_once;
+pub(crate) mod ties;
 pub(crate) mod timestamp_texts;
 pub(crate) mod unambiguous_filters;
 pub(crate) mod window_texts;
