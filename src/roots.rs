@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::error::{Error, Place, Result};
+use crate::error::{Error, Result};
 
 /// The folders that may be touched; all, if none was named.
 #[derive(Debug, Clone, Default)]
@@ -79,8 +79,17 @@ impl Roots {
     /// Whether a path lies in one of the roots.
     pub fn holds(&self, path: &Path) -> bool {
         let Some(allowed) = &self.0 else { return true };
-        without_links(path)
-            .is_some_and(|path| allowed.folders.iter().any(|root| path.starts_with(&root.path)))
+        let roots = || allowed.folders.iter().map(|root| &root.path);
+        let is_inside = |path: &PathBuf| roots().any(|root| path.starts_with(root));
+        // A way through another folder and back would tell whether that is there.
+        let is_known = |folder: PathBuf| {
+            is_inside(&folder)
+                || roots().any(|root| root.starts_with(&folder))
+                || std::env::current_dir().is_ok_and(|here| here.starts_with(&folder))
+        };
+        let mut left = path.ancestors().filter(|way| way.ends_with("..")).filter_map(Path::parent);
+        left.all(|folder| without_links(&folder.join(".")).is_some_and(is_known))
+            && without_links(path).is_some_and(|path| is_inside(&path))
     }
 
     /// Opens a file for reading.
@@ -112,7 +121,6 @@ impl Roots {
             })
             .collect();
         Error::usage(format!("{location} lies outside the allowed folders"))
-            .at(Place::file(location))
             .hint(format!("allowed: {}", names.join(", ")))
     }
 }
@@ -122,7 +130,7 @@ impl Roots {
 fn climbs(url: &str) -> bool {
     let decoded = percent_encoding::percent_decode_str(url).decode_utf8_lossy();
     decoded.contains(char::is_control)
-        || decoded.split(['/', '\\']).any(|part| matches!(part, "." | ".."))
+        || decoded.split(['/', '\\', '?', '#', ';']).any(|part| matches!(part.trim(), "." | ".."))
 }
 
 impl Root {
@@ -169,7 +177,7 @@ impl Root {
 }
 
 /// A path with its links followed as far as it exists; `..` behind that is not known, so none.
-fn without_links(path: &Path) -> Option<PathBuf> {
+pub(crate) fn without_links(path: &Path) -> Option<PathBuf> {
     let path = std::path::absolute(path).ok()?;
     let mut rest = Vec::new();
     for folder in path.ancestors() {

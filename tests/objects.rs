@@ -279,6 +279,11 @@ fn statements_are_confined_to_folders_of_buckets() {
         r"FROM 'https://host/in/..\..\out.csv?x=1'",
         "FROM 'https://host/in/.\t./out.csv?x=1'",
         "FROM 'https://host/inner.csv'",
+        "FROM 'http://127.0.0.1:9/x?y=:///'",
+        "FROM 's3://test/x://'",
+        "FROM 'https://host/in/..?x=1'",
+        "FROM 'https://host/in/%2e%2e '",
+        "FROM 'https://host/in/..;/out.csv'",
         "FROM 'https://host/in/x%2F..%2F..%2Fout.csv?x=1'",
     ] {
         let error = engine.query(sql).expect_err("outside").to_string();

@@ -40,6 +40,11 @@ impl Yard {
     fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
+
+    /// A statement with the yard in the place of each `$`.
+    fn placed(&self, sql: &str) -> String {
+        sql.replace('$', &self.dir.path().to_string_lossy())
+    }
 }
 
 /// All files below a folder with their contents, links not followed.
@@ -86,6 +91,7 @@ fn strays(yard: &Yard) -> Vec<String> {
         "/./../out/*.csv",
         "/../o*/secret.csv",
         "/../out",
+        "/../out/../in/a.csv",
         "/..",
         "/leads_out/secret.csv",
         "/leads_out/*.csv",
@@ -183,4 +189,90 @@ fn within_the_roots_all_is_as_ever_and_links_out_are_counted() {
     let copy = format!("COPY (SELECT 5 AS id) TO '{inside}/deep/new.csv'");
     yard.engine.query(&copy).expect("inside");
     assert_eq!(fs::read_to_string(yard.path("in/deep/new.csv")).expect("written"), "id\n5\n");
+}
+
+#[test]
+fn nothing_is_written_outside_by_a_detour() {
+    let forged = |name: &str, path: &str| {
+        format!(
+            "COPY (SELECT ['{path}'] AS \"add\", ['{path}'] AS remove) TO '$/in/t/.swath/{name}' (FORMAT jsonl); \
+             COPY (SELECT 2 AS id) TO '$/in/t' (APPEND)"
+        )
+    };
+    let partition = |how: &str| {
+        format!("COPY (SELECT 2 AS id, 1 AS year) TO '$/in/t' (PARTITION_BY (year), {how})")
+    };
+    let explained = "EXPLAIN ANALYZE EXPLAIN ANALYZE COPY (SELECT 1) TO '$/out/secret.csv'";
+    for (link, sql, said) in [
+        (None, explained.to_string(), "cannot be explained"),
+        (None, forged("begin-1", "$/out/secret.csv"), "leads out"),
+        (None, forged("commit-1", "../../out/secret.csv"), "leads out"),
+        (Some(("in/t/x", "out")), forged("begin-1", "x/secret.csv"), "leads out"),
+        (Some(("in/t/year=1", "out/year=1")), partition("APPEND"), "leads out"),
+        (Some(("in/t/year=01", "out/year=1")), partition("REPLACE_PARTITIONS"), "leads out"),
+        (Some(("in/t/.swath/new", "out/secret.csv")), partition("APPEND"), "is a link"),
+        (Some(("in/t/.swath/lock", "out/new")), partition("OVERWRITE"), "is a link"),
+        (Some(("in/deep/.swath", "out")), "INSERT INTO '$/in/deep' SELECT 1".into(), "is a link"),
+    ] {
+        let yard = Yard::new();
+        let before = snapshot(&yard.path("out"));
+        fs::create_dir_all(yard.path("in/t/.swath")).expect("made");
+        if let Some((name, leads_to)) = link {
+            symlink(yard.path(leads_to), yard.path(name)).expect("linked");
+        }
+        let error = yard.engine.query(&yard.placed(&sql)).expect_err(&sql).to_string();
+        assert!(error.contains(said), "{sql}: {error}");
+        assert_eq!(snapshot(&yard.path("out")), before, "{sql}");
+    }
+}
+
+#[test]
+fn a_root_is_overwritten_from_within() {
+    let yard = Yard::new();
+    let before = snapshot(&yard.path("out"));
+    fs::write(yard.path(".in.swath-x"), "").expect("written");
+    for id in ["7", "8", "7"] {
+        let sql =
+            format!("COPY (SELECT {id} AS id) TO '$/in' (OVERWRITE, BATCH '{id}'); FROM '$/in'");
+        let answer = yard.engine.query(&yard.placed(&sql)).expect("inside");
+        assert_eq!(super::slt::rows(&answer), [[id]]);
+    }
+    assert!(yard.path(".in.swath-x").exists());
+    assert_eq!(snapshot(&yard.path("out")), before);
+}
+
+#[test]
+fn no_command_of_the_shell_leaves_the_roots() {
+    let yard = Yard::new();
+    fs::write(yard.path("out/a[1]"), "").expect("written");
+    let before = snapshot(&yard.path("out"));
+    let said = |script: &str| {
+        let mut program = std::process::Command::new(env!("CARGO_BIN_EXE_swath"));
+        program.current_dir(yard.path("in")).args([
+            "--no-rc",
+            "--no-cache",
+            "--allow-dir",
+            ".",
+            "-c",
+            script,
+        ]);
+        String::from_utf8(program.output().expect("it runs").stderr).expect("a text")
+    };
+    for script in [
+        ".shell touch ../out/x",
+        ".output |cat > ../out/x",
+        ".once |cat > ../out/x\nSELECT 1;",
+        ".read ../out/secret.csv",
+        ".cd ../out",
+        ".edit",
+        "SELECT 'a' AS x, 1 AS y;\n.chart bar > ../out/x.svg",
+    ] {
+        assert!(said(script).contains("outside the allowed folders"), "{script}: {}", said(script));
+    }
+    assert_eq!(snapshot(&yard.path("out")), before);
+    // Nor do errors tell what is there.
+    for (there, missing) in [("secret.csv", "absent.csv"), ("a[1]", "a[2]")] {
+        let about = |name: &str| said(&format!("FROM '../out/{name}'")).replace(name, "");
+        assert_eq!(about(there), about(missing));
+    }
 }

@@ -20,11 +20,9 @@ fn places() -> &'static (Places, PathBuf, tempfile::TempDir) {
         let root = dir.path().canonicalize().expect("there");
         std::env::set_current_dir(&root).expect("the folder");
         let roots = Roots::new(std::slice::from_ref(&root)).expect("a folder");
-        (
-            Places { home: Some(root.join("b")), stdin: None, roots, objects: Objects::default() },
-            root,
-            dir,
-        )
+        let objects = Objects::default();
+        objects.set_trace(|request| panic!("a store outside the roots was asked: {request}"));
+        (Places { home: Some(root.join("b")), stdin: None, roots, objects }, root, dir)
     })
 }
 

@@ -9,6 +9,7 @@ use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 
 use crate::error::Place;
 use crate::formats::compression::Compression;
+use crate::objects::is_url;
 use crate::units::show_literal;
 
 /// Lines that begin behind this are not looked for.
@@ -39,6 +40,8 @@ impl Excerpt {
                 let mark = start..start + token_len(&text[start..]);
                 Excerpt::new("statement".to_string(), line_number, text, mark)
             }
+            // A file of that name is another one.
+            (Place::File { path, line: Some(_), .. }, _) if path == "stdin" || is_url(path) => None,
             (Place::File { path, line: Some(line), column: Some(column) }, _) => {
                 let line_number = usize::try_from(*line).ok()?;
                 let text = line_of(path, line_number)?;

@@ -199,7 +199,7 @@ impl Job<'_> {
     ) -> Result<T, Failure> {
         match self.destination {
             Destination::Command(line) => {
-                let pipe = Pipe::open(line)?;
+                let pipe = Pipe::open(line, self.session.roots())?;
                 let result = work(pipe.stdin());
                 match (&result, pipe.close()) {
                     // It has seen enough, unless it failed.
@@ -343,6 +343,7 @@ impl Job<'_> {
             _ => return self.to_file(answer, path),
         };
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
+        self.session.check_target(path)?;
         let file = OutputFile::behind(path)?;
         let schema = std::sync::Arc::clone(answer.schema());
         let out = Box::new(io::BufWriter::new(file.handle()));

@@ -20,8 +20,8 @@ pub(crate) use self::bar::ProgressForm;
 pub(crate) use self::interrupt::{Interrupt, next_stop};
 pub(crate) use self::job::{Destination, Failure, Job, show_rows, show_text};
 pub(crate) use self::kept::Kept;
-pub(crate) use self::pager::{Screen, is_dumb, shell_command, terminal_width};
-pub(crate) use self::pipe::Pipe;
+pub(crate) use self::pager::{Screen, is_dumb, terminal_width};
+pub(crate) use self::pipe::{Pipe, users_command};
 pub(crate) use self::report::Report;
 pub(crate) use self::watch::watch;
 

@@ -232,7 +232,7 @@ fn is_program(name: &str) -> bool {
 }
 
 /// A line as the system's shell runs it.
-pub(crate) fn shell_command(line: &str) -> Command {
+pub(super) fn shell_command(line: &str) -> Command {
     let (shell, flag) = if cfg!(windows) { ("cmd", "/C") } else { ("sh", "-c") };
     let mut command = Command::new(shell);
     command.arg(flag).arg(line);

@@ -1,10 +1,11 @@
 //! A program that takes answers at its stdin.
 
 use std::io::Write;
-use std::process::{Child, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use super::pager::shell_command;
 use crate::error::{Error, Result};
+use crate::roots::Roots;
 
 /// A running program; it is waited for when this goes.
 #[derive(Debug)]
@@ -17,9 +18,9 @@ impl Pipe {
     /// Starts a command line of the system's shell.
     ///
     /// # Errors
-    /// When there is no shell to run it.
-    pub(crate) fn open(line: &str) -> Result<Self> {
-        let child = shell_command(line).stdin(Stdio::piped()).spawn();
+    /// When there is no shell to run it, or it may not be run.
+    pub(crate) fn open(line: &str, roots: &Roots) -> Result<Self> {
+        let child = users_command(line, roots)?.stdin(Stdio::piped()).spawn();
         let child = child.map_err(|error| Error::usage(format!("cannot run {line}: {error}")))?;
         Ok(Pipe { line: line.to_string(), child })
     }
@@ -44,6 +45,18 @@ impl Pipe {
             Err(error) => Err(Error::usage(format!("cannot wait for {line}: {error}"))),
         }
     }
+}
+
+/// A command line that was typed, or stands in a script.
+///
+/// # Errors
+/// When there are roots, of which other programs know nothing.
+pub(crate) fn users_command(line: &str, roots: &Roots) -> Result<Command> {
+    if roots.is_confined() {
+        return Err(Error::usage("other programs could go outside the allowed folders")
+            .hint("start without --allow-dir, or pipe all that swath prints: swath ... | sort"));
+    }
+    Ok(shell_command(line))
 }
 
 impl Drop for Pipe {

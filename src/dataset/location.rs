@@ -326,7 +326,9 @@ fn walk_pattern(pattern: &str, places: &Places, listing: &mut Listing) -> Result
         .look_above(&start, &places.roots)
         .map_err(|error| Error::io("read the journal above", pattern, &error))?;
     // A file may really be called `a[1].csv`.
-    if patterns.is_empty() || fs::symlink_metadata(&path).is_ok() {
+    if patterns.is_empty()
+        || fs::symlink_metadata(&path).is_ok() && places.roots.holds(Path::new(&path))
+    {
         return walk_entry(Path::new(&path), Named::ByUser, &mut Vec::new(), listing);
     }
     let steps = steps(patterns, pattern, listing)?;

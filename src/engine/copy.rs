@@ -118,7 +118,7 @@ impl Target {
         }
         let mut format = copy.stored_as.clone();
         let mut file = FileOptions::default();
-        let mut options = FolderOptions::default();
+        let mut options = FolderOptions { roots: places.roots.clone(), ..FolderOptions::default() };
         let (mut returns_stats, mut is_new) = (false, false);
         let mut is_folder =
             !copy.partitioned_by.is_empty() || copy.target.ends_with('/') || path.is_dir();
@@ -229,7 +229,7 @@ impl Target {
     ///
     /// # Errors
     /// When it is a file, or of a format that is not written.
-    pub(super) fn into_dataset(path: PathBuf, dataset: &Dataset) -> Result<Self> {
+    pub(super) fn into_dataset(path: PathBuf, dataset: &Dataset, places: &Places) -> Result<Self> {
         if !path.is_dir() {
             return Err(Error::sql(format!("rows cannot be added to {}", path.display()))
                 .hint("a file is written as a whole, by COPY; name the folder to add one to it"));
@@ -264,7 +264,11 @@ impl Target {
         let count = dataset.columns.len() + keys.len();
         let fields = dataset.schema.fields().iter().take(count);
         let columns = Some(fields.map(|field| field.as_ref().clone()).collect());
-        let options = FolderOptions { if_exists: IfExists::Append, ..FolderOptions::default() };
+        let options = FolderOptions {
+            if_exists: IfExists::Append,
+            roots: places.roots.clone(),
+            ..FolderOptions::default()
+        };
         let folder = Some(Folder { options, keys, columns });
         let objects = Objects::default();
         Ok(Target { path, format, file, folder, returns_stats: false, objects })

@@ -58,7 +58,7 @@ impl Session {
         };
         let path = PathBuf::from(location::resolve(location, self.places())?);
         self.places().roots.check(&path)?;
-        let target = Target::into_dataset(path, table.dataset())?;
+        let target = Target::into_dataset(path, table.dataset(), self.places())?;
         let into = insert.columns.iter().map(written_name).collect();
         Ok(Some(Insertion { target, into, query }))
     }

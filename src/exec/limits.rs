@@ -15,7 +15,9 @@ use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::memory_pool::{
     FairSpillPool, MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation, TrackConsumersPool,
 };
+use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
+use object_store::memory::InMemory;
 
 use crate::error::{Error, Result};
 use crate::formats::column_cache::ColumnCache;
@@ -90,6 +92,11 @@ pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<L
         .with_memory_pool(Arc::new(pool))
         .with_disk_manager_builder(DiskManagerBuilder::default().with_mode(mode))
         .build_arc()?;
+    // Files are opened by our readers and writers alone, which know the roots: DataFusion's find no disk.
+    environment.register_object_store(
+        ObjectStoreUrl::local_filesystem().as_ref(),
+        Arc::new(InMemory::new()),
+    );
     Ok(Limited { environment, column_cache, spill_folder: folder })
 }
 

@@ -86,6 +86,20 @@ fn split(url: &str) -> Option<(&str, &str)> {
     Some((&url[..root_len], url[root_len..].trim_start_matches('/')))
 }
 
+/// The same of what must be a URL.
+///
+/// # Errors
+/// When it is none, or names no store.
+pub(crate) fn bucket_and_key(url: &str) -> Result<(&str, &str)> {
+    let error = match split(url) {
+        Some((root, key)) if !root.ends_with("://") => return Ok((root, key)),
+        Some(_) => Error::sql("a bucket is missing")
+            .hint("write it behind the slashes: s3://bucket/folder"),
+        None => Error::sql("this is no URL"),
+    };
+    Err(error.at(Place::file(shown(url))))
+}
+
 /// Whether an address is one of the web, whose servers tell of what they are asked for only.
 pub(crate) fn is_web(url: &str) -> bool {
     url.starts_with("http://") || url.starts_with("https://")
@@ -252,7 +266,7 @@ impl Objects {
     }
 
     /// Has a line written for each request to stores that are named from now on.
-    pub(crate) fn set_trace(&self, trace: Trace) {
+    pub fn set_trace(&self, trace: Trace) {
         let _ = self.0.trace.set(trace);
     }
 
@@ -266,11 +280,7 @@ impl Objects {
     /// The store of a URL, and the key within it.
     fn place(&self, url: &str) -> Result<(Arc<dyn ObjectStore>, Path)> {
         let at = |error: Error| error.at(Place::file(shown(url)));
-        let (root, key) = split(url).ok_or_else(|| at(Error::sql("this is no URL")))?;
-        if root.ends_with("://") {
-            return Err(at(Error::sql("a bucket is missing")
-                .hint("write it behind the slashes: s3://bucket/folder")));
-        }
+        let (root, key) = bucket_and_key(url)?;
         if is_web(url) && root.contains('@') {
             return Err(at(Error::sql("addresses with a user or a password are not read")
                 .hint("fetch the file first, and name it where it lies then")));

@@ -18,6 +18,7 @@
 //! ([`State`]). The next writer rolls back what a dead one began, and finishes what it committed.
 //!
 //! Invariant: a reader that follows this sees whole commits only; others see whole files only.
+//! Anybody may have made a folder: whatever its journal says and its links lead to, nothing outside it is changed.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -31,6 +32,7 @@ use serde::{Deserialize, Serialize};
 use super::file::OutputFile;
 use super::folder::key_and_value;
 use crate::error::{Error, Result};
+use crate::roots::{Roots, without_links};
 
 /// The folder of the journal.
 const JOURNAL: &str = ".swath";
@@ -111,6 +113,7 @@ impl Commit {
         target: &Path,
         if_exists: IfExists,
         batch: Option<&str>,
+        roots: &Roots,
     ) -> Result<Option<Self>> {
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         let target = absolute(target).map_err(fail)?;
@@ -124,6 +127,7 @@ impl Commit {
             ))
             .hint("such as a date, or the id of a run"));
         }
+        check_journal(&target.join(JOURNAL)).map_err(fail)?;
         if batch.is_some_and(|batch| target.join(JOURNAL).join(done_name(batch)).exists()) {
             return Ok(None);
         }
@@ -133,16 +137,18 @@ impl Commit {
                 .hint("say what to do: APPEND, OVERWRITE, or REPLACE_PARTITIONS"));
         }
         let id = new_id();
-        let beside = !target.is_dir()
+        let is_whole = !target.is_dir()
             || if_exists == IfExists::Overwrite
             || if_exists == IfExists::Error && !target.join(JOURNAL).is_dir();
+        // There is no place beside a root.
+        let is_root = target.parent().is_some_and(|parent| !roots.holds(parent));
         let (outside, within) = (split(&target), target.join(JOURNAL));
         let outside = outside.map(|(parent, name)| (parent, format!(".{name}.swath-")));
         let within = (within.as_path(), "stage-".to_string());
-        for (folder, prefix) in outside.iter().chain([&within]) {
+        for (folder, prefix) in outside.iter().filter(|_| !is_root).chain([&within]) {
             sweep_stages(folder, prefix);
         }
-        let (folder, prefix) = if beside { outside.map_err(fail)? } else { within };
+        let (folder, prefix) = if is_whole && !is_root { outside.map_err(fail)? } else { within };
         fs::create_dir_all(folder).map_err(fail)?;
         let stage = Stage::new(folder, &prefix).map_err(fail)?;
         let batch = batch.map(str::to_string);
@@ -183,7 +189,11 @@ impl Commit {
     /// # Errors
     /// When the disk fails; the folder is then as it was.
     pub(crate) fn publish(self) -> Result<bool> {
-        if self.files.is_empty() && self.batch.is_none() && !self.is_beside() {
+        if self.files.is_empty()
+            && self.batch.is_none()
+            && !self.is_beside()
+            && self.if_exists != IfExists::Overwrite
+        {
             return Ok(true);
         }
         let done = if self.is_beside() { self.take_the_name() } else { self.add_to_the_folder() };
@@ -237,6 +247,11 @@ impl Commit {
                 }
             }
         }
+        if self.if_exists == IfExists::Overwrite {
+            files_below(&self.target, Path::new(""), &mut remove)?;
+            remove.extend(journal.batches()?);
+        }
+        journal.check_within(add.iter().chain(&remove))?;
         let change = Change { add, remove, batch: self.batch.clone() };
         let begin = journal.at(&format!("begin-{}", self.id));
         let committed = journal.at(&format!("commit-{}", self.id));
@@ -343,7 +358,51 @@ impl Journal {
     }
 
     fn remove(&self, paths: &[PathBuf]) -> io::Result<()> {
+        self.check_within(paths)?;
         paths.iter().try_for_each(|path| remove_file(&self.target.join(path)))
+    }
+
+    /// The files that say which batches are in.
+    fn batches(&self) -> io::Result<Vec<PathBuf>> {
+        let mut files = Vec::new();
+        for entry in fs::read_dir(&self.folder)? {
+            let name = entry?.file_name();
+            if name.to_string_lossy().starts_with(&done_name("")) {
+                files.push(Path::new(JOURNAL).join(name));
+            }
+        }
+        Ok(files)
+    }
+
+    /// Refuses files that lie outside the folder, by their names or by links on the way.
+    fn check_within<'a>(&self, files: impl IntoIterator<Item = &'a PathBuf>) -> io::Result<()> {
+        let target = fs::canonicalize(&self.target)?;
+        let folders: BTreeSet<_> = files.into_iter().filter_map(|file| file.parent()).collect();
+        let is_outside = |folder: &&Path| {
+            !without_links(&target.join(folder)).is_some_and(|found| found.starts_with(&target))
+        };
+        folders.into_iter().find(is_outside).map_or(Ok(()), |folder| {
+            Err(io::Error::other(format!("{} leads out of it", folder.display())))
+        })
+    }
+}
+
+/// Refuses a journal that is a link, or holds one.
+fn check_journal(journal: &Path) -> io::Result<()> {
+    let within = fs::read_dir(journal).into_iter().flatten().flatten();
+    let mut kinds = within.filter_map(|entry| entry.file_type().ok());
+    if journal.is_symlink() || kinds.any(|kind| kind.is_symlink()) {
+        return Err(io::Error::other(format!("its journal, {JOURNAL}, is a link or holds one")));
+    }
+    Ok(())
+}
+
+/// The bytes of a file of a journal; None if it is gone, or is a link or the like.
+fn read_own(path: &Path) -> io::Result<Option<Vec<u8>>> {
+    let read = |kind: fs::Metadata| kind.is_file().then(|| fs::read(path)).transpose();
+    match fs::symlink_metadata(path).and_then(read) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        bytes => bytes,
     }
 }
 
@@ -361,13 +420,10 @@ impl State {
     /// When there is one that cannot be read.
     pub(crate) fn of(folder: &Path) -> io::Result<Option<Self>> {
         let journal = folder.join(JOURNAL);
-        if !journal.is_dir() {
+        if !journal.is_dir() || journal.is_symlink() {
             return Ok(None);
         }
-        let version = match fs::read(journal.join("version")) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-            version => version?,
-        };
+        let version = read_own(&journal.join("version"))?.unwrap_or_default();
         Ok(Some(State { version, changes: entries(&journal)? }))
     }
 
@@ -388,10 +444,12 @@ fn entries(journal: &Path) -> io::Result<Vec<(String, Change)>> {
         if !name.starts_with("begin-") && !name.starts_with("commit-") {
             continue;
         }
-        match fs::read(journal.join(&name)) {
+        let path = journal.join(&name);
+        match read_own(&path)? {
+            Some(bytes) => changes.push((name, serde_json::from_slice(&bytes)?)),
+            None if path.is_symlink() => return Err(io::Error::other(format!("{name} is a link"))),
             // Gone meanwhile: the version tells.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            bytes => changes.push((name, serde_json::from_slice(&bytes?)?)),
+            None => {}
         }
     }
     changes.sort_by(|a, b| a.0.cmp(&b.0));
@@ -660,7 +718,9 @@ mod tests {
         batch: Option<&str>,
         files: &[(&str, &str)],
     ) -> Result<bool> {
-        let Some(mut commit) = Commit::begin(target, how, batch)? else { return Ok(false) };
+        let Some(mut commit) = Commit::begin(target, how, batch, &Roots::default())? else {
+            return Ok(false);
+        };
         for (folder, text) in files {
             let file = commit.create(folder, "csv")?;
             file.handle().write_all(text.as_bytes()).expect("written");

@@ -15,6 +15,7 @@ use super::commit::{Commit, IfExists};
 use super::file::OutputFile;
 use super::sink::{FileOptions, Format, RowWriter};
 use crate::error::{Error, Result};
+use crate::roots::Roots;
 
 /// The folder of rows whose key is NULL.
 const NULL_FOLDER: &str = "__HIVE_DEFAULT_PARTITION__";
@@ -39,6 +40,8 @@ const ESCAPED: &AsciiSet = &CONTROLS
 /// How rows go into a folder.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FolderOptions {
+    /// Where files may wait until they are published.
+    pub roots: Roots,
     /// What to do when it holds files.
     pub if_exists: IfExists,
     /// The name of what is written, so that writing it again changes nothing.
@@ -109,7 +112,7 @@ impl FolderWriter {
                 .hint("PARTITION_BY (..), WRITE_PARTITION_COLUMNS keeps them there too"));
         }
         let batch = options.batch.as_deref();
-        let Some(commit) = Commit::begin(target, options.if_exists, batch)? else {
+        let Some(commit) = Commit::begin(target, options.if_exists, batch, &options.roots)? else {
             return Ok(None);
         };
         let keys = keys.into_iter().map(|at| (schema.field(at).name().clone(), at)).collect();

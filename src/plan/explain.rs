@@ -98,6 +98,10 @@ pub(crate) fn take_written(statement: &mut Statement) -> Result<Option<String>> 
                 return Ok(change.map(|change| format!("Change rows: {}", change.table)));
             }
         },
+        // What stands within it would be left to DataFusion, which writes wherever it is told.
+        Statement::Explain(_) => {
+            return Err(Error::sql("an EXPLAIN cannot be explained").hint("leave one of them out"));
+        }
         _ => return Ok(None),
     };
     let query = query.ok_or_else(|| Error::sql("there is no query to explain"))?;

@@ -113,7 +113,9 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                     shell.end_output()?;
                     shell.output = match output {
                         Output::File(path) => Output::Answers(path),
-                        Output::Command(line) => Output::Pipe(Rc::new(Pipe::open(&line)?)),
+                        Output::Command(line) => {
+                            Output::Pipe(Rc::new(Pipe::open(&line, shell.session.roots())?))
+                        }
                         other => other,
                     };
                     STAY
@@ -181,8 +183,8 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 println!("{}", unquoted(text));
                 STAY
             }),
-            command(".shell", "COMMAND", "runs a command of the system", |_, line| {
-                let status = crate::console::shell_command(line).status();
+            command(".shell", "COMMAND", "runs a command of the system", |shell, line| {
+                let status = crate::console::users_command(line, shell.session.roots())?.status();
                 match status {
                     Ok(status) if status.success() => STAY,
                     Ok(status) => Err(Error::usage(format!("{line}: {status}"))),
@@ -463,6 +465,7 @@ impl Shell<'_> {
             Error::usage(format!("cannot tell a picture from {}", file.display()))
                 .hint("use .svg, .png or .html")
         })?;
+        self.session.check_target(&file)?;
         chart.write(picture, &file, self.session.objects())?;
         STAY
     }
@@ -525,7 +528,8 @@ impl Shell<'_> {
         let mut file = tempfile::Builder::new().suffix(".sql").tempfile().map_err(fail)?;
         file.write_all(self.last_sql.as_bytes()).map_err(fail)?;
         // The path is an argument of its own: nothing in it is the shell's business.
-        let mut command = crate::console::shell_command(&format!("{editor} \"$0\""));
+        let mut command =
+            crate::console::users_command(&format!("{editor} \"$0\""), self.session.roots())?;
         let status = command.arg(file.path()).status().map_err(fail)?;
         if !status.success() {
             return Err(Error::usage(format!("{editor}: {status}")).hint("set EDITOR"));
@@ -535,7 +539,9 @@ impl Shell<'_> {
     }
 
     fn read(&mut self, path: &str) -> Done {
-        self.run_file(&self.path(path))
+        let path = self.path(path);
+        self.session.roots().check(&path)?;
+        self.run_file(&path)
     }
 
     /// Runs a script up to its end, the first error, or where it leaves the shell.
@@ -603,6 +609,7 @@ impl Shell<'_> {
 
     fn cd(&self, path: &str) -> Done {
         let folder = self.path(if path.is_empty() { "~" } else { path });
+        self.session.roots().check(&folder)?;
         std::env::set_current_dir(&folder)
             .map_err(|error| Error::usage(format!("cannot go to {}: {error}", folder.display())))?;
         STAY

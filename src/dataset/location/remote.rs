@@ -9,14 +9,11 @@ use super::{
 };
 use crate::error::{Error, Place, Result};
 use crate::formats::file::SourceFile;
-use crate::objects::{Object, is_web, shown};
+use crate::objects::{Object, bucket_and_key, is_web, shown};
 
 /// Adds the objects that a URL stands for.
 pub(super) fn walk(pattern: &str, places: &Places, listing: &mut Listing) -> Result<()> {
-    if pattern.ends_with("://") || pattern.contains(":///") {
-        // The error says what is missing.
-        return places.objects.find(pattern).map(drop);
-    }
+    bucket_and_key(pattern)?;
     if is_web(pattern) {
         places.roots.check_url(pattern)?;
         let path = pattern.split_once('?').map_or(pattern, |(path, _)| path);
