@@ -308,6 +308,9 @@ def threads(bench):
         "SELECT k % 5, sum(x), avg(x), var_pop(x), regr_slope(x, v) FROM 't.csv' GROUP BY 1 ORDER BY 1",
         "SELECT v FROM 't.csv' WHERE v % 100000 = 99999 LIMIT 5",
         "SELECT list(v), first(t) FROM 't.csv' WHERE v % 10000 = 9999",
+        "SELECT sum(DISTINCT x), avg(DISTINCT x) FROM 't.csv'",
+        "SELECT k % 1000, count(*) FROM 't.csv' GROUP BY 1 ORDER BY 2 DESC LIMIT 3",
+        "SET swath.repeatable = on; SELECT list(a.v) FROM 't.csv' a JOIN 't.csv' b USING (k) WHERE a.v % 10000 = 1",
     ]:
         answers = {bench.must(sql, "--threads", str(2 ** (n % 4))).rows for n in range(bench.rounds)}
         bench.judge(len(answers) == 1, f"{len(answers)} answers: {sql}")

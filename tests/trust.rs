@@ -250,6 +250,7 @@ fn a_limit_takes_the_least_keys_of_groups_that_tie() {
         "SELECT k, max(1) AS m FROM t GROUP BY k ORDER BY m DESC LIMIT 2",
         "SELECT min(k), 1 FROM t GROUP BY v ORDER BY count(*) LIMIT 2",
         "WITH g AS (SELECT k, count(*) AS n FROM t GROUP BY ROLLUP (k)) FROM g ORDER BY n LIMIT 2",
+        "SELECT k, 1 FROM t WHERE k IN (SELECT k FROM t GROUP BY k ORDER BY count(*) LIMIT 2) ORDER BY k",
         "CREATE TABLE g AS SELECT k, count(*) FROM t GROUP BY k LIMIT 2; FROM g ORDER BY k",
     ] {
         assert_eq!(only_answer("", sql), [["0", "1"], ["1009", "1"]], "{sql}");
@@ -511,4 +512,31 @@ fn a_statement_of_too_many_words_is_not_even_parsed() {
     let error = session.parse(&format!("SELECT {words}")).expect_err("too long");
     assert!(error.message().contains("more than 200,000 words"), "{error}");
     assert!(session.parse(&format!("SELECT '{words}'")).is_ok());
+}
+
+#[test]
+fn no_number_in_a_statement_makes_room_by_itself() {
+    let sql = "SELECT x % 3, max(x) AS m FROM range(9) t(x) GROUP BY 1 ORDER BY m DESC LIMIT 100000000000";
+    assert_eq!(engine(2).query(sql).expect("answers").row_count(), 3);
+    for sql in [
+        "SET datafusion.execution.target_partitions = 100000000000",
+        "SET datafusion.execution.batch_size = 100000000000",
+        "SELECT approx_percentile_cont(x, 0.5, 100000000000) FROM range(3) t(x)",
+        "SELECT NULL::INT[2000000000]",
+    ] {
+        assert_eq!(engine(2).query(sql).expect_err(sql).kind(), ErrorKind::Sql);
+    }
+}
+
+#[test]
+fn a_format_or_a_type_takes_nothing_from_a_value_without_a_word() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("t.csv");
+    fs::write(&path, "day,x\n01/02/2023 10:30,1e-60\n").expect("written");
+    let options = "dateformat => '%d/%m/%Y %H:%M', types => {'x': 'FLOAT'}";
+    let answer = engine(1)
+        .query(&format!("FROM read_csv('{}', {options})", path.display()))
+        .expect("answers");
+    assert!(answer.to_string().contains("10:30"), "{answer}");
+    assert!(format!("{:?}", answer.notes()).contains("Rounded"), "{:?}", answer.notes());
 }

@@ -309,3 +309,129 @@ fn a_sample_of_parquet_is_drawn_once() {
     let count = number(&format!("SELECT count(*) FROM '{path}' TABLESAMPLE BERNOULLI (10)"));
     assert!((3400..4600).contains(&count), "{count}");
 }
+
+/// What a script comes to, with `$` for a folder of some files: the rows of its last statement, or its error.
+fn in_folder(files: &[(&str, &str)], script: &str) -> String {
+    let dir = tempfile::tempdir().expect("dir");
+    for (name, text) in files {
+        let path = dir.path().join(name);
+        fs::create_dir_all(path.parent().expect("a folder")).expect("made");
+        fs::write(path, text).expect("written");
+    }
+    outcome(&Engine::open().expect("an engine"), script, dir.path())
+}
+
+fn outcome(engine: &Engine, script: &str, folder: &Path) -> String {
+    match engine.query(&script.replace('$', &folder.to_string_lossy())) {
+        Ok(answer) => super::slt::rows(&answer).concat().join(" "),
+        Err(error) => error.to_string(),
+    }
+}
+
+#[test]
+fn what_is_added_is_read_back_as_it_was_given() {
+    let one = "v\n1\n";
+    let replace =
+        "COPY (SELECT 9 AS v, '1' AS \"K\") TO '$' (PARTITION_BY (k), REPLACE_PARTITIONS)";
+    for (files, script, expected) in [
+        (&[("README.md", "#"), ("_a.json", "{}"), ("k=1/a.csv", one)][..], replace, "9 1"),
+        (&[("k=01/a.csv", one), ("k=x/.keep", "")], replace, "9 1"),
+        (&[("k=01/a.csv", one), ("k=x/a.csv", one)], replace, "1 01 1 x 9 1"),
+        (&[("k=1/m=2/a.csv", one)], "INSERT INTO '$/k=1' VALUES (5.0, '03')", "1 1 2 5 1 3"),
+    ] {
+        assert_eq!(
+            in_folder(files, &format!("{script}; FROM '$' ORDER BY ALL")),
+            expected,
+            "{files:?}"
+        );
+    }
+    let script =
+        "INSERT INTO '$' VALUES (2, 'a\t\"b'); FROM '$/*.tsv' SELECT sum(v), max(length(t))";
+    assert_eq!(in_folder(&[("a.tsv", "v\tt\n1\tx\n")], script), "3 4");
+    let script = "CREATE VIEW t AS SELECT * FROM read_csv('$', nullstr => 'nil'); INSERT INTO t VALUES (NULL, NULL); \
+                  SELECT count(*), count(v), count(w) FROM t";
+    assert_eq!(in_folder(&[("a.csv", "v,w\n1,x\n")], script), "2 1 1");
+}
+
+#[test]
+fn what_would_be_lost_or_changed_is_refused() {
+    let files = [("y=1/m=1/a.csv", "v;day\n1;2024-01-01\n"), ("y=1/.git/HEAD", "")];
+    let copy = |how: &str| format!("COPY (SELECT 9 AS v, 1 AS y, 1 AS m) TO '$' ({how})");
+    let insert = |what: &str| format!("INSERT INTO '$' {what}");
+    let view = "CREATE VIEW t AS SELECT * FROM read_csv('$', decimal => ',', thousands => '.')";
+    for (script, said) in [
+        (copy("PARTITION_BY (m, y), REPLACE_PARTITIONS"), "is partitioned by y, m"),
+        (copy("APPEND"), "is partitioned by y, m"),
+        (copy("APPEND, OVERWRITE"), "no other way"),
+        (copy("OVERWRITE"), "would delete .git"),
+        (insert("(v, v) VALUES (5, 6)"), "named twice"),
+        (insert("(v) VALUES (9.99)"), "9.99 would be changed"),
+        (insert("(v) SELECT value / 2e0 FROM range(9)"), "0.5 would be changed"),
+        (insert("(v, m) SELECT 1, '007'"), "007 would be changed"),
+        (insert("(day) SELECT TIMESTAMP '2024-01-01 10:00:00'"), "would be changed"),
+        (format!("{view}; INSERT INTO t (v) VALUES (1)"), "is read with `decimal`"),
+    ] {
+        let found = in_folder(&files, &script);
+        assert!(found.contains(said), "{script}: {found}");
+    }
+}
+
+/// `meanwhile(v)` is `v`, and has another writer do its work when it is first called.
+#[test]
+fn nothing_is_lost_that_another_writer_commits_meanwhile() {
+    use datafusion::arrow::datatypes::DataType;
+    use datafusion::logical_expr::{ColumnarValue, Volatility, create_udf};
+
+    let batch = "COPY (SELECT 2 AS v, 1 AS k) TO '$/t' (PARTITION_BY (k), APPEND, BATCH 'b')";
+    let anew = |how: &str| {
+        format!("COPY (SELECT meanwhile(v) AS v, k FROM '$/t') TO '$/t' (PARTITION_BY (k), {how})")
+    };
+    let sum = "SELECT sum(v) FROM '$/t'";
+    for (first, second, asked, expected) in [
+        (anew("OVERWRITE"), batch, sum, "3"),
+        (anew("OVERWRITE"), "INSERT INTO '$/t/k=1' VALUES (2)", sum, "3"),
+        (anew("REPLACE_PARTITIONS"), batch, sum, "3"),
+        (format!("{}; {batch}", anew("OVERWRITE")), batch, sum, "3"),
+        ("COPY (SELECT meanwhile(7) AS v) TO '$/t' (OVERWRITE, BATCH 'b')".into(), batch, sum, "3"),
+        (
+            "CREATE TABLE '$/a.csv' AS SELECT meanwhile(1) AS v".into(),
+            "CREATE TABLE '$/a.csv' AS SELECT 2 AS v",
+            "FROM '$/a.csv'",
+            "2",
+        ),
+    ] {
+        let dir = tempfile::tempdir().expect("dir");
+        let (second, once) =
+            (second.replace('$', &dir.path().to_string_lossy()), std::sync::Once::new());
+        let meanwhile = std::sync::Arc::new(move |values: &[ColumnarValue]| {
+            let mut other = Command::new(env!("CARGO_BIN_EXE_swath"));
+            once.call_once(|| {
+                assert!(
+                    other.args(["--no-cache", &second]).output().expect("runs").status.success()
+                )
+            });
+            Ok(values[0].clone())
+        });
+        let engine = Engine::open().expect("an engine");
+        let function = create_udf(
+            "meanwhile",
+            vec![DataType::Int64],
+            DataType::Int64,
+            Volatility::Volatile,
+            meanwhile,
+        );
+        engine.default_session().register_udf(function);
+        outcome(&engine, "COPY (SELECT 1 AS v, 1 AS k) TO '$/t' (PARTITION_BY (k))", dir.path());
+        let done = outcome(&engine, &first, dir.path());
+        assert_eq!(done.contains("cannot write"), first.starts_with("CREATE"), "{done}");
+        assert_eq!(outcome(&engine, asked, dir.path()), expected, "{first}");
+    }
+}
+
+#[test]
+fn partitions_are_sorted_by_what_is_not_written() {
+    let query = "SELECT i, i % 2 AS p FROM (SELECT i, -i AS x FROM range(6) t(i)) ORDER BY x";
+    let copy = format!("COPY ({query}) TO '$' (FORMAT csv, PARTITION_BY (p))");
+    let found = in_folder(&[], &format!("{copy}; INSERT INTO '$' {query}; SELECT i FROM '$'"));
+    assert_eq!(found, "4 2 0 4 2 0 5 3 1 5 3 1");
+}

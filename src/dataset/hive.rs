@@ -10,7 +10,7 @@ use datafusion::scalar::ScalarValue;
 
 use crate::formats::csv::value::{DateOrder, parse_date, parse_integer};
 use crate::notes::{NoteKind, Notes};
-use crate::output::key_and_value;
+use crate::output::{is_code, key_and_value};
 
 /// The partition columns of a dataset and each file's values.
 #[derive(Debug, Clone, Default)]
@@ -73,7 +73,7 @@ pub(crate) fn find(paths: &[&str], notes: &Notes) -> Partitions {
 }
 
 /// The `key=value` folders of a path, decoded; the file's own name is no folder.
-fn keys_in(path: &str) -> Vec<(String, Option<String>)> {
+pub(crate) fn keys_in(path: &str) -> Vec<(String, Option<String>)> {
     let folders = path.rsplit_once('/').map_or("", |(folders, _)| folders);
     folders.split('/').filter_map(key_and_value).filter(|(key, _)| !key.is_empty()).collect()
 }
@@ -123,19 +123,13 @@ fn report_stray(key: &str, texts: &[Option<&str>], notes: &Notes) {
     }
 }
 
-/// Months, days and hours are written with a zero before them; in longer numbers it is part of a code.
-const PADDED_LEN: usize = 2;
-
 /// BIGINT if all values are whole numbers (also `01`, not `007`), DATE if all are dates, else text.
 fn type_of(texts: &[Option<&str>]) -> DataType {
     let mut values = texts.iter().flatten().peekable();
     if values.peek().is_none() {
         return DataType::Utf8View;
     }
-    let is_number = |text: &&str| {
-        let is_code = text.starts_with('+') || text.starts_with('0') && text.len() > PADDED_LEN;
-        !is_code && parse_integer(text.as_bytes(), false).is_some()
-    };
+    let is_number = |text: &&str| !is_code(text) && parse_integer(text.as_bytes(), false).is_some();
     if values.clone().all(is_number) {
         DataType::Int64
     } else if values.all(|text| parse_date(text.as_bytes(), DateOrder::Iso).is_some()) {

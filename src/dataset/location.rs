@@ -467,7 +467,7 @@ fn entries(at: &Path, listing: &mut Listing) -> Result<Vec<String>> {
 }
 
 /// `.git`, `_SUCCESS` and the like; `_year=2024` is a partition.
-fn is_hidden(name: &str) -> bool {
+pub(crate) fn is_hidden(name: &str) -> bool {
     name.starts_with('.') || (name.starts_with('_') && !name.contains('='))
 }
 

@@ -1,31 +1,34 @@
 //! COPY ... TO and INSERT INTO 'folder': an answer into files, which appear when all are whole.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray};
-use datafusion::arrow::datatypes::{Field, SchemaRef};
+use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::Column;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::logical_expr::expr::Sort as SortExpr;
-use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use datafusion::sql::parser::{CopyToStatement, Statement as DfStatement};
 use datafusion::sql::sqlparser::ast::Value;
 use futures::{Stream, StreamExt, TryStreamExt};
 use tokio::sync::mpsc;
 
+use super::existing::{self, FolderColumn, are_reordered, cast_to};
 use crate::dataset::Dataset;
 use crate::dataset::location::Places;
 use crate::error::{Error, ErrorKind, Place, Result};
 use crate::formats::Format as FileFormat;
-use crate::formats::csv::value::DateOrder;
 use crate::notes::{NoteKind, Notes};
 use crate::objects::{self, Objects};
-use crate::output::commit::IfExists;
+use crate::output::commit::{IfExists, Version};
 use crate::output::{
     Compression, FileOptions, FolderOptions, FolderWriter, Format, OutputFile, Written,
 };
 use crate::plan::literals;
+use crate::plan::rules::ties::last_sort;
 
 /// Batches that may wait for the disk.
 const BATCHES_WAITING_MAX: usize = 4;
@@ -58,6 +61,8 @@ pub(super) struct Target {
     /// For many files.
     folder: Option<Folder>,
     returns_stats: bool,
+    /// Whether one file may take the place of another.
+    may_replace: bool,
     /// Where it lies, if its path is a URL.
     objects: Objects,
 }
@@ -69,29 +74,17 @@ struct Folder {
     /// The names of the partition keys.
     keys: Vec<String>,
     /// The columns that the folder's files have, keys last; rows are cast to them.
-    columns: Option<Vec<Field>>,
+    columns: Option<Vec<FolderColumn>>,
 }
 
 fn is_stdout(path: &Path) -> bool {
     path == Path::new("/dev/stdout") || path == Path::new("/dev/fd/1")
 }
 
-/// Whether names are those of the columns, but stand elsewhere.
-fn are_reordered(columns: &[Field], names: &[String]) -> bool {
-    let lower = |names: &mut dyn Iterator<Item = &String>| -> Vec<String> {
-        names.map(|name| name.to_lowercase()).collect()
-    };
-    let mut there = lower(&mut columns.iter().map(Field::name));
-    let mut given = lower(&mut names.iter());
-    let is_same = there == given;
-    there.sort();
-    given.sort();
-    !is_same && there == given
-}
-
 impl Target {
     /// What is there already is written over only by those that say so.
-    pub(super) fn check_free(&self, may_replace: bool) -> Result<()> {
+    pub(super) fn check_free(&mut self, may_replace: bool) -> Result<()> {
+        self.may_replace &= may_replace;
         if may_replace || !self.path.exists() {
             return Ok(());
         }
@@ -119,29 +112,24 @@ impl Target {
         let mut format = copy.stored_as.clone();
         let mut file = FileOptions::default();
         let mut options = FolderOptions { roots: places.roots.clone(), ..FolderOptions::default() };
-        let (mut returns_stats, mut is_new) = (false, false);
+        let (mut returns_stats, mut ways) = (false, Vec::new());
         let mut is_folder =
             !copy.partitioned_by.is_empty() || copy.target.ends_with('/') || path.is_dir();
         for (name, value) in &copy.options {
             let value = OptionValue { name, value };
             match name.strip_prefix("format.").unwrap_or(name) {
                 "format" => format = Some(value.text()),
+                "error" => ways.extend(value.flag()?.then_some(IfExists::Error)),
+                "append" => ways.extend(value.flag()?.then_some(IfExists::Append)),
+                "replace_partitions" => {
+                    ways.extend(value.flag()?.then_some(IfExists::ReplacePartitions))
+                }
                 // DuckDB's word for what leaves other partitions as they are.
-                "overwrite_or_ignore" if value.flag()? && !copy.partitioned_by.is_empty() => {
-                    (options.if_exists, is_folder) = (IfExists::ReplacePartitions, true);
+                "overwrite_or_ignore" if !copy.partitioned_by.is_empty() => {
+                    ways.extend(value.flag()?.then_some(IfExists::ReplacePartitions));
                 }
-                "overwrite" | "overwrite_or_ignore" if value.flag()? => {
-                    options.if_exists = IfExists::Overwrite;
-                    is_folder |= path.is_dir();
-                }
-                "append" if value.flag()? => {
-                    (options.if_exists, is_folder) = (IfExists::Append, true);
-                }
-                "replace_partitions" if value.flag()? => {
-                    (options.if_exists, is_folder) = (IfExists::ReplacePartitions, true);
-                }
-                "error" if value.flag()? => is_new = true,
-                "error" | "overwrite" | "overwrite_or_ignore" | "append" | "replace_partitions" => {
+                "overwrite" | "overwrite_or_ignore" => {
+                    ways.extend(value.flag()?.then_some(IfExists::Overwrite))
                 }
                 "batch" => (options.batch, is_folder) = (Some(value.text()), true),
                 "file_size_bytes" => {
@@ -181,26 +169,42 @@ impl Target {
                 }
             }
         }
-        if is_new && (is_object || options.if_exists != IfExists::Error) {
-            return Err(Error::sql(
-                "ERROR goes with no other way to write, and not into an object store",
-            )
-            .hint("leave it out: a folder that is not empty is an error by default"));
+        if ways.len() > 1 {
+            return Err(Error::sql("ERROR, OVERWRITE, APPEND and REPLACE_PARTITIONS each go with no other way to write")
+                .hint("name one of them"));
         }
+        let is_new = ways == [IfExists::Error];
+        if is_new && is_object {
+            return Err(Error::sql("ERROR does not go with an object store")
+                .hint("leave it out: an object that is there is replaced"));
+        }
+        options.if_exists = ways.pop().unwrap_or_default();
         if options.if_exists == IfExists::ReplacePartitions && copy.partitioned_by.is_empty() {
             return Err(Error::sql("REPLACE_PARTITIONS needs PARTITION_BY")
                 .hint("COPY .. TO 'folder' (PARTITION_BY (day), REPLACE_PARTITIONS)")
                 .hint("OVERWRITE replaces the whole folder"));
         }
+        let adds = matches!(options.if_exists, IfExists::Append | IfExists::ReplacePartitions);
+        is_folder |= adds;
+        if matches!(options.if_exists, IfExists::Overwrite | IfExists::ReplacePartitions)
+            && path.is_dir()
+        {
+            let version =
+                Version::of(&path).map_err(|error| Error::cannot_write(&path, &error).passing())?;
+            options.made_from = Some(version);
+        }
         let format = match format {
             Some(name) if name.eq_ignore_ascii_case("ndjson") => Format::Jsonl,
             Some(name) => Format::parse(&name)?,
             // What is added is as what is there.
-            None if is_folder => format_within(&path).unwrap_or(Format::Parquet),
+            None if is_folder => existing::format(&path).unwrap_or(Format::Parquet),
             None if is_stdout(&path) => Format::Csv,
             None => Format::of_path(&path)?,
         };
         check_fits(format, &file)?;
+        if adds {
+            existing::check_keys(&path, &copy.partitioned_by, format)?;
+        }
         if let (false, false, Some(_)) = (is_folder, format.is_binary(), file.compression) {
             // Text is packed by the name of its file, so that readers see it.
             let wanted = format.extension(&file);
@@ -220,7 +224,8 @@ impl Target {
         }
         let folder = is_folder.then_some(Folder { options, keys, columns: None });
         let objects = places.objects.clone();
-        let target = Target { path, format, file, folder, returns_stats, objects };
+        let mut target =
+            Target { path, format, file, folder, returns_stats, may_replace: true, objects };
         target.check_free(is_folder || !is_new)?;
         Ok((target, query))
     }
@@ -241,37 +246,41 @@ impl Target {
             Some(FileFormat::Arrow) => Format::Arrow,
             Some(FileFormat::Parquet) | None => Format::Parquet,
         };
-        let other_dates = dataset
-            .columns
-            .iter()
-            .find(|column| column.data_type.is_temporal() && column.order != DateOrder::Iso);
-        if let Some(column) = other_dates.filter(|_| format == Format::Csv) {
-            return Err(Error::sql(format!(
-                "the dates of {} are not written as 2024-12-31 in {}, as new ones would be",
-                column.name,
-                path.display()
-            ))
-            .hint("make a new folder first: COPY (FROM 'folder') TO 'new/' (FORMAT parquet)"));
+        if format == Format::Csv {
+            existing::check_notation(&path, dataset)?;
         }
         let mut file = FileOptions::default();
         if let (Format::Csv, Some(csv)) = (format, layouts().find_map(|layout| layout.csv.as_ref()))
         {
             file.delimiter = csv.dialect.delimiter;
             file.no_header = !csv.dialect.header;
+            let null_words = dataset.options.format.csv.null_words.iter().flatten();
+            file.null_text = null_words.min().cloned().unwrap_or_default();
         }
-        let keys: Vec<String> =
-            dataset.partitions.fields.iter().map(|field| field.name().clone()).collect();
-        let count = dataset.columns.len() + keys.len();
-        let fields = dataset.schema.fields().iter().take(count);
-        let columns = Some(fields.map(|field| field.as_ref().clone()).collect());
+        let is_tsv = format == Format::Csv && existing::format(&path) == Some(Format::Tsv);
+        let format = if is_tsv { Format::Tsv } else { format };
+        let (columns, keys) = existing::columns(&path, dataset);
         let options = FolderOptions {
             if_exists: IfExists::Append,
             roots: places.roots.clone(),
             ..FolderOptions::default()
         };
-        let folder = Some(Folder { options, keys, columns });
+        let folder = Some(Folder { options, keys, columns: Some(columns) });
         let objects = Objects::default();
-        Ok(Target { path, format, file, folder, returns_stats: false, objects })
+        Ok(Target { path, format, file, folder, returns_stats: false, may_replace: true, objects })
+    }
+
+    /// Tells what the rows are made from: only if that is the folder itself must it stay as it is until they are in.
+    pub(super) fn reads<'a>(&mut self, datasets: impl Iterator<Item = &'a Dataset>) {
+        let (Some(folder), Ok(own)) = (&mut self.folder, self.path.canonicalize()) else { return };
+        folder.options.made_from.take_if(|_| {
+            let files = datasets.flat_map(|dataset| &dataset.files);
+            let read: BTreeSet<&Path> =
+                files.filter_map(|file| file.source.path()?.parent()).collect();
+            !read.iter().any(|read| {
+                read.join(".").canonicalize().map_or(true, |read| read.starts_with(&own))
+            })
+        });
     }
 
     /// Whether rows go to where answers go.
@@ -325,20 +334,8 @@ impl Target {
         }
         let headers = if folder.columns.is_some() { None } else { headers };
         let names = names(&logical, headers);
-        let mut order = Vec::new();
-        for at in positions(&folder.keys, &names)? {
-            let (qualifier, field) = logical.schema().qualified_field(at);
-            let column = Expr::Column(Column::from((qualifier, field)));
-            order.push(SortExpr::new(column, true, true));
-        }
-        let input = match &logical {
-            LogicalPlan::Sort(sort) if sort.fetch.is_none() => {
-                order.extend(sort.expr.iter().cloned());
-                sort.input.as_ref().clone()
-            }
-            _ => logical,
-        };
-        Ok(LogicalPlanBuilder::from(input).sort(order)?.build()?)
+        let column = |at| Expr::Column(Column::from(logical.schema().qualified_field(at)));
+        Ok(sorted(&logical, positions(&folder.keys, &names)?.into_iter().map(column).collect())?)
     }
 
     /// Writes all rows and returns their count, or what is known of each file, as one batch.
@@ -366,7 +363,7 @@ impl Target {
         };
         let written = written.unwrap_or_else(|| {
             let batch = batch.unwrap_or_default();
-            let message = format!("batch {batch:?} is in the folder already: nothing was written");
+            let message = format!("batch {batch:?} is in the folder already: nothing was written (under another name it would be)");
             notes.add(NoteKind::Duplicate, message);
             Vec::new()
         });
@@ -375,6 +372,34 @@ impl Target {
         }
         counted(written.iter().map(|file| file.row_count as i64).sum())
     }
+}
+
+/// The rows of a plan by some keys, and where those are the same in the order that it asks for.
+fn sorted(logical: &LogicalPlan, keys: Vec<Expr>) -> datafusion::error::Result<LogicalPlan> {
+    let (input, within) = match logical {
+        // The order may go by columns that are not written.
+        LogicalPlan::Projection(projection)
+            if last_sort(logical).is_some() && !projection.expr.iter().any(Expr::is_volatile) =>
+        {
+            let computed = |expr: Expr| {
+                let Expr::Column(column) = &expr else { return Ok(Transformed::no(expr)) };
+                let at = projection.schema.index_of_column(column)?;
+                Ok(Transformed::yes(projection.expr[at].clone().unalias()))
+            };
+            let keys = keys.into_iter().map(|key| key.transform_up(computed).data());
+            let input = sorted(&projection.input, keys.collect::<Result<_, _>>()?)?;
+            return logical.with_new_exprs(projection.expr.clone(), vec![input]);
+        }
+        LogicalPlan::Sort(sort) if sort.fetch.is_none() => (sort.input.as_ref(), &sort.expr[..]),
+        LogicalPlan::Limit(limit) => match limit.input.as_ref() {
+            LogicalPlan::Sort(sort) => (logical, &sort.expr[..]),
+            _ => (logical, &[][..]),
+        },
+        _ => (logical, &[][..]),
+    };
+    let order =
+        keys.into_iter().map(|key| SortExpr::new(key, true, true)).chain(within.iter().cloned());
+    LogicalPlanBuilder::from(input.clone()).sort(order)?.build()
 }
 
 /// Hands batches to a writer on a thread of its own; None if another one got this batch in.
@@ -438,7 +463,7 @@ impl Writer {
             let writer = FolderWriter::begin(&target.path, format, file, options, schema, keys)?;
             return Ok(writer.map(|writer| Writer::Folder(Box::new(writer))));
         }
-        let file = OutputFile::create(&target.path, &target.objects)?;
+        let file = OutputFile::create(&target.path, &target.objects)?.replacing(target.may_replace);
         let fail = |error: io::Error| Error::cannot_write(&target.path, &error);
         let rows =
             format.file_writer(Box::new(file.handle()), schema, &target.file).map_err(fail)?;
@@ -520,21 +545,6 @@ impl OptionValue<'_> {
     }
 }
 
-/// The format of the first file in a folder, by its name.
-fn format_within(folder: &Path) -> Option<Format> {
-    let listing = std::fs::read_dir(folder).ok()?;
-    let mut paths: Vec<PathBuf> = listing
-        .filter_map(|entry| Some(entry.ok()?.path()))
-        .filter(|path| {
-            path.file_name().is_some_and(|name| !name.to_string_lossy().starts_with('.'))
-        })
-        .collect();
-    paths.sort();
-    paths.iter().find_map(|path| {
-        if path.is_dir() { format_within(path) } else { Format::of_path(path).ok() }
-    })
-}
-
 /// An option that a format would ignore is a mistake.
 fn check_fits(format: Format, file: &FileOptions) -> Result<()> {
     let is_csv = matches!(format, Format::Csv | Format::Tsv);
@@ -577,37 +587,6 @@ fn positions(wanted: &[String], names: &[String]) -> Result<Vec<usize>> {
         })
     };
     wanted.iter().map(position).collect()
-}
-
-/// The columns of a plan as those of a folder: by the names in `into`, or else by position.
-fn cast_to(logical: LogicalPlan, columns: &[Field], into: &[String]) -> Result<LogicalPlan> {
-    let schema = Arc::clone(logical.schema());
-    let names: Vec<String> = columns.iter().map(|column| column.name().clone()).collect();
-    let into = if into.is_empty() { &names[..] } else { into };
-    if schema.fields().len() != into.len() {
-        return Err(Error::sql(format!(
-            "the query has {} columns, {} are to be filled",
-            schema.fields().len(),
-            into.len()
-        ))
-        .hint(format!("the columns are {}", names.join(", "))));
-    }
-    for name in into {
-        if !names.iter().any(|known| known.eq_ignore_ascii_case(name)) {
-            return Err(Error::sql(format!("the folder has no column {name}"))
-                .hint(format!("the columns are {}", names.join(", "))));
-        }
-    }
-    let mut filled = Vec::new();
-    for column in columns {
-        let at = into.iter().position(|name| name.eq_ignore_ascii_case(column.name()));
-        let value = match at {
-            Some(at) => Expr::Column(Column::from(schema.qualified_field(at))),
-            None => datafusion::logical_expr::lit(datafusion::scalar::ScalarValue::Null),
-        };
-        filled.push(value.cast_to(column.data_type(), &schema)?.alias(column.name()));
-    }
-    Ok(LogicalPlanBuilder::from(logical).project(filled)?.build()?)
 }
 
 fn counted(row_count: i64) -> Result<RecordBatch> {

@@ -11,6 +11,7 @@ mod clock;
 pub(crate) mod copy;
 #[expect(clippy::module_inception, reason = "the type Engine is the module's main noun")]
 mod engine;
+mod existing;
 mod in_order;
 mod insert;
 mod params;

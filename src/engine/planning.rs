@@ -36,7 +36,7 @@ use super::in_order::comes_in_order;
 use super::params::{self, Params};
 use super::running::{Attempt, bounded};
 use super::session::{Session, Statement, reads_stdin, source_key};
-use super::settings::Settings;
+use super::settings::{self, Settings};
 use crate::dataset::schema::Misfits;
 use crate::dataset::table::{DatasetTable, FILE_ROW_NUMBER, FILENAME};
 use crate::dataset::{Dataset, OpenRequest, check, inventory, sniffed};
@@ -108,7 +108,7 @@ impl Session {
         }
         let (mut target, mut into) = (None, Vec::new());
         if let DfStatement::CopyTo(copy) = &parsed {
-            let (found, query) = Target::of(copy, self.places())?;
+            let (mut found, query) = Target::of(copy, self.places())?;
             found.check_free(may_replace)?;
             (target, parsed) = (Some(found), query);
         }
@@ -174,6 +174,10 @@ impl Session {
         let own = self.columns_by_table(&parsed).await;
         plan::names::unify(&mut parsed, &own);
         let tables = self.open(&parsed, attempt).await?;
+        if let Some(target) = &mut target {
+            let tables = tables.iter().filter_map(|table| table.provider.downcast_ref());
+            target.reads(tables.map(|table: &DatasetTable| table.dataset().as_ref()));
+        }
         let columns = self.columns(&parsed, &tables).await;
         let hidden =
             tables.iter().map(|table| (table.name.clone(), table.hidden.clone())).collect();
@@ -1037,7 +1041,10 @@ fn check_sample(plan: &LogicalPlan, attempt: &Attempt) -> Result<()> {
 /// What bounds the process is set by whoever starts it, and not by a statement.
 fn check_setting(plan: &LogicalPlan) -> Result<()> {
     let name = match plan {
-        LogicalPlan::Statement(LogicalStatement::SetVariable(set)) => &set.variable,
+        LogicalPlan::Statement(LogicalStatement::SetVariable(set)) => {
+            settings::check_size(&set.variable.to_lowercase(), &set.value)?;
+            &set.variable
+        }
         LogicalPlan::Statement(LogicalStatement::ResetVariable(reset)) => &reset.variable,
         _ => return Ok(()),
     };

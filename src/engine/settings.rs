@@ -131,3 +131,17 @@ impl ExtensionOptions for Settings {
             .collect()
     }
 }
+
+/// Refuses a value of a setting by which DataFusion makes room at once, more than a process may survive.
+pub(super) fn check_size(name: &str, value: &str) -> Result<(), Error> {
+    let most: u64 = match name {
+        "datafusion.execution.target_partitions" => 1 << 10,
+        "datafusion.execution.batch_size" => 1 << 20,
+        _ => return Ok(()),
+    };
+    match value.parse::<u64>() {
+        Ok(size) if size > most => Err(Error::sql(format!("{name} is {most} at most"))
+            .hint(format!("SHOW {name} tells what it is now"))),
+        _ => Ok(()),
+    }
+}

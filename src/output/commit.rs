@@ -30,9 +30,9 @@ use std::time::SystemTime;
 use serde::{Deserialize, Serialize};
 
 use super::file::OutputFile;
-use super::folder::key_and_value;
+use super::folder::{FolderOptions, is_code, key_and_value};
 use crate::error::{Error, Result};
-use crate::roots::{Roots, without_links};
+use crate::roots::without_links;
 
 /// The folder of the journal.
 const JOURNAL: &str = ".swath";
@@ -60,6 +60,7 @@ pub(crate) struct Commit {
     target: PathBuf,
     if_exists: IfExists,
     batch: Option<String>,
+    made_from: Option<Version>,
     id: String,
     stage: Stage,
     /// The staged files: folder below the target, and name.
@@ -97,7 +98,7 @@ impl Drop for Stage {
 }
 
 /// What one commit does, as the journal has it. Paths are relative to the folder.
-#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Change {
     add: Vec<PathBuf>,
     remove: Vec<PathBuf>,
@@ -109,12 +110,8 @@ impl Commit {
     ///
     /// # Errors
     /// When the folder holds files and `if_exists` says to stop, or it cannot be written to.
-    pub(crate) fn begin(
-        target: &Path,
-        if_exists: IfExists,
-        batch: Option<&str>,
-        roots: &Roots,
-    ) -> Result<Option<Self>> {
+    pub(crate) fn begin(target: &Path, options: &FolderOptions) -> Result<Option<Self>> {
+        let (if_exists, batch) = (options.if_exists, options.batch.as_deref());
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         let target = absolute(target).map_err(fail)?;
         if target.exists() && !target.is_dir() {
@@ -136,12 +133,15 @@ impl Commit {
             return Err(Error::usage(format!("{} is not empty", target.display()))
                 .hint("say what to do: APPEND, OVERWRITE, or REPLACE_PARTITIONS"));
         }
+        if is_filled && if_exists == IfExists::Overwrite {
+            check_dispensable(&target)?;
+        }
         let id = new_id();
         let is_whole = !target.is_dir()
             || if_exists == IfExists::Overwrite
             || if_exists == IfExists::Error && !target.join(JOURNAL).is_dir();
         // There is no place beside a root.
-        let is_root = target.parent().is_some_and(|parent| !roots.holds(parent));
+        let is_root = target.parent().is_some_and(|parent| !options.roots.holds(parent));
         let (outside, within) = (split(&target), target.join(JOURNAL));
         let outside = outside.map(|(parent, name)| (parent, format!(".{name}.swath-")));
         let within = (within.as_path(), "stage-".to_string());
@@ -151,8 +151,23 @@ impl Commit {
         let (folder, prefix) = if is_whole && !is_root { outside.map_err(fail)? } else { within };
         fs::create_dir_all(folder).map_err(fail)?;
         let stage = Stage::new(folder, &prefix).map_err(fail)?;
+        // Whoever could not look into the old folder cannot into the new one.
+        let permissions = |path: &Path| fs::metadata(path).ok().map(|found| found.permissions());
+        if let Some(old) = permissions(&target).filter(|_| is_whole)
+            && permissions(&stage.path).as_ref() != Some(&old)
+        {
+            fs::set_permissions(&stage.path, old).map_err(fail)?;
+        }
         let batch = batch.map(str::to_string);
-        Ok(Some(Commit { target, if_exists, batch, id, stage, files: Vec::new() }))
+        Ok(Some(Commit {
+            target,
+            if_exists,
+            batch,
+            made_from: options.made_from.clone(),
+            id,
+            stage,
+            files: Vec::new(),
+        }))
     }
 
     /// A new file in a folder below the target (`year=2024/month=01`, or empty).
@@ -200,11 +215,28 @@ impl Commit {
         done.map_err(|error| {
             let failed = Error::cannot_write(&self.target, &error);
             match error.kind() {
-                // Another writer has made the folder meanwhile, or put a new one in its place.
-                io::ErrorKind::DirectoryNotEmpty | io::ErrorKind::NotFound => failed.passing(),
+                // Another writer has made the folder meanwhile, changed it, or put a new one in its place.
+                io::ErrorKind::DirectoryNotEmpty
+                | io::ErrorKind::ResourceBusy
+                | io::ErrorKind::NotFound => failed.passing(),
                 _ => failed,
             }
         })
+    }
+
+    /// Waits for the commits before this one; None if one of them has brought its batch.
+    fn take_turn(&self) -> io::Result<Option<Journal>> {
+        let journal = Journal::lock(&self.target)?;
+        if let Some(read) = &self.made_from
+            && !read.is_same(&Version::of(&self.target)?)
+        {
+            let message = "another writer has changed it since it was read";
+            return Err(io::Error::new(io::ErrorKind::ResourceBusy, message));
+        }
+        journal.recover()?;
+        let is_in =
+            self.batch.as_deref().is_some_and(|batch| journal.at(&done_name(batch)).exists());
+        Ok((!is_in).then_some(journal))
     }
 
     /// The staged folder becomes the target.
@@ -218,7 +250,14 @@ impl Commit {
         let (parent, _) = split(&self.target)?;
         if self.if_exists == IfExists::Overwrite && self.target.is_dir() {
             // Whoever adds to the old folder comes before, or finds that it is another one.
-            let _journal = Journal::lock(&self.target)?;
+            let Some(journal) = self.take_turn()? else { return Ok(false) };
+            // Rows that are written anew are still those of their batches.
+            let batches = if self.made_from.is_some() { journal.batches()? } else { Vec::new() };
+            if !batches.is_empty() {
+                disk::create_dir_all(&stage.join(JOURNAL))?;
+                batches.iter().try_for_each(|done| disk::write(&stage.join(done), b""))?;
+                sync_up(&stage.join(JOURNAL), stage)?;
+            }
             disk::exchange(stage, &self.target)?;
             // The old folder is deleted with the stage.
         } else {
@@ -230,26 +269,28 @@ impl Commit {
 
     /// The staged files go to their places, by the journal.
     fn add_to_the_folder(&self) -> io::Result<bool> {
-        let journal = Journal::lock(&self.target)?;
-        journal.recover()?;
-        if self.batch.as_deref().is_some_and(|batch| journal.at(&done_name(batch)).exists()) {
-            return Ok(false);
-        }
+        let Some(journal) = self.take_turn()? else { return Ok(false) };
         let add: Vec<PathBuf> =
             self.files.iter().map(|(folder, name)| Path::new(folder).join(name)).collect();
         let mut remove = Vec::new();
         if self.if_exists == IfExists::ReplacePartitions {
             let folders: BTreeSet<&str> =
                 self.files.iter().map(|(folder, _)| folder.as_str()).collect();
+            let depth = folders.first().map_or(0, |folder| folder.split('/').count());
+            let mut text_keys = BTreeSet::new();
+            find_text_keys(&self.target, depth, &mut text_keys)?;
+            find_text_keys(&self.stage.path, depth, &mut text_keys)?;
             for folder in folders {
-                for same in same_partition(&self.target, folder)? {
+                for same in same_partition(&self.target, folder, &text_keys)? {
                     files_below(&self.target, &same, &mut remove)?;
                 }
             }
         }
         if self.if_exists == IfExists::Overwrite {
             files_below(&self.target, Path::new(""), &mut remove)?;
-            remove.extend(journal.batches()?);
+            if self.made_from.is_none() {
+                remove.extend(journal.batches()?);
+            }
         }
         journal.check_within(add.iter().chain(&remove))?;
         let change = Change { add, remove, batch: self.batch.clone() };
@@ -407,7 +448,7 @@ fn read_own(path: &Path) -> io::Result<Option<Vec<u8>>> {
 }
 
 /// What the journal of a folder says at one moment; None where there is none.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct State {
     version: Vec<u8>,
     changes: Vec<(String, Change)>,
@@ -433,6 +474,37 @@ impl State {
             let paths = if name.starts_with("begin-") { &change.add } else { &change.remove };
             paths.iter().map(PathBuf::as_path)
         })
+    }
+}
+
+/// A folder at one moment: each commit makes it another one.
+#[derive(Debug, Clone)]
+pub(crate) struct Version {
+    folder: fs::Metadata,
+    journal: State,
+    /// Other programs, and writers into a folder below, leave the journal as it is.
+    files: Vec<PathBuf>,
+}
+
+impl Version {
+    /// Looks at a folder.
+    ///
+    /// # Errors
+    /// When it, or its journal, cannot be read.
+    pub(crate) fn of(folder: &Path) -> io::Result<Self> {
+        let (found, journal) = (fs::metadata(folder)?, State::of(folder)?.unwrap_or_default());
+        let mut files = Vec::new();
+        files_below(folder, Path::new(""), &mut files)?;
+        files.sort();
+        Ok(Version { folder: found, journal, files })
+    }
+
+    fn is_same(&self, other: &Version) -> bool {
+        // The number of a folder that is gone is soon given to another one.
+        is_same(&self.folder, &other.folder)
+            && self.folder.created().ok() == other.folder.created().ok()
+            && self.journal == other.journal
+            && self.files == other.files
     }
 }
 
@@ -513,7 +585,12 @@ fn holds_files(folder: &Path) -> io::Result<bool> {
 }
 
 /// The folders below `target` that readers take for this partition: `month=01` is `month=1`.
-fn same_partition(target: &Path, folder: &str) -> io::Result<Vec<PathBuf>> {
+fn same_partition(
+    target: &Path,
+    folder: &str,
+    text_keys: &BTreeSet<String>,
+) -> io::Result<Vec<PathBuf>> {
+    let means = |folder: &str| means(folder, text_keys);
     let mut found = vec![PathBuf::new()];
     for component in folder.split('/') {
         let mut next = Vec::new();
@@ -534,14 +611,63 @@ fn same_partition(target: &Path, folder: &str) -> io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-/// Key and value of a partition's folder, without the zero that stands before a month, a day or an hour.
-fn means(folder: &str) -> Option<(String, Option<String>)> {
-    let (key, value) = key_and_value(folder)?;
-    let bare = |value: String| match value.as_bytes() {
-        [b'0', digit @ b'0'..=b'9'] => char::from(*digit).to_string(),
+/// Key and value of a partition's folder; a number without the zero that stands before a month, a day or an hour.
+fn means(folder: &str, text_keys: &BTreeSet<String>) -> Option<(String, Option<String>)> {
+    let (mut key, value) = key_and_value(folder)?;
+    key.make_ascii_lowercase();
+    let value = value.map(|value| match value.as_bytes() {
+        [b'0', digit @ b'0'..=b'9'] if !text_keys.contains(&key) => char::from(*digit).to_string(),
         _ => value,
+    });
+    Some((key, value))
+}
+
+/// Adds the keys, down to some depth below a folder, that have a value which readers take for no number.
+fn find_text_keys(folder: &Path, depth: usize, keys: &mut BTreeSet<String>) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let Some((key, value)) = key_and_value(&entry.file_name().to_string_lossy()) else {
+            continue;
+        };
+        if !entry.file_type()?.is_dir() {
+            continue;
+        }
+        let key = key.to_ascii_lowercase();
+        if !keys.contains(&key)
+            && value.is_some_and(|value| is_code(&value) || value.parse::<i64>().is_err())
+        {
+            let mut files = Vec::new();
+            files_below(&entry.path(), Path::new(""), &mut files)?;
+            keys.extend((!files.is_empty()).then_some(key));
+        }
+        if depth > 1 {
+            find_text_keys(&entry.path(), depth - 1, keys)?;
+        }
+    }
+    Ok(())
+}
+
+/// Refuses to overwrite what is more than a dataset: the folder that the user works in, or one with a `.git` or the like.
+fn check_dispensable(folder: &Path) -> Result<()> {
+    let lost = match std::env::current_dir().is_ok_and(|here| here.starts_with(folder)) {
+        true => Some("the current folder".to_string()),
+        false => foreign_folder(folder),
     };
-    Some((key, value.map(bare)))
+    lost.map_or(Ok(()), |lost| {
+        Err(Error::usage(format!("to overwrite {} would delete {lost}", folder.display()))
+            .hint("write into a folder that holds nothing but the rows, or say REPLACE_PARTITIONS"))
+    })
+}
+
+/// The name of a hidden folder at any depth that is neither ours nor a mere copy.
+fn foreign_folder(folder: &Path) -> Option<String> {
+    let within = fs::read_dir(folder).ok()?.flatten();
+    let mut folders = within.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+    folders.find_map(|entry| match entry.file_name().to_string_lossy() {
+        name if name.contains(JOURNAL) || name == ".ipynb_checkpoints" => None,
+        name if name.starts_with('.') => Some(name.into_owned()),
+        _ => foreign_folder(&entry.path()),
+    })
 }
 
 /// The files that readers would find below a folder.
@@ -718,7 +844,12 @@ mod tests {
         batch: Option<&str>,
         files: &[(&str, &str)],
     ) -> Result<bool> {
-        let Some(mut commit) = Commit::begin(target, how, batch, &Roots::default())? else {
+        let options = FolderOptions {
+            if_exists: how,
+            batch: batch.map(str::to_string),
+            ..FolderOptions::default()
+        };
+        let Some(mut commit) = Commit::begin(target, &options)? else {
             return Ok(false);
         };
         for (folder, text) in files {
@@ -744,6 +875,7 @@ mod tests {
         assert_eq!(read(&target), set(&OLD));
         let error = write(&target, IfExists::Error, None, &NEW).expect_err("not empty");
         assert!(error.to_string().contains("is not empty"), "{error}");
+        let means = |folder| means(folder, &BTreeSet::new());
         assert_eq!(means("month=01"), means("month=1"));
         assert_eq!(means("k=a%20b"), means("k=a b"));
         assert_ne!(means("id=007"), means("id=7"));

@@ -97,6 +97,8 @@ impl Write for Handle {
 #[derive(Debug)]
 enum Stage {
     Beside(NamedTempFile),
+    /// The same, for a name that must be free.
+    New(NamedTempFile),
     /// Becomes an object.
     Here(NamedTempFile, Objects),
     /// Pipes and devices cannot be replaced: they are written to as they are.
@@ -165,6 +167,14 @@ impl OutputFile {
         Ok(OutputFile { target, stage: Stage::Beside(stage), packer })
     }
 
+    /// Says whether it may take the place of a file that is there when it is published, as it does by default.
+    pub(crate) fn replacing(self, may_replace: bool) -> Self {
+        match self.stage {
+            Stage::Beside(stage) if !may_replace => OutputFile { stage: Stage::New(stage), ..self },
+            _ => self,
+        }
+    }
+
     /// Writes behind what a file holds, at once.
     ///
     /// # Errors
@@ -209,7 +219,9 @@ impl OutputFile {
             self.packer.lock().finish()?;
             let (file, path) = match &self.stage {
                 Stage::Direct(_) => return Ok(0),
-                Stage::Beside(staged) | Stage::Here(staged, _) => (staged.as_file(), staged.path()),
+                Stage::Beside(staged) | Stage::New(staged) | Stage::Here(staged, _) => {
+                    (staged.as_file(), staged.path())
+                }
                 Stage::Folder(file) => (file, self.target.as_path()),
             };
             file.sync_all()?;
@@ -227,6 +239,7 @@ impl OutputFile {
         let fail = |error: &io::Error| Error::cannot_write(&self.target, error);
         let finished = self.packer.lock().finish();
         finished.map_err(|error| fail(&error))?;
+        let is_new = matches!(self.stage, Stage::New(_));
         match self.stage {
             Stage::Direct(mut file) => file.flush().map_err(|error| fail(&error)),
             Stage::Folder(_) => Ok(()),
@@ -234,8 +247,10 @@ impl OutputFile {
                 let file = stage.reopen().map_err(|error| fail(&error))?;
                 objects.upload(&self.target.to_string_lossy(), file)
             }
-            Stage::Beside(stage) => {
-                stage.persist(&self.target).map_err(|error| fail(&error.error))?;
+            Stage::Beside(stage) | Stage::New(stage) => {
+                let persist =
+                    if is_new { NamedTempFile::persist_noclobber } else { NamedTempFile::persist };
+                persist(stage, &self.target).map_err(|error| fail(&error.error))?;
                 if let Some(folder) =
                     self.target.parent().filter(|path| !path.as_os_str().is_empty())
                     && let Ok(folder) = File::open(folder)

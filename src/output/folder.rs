@@ -11,7 +11,7 @@ use datafusion::arrow::compute::{cast, partition};
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
-use super::commit::{Commit, IfExists};
+use super::commit::{Commit, IfExists, Version};
 use super::file::OutputFile;
 use super::sink::{FileOptions, Format, RowWriter};
 use crate::error::{Error, Result};
@@ -46,6 +46,8 @@ pub(crate) struct FolderOptions {
     pub if_exists: IfExists,
     /// The name of what is written, so that writing it again changes nothing.
     pub batch: Option<String>,
+    /// The folder as it was read, if rows that replace some of it are made from it.
+    pub made_from: Option<Version>,
     /// Files are ended at about this length.
     pub file_len_bytes: Option<u64>,
     /// Whether partition keys are columns of the files, too.
@@ -111,8 +113,7 @@ impl FolderWriter {
             return Err(Error::sql("no column is left for the files: all are partition keys")
                 .hint("PARTITION_BY (..), WRITE_PARTITION_COLUMNS keeps them there too"));
         }
-        let batch = options.batch.as_deref();
-        let Some(commit) = Commit::begin(target, options.if_exists, batch, &options.roots)? else {
+        let Some(commit) = Commit::begin(target, &options)? else {
             return Ok(None);
         };
         let keys = keys.into_iter().map(|at| (schema.field(at).name().clone(), at)).collect();
@@ -232,6 +233,11 @@ pub(crate) fn key_and_value(folder: &str) -> Option<(String, Option<String>)> {
     let (key, value) = folder.split_once('=')?;
     let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
     Some((decoded(key), (value != NULL_FOLDER).then(|| decoded(value))))
+}
+
+/// Whether digits in the name of a folder are a text: only months, days and hours have a zero before them.
+pub(crate) fn is_code(value: &str) -> bool {
+    value.starts_with('+') || value.starts_with('0') && value.len() > "01".len()
 }
 
 /// `key=value`, so that a reader gets the value back.

@@ -17,7 +17,7 @@ mod table;
 pub(crate) mod value;
 
 pub(crate) use self::file::OutputFile;
-pub(crate) use self::folder::{FolderOptions, FolderWriter, Written, key_and_value};
+pub(crate) use self::folder::{FolderOptions, FolderWriter, Written, is_code, key_and_value};
 #[cfg(feature = "shell")]
 pub(crate) use self::html::escape;
 pub(crate) use self::json::{JSON_WITHIN, OwnTexts, with_unique_names};

@@ -5,9 +5,9 @@
 use std::ops::ControlFlow;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::DFSchema;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
-use datafusion::logical_expr::expr::{Cast, TryCast};
+use datafusion::common::{DFSchema, ScalarValue};
+use datafusion::logical_expr::expr::{AggregateFunction, Cast, TryCast};
 use datafusion::logical_expr::{
     Expr as LogicalExpr, ExprSchemable, LogicalPlan, WindowFrameBound, WindowFrameUnits,
 };
@@ -188,6 +188,14 @@ fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
             let instead = "string_to_array('1,2', ',')::INT[] makes one of what a comma parts";
             return Err(refused("a cast of a text to a list", instead));
         }
+        LogicalExpr::Cast(Cast { field, .. }) | LogicalExpr::TryCast(TryCast { field, .. })
+            if fixed_len(field.data_type()) > ITEMS_MAX =>
+        {
+            return Err(refused("an array of so many items", "a list has any length: INT[]"));
+        }
+        LogicalExpr::AggregateFunction(call) if has_too_many_centroids(call) => {
+            return Err(refused("a sketch of so many centroids", "quantile_cont is exact"));
+        }
         // They would be taken for their texts.
         LogicalExpr::ScalarFunction(call)
             if OF_TEXTS.contains(&call.func.name())
@@ -220,6 +228,24 @@ fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
         _ => {}
     }
     Ok(())
+}
+
+/// DataFusion makes room for all items of an array or a sketch at once, without asking for the memory.
+const ITEMS_MAX: i64 = 100_000;
+
+fn fixed_len(data_type: &DataType) -> i64 {
+    match data_type {
+        DataType::FixedSizeList(item, len) => {
+            fixed_len(item.data_type()).saturating_mul((*len).into())
+        }
+        _ => 1,
+    }
+}
+
+fn has_too_many_centroids(call: &AggregateFunction) -> bool {
+    let last = call.params.args.last().and_then(LogicalExpr::as_literal);
+    call.func.name().starts_with("approx_percentile_cont")
+        && matches!(last, Some(ScalarValue::Int64(Some(count))) if *count > ITEMS_MAX)
 }
 
 /// Checks how far a RANGE reaches: a number over times would be taken for months.

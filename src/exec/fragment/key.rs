@@ -29,7 +29,7 @@ use crate::exec::trial::untried;
 use crate::formats::source::{FilePlan, RowSource};
 
 /// Goes up when states are packed differently.
-const STATES_VERSION: u32 = 4;
+const STATES_VERSION: u32 = 5;
 
 /// Scalar functions that come with the engine; of those that users add nothing is known.
 static BUILT_IN: LazyLock<HashSet<String>> = LazyLock::new(|| {

@@ -300,7 +300,7 @@ impl ColumnBuilder {
                 }
                 // Fractions are rounded in any case; whoever writes 16777217 means it.
                 let is_cut = self.spec.data_type == DataType::Float32
-                    && number.fract() == 0.0
+                    && (number.fract() == 0.0 || number as f32 == 0.0)
                     && f64::from(number as f32) != number;
                 self.rounded_count += u64::from(rounded || is_cut);
                 builder.append_value(number);

@@ -706,7 +706,17 @@ fn parse_offset(text: &[u8]) -> Option<i32> {
 
 /// A date in the user's format, as days since 1970-01-01.
 fn formatted_date(text: &[u8], format: &str) -> Option<i32> {
-    let date = parts_by(std::str::from_utf8(text).ok()?, format)?.to_naive_date().ok()?;
+    let parts = parts_by(std::str::from_utf8(text).ok()?, format)?;
+    // A time of day would be lost.
+    let time = [
+        parts.hour_div_12(),
+        parts.hour_mod_12(),
+        parts.minute(),
+        parts.second(),
+        parts.nanosecond(),
+    ];
+    let date =
+        parts.to_naive_date().ok().filter(|_| time.iter().flatten().all(|part| *part == 0))?;
     i32::try_from(date.signed_duration_since(NaiveDate::default()).num_days()).ok()
 }
 

@@ -103,7 +103,7 @@ impl AggregateUDFImpl for Mean {
 
     fn return_type(&self, arg_types: &[DataType]) -> Result<DataType> {
         match arg_types {
-            [time @ DataType::Timestamp(..)] => Ok(time.clone()),
+            [time @ (DataType::Timestamp(..) | DataType::Duration(_))] => Ok(time.clone()),
             // A decimal would be cut four digits behind the last one of its values.
             [data_type] if mean::is_exact(data_type) => Ok(DataType::Float64),
             _ => self.inner.return_type(arg_types),

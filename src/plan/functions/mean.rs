@@ -4,9 +4,9 @@ use std::mem::size_of;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, BooleanArray, Decimal128Array, Float64Array,
-    TimestampMicrosecondArray, UInt64Array,
+    Array, ArrayRef, AsArray, BooleanArray, Decimal128Array, Float64Array, Int64Array, UInt64Array,
 };
+use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, UInt64Type};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Accumulator, EmitTo, GroupsAccumulator};
@@ -15,7 +15,7 @@ use super::sum::{DistinctTotal, GroupTotals, Total, for_each_value, state_type};
 
 /// Whether means of a type are of this kind.
 pub(super) fn is_exact(data_type: &DataType) -> bool {
-    matches!(data_type, DataType::Decimal128(..) | DataType::Timestamp(..))
+    matches!(data_type, DataType::Decimal128(..) | DataType::Timestamp(..) | DataType::Duration(_))
 }
 
 /// The mean of all rows, or of those of a window that moves on.
@@ -35,16 +35,16 @@ pub(super) fn many(given: &DataType) -> Box<dyn GroupsAccumulator> {
 }
 
 /// Totals and how many values each is of as means; of no value it is NULL.
-fn means(given: &DataType, totals: impl Iterator<Item = (i128, u64)>) -> ArrayRef {
+fn means(given: &DataType, totals: impl Iterator<Item = (i128, u64)>) -> Result<ArrayRef> {
     let totals = totals.map(|(sum, count)| (count > 0).then_some((sum, count)));
     match given {
-        DataType::Timestamp(_, zone) => {
-            // The nearest microsecond.
+        DataType::Timestamp(..) | DataType::Duration(_) => {
+            // The nearest of its units.
             let nearest = |(sum, count): (i128, u64)| {
                 (2 * sum + i128::from(count)).div_euclid(2 * i128::from(count)) as i64
             };
-            let times: TimestampMicrosecondArray = totals.map(|total| total.map(nearest)).collect();
-            Arc::new(times.with_timezone_opt(zone.clone()))
+            let times: Int64Array = totals.map(|total| total.map(nearest)).collect();
+            Ok(cast(&times, given)?)
         }
         _ => {
             let unit = match given {
@@ -52,13 +52,13 @@ fn means(given: &DataType, totals: impl Iterator<Item = (i128, u64)>) -> ArrayRe
                 _ => 1.0,
             };
             let mean = |(sum, count): (i128, u64)| sum as f64 / unit / count as f64;
-            Arc::new(totals.map(|total| total.map(mean)).collect::<Float64Array>())
+            Ok(Arc::new(totals.map(|total| total.map(mean)).collect::<Float64Array>()))
         }
     }
 }
 
 fn one_mean(given: &DataType, total: &Total) -> Result<ScalarValue> {
-    ScalarValue::try_from_array(&means(given, std::iter::once((total.sum, total.count))), 0)
+    ScalarValue::try_from_array(&means(given, std::iter::once((total.sum, total.count)))?, 0)
 }
 
 #[derive(Debug)]
@@ -176,7 +176,7 @@ impl GroupsAccumulator for Many {
 
     fn evaluate(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
         let (sums, counts) = self.take(emit_to)?;
-        Ok(means(&self.given, sums.into_iter().zip(counts)))
+        means(&self.given, sums.into_iter().zip(counts))
     }
 
     fn state(&mut self, emit_to: EmitTo) -> Result<Vec<ArrayRef>> {

@@ -40,6 +40,8 @@ mod strings;
 pub(crate) mod sum;
 pub(crate) mod texts;
 pub(crate) mod times;
+pub(crate) mod unchanged;
+mod wide_sum;
 
 use std::sync::{Arc, LazyLock};
 
@@ -92,9 +94,11 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         patterns::split(),
         ranges::range(),
         rounded::round(),
+        rounded::trunc(),
         seeded::seeded_random(),
         times::age(),
         times::at_time_zone(),
+        times::date_bin(),
         times::date_trunc(),
         times::make_timestamp(),
         times::strptime(),
@@ -130,6 +134,7 @@ pub(crate) fn of_rules(name: &str) -> Option<ScalarUDF> {
         times::TIME_TEXT => Some(times::time_text()),
         times::DATE_TEXT => Some(times::date_text()),
         times::WITHIN_REACH => Some(times::within_reach()),
+        unchanged::NAME => Some(unchanged::function()),
         one_nan::NAME => Some(one_nan::function().as_ref().clone()),
         name => bounds::by_name(name)
             .or_else(|| by_type::by_name(name))

@@ -1,23 +1,31 @@
-//! `round(x, places)`, with the same type from the first look at a statement to the last.
+//! `round(x, places)` and `trunc`, with the same type from the first look at a statement to the last.
 //!
 //! DataFusion (55) casts `places` to INTEGER, so that it is no literal until constants are folded, and takes the result for
-//! one of more digits meanwhile: a CASE around it would round its other values as well.
+//! one of more digits meanwhile: a CASE around it would round its other values as well. It takes whole numbers for DOUBLEs in `trunc`,
+//! and scales DOUBLEs beyond what they hold.
 
 use std::sync::Arc;
 
+use datafusion::arrow::array::{AsArray, Float64Array};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
 use datafusion::common::Result;
 use datafusion::functions::math;
 use datafusion::logical_expr::type_coercion::functions::fields_with_udf;
 use datafusion::logical_expr::{
-    ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
-    Volatility,
+    ColumnarValue, Documentation, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl,
+    Signature, Volatility,
 };
 
 /// `round`, under the name of the one it replaces.
 pub(super) fn round() -> ScalarUDF {
     let signature = Signature::user_defined(Volatility::Immutable);
     ScalarUDF::new_from_impl(Round { inner: math::round(), signature })
+}
+
+/// The same of `trunc`.
+pub(super) fn trunc() -> ScalarUDF {
+    let signature = Signature::user_defined(Volatility::Immutable);
+    ScalarUDF::new_from_impl(Round { inner: math::trunc(), signature })
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -33,13 +41,17 @@ impl ScalarUDFImpl for Round {
 
     as_inner! {
         fn name(&self) -> &str;
+        fn documentation(&self) -> Option<&Documentation>;
         fn return_type(&self, arg_types: &[DataType]) -> Result<DataType>;
         fn return_field_from_args(&self, args: ReturnFieldArgs) -> Result<FieldRef>;
     }
 
     fn coerce_types(&self, types: &[DataType]) -> Result<Vec<DataType>> {
         let field = |data_type: &DataType| Arc::new(Field::new("", data_type.clone(), true));
-        let fields: Vec<FieldRef> = types.iter().map(field).collect();
+        let mut fields: Vec<FieldRef> = types.iter().map(field).collect();
+        if self.name() == "trunc" && types.first().is_some_and(DataType::is_integer) {
+            fields[0] = field(&DataType::Decimal128(20, 0));
+        }
         let taken = fields_with_udf(&fields, self.inner.as_ref())?;
         let mut taken: Vec<DataType> =
             taken.iter().map(|field| field.data_type().clone()).collect();
@@ -50,10 +62,48 @@ impl ScalarUDFImpl for Round {
     }
 
     fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        if let (Some(places), Some(field)) = (args.args.get_mut(1), args.arg_fields.get_mut(1)) {
+        if let (Some(places), Some(field)) = (args.args.get_mut(1), args.arg_fields.get_mut(1))
+            && self.name() == "round"
+        {
             *places = places.cast_to(&DataType::Int32, None)?;
             *field = Arc::new(field.as_ref().clone().with_data_type(DataType::Int32));
         }
-        self.inner.invoke_with_args(args)
+        let (given, row_count) = (args.args.clone(), args.number_rows);
+        let rounded = self.inner.invoke_with_args(args)?;
+        match &given[..] {
+            [numbers, places] if rounded.data_type().is_floating() => {
+                unscaled(rounded, numbers, places, row_count)
+            }
+            _ => Ok(rounded),
+        }
     }
+}
+
+/// Mends what scaling has made infinite: such a number has no digits so far behind its point, or none so far before it.
+fn unscaled(
+    rounded: ColumnarValue,
+    numbers: &ColumnarValue,
+    places: &ColumnarValue,
+    row_count: usize,
+) -> Result<ColumnarValue> {
+    let doubles = |values: &ColumnarValue| -> Result<Float64Array> {
+        Ok(values.cast_to(&DataType::Float64, None)?.into_array(row_count)?.as_primitive().clone())
+    };
+    let results = doubles(&rounded)?;
+    if results.values().iter().all(|result| result.is_finite()) {
+        return Ok(rounded);
+    }
+    let (numbers, places) = (doubles(numbers)?, doubles(places)?);
+    let mended = results.iter().zip(numbers.values()).zip(places.values()).map(
+        |((result, &number), &places)| {
+            result.map(|result| match result {
+                _ if result.is_finite() => result,
+                _ if places >= 0.0 || !number.is_finite() => number,
+                _ if result.is_nan() => 0.0,
+                beyond_all => beyond_all,
+            })
+        },
+    );
+    ColumnarValue::Array(Arc::new(mended.collect::<Float64Array>()))
+        .cast_to(&rounded.data_type(), None)
 }

@@ -2,10 +2,10 @@
 //!
 //! DataFusion's own `sum` wraps around at 64 (or 128) bits without a word. Here whole numbers and
 //! decimals are added up in 128 bits, so that the order in which tasks finish cannot matter, and a
-//! total that does not fit the result's type is an error. DOUBLE goes to [`super::double`]; durations
-//! and intervals go to DataFusion's.
+//! total that does not fit the result's type is an error. DOUBLE goes to [`super::double`], what is wider
+//! to [`super::wide_sum`].
 
-use std::collections::HashSet;
+use std::collections::hash_map::{Entry, HashMap};
 use std::mem::size_of;
 use std::sync::Arc;
 
@@ -13,9 +13,10 @@ use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, BooleanArray, Decimal128Array, Int64Array, ListArray, UInt64Array,
 };
 use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
+use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{
-    DataType, Decimal128Type, Field, FieldRef, Int64Type, TimeUnit, TimestampMicrosecondType,
-    UInt64Type,
+    DataType, Decimal32Type, Decimal64Type, Decimal128Type, Field, FieldRef, Int64Type,
+    IntervalUnit, TimeUnit, TimestampMicrosecondType, UInt64Type,
 };
 use datafusion::common::types::{NativeType, logical_boolean, logical_int64};
 use datafusion::common::{Result, ScalarValue, exec_err, internal_err};
@@ -31,6 +32,7 @@ use datafusion::logical_expr::{
 
 use super::arithmetic::checked;
 use super::double::{self, Statistic};
+use super::wide_sum;
 
 /// The precision of states: any sum of 2^63 numbers of 64 bits fits.
 const STATE_PRECISION: u8 = 38;
@@ -55,9 +57,12 @@ struct ExactSum {
     signature: Signature,
 }
 
-/// Whether a result type is added up by us.
+/// Whether a result type is added up in 128 bits.
 fn is_exact(data_type: &DataType) -> bool {
-    matches!(data_type, DataType::Int64 | DataType::UInt64 | DataType::Decimal128(..))
+    matches!(
+        data_type,
+        DataType::Int64 | DataType::UInt64 | DataType::Decimal128(..) | DataType::Duration(_)
+    )
 }
 
 pub(super) fn state_type(result: &DataType) -> DataType {
@@ -78,62 +83,54 @@ impl AggregateUDFImpl for ExactSum {
     }
 
     fn return_type(&self, arg_types: &[DataType]) -> Result<DataType> {
-        self.inner.return_type(arg_types)
+        match arg_types {
+            [DataType::Interval(_)] => Ok(DataType::Interval(IntervalUnit::MonthDayNano)),
+            [DataType::Decimal32(_, scale) | DataType::Decimal64(_, scale)] => {
+                Ok(DataType::Decimal128(STATE_PRECISION, *scale))
+            }
+            _ => self.inner.return_type(arg_types),
+        }
     }
 
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
-        let result = args.return_field.data_type();
-        if *result == DataType::Float64 {
-            let total = if args.is_distinct { double::distinct } else { double::one };
-            return Ok(total(Statistic::Sum));
-        }
-        if !is_exact(result) {
-            return self.inner.accumulator(args);
-        }
-        let result = result.clone();
-        if args.is_distinct {
-            return Ok(Box::new(DistinctTotal::new(result)));
-        }
-        Ok(Box::new(Total::new(result)))
+        Ok(match (args.return_field.data_type(), args.is_distinct) {
+            (DataType::Float64, false) => double::one(Statistic::Sum),
+            (DataType::Float64, true) => double::distinct(Statistic::Sum),
+            (result, is_distinct) if !is_exact(result) => wide_sum::one(result, is_distinct)?,
+            (result, false) => Box::new(Total::new(result.clone())),
+            (result, true) => Box::new(DistinctTotal::new(result.clone())),
+        })
     }
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
-        if is_exact(args.return_field.data_type()) && !args.is_distinct {
-            return self.accumulator(args);
+        match args.return_field.data_type() {
+            DataType::Float64 if !args.is_distinct => Ok(double::sliding(Statistic::Sum)),
+            _ => self.accumulator(args),
         }
-        if *args.return_field.data_type() == DataType::Float64 && !args.is_distinct {
-            return Ok(double::sliding(Statistic::Sum));
-        }
-        self.inner.create_sliding_accumulator(args)
     }
 
     fn state_fields(&self, args: StateFieldsArgs) -> Result<Vec<FieldRef>> {
-        let result = args.return_type();
-        if *result == DataType::Float64 && !args.is_distinct {
-            return Ok(double::state_fields(args.name));
+        match args.return_type() {
+            DataType::Float64 if args.is_distinct => self.inner.state_fields(args),
+            DataType::Float64 => Ok(double::state_fields(args.name)),
+            result if is_exact(result) => Ok(state_fields(args.name, result, args.is_distinct)),
+            result => Ok(wide_sum::state_fields(args.name, result)),
         }
-        if !is_exact(result) {
-            return self.inner.state_fields(args);
-        }
-        Ok(state_fields(args.name, result, args.is_distinct))
     }
 
     fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool {
-        !args.is_distinct && self.inner.groups_accumulator_supported(args)
+        let result = args.return_field.data_type();
+        !args.is_distinct && (is_exact(result) || *result == DataType::Float64)
     }
 
     fn create_groups_accumulator(
         &self,
         args: AccumulatorArgs,
     ) -> Result<Box<dyn GroupsAccumulator>> {
-        let result = args.return_field.data_type();
-        if *result == DataType::Float64 {
-            return Ok(double::many(Statistic::Sum));
-        }
-        if !is_exact(result) {
-            return self.inner.create_groups_accumulator(args);
-        }
-        Ok(Box::new(GroupTotals::new(result.clone())))
+        Ok(match args.return_field.data_type() {
+            DataType::Float64 => double::many(Statistic::Sum),
+            result => Box::new(GroupTotals::new(result.clone())),
+        })
     }
 
     fn reverse_expr(&self) -> ReversedUDAF {
@@ -176,11 +173,13 @@ pub(super) fn state_fields(name: &str, result: &DataType, is_distinct: bool) -> 
     ]
 }
 
-fn overflow<T>(result: &DataType) -> Result<T> {
+pub(super) fn overflow<T>(result: &DataType) -> Result<T> {
+    let hint = match result.is_numeric() {
+        true => "cast to something wider: sum(x::DECIMAL(38,0)) or sum(x::DOUBLE)",
+        false => "add up seconds: sum(epoch(x))",
+    };
     let name = crate::sql_type::sql_type_name(result);
-    Err(crate::error::Error::data(format!("sum is out of range for {name}"))
-        .hint("cast to something wider: sum(x::DECIMAL(38,0)) or sum(x::DOUBLE)")
-        .into())
+    Err(crate::error::Error::data(format!("sum is out of range for {name}")).hint(hint).into())
 }
 
 /// Calls `take` with each valid value that the filter lets through and its row.
@@ -212,9 +211,15 @@ pub(super) fn for_each_value(
     match values.data_type() {
         DataType::Int64 => each!(values.as_primitive::<Int64Type>()),
         DataType::UInt64 => each!(values.as_primitive::<UInt64Type>()),
+        DataType::Decimal32(..) => each!(values.as_primitive::<Decimal32Type>()),
+        DataType::Decimal64(..) => each!(values.as_primitive::<Decimal64Type>()),
         DataType::Decimal128(..) => each!(values.as_primitive::<Decimal128Type>()),
         DataType::Timestamp(TimeUnit::Microsecond, _) => {
             each!(values.as_primitive::<TimestampMicrosecondType>());
+        }
+        DataType::Duration(_) => {
+            let numbers = cast(values, &DataType::Int64)?;
+            each!(numbers.as_primitive::<Int64Type>());
         }
         other => return internal_err!("sum over {other}"),
     }
@@ -227,10 +232,10 @@ fn to_result(
     sums: impl ExactSizeIterator<Item = Option<i128>>,
 ) -> Result<ArrayRef> {
     match result {
-        DataType::Int64 => {
+        DataType::Int64 | DataType::Duration(_) => {
             let values = sums.map(|sum| sum.map(i64::try_from).transpose());
             match values.collect::<Result<Int64Array, _>>() {
-                Ok(array) => Ok(Arc::new(array)),
+                Ok(array) => Ok(cast(&array, result)?),
                 Err(_) => overflow(result),
             }
         }
@@ -329,17 +334,18 @@ impl Accumulator for Total {
 #[derive(Debug)]
 pub(super) struct DistinctTotal {
     result: DataType,
-    values: HashSet<i128>,
+    /// How often each has come, and not yet left its window.
+    values: HashMap<i128, u64>,
 }
 
 impl DistinctTotal {
     pub(super) fn new(result: DataType) -> Self {
-        DistinctTotal { result, values: HashSet::new() }
+        DistinctTotal { result, values: HashMap::new() }
     }
 
     pub(super) fn total(&self) -> Result<Total> {
         let mut total = Total::new(self.result.clone());
-        self.values.iter().try_for_each(|value| total.add(*value))?;
+        self.values.keys().try_for_each(|value| total.add(*value))?;
         Ok(total)
     }
 }
@@ -347,9 +353,24 @@ impl DistinctTotal {
 impl Accumulator for DistinctTotal {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         for_each_value(&values[0], None, |_, value| {
-            self.values.insert(value);
+            *self.values.entry(value).or_default() += 1;
             Ok(())
         })
+    }
+
+    fn retract_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        for_each_value(&values[0], None, |_, value| {
+            if let Entry::Occupied(count) = self.values.entry(value).and_modify(|count| *count -= 1)
+                && *count.get() == 0
+            {
+                count.remove();
+            }
+            Ok(())
+        })
+    }
+
+    fn supports_retract_batch(&self) -> bool {
+        true
     }
 
     fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
@@ -364,7 +385,7 @@ impl Accumulator for DistinctTotal {
         let DataType::Decimal128(precision, scale) = state_type(&self.result) else {
             return internal_err!("the state of sum is a decimal");
         };
-        let values = Decimal128Array::from_iter_values(self.values.iter().copied())
+        let values = Decimal128Array::from_iter_values(self.values.keys().copied())
             .with_precision_and_scale(precision, scale)?;
         let offsets = OffsetBuffer::from_lengths([values.len()]);
         let item = Arc::new(Field::new_list_field(values.data_type().clone(), true));
@@ -377,7 +398,7 @@ impl Accumulator for DistinctTotal {
     }
 
     fn size(&self) -> usize {
-        size_of::<Self>() + self.values.capacity() * size_of::<i128>() * 2
+        size_of::<Self>() + self.values.capacity() * size_of::<(i128, u64)>() * 2
     }
 }
 

@@ -353,6 +353,41 @@ fn with_defaults(parts: &mut Parsed) -> Option<()> {
     Some(())
 }
 
+/// `date_bin(width, time)`: DataFusion's, with an error where that gives NULL for a time that it does not reach.
+pub(crate) fn date_bin() -> ScalarUDF {
+    ScalarUDF::new_from_impl(DateBin { inner: datetime::date_bin() })
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct DateBin {
+    inner: Arc<ScalarUDF>,
+}
+
+impl ScalarUDFImpl for DateBin {
+    as_inner! {
+        fn name(&self) -> &str;
+        fn signature(&self) -> &Signature;
+        fn return_type(&self, arguments: &[DataType]) -> Result<DataType>;
+        fn documentation(&self) -> Option<&Documentation>;
+        fn output_ordering(&self, input: &[ExprProperties]) -> Result<SortProperties>;
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let null_count = |values: &ColumnarValue| match values {
+            ColumnarValue::Array(array) => array.null_count(),
+            ColumnarValue::Scalar(value) if value.is_null() => usize::MAX,
+            ColumnarValue::Scalar(_) => 0,
+        };
+        let given_count = args.args.iter().map(null_count).max();
+        let bins = self.inner.invoke_with_args(args)?;
+        if Some(null_count(&bins)) > given_count {
+            let error = Error::data("date_bin reaches from the year 1678 to 2261");
+            return Err(error.hint("date_trunc('day', x) takes all years").into());
+        }
+        Ok(bins)
+    }
+}
+
 /// `date_trunc(part, time)`: DataFusion's, and where that does not reach, one by the calendar.
 pub(crate) fn date_trunc() -> ScalarUDF {
     let signature = Signature::any(2, Volatility::Immutable);

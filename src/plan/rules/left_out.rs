@@ -1,7 +1,7 @@
 //! Rules of DataFusion (55.2) that are left out where they would make a plan wrong.
 //!
 //! - `TopKAggregation` has an aggregate keep only the groups that a LIMIT above it wants. It passes windows on its way
-//!   down, which then counted and ranked just those.
+//!   down, which then counted and ranked just those. And it makes room for all of them at once, however many a LIMIT allows.
 //! - `ProjectionPushdown` takes columns from below a merge join, whose condition goes on naming them by their old numbers.
 
 use std::sync::Arc;
@@ -14,16 +14,21 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::SortMergeJoinExec;
 
 use super::{Plan, has_windows};
+use crate::exec::in_turn::HEAD_ROWS_MAX;
 
 type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
 
 /// The same rule, kept from such plans if it is one of these.
 pub(super) fn where_wrong(rule: Rule) -> Rule {
     match rule.name() {
-        "LimitAggregation" => Arc::new(LeftOut { rule, is_wrong_for: has_windows }),
+        "LimitAggregation" => Arc::new(LeftOut { rule, is_wrong_for: has_windows_or_long_heads }),
         "ProjectionPushdown" => Arc::new(LeftOut { rule, is_wrong_for: merges_by_a_condition }),
         _ => rule,
     }
+}
+
+fn has_windows_or_long_heads(plan: &Plan) -> Result<bool> {
+    Ok(has_windows(plan)? || plan.exists(|node| Ok(node.fetch() > Some(HEAD_ROWS_MAX)))?)
 }
 
 fn merges_by_a_condition(plan: &Plan) -> Result<bool> {

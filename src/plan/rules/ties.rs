@@ -28,13 +28,15 @@ pub(crate) fn broken(plan: LogicalPlan, ties: Ties) -> Result<LogicalPlan> {
     let below_limits = |node: LogicalPlan| {
         let LogicalPlan::Limit(limit) = &node else { return Ok(Transformed::no(node)) };
         match (limit.get_fetch_type(), ties) {
+            // It becomes part of a join, which few sorts can.
+            _ if !node.all_out_ref_exprs().is_empty() => Ok(Transformed::no(node)),
             (Ok(FetchType::Literal(Some(..=HEAD_ROWS_MAX))), _) | (_, Ties::All) => {
                 node.map_children(|rows| in_one_order(rows, ties))
             }
             _ => Ok(Transformed::no(node)),
         }
     };
-    let plan = plan.transform_up(below_limits).data()?;
+    let plan = plan.transform_up_with_subqueries(below_limits).data()?;
     if ties == Ties::All { in_one_order(plan, ties).data() } else { Ok(plan) }
 }
 
@@ -70,7 +72,7 @@ fn has_one_order(plan: &LogicalPlan) -> bool {
 }
 
 /// The sort whose order the rows of a plan have.
-fn last_sort(plan: &LogicalPlan) -> Option<&Sort> {
+pub(crate) fn last_sort(plan: &LogicalPlan) -> Option<&Sort> {
     match plan {
         LogicalPlan::Sort(sort) => Some(sort),
         LogicalPlan::Projection(projection) => last_sort(&projection.input),

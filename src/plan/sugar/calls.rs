@@ -62,6 +62,7 @@ pub(super) fn expression(expr: &mut Expr, known: FunctionTest<'_>) {
         }
         Expr::AnyOp { left, compare_op, right, .. } => {
             subqueries::compared(left, compare_op, right, false)
+                .or_else(|| not_all(left, compare_op, right))
         }
         Expr::AllOp { left, compare_op, right } => {
             subqueries::compared(left, compare_op, right, true)
@@ -119,6 +120,20 @@ pub(super) fn expression(expr: &mut Expr, known: FunctionTest<'_>) {
     if let Some(new) = new {
         *expr = new;
     }
+}
+
+/// `x > ANY(list)` as `NOT (x <= ALL(list))`: of the first the planner forgets that a NULL might have been the one.
+fn not_all(left: &Expr, operator: &BinaryOperator, list: &Expr) -> Option<Expr> {
+    let opposite = match operator {
+        _ if matches!(list, Expr::Subquery(_)) => return None,
+        BinaryOperator::NotEq => "=",
+        BinaryOperator::Lt => ">=",
+        BinaryOperator::LtEq => ">",
+        BinaryOperator::Gt => "<=",
+        BinaryOperator::GtEq => "<",
+        _ => return None,
+    };
+    parsed(&format!("(NOT (({left}) {opposite} ALL({list})))")).ok()
 }
 
 /// Calls that are written in another way.

@@ -11,8 +11,7 @@ use crate::plan::literals;
 use crate::plan::respell::PERCENT;
 
 impl Rewriter<'_> {
-    /// ORDER BY ALL as positions, which may be of any expressions; the planner knows the one over `*` of
-    /// a plain SELECT.
+    /// ORDER BY ALL as positions, which may be of any expressions: the planner would look for names in lower case.
     pub(super) fn order_by_all(&self, query: &mut Query) -> Result<()> {
         let Some(OrderByKind::All(options)) = query.order_by.as_ref().map(|by| by.kind.clone())
         else {
@@ -25,11 +24,16 @@ impl Rewriter<'_> {
             SetExpr::Select(select) if select.projection.iter().all(is_listed) => {
                 select.projection.len()
             }
-            SetExpr::Select(select) if factors(&select.from).nth(1).is_none() => return Ok(()),
-            _ => {
+            body => {
                 let mut all = query.clone();
                 (all.order_by, all.limit_clause, all.fetch) = (None, None, None);
-                self.columns_of_query(all)?.len()
+                match (self.columns_of_query(all), body) {
+                    // It may use columns from outside; the planner knows `*` of one table.
+                    (Err(_), SetExpr::Select(select)) if factors(&select.from).nth(1).is_none() => {
+                        return Ok(());
+                    }
+                    (columns, _) => columns?.len(),
+                }
             }
         };
         let position =
