@@ -29,7 +29,7 @@ use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExp
 use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ExprSchemable, Operator, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl,
-    Signature, Volatility, binary_expr, cast, lit, try_cast, when,
+    Signature, Volatility, binary_expr, cast, lit,
 };
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 
@@ -58,7 +58,8 @@ impl ExprPlanner for Operators {
             return Ok(PlannerResult::Planned(super::strings::shift_left().call(args)));
         }
         if expr.op == BinaryOperator::PGBitwiseShiftRight {
-            return shifted_right(expr, schema).map(PlannerResult::Planned);
+            let args = vec![expr.left, expr.right];
+            return Ok(PlannerResult::Planned(super::shift_right::function().call(args)));
         }
         if expr.op == BinaryOperator::DuckIntegerDivide {
             return whole_quotient(expr, schema).map(PlannerResult::Planned);
@@ -138,19 +139,6 @@ fn condition(expr: Expr, schema: &DFSchema) -> Expr {
         }
         other => other,
     }
-}
-
-/// `x >> n`, which is 0 where `x` has no such bit, as in DuckDB: DataFusion would shift by what is left of `n`.
-fn shifted_right(expr: RawBinaryExpr, schema: &DFSchema) -> Result<Expr> {
-    let given = expr.left.get_type(schema)?;
-    let is_whole = given.is_integer() && expr.right.get_type(schema)?.is_integer();
-    let shifted = |count| binary_expr(expr.left.clone(), Operator::BitwiseShiftRight, count);
-    let Some(len_bytes) = given.primitive_width().filter(|_| is_whole) else {
-        return Ok(shifted(expr.right));
-    };
-    let is_beyond = expr.right.clone().not_between(lit(0_i64), lit(len_bytes as i64 * 8 - 1));
-    let zero = when(expr.left.clone().is_not_null(), lit(ScalarValue::new_zero(&given)?)).end()?;
-    when(is_beyond, zero).otherwise(shifted(try_cast(expr.right, given)))
 }
 
 /// `x // y`: of whole numbers their own division, of others the same as `/`, as in DuckDB.

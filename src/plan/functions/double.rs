@@ -5,13 +5,11 @@
 //! Neumaier's summation does, in partial totals too. The error left is about 2^-100 of the sum of all
 //! magnitudes: whatever the order, the same DOUBLE comes out but for one case in many millions.
 
-use std::collections::HashSet;
 use std::mem::size_of;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Float64Array, UInt64Array};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Float64Type, TimeUnit, UInt64Type};
-use datafusion::common::utils::SingleRowListArrayBuilder;
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::functions_aggregate::average::Avg;
 use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
@@ -116,7 +114,9 @@ impl AggregateUDFImpl for Mean {
             (true, true) => Ok(mean::distinct(given)),
             (true, false) => Ok(mean::one(given)),
             _ if is_ours(&args) => Ok(one(Statistic::Mean)),
-            (_, true) if *given == DataType::Float64 => Ok(distinct(Statistic::Mean)),
+            (_, true) if *given == DataType::Float64 => {
+                Ok(sum::of_distinct(self.inner.accumulator(args)?, |_| one(Statistic::Mean)))
+            }
             _ => self.inner.accumulator(args),
         }
     }
@@ -165,11 +165,6 @@ impl AggregateUDFImpl for Mean {
 /// Adds up all rows.
 pub(super) fn one(statistic: Statistic) -> Box<dyn Accumulator> {
     Box::new(One { statistic, total: Total::default() })
-}
-
-/// Adds up all different values.
-pub(super) fn distinct(statistic: Statistic) -> Box<dyn Accumulator> {
-    Box::new(Distinct { statistic, bits: HashSet::new() })
 }
 
 /// Adds up the rows of a window that moves on.
@@ -310,46 +305,6 @@ impl Accumulator for One {
 
     fn size(&self) -> usize {
         size_of::<Self>()
-    }
-}
-
-/// Its state is DataFusion's: the list of the values.
-#[derive(Debug)]
-struct Distinct {
-    statistic: Statistic,
-    bits: HashSet<u64>,
-}
-
-impl Distinct {
-    fn values(&self) -> ArrayRef {
-        Arc::new(Float64Array::from_iter_values(self.bits.iter().copied().map(f64::from_bits)))
-    }
-}
-
-impl Accumulator for Distinct {
-    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        let values = values[0].as_primitive::<Float64Type>().iter().flatten();
-        // There is one zero.
-        self.bits.extend(values.map(|value| (value + 0.0).to_bits()));
-        Ok(())
-    }
-
-    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
-        states[0].as_list::<i32>().iter().flatten().try_for_each(|list| self.update_batch(&[list]))
-    }
-
-    fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        Ok(vec![SingleRowListArrayBuilder::new(self.values()).build_list_scalar()])
-    }
-
-    fn evaluate(&mut self) -> Result<ScalarValue> {
-        let mut all = one(self.statistic);
-        all.update_batch(&[self.values()])?;
-        all.evaluate()
-    }
-
-    fn size(&self) -> usize {
-        size_of::<Self>() + self.bits.capacity() * size_of::<u64>() * 2
     }
 }
 

@@ -33,6 +33,7 @@ pub(crate) mod percentile;
 mod ranges;
 mod rounded;
 mod seeded;
+mod shift_right;
 mod sliding;
 mod steps;
 mod strict_json;
@@ -52,6 +53,9 @@ use datafusion::logical_expr::{ColumnarValue, ScalarUDF, Volatility, create_udf}
 use datafusion::prelude::SessionContext;
 
 use crate::formats::one_nan;
+
+/// Holds whole numbers of every type.
+const ANY_INTEGER: DataType = DataType::Decimal128(20, 0);
 
 /// Adds them all to a context.
 pub(crate) fn register(context: &mut SessionContext) {
@@ -134,6 +138,7 @@ pub(crate) fn of_rules(name: &str) -> Option<ScalarUDF> {
         times::TIME_TEXT => Some(times::time_text()),
         times::DATE_TEXT => Some(times::date_text()),
         times::WITHIN_REACH => Some(times::within_reach()),
+        shift_right::NAME => Some(shift_right::function()),
         unchanged::NAME => Some(unchanged::function()),
         one_nan::NAME => Some(one_nan::function().as_ref().clone()),
         name => bounds::by_name(name)

@@ -34,6 +34,12 @@ struct Round {
     signature: Signature,
 }
 
+impl Round {
+    fn cuts_whole(&self, given: &DataType) -> bool {
+        self.name() == "trunc" && given.is_integer()
+    }
+}
+
 impl ScalarUDFImpl for Round {
     fn signature(&self) -> &Signature {
         &self.signature
@@ -43,18 +49,26 @@ impl ScalarUDFImpl for Round {
         fn name(&self) -> &str;
         fn documentation(&self) -> Option<&Documentation>;
         fn return_type(&self, arg_types: &[DataType]) -> Result<DataType>;
-        fn return_field_from_args(&self, args: ReturnFieldArgs) -> Result<FieldRef>;
+    }
+
+    fn return_field_from_args(&self, args: ReturnFieldArgs) -> Result<FieldRef> {
+        match args.arg_fields.first().map(|field| field.data_type()) {
+            Some(whole) if self.cuts_whole(whole) => {
+                Ok(Arc::new(Field::new(self.name(), whole.clone(), true)))
+            }
+            _ => self.inner.return_field_from_args(args),
+        }
     }
 
     fn coerce_types(&self, types: &[DataType]) -> Result<Vec<DataType>> {
         let field = |data_type: &DataType| Arc::new(Field::new("", data_type.clone(), true));
-        let mut fields: Vec<FieldRef> = types.iter().map(field).collect();
-        if self.name() == "trunc" && types.first().is_some_and(DataType::is_integer) {
-            fields[0] = field(&DataType::Decimal128(20, 0));
-        }
+        let fields: Vec<FieldRef> = types.iter().map(field).collect();
         let taken = fields_with_udf(&fields, self.inner.as_ref())?;
         let mut taken: Vec<DataType> =
             taken.iter().map(|field| field.data_type().clone()).collect();
+        if self.cuts_whole(&types[0]) {
+            taken[0] = types[0].clone();
+        }
         if let Some(places) = taken.get_mut(1) {
             *places = DataType::Int64;
         }
@@ -62,6 +76,13 @@ impl ScalarUDFImpl for Round {
     }
 
     fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let wanted = args.return_type().clone();
+        if self.cuts_whole(&wanted) {
+            args.return_field = Arc::new(Field::new("", super::ANY_INTEGER, true));
+            args.arg_fields[0] = Arc::clone(&args.return_field);
+            args.args[0] = args.args[0].cast_to(&super::ANY_INTEGER, None)?;
+            return self.inner.invoke_with_args(args)?.cast_to(&wanted, None);
+        }
         if let (Some(places), Some(field)) = (args.args.get_mut(1), args.arg_fields.get_mut(1))
             && self.name() == "round"
         {

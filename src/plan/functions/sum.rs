@@ -95,8 +95,13 @@ impl AggregateUDFImpl for ExactSum {
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         Ok(match (args.return_field.data_type(), args.is_distinct) {
             (DataType::Float64, false) => double::one(Statistic::Sum),
-            (DataType::Float64, true) => double::distinct(Statistic::Sum),
-            (result, is_distinct) if !is_exact(result) => wide_sum::one(result, is_distinct)?,
+            (DataType::Float64, true) => {
+                of_distinct(self.inner.accumulator(args)?, |_| double::one(Statistic::Sum))
+            }
+            (result, false) if !is_exact(result) => wide_sum::one(result),
+            (result, true) if !is_exact(result) => {
+                of_distinct(self.inner.accumulator(args)?, wide_sum::one)
+            }
             (result, false) => Box::new(Total::new(result.clone())),
             (result, true) => Box::new(DistinctTotal::new(result.clone())),
         })
@@ -111,7 +116,7 @@ impl AggregateUDFImpl for ExactSum {
 
     fn state_fields(&self, args: StateFieldsArgs) -> Result<Vec<FieldRef>> {
         match args.return_type() {
-            DataType::Float64 if args.is_distinct => self.inner.state_fields(args),
+            result if args.is_distinct && !is_exact(result) => self.inner.state_fields(args),
             DataType::Float64 => Ok(double::state_fields(args.name)),
             result if is_exact(result) => Ok(state_fields(args.name, result, args.is_distinct)),
             result => Ok(wide_sum::state_fields(args.name, result)),
@@ -327,6 +332,47 @@ impl Accumulator for Total {
 
     fn size(&self) -> usize {
         size_of::<Self>()
+    }
+}
+
+/// Makes what adds up values of a type.
+type Adder = fn(&DataType) -> Box<dyn Accumulator>;
+
+/// Has an accumulator of DataFusion's collect distinct values, which are its state, and adds them up in our way.
+pub(super) fn of_distinct(values: Box<dyn Accumulator>, adder: Adder) -> Box<dyn Accumulator> {
+    Box::new(OfDistinct { values, adder })
+}
+
+#[derive(Debug)]
+struct OfDistinct {
+    values: Box<dyn Accumulator>,
+    adder: Adder,
+}
+
+impl Accumulator for OfDistinct {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        self.values.update_batch(values)
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
+        self.values.merge_batch(states)
+    }
+
+    fn state(&mut self) -> Result<Vec<ScalarValue>> {
+        self.values.state()
+    }
+
+    fn evaluate(&mut self) -> Result<ScalarValue> {
+        let Some(ScalarValue::List(values)) = self.state()?.pop() else {
+            return internal_err!("distinct values are a list");
+        };
+        let mut total = (self.adder)(&values.value_type());
+        total.update_batch(&[values.value(0)])?;
+        total.evaluate()
+    }
+
+    fn size(&self) -> usize {
+        self.values.size()
     }
 }
 

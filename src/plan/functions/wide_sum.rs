@@ -13,8 +13,6 @@ use datafusion::logical_expr::Accumulator;
 use datafusion::logical_expr::utils::format_state_name;
 
 use super::sum::overflow;
-use crate::error::Error;
-use crate::sql_type::sql_type_name;
 
 /// A state is the total so far.
 pub(super) fn state_fields(name: &str, result: &DataType) -> Vec<FieldRef> {
@@ -22,17 +20,10 @@ pub(super) fn state_fields(name: &str, result: &DataType) -> Vec<FieldRef> {
 }
 
 /// Adds up all rows, or those of a window that moves on.
-pub(super) fn one(result: &DataType, is_distinct: bool) -> Result<Box<dyn Accumulator>> {
+pub(super) fn one(result: &DataType) -> Box<dyn Accumulator> {
     match result {
-        DataType::Interval(_) if !is_distinct => {
-            Ok(Box::new(Total::<IntervalMonthDayNanoType>::new(result)))
-        }
-        DataType::Decimal256(..) if !is_distinct => {
-            Ok(Box::new(Total::<Decimal256Type>::new(result)))
-        }
-        _ => Err(Error::sql(format!("such a sum of {} is not supported", sql_type_name(result)))
-            .hint("SELECT sum(x) FROM (SELECT DISTINCT x FROM ..)")
-            .into()),
+        DataType::Interval(_) => Box::new(Total::<IntervalMonthDayNanoType>::new(result)),
+        _ => Box::new(Total::<Decimal256Type>::new(result)),
     }
 }
 

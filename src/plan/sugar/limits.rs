@@ -26,7 +26,8 @@ impl Rewriter<'_> {
             }
             body => {
                 let mut all = query.clone();
-                (all.order_by, all.limit_clause, all.fetch) = (None, None, None);
+                // Its own WITH is known by now.
+                (all.with, all.order_by, all.limit_clause, all.fetch) = (None, None, None, None);
                 match (self.columns_of_query(all), body) {
                     // It may use columns from outside; the planner knows `*` of one table.
                     (Err(_), SetExpr::Select(select)) if factors(&select.from).nth(1).is_none() => {
