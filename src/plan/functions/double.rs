@@ -115,7 +115,9 @@ impl AggregateUDFImpl for Mean {
             (true, false) => Ok(mean::one(given)),
             _ if is_ours(&args) => Ok(one(Statistic::Mean)),
             (_, true) if *given == DataType::Float64 => {
-                Ok(sum::of_distinct(self.inner.accumulator(args)?, |_| one(Statistic::Mean)))
+                Ok(sum::of_distinct(given.clone(), self.inner.accumulator(args)?, |_| {
+                    one(Statistic::Mean)
+                }))
             }
             _ => self.inner.accumulator(args),
         }

@@ -11,7 +11,7 @@ use datafusion::arrow::datatypes::{DataType, UInt64Type};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Accumulator, EmitTo, GroupsAccumulator};
 
-use super::sum::{DistinctTotal, GroupTotals, Total, for_each_value, state_type};
+use super::sum::{DistinctTotal, GroupTotals, Total, for_each_value, of_distinct, state_type};
 
 /// Whether means of a type are of this kind.
 pub(super) fn is_exact(data_type: &DataType) -> bool {
@@ -25,7 +25,7 @@ pub(super) fn one(given: &DataType) -> Box<dyn Accumulator> {
 
 /// The mean of distinct values.
 pub(super) fn distinct(given: &DataType) -> Box<dyn Accumulator> {
-    Box::new(Distinct { values: DistinctTotal::new(given.clone()), given: given.clone() })
+    of_distinct(given.clone(), Box::new(DistinctTotal::new(given.clone())), one)
 }
 
 /// The mean of the rows of each group.
@@ -94,34 +94,6 @@ impl Accumulator for One {
 
     fn size(&self) -> usize {
         size_of::<Self>()
-    }
-}
-
-#[derive(Debug)]
-struct Distinct {
-    values: DistinctTotal,
-    given: DataType,
-}
-
-impl Accumulator for Distinct {
-    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        self.values.update_batch(values)
-    }
-
-    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
-        self.values.merge_batch(states)
-    }
-
-    fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        self.values.state()
-    }
-
-    fn evaluate(&mut self) -> Result<ScalarValue> {
-        one_mean(&self.given, &self.values.total()?)
-    }
-
-    fn size(&self) -> usize {
-        self.values.size()
     }
 }
 

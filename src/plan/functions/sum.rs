@@ -95,12 +95,14 @@ impl AggregateUDFImpl for ExactSum {
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         Ok(match (args.return_field.data_type(), args.is_distinct) {
             (DataType::Float64, false) => double::one(Statistic::Sum),
-            (DataType::Float64, true) => {
-                of_distinct(self.inner.accumulator(args)?, |_| double::one(Statistic::Sum))
+            (result @ DataType::Float64, true) => {
+                of_distinct(result.clone(), self.inner.accumulator(args)?, |_| {
+                    double::one(Statistic::Sum)
+                })
             }
             (result, false) if !is_exact(result) => wide_sum::one(result),
             (result, true) if !is_exact(result) => {
-                of_distinct(self.inner.accumulator(args)?, wide_sum::one)
+                of_distinct(result.clone(), self.inner.accumulator(args)?, wide_sum::one)
             }
             (result, false) => Box::new(Total::new(result.clone())),
             (result, true) => Box::new(DistinctTotal::new(result.clone())),
@@ -338,13 +340,18 @@ impl Accumulator for Total {
 /// Makes what adds up values of a type.
 type Adder = fn(&DataType) -> Box<dyn Accumulator>;
 
-/// Has an accumulator of DataFusion's collect distinct values, which are its state, and adds them up in our way.
-pub(super) fn of_distinct(values: Box<dyn Accumulator>, adder: Adder) -> Box<dyn Accumulator> {
-    Box::new(OfDistinct { values, adder })
+/// Has one accumulator collect distinct values of a type, which are its state, and another add them up.
+pub(super) fn of_distinct(
+    given: DataType,
+    values: Box<dyn Accumulator>,
+    adder: Adder,
+) -> Box<dyn Accumulator> {
+    Box::new(OfDistinct { given, values, adder })
 }
 
 #[derive(Debug)]
 struct OfDistinct {
+    given: DataType,
     values: Box<dyn Accumulator>,
     adder: Adder,
 }
@@ -366,7 +373,7 @@ impl Accumulator for OfDistinct {
         let Some(ScalarValue::List(values)) = self.state()?.pop() else {
             return internal_err!("distinct values are a list");
         };
-        let mut total = (self.adder)(&values.value_type());
+        let mut total = (self.adder)(&self.given);
         total.update_batch(&[values.value(0)])?;
         total.evaluate()
     }
@@ -389,7 +396,7 @@ impl DistinctTotal {
         DistinctTotal { result, values: HashMap::new() }
     }
 
-    pub(super) fn total(&self) -> Result<Total> {
+    fn total(&self) -> Result<Total> {
         let mut total = Total::new(self.result.clone());
         self.values.keys().try_for_each(|value| total.add(*value))?;
         Ok(total)
