@@ -230,6 +230,8 @@ fn nothing_is_written_outside_by_a_detour() {
 fn a_root_is_overwritten_from_within() {
     let yard = Yard::new();
     let before = snapshot(&yard.path("out"));
+    // Should links ever be followed, no more than the yard may be lost.
+    fs::remove_file(yard.path("in/everything")).expect("unlinked");
     fs::write(yard.path(".in.swath-x"), "").expect("written");
     for id in ["7", "8", "7"] {
         let sql =

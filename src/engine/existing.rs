@@ -106,7 +106,7 @@ pub(super) fn check_keys(folder: &Path, keys: &[String], format: Format) -> Resu
         _ => Error::sql(format!("{shown} is partitioned by {there}"))
             .hint(format!("write PARTITION_BY ({there})")),
     };
-    Err(error.hint("OVERWRITE lays all of it out anew"))
+    Err(error.hint("OVERWRITE takes other keys, and deletes all rows that are there"))
 }
 
 /// Refuses CSV files that are read in another way than new ones are written.
