@@ -18,6 +18,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 import faults
@@ -290,6 +291,62 @@ def errors(bench):
     writes(bench, failing)
 
 
+def cancels(bench):
+    """Ctrl-C at a random moment of a write: the old state if it says "interrupted", the new one if it ends well."""
+    for name in faults.WRITES:
+        trial = faults.Trial(bench.program, bench.folder, name)
+        sql = trial.write.format(t=trial.target)
+        seconds, stopped = bench.must(sql).seconds, 0
+        for _ in range(bench.rounds // len(faults.WRITES)):
+            trial.renew()
+            process = bench.start(sql)
+            time.sleep(random.uniform(0.3, 1) * seconds)
+            process.send_signal(signal.SIGINT)
+            count, said = process.communicate()
+            stopped += "interrupted" in said
+            found = faults.state(bench.program, trial.target)
+            holds = found == (trial.new if count else trial.old) and not faults.litter(trial.target)
+            bench.judge(holds, f"{name}: exit {process.returncode}, {said!r}, {found}")
+        print(f"  {name}: {stopped} interrupted")
+
+
+def commits(bench):
+    """8 writers, some of them killed, and 4 readers of one folder: whole commits only, and none is lost."""
+    table, confirmed, numbers = bench.folder / "t", set(), iter(range(1, bench.rounds))
+    add = f"COPY (SELECT {{}} AS n, value AS k FROM range(3)) TO '{table}' (PARTITION_BY (k), APPEND)"
+    rewrite = f"COPY (FROM '{table}') TO '{table}' (PARTITION_BY (k), OVERWRITE)"
+    bench.must(add.format(0))
+
+    def write():
+        for number in numbers:
+            sql = add.format(number) if number % 20 else rewrite
+            process = subprocess.Popen(faults.command(bench.program, sql), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+            if random.random() < 0.2:
+                time.sleep(random.uniform(0, 0.2))
+                process.kill()
+            if process.wait() == 0:
+                confirmed.add(number)
+
+    def read():
+        owed = {number for number in confirmed.copy() if number % 20}
+        sql = f"SELECT n, count(*) FROM '{table}' GROUP BY n"
+        done = subprocess.run(faults.command(bench.program, sql), capture_output=True, text=True)
+        counts = dict(map(int, line.split(",")) for line in done.stdout.split()[1:])
+        holds = set(counts.values()) == {3} and owed <= counts.keys()
+        bench.judge(holds, done.stderr or f"{len(owed - counts.keys())} lost, commits of {set(counts.values())} rows")
+
+    def keep_reading():
+        while not all(writer.done() for writer in writers):
+            read()
+
+    with ThreadPoolExecutor(12) as pool:
+        writers = [pool.submit(write) for _ in range(8)]
+        for work in writers + [pool.submit(keep_reading) for _ in range(4)]:
+            work.result()
+    read()
+    print(f"  {len(confirmed)} commits confirmed, {sum(number % 20 == 0 for number in confirmed)} of them rewrites")
+
+
 def files(bench):
     """100,000 files with 64 descriptors."""
     for number in range(100_000):
@@ -316,7 +373,7 @@ def threads(bench):
         bench.judge(len(answers) == 1, f"{len(answers)} answers: {sql}")
 
 
-TRIALS = {trial.__name__: trial for trial in (memory, large, full, sizes, hostile, stops, changes, kills, errors, files, threads)}
+TRIALS = {trial.__name__: trial for trial in (memory, large, full, sizes, hostile, stops, changes, kills, errors, cancels, commits, files, threads)}
 
 
 def main():

@@ -166,9 +166,8 @@ impl Error {
 
     /// An input/output error on a file.
     pub fn io(what: &str, path: &str, error: &std::io::Error) -> Self {
-        // An error of ours may have travelled through a reader as `io::Error`.
-        if let Some(own) = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
-            return own.clone();
+        if let Some(own) = Self::within(error) {
+            return own;
         }
         let mut own = Self::data(format!("cannot {what}: {error}")).at(Place::file(path));
         // It was there when it was listed.
@@ -178,7 +177,13 @@ impl Error {
 
     /// What was to be written cannot be.
     pub(crate) fn cannot_write(path: &Path, error: &std::io::Error) -> Self {
-        Self::data(format!("cannot write {}: {error}", path.display()))
+        Self::within(error)
+            .unwrap_or_else(|| Self::data(format!("cannot write {}: {error}", path.display())))
+    }
+
+    /// An error of ours that has travelled through a reader or a writer.
+    fn within(error: &std::io::Error) -> Option<Self> {
+        error.get_ref()?.downcast_ref().cloned()
     }
 
     /// Adds the place.

@@ -28,6 +28,7 @@ mod engine;
 mod error;
 mod exec;
 mod formats;
+mod gate;
 mod notes;
 mod objects;
 mod output;

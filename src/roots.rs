@@ -1,10 +1,9 @@
 //! Roots: the folders that statements may touch, for those who run statements of others.
 //!
-//! Invariant: with roots, what is opened for reading lies in one of them at the moment of opening,
-//! also if somebody swaps a folder for a link meanwhile. Links may lead from one place in the roots to
-//! another. A path for writing is checked when its statement is planned.
+//! Invariant: with roots, what is opened, made, renamed or deleted lies in one of them at that moment, also if somebody
+//! swaps a folder for a link meanwhile. Links may lead from one place in the roots to another.
 
-use std::fs::File;
+use std::fs::{File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -33,6 +32,19 @@ struct Root {
     folder: File,
 }
 
+/// A path that leads where it did when it was made, for as long as this lives.
+#[derive(Debug)]
+pub(crate) struct Pinned {
+    path: PathBuf,
+    _folder: Option<File>,
+}
+
+impl AsRef<Path> for Pinned {
+    fn as_ref(&self) -> &Path {
+        &self.path
+    }
+}
+
 impl Roots {
     /// These folders, on disk or in object stores (`s3://bucket/folder`), and what lies in them.
     ///
@@ -47,6 +59,19 @@ impl Roots {
             }
         }
         Ok(Roots(Some(allowed.into())))
+    }
+
+    /// The folders of `--allow-dir`: without any, all.
+    pub(crate) fn of_flags(folders: &[PathBuf]) -> Result<Self> {
+        if folders.is_empty() { Ok(Roots::default()) } else { Roots::new(folders) }
+    }
+
+    /// The folders, by names that mean the same to a process that works elsewhere.
+    pub(crate) fn paths(&self) -> impl Iterator<Item = &Path> {
+        self.0.iter().flat_map(|allowed| {
+            let folders = allowed.folders.iter().map(|root| root.path.as_path());
+            folders.chain(allowed.urls.iter().map(Path::new))
+        })
     }
 
     /// Whether only some folders may be touched.
@@ -76,6 +101,14 @@ impl Roots {
         if holds { Ok(()) } else { Err(self.outside(&crate::objects::shown(url))) }
     }
 
+    /// Refuses a path or a URL outside the roots.
+    pub(crate) fn check_target(&self, target: &Path) -> Result<()> {
+        match target.to_str().filter(|text| crate::objects::is_url(text)) {
+            Some(url) => self.check_url(url),
+            None => self.check(target),
+        }
+    }
+
     /// Whether a path lies in one of the roots.
     pub fn holds(&self, path: &Path) -> bool {
         let Some(allowed) = &self.0 else { return true };
@@ -103,13 +136,32 @@ impl Roots {
             .folders
             .iter()
             .find_map(|root| Some((root, path.strip_prefix(&root.path).ok()?)));
-        let Some((root, inner)) = found else {
-            return Err(io::Error::new(
-                io::ErrorKind::PermissionDenied,
-                "it lies outside the allowed folders",
-            ));
-        };
+        let (root, inner) = found.ok_or_else(denied)?;
         root.open(inner)
+    }
+
+    /// Opens or makes a file for writing; fails as [`Roots::open`] does.
+    pub(crate) fn open_with(&self, path: &Path, options: &mut OpenOptions) -> io::Result<File> {
+        #[cfg(target_os = "linux")]
+        if self.is_confined() {
+            use std::os::unix::fs::OpenOptionsExt;
+            options.custom_flags(rustix::fs::OFlags::NOFOLLOW.bits().cast_signed());
+            return options.open(self.pin(&without_links(path).ok_or_else(denied)?)?);
+        }
+        options.open(path)
+    }
+
+    /// A path for calls that do not follow a link at its end, such as to rename; fails as [`Roots::open`] does.
+    pub(crate) fn pin(&self, path: &Path) -> io::Result<Pinned> {
+        #[cfg(target_os = "linux")]
+        if self.is_confined() {
+            use std::os::fd::AsRawFd;
+            let (folder, name) = path.parent().zip(path.file_name()).ok_or_else(denied)?;
+            let folder = self.open(&folder.join("."))?;
+            let path = Path::new("/proc/self/fd").join(folder.as_raw_fd().to_string()).join(name);
+            return Ok(Pinned { path, _folder: Some(folder) });
+        }
+        Ok(Pinned { path: path.to_path_buf(), _folder: None })
     }
 
     fn outside(&self, location: &str) -> Error {
@@ -123,6 +175,10 @@ impl Roots {
         Error::usage(format!("{location} lies outside the allowed folders"))
             .hint(format!("allowed: {}", names.join(", ")))
     }
+}
+
+fn denied() -> io::Error {
+    io::Error::new(io::ErrorKind::PermissionDenied, "it lies outside the allowed folders")
 }
 
 /// Whether a URL may lead up from where it seems to lie: no store follows `..`, but addresses of the
@@ -244,7 +300,7 @@ mod tests {
         std::thread::scope(|scope| {
             scope.spawn(swap);
             let mut opened_count = 0;
-            for _ in 0..20_000 {
+            for _ in 0..100_000 {
                 if let Ok(file) = roots.open(&inside.join("a/f")) {
                     let text = io::read_to_string(file).expect("reads");
                     assert_eq!(text, "in/a");

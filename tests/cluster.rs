@@ -359,6 +359,41 @@ fn jobs_are_run_tried_again_and_fetched_later() {
     assert!(listed.contains("1  done") && listed.contains("2  failed"), "{listed}");
 }
 
+#[test]
+fn jobs_are_confined_to_the_roots_of_the_scheduler_wherever_they_come_from() {
+    let elsewhere = tempfile::tempdir().expect("a folder");
+    std::fs::create_dir(elsewhere.path().join("testdata")).expect("made");
+    let kept = elsewhere.path().to_str().expect("a path");
+    let (_scheduler, address) = Part::start(&[
+        "scheduler",
+        "--listen",
+        "127.0.0.1:0",
+        "--jobs",
+        kept,
+        "--allow-dir",
+        "testdata",
+    ]);
+    let (_executor, _) = Part::start(&["executor", "--scheduler", &address, "--cores", "1"]);
+    let swath = |args: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
+        let output = command
+            .args(args)
+            .args(["--cluster", &address])
+            .current_dir(kept)
+            .output()
+            .expect("it runs");
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+    };
+    for (id, sql, said) in [
+        ("1", "SELECT 4700 + 11 AS n", "4711"),
+        ("2", "COPY (SELECT 1) TO 'testdata/x.csv'", "x.csv lies outside"),
+    ] {
+        swath(&["submit", sql]);
+        let found = swath(&["job", id, "--wait", "--format", "csv"]);
+        assert!(found.contains(said), "{sql}: {found}");
+    }
+}
+
 /// A key for a cluster, in a folder.
 fn new_key(folder: &Path) -> String {
     let path = folder.join("cluster.key").to_str().expect("a path").to_string();

@@ -3,7 +3,7 @@ use std::path::{Path, PathBuf};
 
 /// The rooms of the house from the ground up; a module uses only rooms below its own.
 const LAYERS: [&[&str]; 10] = [
-    &["buffers", "error", "notes", "objects", "roots", "sql_type", "store", "units"],
+    &["buffers", "error", "gate", "notes", "objects", "roots", "sql_type", "store", "units"],
     &["formats", "output"],
     &["dataset"],
     &["exec"],

@@ -423,6 +423,9 @@ fn web(page: Arc<Mutex<Arc<str>>>, knows_ranges: bool) -> SocketAddr {
                     }
                 }
                 let (status, head, body) = match range {
+                    _ if request.contains(" /in/moved.csv ") => {
+                        ("302 Found", "Location: /a%20b.csv\r\n".into(), "")
+                    }
                     _ if !request.contains(" /a%20b.csv ") => ("404 Not Found", String::new(), ""),
                     None => ("200 OK", String::new(), &text[..]),
                     Some((start, end)) => (
@@ -492,4 +495,21 @@ fn a_file_of_the_web_may_change_without_a_sign() {
 /// The variables by which a process knows the store.
 pub(crate) fn environment() -> [(String, String); 3] {
     settings(store().address).map(|(name, value)| (name.to_uppercase(), value))
+}
+
+#[test]
+fn a_confined_statement_is_not_sent_out_of_the_roots() {
+    let server = format!("http://{}", web(Arc::new(Mutex::new("n\n4711\n".into())), true));
+    put("t1/n.csv", b"n\n4711\n");
+    let moved = format!("{server}/in/moved.csv");
+    for (root, location, said) in [
+        (&server[..], &moved[..], "4711"),
+        (&format!("{server}/in"), &moved, "it has moved"),
+        ("s3://test/t[1]", "s3://test/t[1]/*.csv", "lies outside"),
+    ] {
+        let builder = with_store(Engine::builder()).roots(&[root.into()]).expect("a root");
+        let answer = builder.build().expect("an engine").query(&format!("FROM '{location}'"));
+        let found = answer.map_or_else(|error| error.to_string(), |answer| answer.to_string());
+        assert!(found.contains(said), "{root}: {found}");
+    }
 }

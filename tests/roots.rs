@@ -278,3 +278,23 @@ fn no_command_of_the_shell_leaves_the_roots() {
         assert_eq!(about(there), about(missing));
     }
 }
+
+#[test]
+fn a_folder_that_becomes_a_link_during_a_write_lets_nothing_out() {
+    // The columns of a PIVOT are computed after the target is checked, and before anything is written.
+    let early = "PIVOT (SELECT meanwhile(1) AS a, 1 AS year) ON a USING count(*)";
+    for query in [early, "SELECT meanwhile(1) AS a, 1 AS year"] {
+        for target in ["/secret.csv'", "/new/'", "' (OVERWRITE)", "/year=1' (APPEND)"] {
+            let yard = Yard::new();
+            let [deep, aside, out] = ["in/deep", "in/aside", "out"].map(|name| yard.path(name));
+            let before = snapshot(&out);
+            let engine = super::writes::with_meanwhile(yard.engine.clone(), move || {
+                fs::rename(&deep, &aside).and_then(|()| symlink(&out, &deep)).expect("swapped");
+            });
+            let sql = yard.placed(&format!("COPY ({query}) TO '$/in/deep{target}"));
+            let done = engine.query(&sql).map(drop);
+            assert!(yard.path("in/deep").is_symlink(), "{sql}: {done:?}");
+            assert_eq!(snapshot(&yard.path("out")), before, "{sql}");
+        }
+    }
+}

@@ -376,12 +376,22 @@ fn what_would_be_lost_or_changed_is_refused() {
     }
 }
 
-/// `meanwhile(v)` is `v`, and has another writer do its work when it is first called.
+/// `meanwhile(v)` is `v`, and does some work when it is first called.
+pub(crate) fn with_meanwhile(engine: Engine, work: impl Fn() + Send + Sync + 'static) -> Engine {
+    use datafusion::arrow::datatypes::DataType::Int64;
+    use datafusion::logical_expr::{ColumnarValue, Volatility, create_udf};
+    let once = std::sync::Once::new();
+    let meanwhile = std::sync::Arc::new(move |values: &[ColumnarValue]| {
+        once.call_once(&work);
+        Ok(values[0].clone())
+    });
+    let function = create_udf("meanwhile", vec![Int64], Int64, Volatility::Volatile, meanwhile);
+    engine.default_session().register_udf(function);
+    engine
+}
+
 #[test]
 fn nothing_is_lost_that_another_writer_commits_meanwhile() {
-    use datafusion::arrow::datatypes::DataType;
-    use datafusion::logical_expr::{ColumnarValue, Volatility, create_udf};
-
     let batch = "COPY (SELECT 2 AS v, 1 AS k) TO '$/t' (PARTITION_BY (k), APPEND, BATCH 'b')";
     let anew = |how: &str| {
         format!("COPY (SELECT meanwhile(v) AS v, k FROM '$/t') TO '$/t' (PARTITION_BY (k), {how})")
@@ -401,26 +411,11 @@ fn nothing_is_lost_that_another_writer_commits_meanwhile() {
         ),
     ] {
         let dir = tempfile::tempdir().expect("dir");
-        let (second, once) =
-            (second.replace('$', &dir.path().to_string_lossy()), std::sync::Once::new());
-        let meanwhile = std::sync::Arc::new(move |values: &[ColumnarValue]| {
+        let second = second.replace('$', &dir.path().to_string_lossy());
+        let engine = with_meanwhile(Engine::open().expect("an engine"), move || {
             let mut other = Command::new(env!("CARGO_BIN_EXE_swath"));
-            once.call_once(|| {
-                assert!(
-                    other.args(["--no-cache", &second]).output().expect("runs").status.success()
-                )
-            });
-            Ok(values[0].clone())
+            assert!(other.args(["--no-cache", &second]).output().expect("runs").status.success());
         });
-        let engine = Engine::open().expect("an engine");
-        let function = create_udf(
-            "meanwhile",
-            vec![DataType::Int64],
-            DataType::Int64,
-            Volatility::Volatile,
-            meanwhile,
-        );
-        engine.default_session().register_udf(function);
         outcome(&engine, "COPY (SELECT 1 AS v, 1 AS k) TO '$/t' (PARTITION_BY (k))", dir.path());
         let done = outcome(&engine, &first, dir.path());
         assert_eq!(done.contains("cannot write"), first.starts_with("CREATE"), "{done}");
@@ -434,4 +429,89 @@ fn partitions_are_sorted_by_what_is_not_written() {
     let copy = format!("COPY ({query}) TO '$' (FORMAT csv, PARTITION_BY (p))");
     let found = in_folder(&[], &format!("{copy}; INSERT INTO '$' {query}; SELECT i FROM '$'"));
     assert_eq!(found, "4 2 0 4 2 0 5 3 1 5 3 1");
+}
+
+#[test]
+fn a_write_that_is_stopped_while_it_waits_for_its_turn_is_never_published() {
+    let dir = tempfile::tempdir().expect("dir");
+    let (free, folder) = (Engine::open().expect("an engine"), dir.path());
+    outcome(
+        &free,
+        "COPY (SELECT 1 AS v, 1 AS k) TO '$/t' (PARTITION_BY (k)); INSERT INTO '$/t' VALUES (2, 1)",
+        folder,
+    );
+    for sql in [
+        "INSERT INTO '$/t' VALUES (4, 1)",
+        "INSERT INTO '$/t/k=1' VALUES (4)",
+        "COPY (SELECT 4 AS v) TO '$/t' (OVERWRITE)",
+    ] {
+        let lock = fs::File::open(folder.join("t/.swath/lock")).expect("there");
+        lock.lock().expect("held");
+        let hasty = Engine::builder().timeout(Duration::from_secs(1)).build().expect("an engine");
+        assert!(outcome(&hasty, sql, folder).contains("time limit"), "{sql}");
+        drop(lock);
+        // It waits for its threads.
+        drop(hasty);
+        assert_eq!(outcome(&free, "SELECT sum(v) FROM '$/t'", folder), "3", "{sql}");
+    }
+}
+
+/// The stop comes so late that either may win.
+#[test]
+fn a_statement_has_taken_effect_if_and_only_if_it_says_so() {
+    for (sql, table) in [
+        ("INSERT INTO '$/t' SELECT meanwhile(2)", "'$/t'"),
+        ("COPY (SELECT meanwhile(3) AS v) TO '$/t/part-00000.parquet'", "'$/t'"),
+        ("INSERT INTO t SELECT meanwhile(2)", "t"),
+        ("UPDATE t SET v = meanwhile(3)", "t"),
+        ("CREATE OR REPLACE TABLE t AS SELECT meanwhile(3) AS v", "t"),
+    ] {
+        for round in 0..12 {
+            let (dir, handle) = (tempfile::tempdir().expect("dir"), swath::Handle::default());
+            let stopping = handle.clone();
+            let engine = with_meanwhile(Engine::open().expect("an engine"), move || {
+                let stopping = stopping.clone();
+                std::thread::spawn(move || {
+                    std::thread::sleep(Duration::from_micros(round * round * 100));
+                    stopping.cancel();
+                });
+            });
+            outcome(&engine, "CREATE TABLE t AS SELECT 1 AS v; COPY t TO '$/t/'", dir.path());
+            let sql = sql.replace('$', &dir.path().to_string_lossy());
+            let answer =
+                engine.default_session().query_stream(&sql, &swath::Params::new(), &handle);
+            let done = answer
+                .and_then(swath::AnswerStream::collect_all)
+                .map(drop)
+                .map_err(|error| error.kind());
+            let sum = outcome(&engine, &format!("SELECT sum(v) FROM {table}"), dir.path());
+            assert!(
+                matches!(
+                    (done, &sum[..]),
+                    (Ok(()), "3") | (Err(swath::ErrorKind::Interrupted), "1")
+                ),
+                "{sql}: {done:?}, {sum}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_table_stays_if_what_is_to_replace_it_fails() {
+    let engine = Engine::builder().timeout(Duration::from_secs(3)).build().expect("an engine");
+    let ask = |sql: &str| outcome(&engine, sql, Path::new("testdata/sales"));
+    ask("CREATE TABLE t AS SELECT 'x' AS v; SET swath.max_scan_bytes = '1kB'");
+    for (sql, said) in [
+        ("CREATE OR REPLACE TABLE t AS SELECT 1 // value FROM range(3)", "zero"),
+        (
+            "CREATE OR REPLACE TABLE t AS SELECT sum(value % 7) FROM range(1000000000000)",
+            "time limit",
+        ),
+        ("CREATE OR REPLACE TABLE t AS FROM '$'", "is allowed"),
+        ("ALTER TABLE t ALTER v TYPE INT", "'x'"),
+    ] {
+        let found = ask(sql);
+        assert!(found.contains(said), "{sql}: {found}");
+        assert_eq!(ask("FROM t"), "x", "{sql}");
+    }
 }

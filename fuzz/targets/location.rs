@@ -22,7 +22,7 @@ fn places() -> &'static (Places, PathBuf, tempfile::TempDir) {
         let roots = Roots::new(std::slice::from_ref(&root)).expect("a folder");
         let objects = Objects::default();
         objects.set_trace(|request| panic!("a store outside the roots was asked: {request}"));
-        (Places { home: Some(root.join("b")), stdin: None, roots, objects }, root, dir)
+        (Places { home: Some(root.join("b")), stdin: None, roots, objects }.confined(), root, dir)
     })
 }
 

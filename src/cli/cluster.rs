@@ -355,10 +355,7 @@ fn serve(role: Role) -> Result<()> {
                     .transpose()?,
                 work_dir: folder.path().to_path_buf(),
                 places: Places {
-                    roots: match limits.allowed_dirs.as_slice() {
-                        [] => Roots::default(),
-                        folders => Roots::new(folders)?,
-                    },
+                    roots: Roots::of_flags(&limits.allowed_dirs)?,
                     objects: super::stores::objects(),
                     ..Places::default()
                 },

@@ -77,6 +77,7 @@ pub(super) fn run(
             session,
             params: &settings.params,
             destination: match output.filter(|_| idx == last) {
+                Some(path) if args.rows_if_any => Destination::OfScheduler(path),
                 Some(path) => Destination::File(path),
                 None if has_data && statement.gives_count() => Destination::Nowhere,
                 None => Destination::Stdout,

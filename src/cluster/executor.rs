@@ -125,6 +125,7 @@ impl ExecutionEngine for TaskEngine {
         work_dir: &str,
         config: &SessionConfig,
     ) -> Result<Arc<dyn QueryStageExecutor>> {
+        super::job_ids::check_task(&job_id, &plan)?;
         let (notes, in_flight) = (Notes::default(), InFlight::default());
         let counted = Counted::new(job_id.to_string(), Arc::clone(&self.host), notes.clone());
         let plan = scan::opened(plan, &self.host, &notes, &in_flight).map_err(told)?;

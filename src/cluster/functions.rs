@@ -7,6 +7,7 @@ use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::ScalarUDF;
 use datafusion::prelude::{SessionConfig, SessionContext};
 
+use crate::exec::limits::hide_disk;
 use crate::plan::functions;
 
 /// What a session without functions of its own has.
@@ -30,11 +31,13 @@ pub(super) fn has(function: &ScalarUDF) -> bool {
 
 /// The state of a scheduler's session.
 pub(super) fn state(config: SessionConfig) -> SessionState {
-    SessionStateBuilder::new()
+    let state = SessionStateBuilder::new()
         .with_default_features()
         .with_config(config)
         .with_scalar_functions(KNOWN.scalar_functions.values().cloned().collect())
         .with_aggregate_functions(KNOWN.aggregate_functions.values().cloned().collect())
         .with_window_functions(KNOWN.window_functions.values().cloned().collect())
-        .build()
+        .build();
+    hide_disk(state.runtime_env());
+    state
 }

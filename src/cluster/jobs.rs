@@ -100,8 +100,8 @@ pub(crate) struct JobRecord {
 pub(super) struct Terms {
     /// The address of the scheduler that keeps them.
     pub(super) scheduler: String,
-    /// The folders that they may touch; all, if there are none.
-    pub(super) allowed_dirs: Vec<PathBuf>,
+    /// The folders that they may touch.
+    pub(super) roots: Roots,
     /// What the cluster asks them for.
     pub(super) key: Key,
 }
@@ -299,12 +299,11 @@ impl Jobs {
 
     /// Runs a job once; its exit code and what it said, or None if it was cancelled.
     async fn attempt(&self, record: &JobRecord, terms: &Terms) -> Result<Option<(i32, String)>> {
-        let Terms { scheduler, allowed_dirs: allowed, key } = terms;
+        let Terms { scheduler, roots, key } = terms;
         let cannot = |error: std::io::Error| Error::data(format!("cannot run a job: {error}"));
         let program = std::env::current_exe().map_err(cannot)?;
         let Submission { sql, folder, output } = &record.submission;
-        if let Some(output) = output.as_ref().filter(|_| !allowed.is_empty()) {
-            let roots = Roots::new(allowed)?;
+        if let Some(output) = output {
             let checked = match objects::is_url(output) {
                 true => roots.check_url(output),
                 false => roots.check(&folder.join(output)),
@@ -319,7 +318,7 @@ impl Jobs {
             Some(output) => command.arg("-o").arg(output),
             None => command.arg("--rows-if-any").arg("-o").arg(self.result_path(record.id)),
         };
-        for folder in allowed {
+        for folder in roots.paths() {
             command.arg("--allow-dir").arg(folder);
         }
         if let Some(path) = key.path() {

@@ -17,6 +17,7 @@ mod distribute;
 mod executor;
 mod explain;
 mod functions;
+mod job_ids;
 mod jobs;
 mod key;
 mod operator;

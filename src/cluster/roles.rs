@@ -45,6 +45,7 @@ use crate::exec::limits::default_memory_bytes;
 use crate::exec::stage::Measured;
 use crate::notes::Record;
 use crate::plan::stage::of_metrics;
+use crate::roots::Roots;
 
 /// Where Ballista takes tasks if there is a key: it speaks no TLS there. The port must be that which others know.
 const GUARDED_HOST: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
@@ -152,10 +153,11 @@ pub async fn run_scheduler(
             .max_encoding_message_size(MESSAGE_LEN_MAX)
             .max_decoding_message_size(MESSAGE_LEN_MAX),
     );
+    let roots = Roots::of_flags(&options.allowed_dirs)?;
     started(Running { address });
     if let Some(jobs) = kept {
-        let (allowed_dirs, key) = (options.allowed_dirs, options.key.clone());
-        drop(tokio::spawn(jobs.work(Terms { scheduler: own_address, allowed_dirs, key })));
+        let key = options.key.clone();
+        drop(tokio::spawn(jobs.work(Terms { scheduler: own_address, roots, key })));
     }
     let incoming = tonic::transport::server::TcpIncoming::from(listener).with_nodelay(Some(true));
     let server = options.key.asked_by(tonic::transport::Server::builder());
@@ -360,7 +362,7 @@ pub async fn run_executor(
     let external_host = advertised(options.advertise.as_deref(), options.listen)?;
     let default_name = || format!("{external_host}:{data_port}");
     let name = options.name.unwrap_or_else(default_name);
-    let host = Arc::new(Host::new(name, options.places));
+    let host = Arc::new(Host::new(name, options.places.confined()));
     let engine = TaskEngine { host: Arc::clone(&host), inner: DefaultExecutionEngine::new() };
     // Whether a scheduler has taken it in: then the service for rows is started.
     let has_joined = Arc::new(AtomicBool::new(false));

@@ -114,6 +114,7 @@ impl FileVersion {
     }
 
     fn found_local(&self, host: &Host) -> crate::Result<SourceFile> {
+        host.places.roots.check(self.address.as_ref())?;
         let metadata = std::fs::metadata(&self.address).map_err(|error| {
             Error::data(format!("executor {} cannot see {}: {error}", host.name, self.address))
                 .at(Place::file(&self.name))

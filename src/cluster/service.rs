@@ -218,6 +218,7 @@ where
         request: Request<Action>,
     ) -> Result<Response<Self::DoActionStream>, Status> {
         if request.get_ref().r#type != ACTION {
+            super::job_ids::check_request(&request.get_ref().body)?;
             return self.inner.do_action(request).await;
         }
         let question = from_bytes(&request.get_ref().body)?;
@@ -230,6 +231,7 @@ where
         &self,
         request: Request<Ticket>,
     ) -> Result<Response<Self::DoGetStream>, Status> {
+        super::job_ids::check_request(&request.get_ref().ticket)?;
         self.inner.do_get(request).await
     }
 

@@ -20,6 +20,7 @@ use crate::engine::{Answer, AnswerKind, AnswerStream, Handle, Params, Session, S
 use crate::error::{Error, ErrorKind, Result};
 use crate::notes::{NoteKind, Notes};
 use crate::output::{Format, OutputFile, RowWriter, TableOptions};
+use crate::roots::Roots;
 
 /// How to run one statement.
 pub(crate) struct Job<'a> {
@@ -50,6 +51,8 @@ pub(crate) enum Destination<'a> {
     Screen(Screen),
     /// Into a file, whole or not at all.
     File(&'a Path),
+    /// The same for the file in which a scheduler keeps it, which lies outside the roots.
+    OfScheduler(&'a Path),
     /// Into a file, behind what is there.
     Behind(&'a Path),
     /// To a program that is started for it.
@@ -119,10 +122,8 @@ impl Job<'_> {
         if let Some(path) = self.stage_page {
             match handle.stages() {
                 Some(stages) => {
-                    self.session.check_target(path)?;
                     let page = stage_page(&statement.to_string(), &stages);
-                    std::fs::write(path, page)
-                        .map_err(|error| Error::cannot_write(path, &error))?;
+                    self.session.output(path)?.publish_bytes(page.as_bytes())?;
                 }
                 // What it did is done.
                 None => {
@@ -145,7 +146,10 @@ impl Job<'_> {
         let is_shown = match self.destination {
             Destination::Stdout => io::stdout().is_terminal(),
             Destination::Screen(_) => true,
-            Destination::Nowhere | Destination::File(_) | Destination::Behind(_) => false,
+            Destination::Nowhere
+            | Destination::File(_)
+            | Destination::OfScheduler(_)
+            | Destination::Behind(_) => false,
             Destination::Command(_) | Destination::Pipe(_) => false,
         };
         // Rows and bar do not mix.
@@ -160,7 +164,7 @@ impl Job<'_> {
             }
             AnswerKind::Text => {
                 let answer = answer.collect_all()?;
-                if let Destination::File(path) = self.destination {
+                if let Destination::File(path) | Destination::OfScheduler(path) = self.destination {
                     self.text_to_file(&answer, path)?;
                     return Ok(Ran {
                         has_answer: true,
@@ -180,7 +184,9 @@ impl Job<'_> {
                     kept.borrow_mut().start(answer.schema());
                 }
                 match self.destination {
-                    Destination::File(path) => timed(self.to_file(answer, path)?),
+                    Destination::File(path) | Destination::OfScheduler(path) => {
+                        timed(self.to_file(answer, path)?)
+                    }
                     Destination::Behind(path) => timed(self.behind(answer, path)?),
                     Destination::Screen(screen) if self.format.is_none() => {
                         self.to_screen(answer, screen, timed)?
@@ -215,9 +221,10 @@ impl Job<'_> {
                 Ok(result)
             }
             Destination::Nowhere => work(Box::new(io::sink())),
-            Destination::Stdout | Destination::File(_) | Destination::Behind(_) => {
-                work(Box::new(io::stdout()))
-            }
+            Destination::Stdout
+            | Destination::File(_)
+            | Destination::OfScheduler(_)
+            | Destination::Behind(_) => work(Box::new(io::stdout())),
         }
     }
 
@@ -250,6 +257,15 @@ impl Job<'_> {
         self.write_rows(writer.map_err(failed_write)?, answer, format)
     }
 
+    fn output(&self, path: &Path) -> Result<OutputFile> {
+        match self.destination {
+            Destination::OfScheduler(_) => {
+                OutputFile::create(path, self.session.objects(), &Roots::default())
+            }
+            _ => self.session.output(path),
+        }
+    }
+
     /// How a table looks that nobody sees on this terminal.
     fn whole_table(&self) -> TableOptions {
         TableOptions { color: false, ..self.table.whole() }
@@ -257,7 +273,6 @@ impl Job<'_> {
 
     /// Writes a text as it is, if that is what a file of this kind holds; else its lines as rows.
     fn text_to_file(&self, answer: &Answer, path: &Path) -> Result<()> {
-        self.session.check_target(path)?;
         let text = answer.to_string();
         let format = self.format.map_or_else(|| Format::of_path(path), Ok)?;
         let is_whole = match format {
@@ -265,7 +280,7 @@ impl Job<'_> {
             Format::Json => text.starts_with('{'),
             _ => false,
         };
-        let file = OutputFile::create(path, self.session.objects())?;
+        let file = self.output(path)?;
         let mut out = file.handle();
         let written = match is_whole {
             true => out.write_all(text.as_bytes()),
@@ -280,7 +295,6 @@ impl Job<'_> {
     }
 
     fn to_file(&self, answer: AnswerStream, path: &Path) -> Result<u64, Failure> {
-        self.session.check_target(path)?;
         if self.format.is_none()
             && let Some(picture) = chart::Picture::of_path(path)
         {
@@ -290,7 +304,7 @@ impl Job<'_> {
             Some(format) => format,
             None => Format::of_path(path)?,
         };
-        let file = OutputFile::create(path, self.session.objects())?;
+        let file = self.output(path)?;
         let schema = std::sync::Arc::clone(answer.schema());
         let table = self.whole_table();
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
@@ -343,8 +357,7 @@ impl Job<'_> {
             _ => return self.to_file(answer, path),
         };
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
-        self.session.check_target(path)?;
-        let file = OutputFile::behind(path)?;
+        let file = OutputFile::behind(path, self.session.roots())?;
         let schema = std::sync::Arc::clone(answer.schema());
         let out = Box::new(io::BufWriter::new(file.handle()));
         let writer = format.writer(out, &schema, &self.whole_table(), true).map_err(fail)?;
@@ -360,7 +373,7 @@ impl Job<'_> {
             answer.batches().iter().for_each(|batch| kept.borrow_mut().push(batch));
         }
         let chart = Chart::of(answer.schema(), answer.batches(), &Request::default())?;
-        chart.write(picture, path, self.session.objects())?;
+        chart.write(picture, self.session.output(path)?)?;
         Ok(answer.row_count() as u64)
     }
 

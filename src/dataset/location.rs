@@ -146,6 +146,14 @@ pub struct Places {
     pub objects: Objects,
 }
 
+impl Places {
+    /// The same, with stores that know the roots.
+    #[must_use]
+    pub fn confined(self) -> Self {
+        Places { objects: self.objects.within(&self.roots), ..self }
+    }
+}
+
 /// Lists the files of one or more locations.
 ///
 /// # Errors

@@ -62,7 +62,8 @@ impl fmt::Debug for Handle {
 }
 
 impl Handle {
-    /// Asks the statement to stop; its stream then ends with an error.
+    /// Asks the statement to stop; its stream then ends with an error, and it has changed nothing. A write that is
+    /// being published already ends as if nobody had asked.
     pub fn cancel(&self) {
         self.0.stop.send_replace(true);
     }

@@ -1,4 +1,4 @@
-//! DELETE and UPDATE of tables in memory: what [`crate::plan::change`] asks for, put in the place of the rows.
+//! Changes of tables in memory: new rows are all computed before they take the place of any.
 
 use std::sync::Arc;
 
@@ -7,16 +7,18 @@ use datafusion::arrow::compute::{concat_batches, filter_record_batch, interleave
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt64Type};
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::{Column, TableReference};
+use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::error::DataFusionError;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableSource, cast};
 use tokio::sync::RwLockWriteGuard;
 
 use super::answer::AnswerKind;
 use super::planning::Planned;
-use super::running::Attempt;
+use super::running::{Attempt, relabel};
 use super::session::Session;
 use crate::error::{Error, Result, nearest};
 use crate::plan::change::{Altered, Change};
+use crate::units::unique_names;
 
 impl Session {
     /// Runs the query of a change, and gives the table its new rows once all of them are there.
@@ -56,6 +58,7 @@ impl Session {
             let message = format!("{} was changed by another statement meanwhile", change.table);
             return Err(Error::data(message).hint("nothing of this one was done: run it again"));
         }
+        attempt.stop.gate.pass()?;
         if let Some(first) = partitions.first_mut().filter(|_| changed_count > 0) {
             **first = changed(&before, &changes, change.assigned.as_ref().map(|_| &assigned[..]))?;
         }
@@ -83,30 +86,6 @@ impl Session {
         Ok(())
     }
 
-    /// Lets a table take NULL in all columns: that the rows it was made of have none is no rule for others.
-    pub(super) async fn take_nulls(&self, name: &TableReference) -> Result<()> {
-        let context = &self.shared.context;
-        let provider = context.table_provider(name.clone()).await?;
-        let Some(table) = provider.downcast_ref::<MemTable>() else { return Ok(()) };
-        let fields: Vec<Field> = table
-            .schema()
-            .fields()
-            .iter()
-            .map(|field| field.as_ref().clone().with_nullable(true))
-            .collect();
-        let schema = Arc::new(Schema::new(fields));
-        let mut partitions = Vec::with_capacity(table.batches.len());
-        for partition in &table.batches {
-            let batches = partition.read().await;
-            let loose = batches.iter().map(|batch| batch.clone().with_schema(Arc::clone(&schema)));
-            partitions.push(loose.collect::<Result<Vec<_>, _>>().map_err(DataFusionError::from)?);
-        }
-        let table = MemTable::try_new(schema, partitions)?;
-        context.deregister_table(name.clone())?;
-        context.register_table(name.clone(), Arc::new(table))?;
-        Ok(())
-    }
-
     /// Checks that a table can be made anew without what it says of rows to come.
     pub(super) async fn check_altered(&self, altered: &Altered) -> Result<()> {
         let name = &altered.table;
@@ -130,6 +109,27 @@ impl Session {
         }
         Ok(())
     }
+}
+
+/// Whether a table is one of the session's own.
+pub(super) fn is_in_memory(table: &Arc<dyn TableSource>) -> bool {
+    source_as_provider(table).is_ok_and(|table| table.downcast_ref::<MemTable>().is_some())
+}
+
+/// A plan that gives these partitions, with columns as a table has them: those of a join are `id` and `id_1`, and that
+/// they have no NULL is no rule for rows to come.
+pub(super) fn scan_of(schema: &Schema, partitions: &[Vec<RecordBatch>]) -> Result<LogicalPlan> {
+    let names = unique_names(schema.fields().iter().map(|field| field.name().clone()));
+    let fields = schema.fields().iter().zip(names);
+    let fields =
+        fields.map(|(field, name)| field.as_ref().clone().with_name(name).with_nullable(true));
+    let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
+    let relabelled =
+        |batches: &Vec<_>| batches.iter().map(|batch| relabel(batch, &schema)).collect();
+    let mut partitions: Vec<_> = partitions.iter().map(relabelled).collect::<Result<_>>()?;
+    partitions.resize(partitions.len().max(1), Vec::new());
+    let table = provider_as_source(Arc::new(MemTable::try_new(schema, partitions)?));
+    Ok(LogicalPlanBuilder::scan("rows", table, None)?.build()?)
 }
 
 /// All rows of a table, which nothing else reads or changes meanwhile.

@@ -25,8 +25,8 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::answer::Handle;
-use super::running::interrupted;
 use crate::error::{Error, ErrorKind, Result};
+use crate::gate::interrupted;
 use crate::units::show_seconds;
 
 /// How long planning may take unless the session says otherwise; debug builds are slower.
@@ -159,44 +159,34 @@ impl Clock {
             ))
     }
 
-    /// Waits until planning has taken too long, or does not stop although it was asked to.
+    /// Waits until planning has taken too long.
     pub(super) async fn given_up(&self) -> Error {
         let mut hand = self.0.hand.subscribe();
-        let too_late = async {
-            loop {
-                let seen = *hand.borrow_and_update();
-                let Hand::Since(start) = seen else {
-                    // This clock holds the sender: it is never closed.
-                    let _ = hand.changed().await;
-                    continue;
-                };
-                let left = start.left(self.0.limit);
-                if !left.is_zero() {
-                    tokio::select! {
-                        () = tokio::time::sleep(left) => {}
-                        _ = hand.changed() => {}
-                    }
-                    continue;
+        loop {
+            let seen = *hand.borrow_and_update();
+            let Hand::Since(start) = seen else {
+                // This clock holds the sender: it is never closed.
+                let _ = hand.changed().await;
+                continue;
+            };
+            let left = start.left(self.0.limit);
+            if !left.is_zero() {
+                tokio::select! {
+                    () = tokio::time::sleep(left) => {}
+                    _ = hand.changed() => {}
                 }
-                let is_late = self.0.hand.send_if_modified(|hand| {
-                    let is_late = *hand == seen;
-                    if is_late {
-                        *hand = Hand::GivenUp;
-                    }
-                    is_late
-                });
-                if is_late {
-                    return;
-                }
+                continue;
             }
-        };
-        let no_more_wanted = async {
-            self.0.cancel.cancelled().await;
-            tokio::time::sleep(GRACE).await;
-        };
-        tokio::select! {
-            () = too_late => self.overdue(),
-            () = no_more_wanted => interrupted(),
+            let is_late = self.0.hand.send_if_modified(|hand| {
+                let is_late = *hand == seen;
+                if is_late {
+                    *hand = Hand::GivenUp;
+                }
+                is_late
+            });
+            if is_late {
+                return self.overdue();
+            }
         }
     }
 

@@ -17,10 +17,12 @@ use futures::{Stream, StreamExt, TryStreamExt};
 use tokio::sync::mpsc;
 
 use super::existing::{self, FolderColumn, are_reordered, cast_to};
+use super::running::Attempt;
 use crate::dataset::Dataset;
 use crate::dataset::location::Places;
 use crate::error::{Error, ErrorKind, Place, Result};
 use crate::formats::Format as FileFormat;
+use crate::gate::{Gate, interrupted};
 use crate::notes::{NoteKind, Notes};
 use crate::objects::{self, Objects};
 use crate::output::commit::{IfExists, Version};
@@ -63,8 +65,7 @@ pub(super) struct Target {
     returns_stats: bool,
     /// Whether one file may take the place of another.
     may_replace: bool,
-    /// Where it lies, if its path is a URL.
-    objects: Objects,
+    places: Places,
 }
 
 /// How rows go into a folder.
@@ -105,13 +106,11 @@ impl Target {
         let is_object = objects::is_url(&copy.target);
         if is_object {
             Objects::check_writable(&copy.target)?;
-            places.roots.check_url(&copy.target)?;
-        } else {
-            places.roots.check(&path)?;
         }
+        places.roots.check_target(&path)?;
         let mut format = copy.stored_as.clone();
         let mut file = FileOptions::default();
-        let mut options = FolderOptions { roots: places.roots.clone(), ..FolderOptions::default() };
+        let mut options = FolderOptions::default();
         let (mut returns_stats, mut ways) = (false, Vec::new());
         let mut is_folder =
             !copy.partitioned_by.is_empty() || copy.target.ends_with('/') || path.is_dir();
@@ -223,9 +222,9 @@ impl Target {
                 .hint("or write the folder to this machine, and copy it from there"));
         }
         let folder = is_folder.then_some(Folder { options, keys, columns: None });
-        let objects = places.objects.clone();
+        let places = places.clone();
         let mut target =
-            Target { path, format, file, folder, returns_stats, may_replace: true, objects };
+            Target { path, format, file, folder, returns_stats, may_replace: true, places };
         target.check_free(is_folder || !is_new)?;
         Ok((target, query))
     }
@@ -260,14 +259,10 @@ impl Target {
         let is_tsv = format == Format::Csv && existing::format(&path) == Some(Format::Tsv);
         let format = if is_tsv { Format::Tsv } else { format };
         let (columns, keys) = existing::columns(&path, dataset);
-        let options = FolderOptions {
-            if_exists: IfExists::Append,
-            roots: places.roots.clone(),
-            ..FolderOptions::default()
-        };
+        let options = FolderOptions { if_exists: IfExists::Append, ..FolderOptions::default() };
         let folder = Some(Folder { options, keys, columns: Some(columns) });
-        let objects = Objects::default();
-        Ok(Target { path, format, file, folder, returns_stats: false, may_replace: true, objects })
+        let places = places.clone();
+        Ok(Target { path, format, file, folder, returns_stats: false, may_replace: true, places })
     }
 
     /// Tells what the rows are made from: only if that is the folder itself must it stay as it is until they are in.
@@ -345,9 +340,10 @@ impl Target {
     pub(super) async fn write(
         self,
         schema: SchemaRef,
-        notes: &Notes,
+        attempt: &Attempt,
         batches: impl Stream<Item = Result<RecordBatch>> + Unpin,
     ) -> Result<RecordBatch> {
+        let (notes, gate) = (&attempt.notes, attempt.stop.gate.clone());
         let returns_stats = self.returns_stats;
         let batch = self.folder.as_ref().and_then(|folder| folder.options.batch.clone());
         let format = self.format;
@@ -356,7 +352,7 @@ impl Target {
                 notes.add(NoteKind::Lost, loss);
             }
         });
-        let writer = blocking(move || Writer::begin(&self, &schema)).await?;
+        let writer = blocking(move || Writer::begin(&self, &schema, gate)).await?;
         let written = match writer {
             Some(writer) => fill(writer, batches).await?,
             None => None,
@@ -446,28 +442,30 @@ fn died(error: tokio::task::JoinError) -> Error {
 
 /// Writes rows, and publishes them if they came to their end.
 enum Writer {
-    File { file: OutputFile, format: Format, rows: Box<dyn crate::output::RowWriter> },
+    File { file: OutputFile, format: Format, rows: Box<dyn crate::output::RowWriter>, gate: Gate },
     Folder(Box<FolderWriter>),
 }
 
 impl Writer {
     /// None if this batch is in already.
-    fn begin(target: &Target, schema: &SchemaRef) -> Result<Option<Self>> {
-        let format = target.format;
+    fn begin(target: &Target, schema: &SchemaRef, gate: Gate) -> Result<Option<Self>> {
+        let (format, roots) = (target.format, target.places.roots.clone());
         if let Some(folder) = &target.folder {
             let names: Vec<String> =
                 schema.fields().iter().map(|field| field.name().clone()).collect();
             let keys = positions(&folder.keys, &names)?;
-            let (file, options) = (target.file.clone(), folder.options.clone());
+            let (file, options) =
+                (target.file.clone(), FolderOptions { roots, gate, ..folder.options.clone() });
             let schema = Arc::clone(schema);
             let writer = FolderWriter::begin(&target.path, format, file, options, schema, keys)?;
             return Ok(writer.map(|writer| Writer::Folder(Box::new(writer))));
         }
-        let file = OutputFile::create(&target.path, &target.objects)?.replacing(target.may_replace);
+        let file = OutputFile::create(&target.path, &target.places.objects, &roots)?
+            .replacing(target.may_replace);
         let fail = |error: io::Error| Error::cannot_write(&target.path, &error);
         let rows =
             format.file_writer(Box::new(file.handle()), schema, &target.file).map_err(fail)?;
-        Ok(Some(Writer::File { file, format, rows }))
+        Ok(Some(Writer::File { file, format, rows, gate }))
     }
 
     fn write_all(mut self, mut parts: mpsc::Receiver<Part>) -> Result<Option<Vec<Written>>> {
@@ -485,16 +483,16 @@ impl Writer {
                     }
                 }
                 Some(Part::End) => break,
-                None => return Err(Error::new(ErrorKind::Interrupted, "interrupted")),
+                None => return Err(interrupted()),
             }
         }
         match self {
             Writer::Folder(folder) => folder.finish(),
-            Writer::File { file, format, rows } => {
+            Writer::File { file, format, rows, gate } => {
                 rows.finish().map_err(|error| Error::cannot_write(file.target(), &error))?;
                 let len_bytes = file.check(format, row_count)?;
                 let path = file.target().display().to_string();
-                file.publish()?;
+                file.publish_through(&gate)?;
                 let partition = String::new();
                 Ok(Some(vec![Written { path, row_count, len_bytes, partition }]))
             }

@@ -254,8 +254,8 @@ impl EngineBuilder {
 
     /// Confines statements to folders and what lies in them: locations, COPY, INSERT and table
     /// functions that lead out of them are errors, also by links and `..`. What the program itself
-    /// keeps (spilling, `cache_dir`) is not confined. A root may be a URL, `s3://bucket/folder`; of
-    /// the web's servers, those are followed where they send to.
+    /// keeps (spilling, `cache_dir`) is not confined. A root may be a URL, `s3://bucket/folder`;
+    /// a web server's redirects must stay within the roots too.
     ///
     /// # Errors
     /// When one is no folder, or the system cannot confine.
@@ -303,7 +303,8 @@ impl EngineBuilder {
     ///
     /// # Errors
     /// When threads cannot be started or the folder for spilling cannot be used.
-    pub fn build(self) -> Result<Engine> {
+    pub fn build(mut self) -> Result<Engine> {
+        self.places = self.places.confined();
         let Limited { environment, column_cache, spill_folder } =
             crate::exec::limits::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
         let workers = Workers::new(self.thread_count())?;

@@ -20,6 +20,7 @@ mod remote;
 mod running;
 mod session;
 mod settings;
+mod stop;
 mod watch;
 mod workers;
 

@@ -17,24 +17,22 @@ use datafusion::error::DataFusionError;
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::execution::memory_pool::MemoryPool;
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
-use datafusion::logical_expr::{
-    DdlStatement, Expr as LogicalExpr, LogicalPlan, LogicalPlanBuilder,
-    Statement as LogicalStatement,
-};
-use datafusion::physical_plan::{ExecutionPlan, execute_stream};
+use datafusion::logical_expr::{DdlStatement, LogicalPlan, Statement as LogicalStatement};
+use datafusion::physical_plan::{ExecutionPlan, collect_partitioned, execute_stream};
 use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{
     Expr, ObjectName, ObjectType, Query, Statement as SqlStatement,
 };
+use futures::StreamExt;
 use futures::future::BoxFuture;
-use futures::{StreamExt, TryStreamExt};
 
 use super::answer::{Answer, AnswerKind};
+use super::change::{is_in_memory, scan_of};
 use super::copy::Target;
 use super::in_order::comes_in_order;
 use super::params::{self, Params};
-use super::running::{Attempt, bounded};
+use super::running::Attempt;
 use super::session::{Session, Statement, reads_stdin, source_key};
 use super::settings::{self, Settings};
 use crate::dataset::schema::Misfits;
@@ -59,7 +57,6 @@ use crate::plan::rules::frugal::{frugal, whole_sorts};
 use crate::plan::rules::ties::{self, Ties};
 use crate::plan::rules::window_texts::{self, Windows};
 use crate::plan::sugar::Lookups;
-use crate::units::unique_names;
 
 /// Statements within each other, at most.
 const ANSWERS_MAX: usize = 16;
@@ -152,6 +149,7 @@ impl Session {
         if let Some(done) = self.view_statement(&parsed)? {
             self.check_view(&parsed, attempt).await?;
             clock.check()?;
+            attempt.stop.gate.pass()?;
             done();
             return Ok(nothing());
         }
@@ -198,7 +196,7 @@ impl Session {
             let (analyze, view) = (explain.options.analyze, statement.view);
             return self.explain(inner, analyze, view, written, attempt).await;
         }
-        let is_made_of_rows = matches!(plan::names::sql_of_mut(&mut parsed),
+        let has_query = matches!(plan::names::sql_of_mut(&mut parsed),
             Some(SqlStatement::CreateTable(table)) if table.query.is_some());
         let state = self.shared.context.state();
         let logical = logical_plan(&state, parsed).await?;
@@ -210,9 +208,9 @@ impl Session {
         }
         check_setting(&logical)?;
         if !is_query(&logical) {
+            let logical = self.with_rows_computed(logical, has_query, counts_rows, attempt).await?;
             drop(running);
-            clock.check()?;
-            return self.done(logical, is_made_of_rows, attempt.ties).await;
+            return self.done(logical, attempt).await;
         }
         if let Some(change) = &change {
             drop(running);
@@ -223,18 +221,7 @@ impl Session {
             Some(target) => target.shaped(logical, &into, headers.as_deref(), &attempt.notes)?,
             None => logical,
         };
-        // One task reads files in their order.
-        let in_order = counts_rows || comes_in_order(&logical, attempt.ties);
-        let state = match state.config().target_partitions() {
-            _ if in_order => with_tasks(state, 1),
-            // DataFusion merges only what it has cut into partitions.
-            1 if attempt.sorts_joins => with_tasks(state, 2),
-            _ => state,
-        };
-        let mut physical = self.physical(state, &logical, attempt).await?;
-        if !attempt.remote.is_set() {
-            physical = if in_order { in_turn(physical)? } else { first_rows(physical)? };
-        }
+        let physical = self.runnable(&logical, counts_rows, attempt).await?;
         // Columns that were made for a folder have its names.
         let headers = headers.filter(|_| !target.as_ref().is_some_and(Target::has_columns));
         let schema = with_headers(&physical.schema(), headers);
@@ -299,47 +286,70 @@ impl Session {
     }
 
     /// Does what is no query: tables of the session, their rows, settings.
-    async fn done(
+    async fn done(&self, logical: LogicalPlan, attempt: &Attempt) -> Result<Planned> {
+        attempt.clock.check()?;
+        if matches!(&logical, LogicalPlan::Dml(change) if !is_in_memory(&change.target)) {
+            // The table of a program takes rows as they come.
+            return Ok(rows_or_nothing(self.runnable(&logical, false, attempt).await?));
+        }
+        attempt.stop.gate.pass()?;
+        let (state, logical) =
+            self.shared.context.execute_logical_plan(logical).await?.into_parts();
+        Ok(rows_or_nothing(with_tasks(state, 1).create_physical_plan(&logical).await?))
+    }
+
+    /// Runs the query of a CREATE TABLE or INSERT as any other, and puts its rows in its place. DataFusion would drop
+    /// the old table first, and knows neither our plans nor our limits.
+    async fn with_rows_computed(
         &self,
         mut logical: LogicalPlan,
-        is_made_of_rows: bool,
-        ties: Ties,
-    ) -> Result<Planned> {
-        let (mut made, mut in_order) = (None, false);
-        let mut settle = |rows: &mut Arc<LogicalPlan>| -> Result<()> {
-            *rows = Arc::new(ties::broken(rows.as_ref().clone(), ties)?);
-            // Of a table, the order shows later.
-            in_order = ties == Ties::All || comes_in_order(rows, ties);
-            Ok(())
-        };
-        match &mut logical {
-            LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(table)) => {
-                settle(&mut table.input)?;
-                if is_made_of_rows {
-                    // One that is there stays as it is.
-                    let stays = table.if_not_exists
-                        && self.shared.context.table_exist(table.name.clone())?;
-                    made = (!stays).then(|| table.name.clone());
-                    table.input = Arc::new(with_unique_names(&table.input)?);
-                }
+        has_query: bool,
+        counts_rows: bool,
+        attempt: &Attempt,
+    ) -> Result<LogicalPlan> {
+        let is_insertion = matches!(logical, LogicalPlan::Dml(_));
+        let rows = match &mut logical {
+            LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(table))
+                if has_query
+                    && (table.or_replace
+                        || !self.shared.context.table_exist(table.name.clone())?) =>
+            {
+                &mut table.input
             }
-            LogicalPlan::Dml(insertion) => settle(&mut insertion.input)?,
-            _ => {}
-        }
-        let context = match in_order {
-            true => SessionContext::new_with_state(with_tasks(self.shared.context.state(), 1)),
-            false => self.shared.context.clone(),
+            LogicalPlan::Dml(insertion) if is_in_memory(&insertion.target) => &mut insertion.input,
+            _ => return Ok(logical),
         };
-        let frame = context.execute_logical_plan(logical).await?;
-        if let Some(name) = made {
-            self.take_nulls(&name).await?;
+        let query = ties::broken(rows.as_ref().clone(), attempt.ties)?;
+        // Of a table, the order shows later.
+        let physical =
+            self.runnable(&query, counts_rows || attempt.ties == Ties::All, attempt).await?;
+        let (schema, parts) = (physical.schema(), self.collected(physical, attempt).await?);
+        *rows =
+            Arc::new(scan_of(&schema, &if is_insertion { vec![parts.concat()] } else { parts })?);
+        Ok(logical)
+    }
+
+    /// What runs for a query, with as many tasks as the order of its rows allows.
+    async fn runnable(
+        &self,
+        logical: &LogicalPlan,
+        keeps_order: bool,
+        attempt: &Attempt,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let state = self.shared.context.state();
+        // One task reads files in their order.
+        let in_order = keeps_order || comes_in_order(logical, attempt.ties);
+        let state = match state.config().target_partitions() {
+            _ if in_order => with_tasks(state, 1),
+            // DataFusion merges only what it has cut into partitions.
+            1 if attempt.sorts_joins => with_tasks(state, 2),
+            _ => state,
+        };
+        let mut physical = self.physical(state, logical, attempt).await?;
+        if !attempt.remote.is_set() {
+            physical = if in_order { in_turn(physical)? } else { first_rows(physical)? };
         }
-        let (state, logical) = frame.into_parts();
-        let mut physical = state.create_physical_plan(&logical).await?;
-        if in_order {
-            physical = in_turn(physical)?;
-        }
-        Ok(rows_or_nothing(physical))
+        Ok(physical)
     }
 
     /// Keeps or forgets a prepared statement, or gives the one to run.
@@ -473,16 +483,20 @@ impl Session {
         attempt: &Attempt,
     ) -> Result<Vec<RecordBatch>> {
         let physical = self.physical(state, logical, attempt).await?;
-        self.check_scan(&physical)?;
+        Ok(self.collected(physical, attempt).await?.concat())
+    }
+
+    /// Runs a plan while its statement is planned; the batches of each of its partitions.
+    async fn collected(
+        &self,
+        physical: Arc<dyn ExecutionPlan>,
+        attempt: &Attempt,
+    ) -> Result<Vec<Vec<RecordBatch>>> {
         // It is no part of planning, and may take long.
         let _paused = attempt.clock.pause();
-        let work = async {
-            let physical =
-                attempt.remote.placed(physical, &attempt.notes, &Elsewhere::default()).await?;
-            let batches = execute_stream(physical, self.shared.context.task_ctx())?;
-            Ok(batches.try_collect().await?)
-        };
-        bounded(work, &attempt.cancel, attempt.deadline).await
+        let placed = self.placed(physical, attempt).await?;
+        let batches = collect_partitioned(placed, self.shared.context.task_ctx());
+        attempt.stop.bounded(async { Ok(batches.await?) }).await
     }
 
     /// The answer of a statement that stands within another one.
@@ -500,7 +514,7 @@ impl Session {
             let _paused = attempt.clock.pause();
             let nothing = || Error::sql(format!("{sql} is no statement"));
             let statement = self.parse(sql)?.pop().ok_or_else(nothing)?;
-            let started = inner.start(statement, params.clone(), attempt.cancel.clone()).await;
+            let started = inner.start(statement, params.clone(), attempt.stop.handle.clone()).await;
             let answer = match started {
                 Ok(answer) => answer.collect_async().await,
                 Err(error) => Err(error),
@@ -1189,17 +1203,6 @@ fn nothing() -> Planned {
         ready: Vec::new(),
         target: None,
     }
-}
-
-/// The columns of `SELECT * FROM a JOIN b` as a table can have them: `id` and `id_1`.
-fn with_unique_names(plan: &LogicalPlan) -> Result<LogicalPlan> {
-    let names = unique_names(plan.schema().fields().iter().map(|field| field.name().clone()));
-    let columns = plan.schema().columns().into_iter().zip(names);
-    let columns = columns.map(|(column, name)| match column.name == name {
-        true => LogicalExpr::Column(column),
-        false => LogicalExpr::Column(column).alias(name),
-    });
-    Ok(LogicalPlanBuilder::from(plan.clone()).project(columns)?.build()?)
 }
 
 fn rows_or_nothing(physical: Arc<dyn ExecutionPlan>) -> Planned {

@@ -8,12 +8,12 @@ use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
 use datafusion::arrow::datatypes::SchemaRef;
 use futures::{FutureExt, StreamExt};
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::Instant;
 
 use super::answer::{Handle, Message};
 use super::clock::{self, Clock};
 use super::engine::{EngineBuilder, Inner};
 use super::remote::Remote;
+use super::stop::Stop;
 use crate::dataset::seen::FileSelection;
 use crate::error::{Error, ErrorKind, Place, Result};
 use crate::exec::limits::held_bytes;
@@ -30,8 +30,7 @@ type Batches = futures::stream::BoxStream<'static, Result<RecordBatch>>;
 #[derive(Debug, Clone)]
 pub(super) struct Attempt {
     pub(super) notes: Notes,
-    pub(super) cancel: Handle,
-    pub(super) deadline: Option<Instant>,
+    pub(super) stop: Stop,
     pub(super) sources: Vec<Source>,
     pub(super) in_flight: InFlight,
     /// Which files of large locations are looked at.
@@ -57,8 +56,7 @@ impl Default for Attempt {
     fn default() -> Self {
         Attempt {
             notes: Notes::default(),
-            cancel: Handle::default(),
-            deadline: None,
+            stop: Stop::default(),
             sources: Vec::new(),
             in_flight: InFlight::default(),
             seen: FileSelection::default(),
@@ -109,7 +107,7 @@ pub(super) async fn pump(
         }
         Ok(())
     };
-    let message = match guarded(bounded(rest, &attempt.cancel, attempt.deadline)).await {
+    let message = match guarded(attempt.stop.bounded(rest)).await {
         Ok(Ok(())) => Message::End,
         Ok(Err(error)) | Err(error) => Message::Failed(attempt.located(error, &engine).await),
     };
@@ -128,53 +126,6 @@ pub(super) async fn guarded<T>(work: impl Future<Output = T>) -> Result<T> {
         Error::new(ErrorKind::Internal, format!("the statement could not be finished: {text}"))
             .hint("this is a mistake in swath or DataFusion: please report it")
     })
-}
-
-/// The error of a statement that the user has stopped.
-pub(super) fn interrupted() -> Error {
-    Error::new(ErrorKind::Interrupted, "interrupted")
-}
-
-/// Runs work until it ends, the user stops it, or its time is up.
-pub(super) async fn bounded<T>(
-    work: impl Future<Output = Result<T>>,
-    cancel: &Handle,
-    deadline: Option<Instant>,
-) -> Result<T> {
-    tokio::select! {
-        biased;
-        error = stopped(cancel, deadline) => Err(error),
-        result = work => result,
-    }
-}
-
-/// Waits until the user stops a statement, or its time is up.
-async fn stopped(cancel: &Handle, deadline: Option<Instant>) -> Error {
-    let time_is_up = async {
-        match deadline {
-            Some(deadline) => tokio::time::sleep_until(deadline).await,
-            None => std::future::pending().await,
-        }
-    };
-    tokio::select! {
-        biased;
-        () = cancel.cancelled() => interrupted(),
-        () = time_is_up => Error::new(ErrorKind::Limit, "the time limit is reached")
-            .hint("give it more with --timeout 5m"),
-    }
-}
-
-/// Asks a statement to stop, and gives it time to delete what it has on disk.
-pub(super) async fn stop(statement: &Handle) {
-    statement.cancel();
-    tokio::time::sleep(clock::GRACE).await;
-}
-
-/// Waits until a statement was asked to stop and has not: it computes on one batch, and looks at no clock.
-pub(super) async fn does_not_stop(cancel: &Handle, deadline: Option<Instant>) -> Error {
-    let error = stopped(cancel, deadline).await;
-    tokio::time::sleep(clock::GRACE).await;
-    error
 }
 
 /// Waits until the process holds far more memory than the limit for all of it: no operator counts what expressions build.
@@ -227,20 +178,19 @@ async fn holds_more(engine: &EngineBuilder, beside_bytes: fn(usize) -> usize) ->
 /// Tells who reads an answer if its statement does not stop when it should; `ended` is heard when it has.
 pub(super) async fn watch_over(
     sender: mpsc::Sender<Message>,
-    cancel: Handle,
-    deadline: Option<Instant>,
+    stop: Stop,
     ended: oneshot::Receiver<()>,
     engine: Arc<Inner>,
 ) {
     tokio::select! {
         biased;
         _ = ended => {}
-        error = does_not_stop(&cancel, deadline) => {
+        error = stop.unheeded() => {
             engine.workers.leave();
             let _ = sender.send(Message::Failed(error)).await;
         }
-        error = outgrown(&engine.options) => {
-            stop(&cancel).await;
+        error = stop.after(outgrown(&engine.options)) => {
+            stop.ask().await;
             engine.workers.leave();
             let _ = sender.send(Message::Failed(error)).await;
         }

@@ -26,18 +26,15 @@ use datafusion::sql::sqlparser::ast::{Query, Statement as SqlStatement};
 use futures::StreamExt;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::Instant;
 
 use super::answer::{Answer, AnswerKind, AnswerStream, Handle, Message, Running};
 use super::clock::{self, Clock};
 use super::engine::{Inner, done};
 use super::params::Params;
 use super::remote::Remote;
-use super::running::{
-    Attempt, bounded, does_not_stop, guarded, outgrown, pump, relabel, stop, unless_outgrowing,
-    watch_over,
-};
+use super::running::{Attempt, guarded, outgrown, pump, relabel, unless_outgrowing, watch_over};
 use super::settings::Settings;
+use super::stop::Stop;
 use super::watch::Watch;
 use crate::dataset::LayoutCache;
 use crate::dataset::location::Places;
@@ -332,11 +329,13 @@ impl Session {
     /// # Errors
     /// When it lies outside the folders that statements are confined to.
     pub fn check_target(&self, target: &std::path::Path) -> Result<()> {
-        let roots = &self.places().roots;
-        match target.to_str().filter(|text| crate::objects::is_url(text)) {
-            Some(url) => roots.check_url(url),
-            None => roots.check(target),
-        }
+        self.places().roots.check_target(target)
+    }
+
+    /// Starts a file for an answer.
+    #[cfg(feature = "shell")]
+    pub(crate) fn output(&self, target: &std::path::Path) -> Result<crate::output::OutputFile> {
+        crate::output::OutputFile::create(target, self.objects(), self.roots())
     }
 
     /// The folders that statements are confined to.
@@ -362,21 +361,20 @@ impl Session {
     ) -> Result<AnswerStream> {
         let text = Arc::clone(&statement.text);
         let clock = Clock::new(self.settings().planning_limit, cancel.clone());
-        let handle = cancel.clone();
-        let (session, known) = (self.clone(), clock.clone());
+        let stop = Stop::new(cancel, self.shared.engine.options.timeout);
+        let (session, bounds) = (self.clone(), (stop.clone(), clock.clone()));
         let work =
-            async move { session.until_first_rows(statement, &params, cancel, &known).await };
+            async move { session.until_first_rows(statement, &params, &bounds.0, &bounds.1).await };
         let engine = Arc::clone(&self.shared.engine);
-        let deadline = engine.options.timeout.map(|timeout| Instant::now() + timeout);
         // It may hear of nothing for a while; whoever waits for it need not wait along.
         let work = async move {
             let error = tokio::select! {
                 biased;
                 done = engine.spawn(guarded(work)) => return done?,
-                error = clock.given_up() => error,
-                error = does_not_stop(&handle, deadline) => error,
-                error = outgrown(&engine.options) => {
-                    stop(&handle).await;
+                error = stop.after(clock.given_up()) => error,
+                error = stop.unheeded() => error,
+                error = stop.after(outgrown(&engine.options)) => {
+                    stop.ask().await;
                     error
                 }
             };
@@ -434,12 +432,10 @@ impl Session {
         self,
         statement: Statement,
         params: &Params,
-        cancel: Handle,
+        stop: &Stop,
         clock: &Clock,
     ) -> Result<AnswerStream> {
-        let timeout = self.shared.engine.options.timeout;
         let started = std::time::Instant::now();
-        let deadline = timeout.map(|timeout| Instant::now() + timeout);
         let mut widened: Vec<String> = Vec::new();
         let mut misfit: Option<Error> = None;
         let Settings { frugal: mut is_frugal, repeatable, .. } = self.settings();
@@ -451,13 +447,11 @@ impl Session {
             for note in &widened {
                 notes.add(NoteKind::Widened, note.clone());
             }
-            let cancel = cancel.clone();
             let clock = clock.clone();
             let remote = self.shared.remote.lock().clone();
             let mut attempt = Attempt {
                 notes,
-                cancel,
-                deadline,
+                stop: stop.clone(),
                 seen: seen.clone(),
                 started,
                 sorts_joins,
@@ -467,12 +461,12 @@ impl Session {
                 remote,
                 ..Attempt::default()
             };
-            let bounds = (attempt.cancel.clone(), attempt.deadline);
             let work = guarded(self.attempt(&statement, params, &mut attempt));
-            let error = match bounded(work, &bounds.0, bounds.1).await {
-                Ok(Ok(stream)) => return Ok(stream),
-                Ok(Err(error)) | Err(error) => error,
+            let error = match stop.bounded(async { work.await? }).await {
+                Ok(stream) => return Ok(stream),
+                Err(error) => error,
             };
+            stop.gate.come_back();
             if attempt.has_given_rows {
                 return Err(attempt.located(error, &self.shared.engine).await);
             }
@@ -484,7 +478,7 @@ impl Session {
                 sorts_joins = is_frugal || error.is_of_a_join();
                 is_frugal = true;
                 // A plan holds the tables of its joins, and tasks take a moment to notice that they are given up.
-                attempt.cancel.watch(None);
+                attempt.stop.handle.watch(None);
                 tokio::time::sleep(clock::GRACE).await;
                 continue;
             }
@@ -551,16 +545,21 @@ impl Session {
     ) -> Result<AnswerStream> {
         // The thread's other tasks go on meanwhile.
         let planned = tokio::task::block_in_place(|| {
-            tokio::runtime::Handle::current().block_on(self.plan(statement, params, attempt))
+            // Some statements run queries while they are planned.
+            let stop = attempt.stop.clone();
+            tokio::runtime::Handle::current()
+                .block_on(stop.bounded(Box::pin(self.plan(statement, params, attempt))))
         })?;
-        attempt.clock.check()?;
+        if !attempt.stop.gate.is_passed() {
+            attempt.clock.check()?;
+        }
         attempt.seen.settle();
         let (sender, receiver) = mpsc::channel(BATCHES_WAITING_MAX);
         let answer = |schema, kind| AnswerStream {
             schema,
             kind,
             notes: attempt.notes.clone(),
-            cancel: attempt.cancel.clone(),
+            cancel: attempt.stop.handle.clone(),
             receiver,
             done: false,
         };
@@ -572,18 +571,8 @@ impl Session {
             let _ = sender.try_send(Message::End);
             return Ok(answer(planned.schema, planned.kind));
         };
-        self.check_scan(&physical)?;
-        let context = self.shared.context.task_ctx();
-        let elsewhere = Elsewhere::default();
-        attempt.cancel.watch(Some(Running {
-            plan: Arc::clone(&physical),
-            notes: attempt.notes.clone(),
-            memory: Arc::clone(context.memory_pool()),
-            started: attempt.started,
-            elsewhere: elsewhere.clone(),
-        }));
-        let schema = Arc::clone(&planned.schema);
-        let placed = attempt.remote.placed(physical, &attempt.notes, &elsewhere).await?;
+        let (schema, context) = (Arc::clone(&planned.schema), self.shared.context.task_ctx());
+        let placed = self.placed(physical, attempt).await?;
         let may_begin_anew =
             !attempt.is_frugal && !reads_stdin(&attempt.sources) && !placed.is::<DataSinkExec>();
         let batches = execute_stream(placed, context)?.map(move |batch| {
@@ -606,7 +595,7 @@ impl Session {
                 }
                 attempt.has_given_rows = true;
             }
-            let written = target.write(planned.schema, &attempt.notes, batches).await?;
+            let written = target.write(planned.schema, attempt, batches).await?;
             self.shared.engine.keep_what_was_learned();
             let schema = written.schema();
             let _ = sender.try_send(Message::Batch(written));
@@ -617,8 +606,7 @@ impl Session {
         let first = batches.next().await.transpose()?;
         let engine = Arc::clone(&self.shared.engine);
         let (running, ended) = oneshot::channel();
-        let (cancel, deadline) = (attempt.cancel.clone(), attempt.deadline);
-        let watch = watch_over(sender.clone(), cancel, deadline, ended, Arc::clone(&engine));
+        let watch = watch_over(sender.clone(), attempt.stop.clone(), ended, Arc::clone(&engine));
         drop(self.shared.engine.workers.wait(watch));
         let pump = pump(first, batches, sender, attempt.clone(), engine);
         drop(self.shared.engine.spawn(async move {
@@ -626,6 +614,24 @@ impl Session {
             drop(running);
         }));
         Ok(answer(planned.schema, planned.kind))
+    }
+
+    /// A plan that is about to run: allowed, watched for its progress, and sent to a cluster if there is one.
+    pub(super) async fn placed(
+        &self,
+        physical: Arc<dyn ExecutionPlan>,
+        attempt: &Attempt,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        self.check_scan(&physical)?;
+        let elsewhere = Elsewhere::default();
+        attempt.stop.handle.watch(Some(Running {
+            plan: Arc::clone(&physical),
+            notes: attempt.notes.clone(),
+            memory: Arc::clone(self.shared.context.task_ctx().memory_pool()),
+            started: attempt.started,
+            elsewhere: elsewhere.clone(),
+        }));
+        attempt.remote.placed(physical, &attempt.notes, &elsewhere).await
     }
 
     /// Refuses a plan that would read more from files than is allowed.

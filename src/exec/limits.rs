@@ -92,12 +92,16 @@ pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<L
         .with_memory_pool(Arc::new(pool))
         .with_disk_manager_builder(DiskManagerBuilder::default().with_mode(mode))
         .build_arc()?;
-    // Files are opened by our readers and writers alone, which know the roots: DataFusion's find no disk.
+    hide_disk(&environment);
+    Ok(Limited { environment, column_cache, spill_folder: folder })
+}
+
+/// Files are opened by our readers and writers alone, which know the roots: DataFusion's find no disk.
+pub(crate) fn hide_disk(environment: &RuntimeEnv) {
     environment.register_object_store(
         ObjectStoreUrl::local_filesystem().as_ref(),
         Arc::new(InMemory::new()),
     );
-    Ok(Limited { environment, column_cache, spill_folder: folder })
 }
 
 /// A pool that takes back what is only kept before it says that memory is short.

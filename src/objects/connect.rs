@@ -9,6 +9,7 @@ use object_store::ObjectStore;
 
 use super::Settings;
 use crate::error::{Error, Result};
+use crate::roots::Roots;
 
 /// Whether a URL lies in Azure's store.
 pub(super) fn is_azure(url: &str) -> bool {
@@ -31,14 +32,22 @@ pub(super) fn how_to_sign_in(url: &str) -> &'static str {
 }
 
 #[cfg(not(feature = "cloud"))]
-pub(super) fn connect(root: &str, _settings: &Settings) -> Result<Arc<dyn ObjectStore>> {
+pub(super) fn connect(
+    root: &str,
+    _settings: &Settings,
+    _roots: &Roots,
+) -> Result<Arc<dyn ObjectStore>> {
     Err(Error::sql(format!("this build of swath has no object stores, so {root} cannot be read"))
         .hint("build it with the feature `cloud`, or copy the files to a local folder"))
 }
 
 /// The store of URLs that begin with `root`.
 #[cfg(feature = "cloud")]
-pub(super) fn connect(root: &str, settings: &Settings) -> Result<Arc<dyn ObjectStore>> {
+pub(super) fn connect(
+    root: &str,
+    settings: &Settings,
+    roots: &Roots,
+) -> Result<Arc<dyn ObjectStore>> {
     let scheme = root.split_once("://").map_or(root, |(scheme, _)| scheme);
     // These pass for a URL, and object_store (0.13) panics when it makes a request of them.
     let host = root.split(['/', '?', '#']).nth(2).unwrap_or_default();
@@ -50,7 +59,7 @@ pub(super) fn connect(root: &str, settings: &Settings) -> Result<Arc<dyn ObjectS
         "s3" | "s3a" => cloud::amazon(root, settings)?,
         "gs" => cloud::google(root, settings),
         _ if is_azure(root) => cloud::microsoft(root, settings),
-        "http" | "https" => cloud::web(root),
+        "http" | "https" => cloud::web(root, roots),
         _ => {
             return Err(Error::sql(format!("there are no {scheme}:// locations"))
                 .hint("there are s3://, gs://, az://, abfss://, https://, http:// and file://"));
@@ -66,6 +75,7 @@ mod cloud {
 
     use object_store::aws::{AmazonS3Builder, resolve_bucket_region};
     use object_store::azure::MicrosoftAzureBuilder;
+    use object_store::client::{HttpClient, HttpConnector};
     use object_store::gcp::GoogleCloudStorageBuilder;
     use object_store::http::HttpBuilder;
     use object_store::{BackoffConfig, ClientOptions, RetryConfig};
@@ -154,13 +164,46 @@ mod cloud {
         builder.with_skip_signature(!is_signed).build().map(shared)
     }
 
-    pub(super) fn web(root: &str) -> Made {
+    pub(super) fn web(root: &str, roots: &Roots) -> Made {
+        let connector = Web { roots: roots.clone(), is_plain: root.starts_with("http://") };
         HttpBuilder::new()
             .with_url(root)
             .with_retry(retry())
-            .with_client_options(options(root.starts_with("http://")).with_timeout(WEB_WAIT))
+            .with_http_connector(connector)
             .build()
             .map(shared)
+    }
+
+    /// Makes clients that follow a server where it sends them, but not out of the roots.
+    #[derive(Debug)]
+    struct Web {
+        roots: Roots,
+        is_plain: bool,
+    }
+
+    impl HttpConnector for Web {
+        fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+            use reqwest::redirect::Policy;
+            let roots = self.roots.clone();
+            let redirects =
+                Policy::custom(move |next| match roots.check_url(next.url().as_str()) {
+                    Ok(()) => Policy::default().redirect(next),
+                    Err(error) => next.error(format!("it has moved, and {}", error.message())),
+                });
+            let client = reqwest::Client::builder()
+                .redirect(redirects)
+                .https_only(!self.is_plain)
+                .http1_only()
+                .connect_timeout(CONNECT_WAIT)
+                .timeout(WEB_WAIT)
+                .user_agent(USER_AGENT);
+            // Lengths and ranges are those of the file, whichever features another crate switches on.
+            let client = client.no_brotli().no_deflate().no_gzip().no_zstd().build();
+            client.map(HttpClient::new).map_err(|error| object_store::Error::Generic {
+                store: "HTTP",
+                source: error.into(),
+            })
+        }
     }
 
     fn shared(store: impl ObjectStore) -> Arc<dyn ObjectStore> {

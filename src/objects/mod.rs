@@ -10,7 +10,7 @@
 //! ```
 //!
 //! Invariant: a request asks for the state of the object that was found; another one is an error that
-//! names the object. Messages hold neither keys nor tokens.
+//! names the object. Messages hold neither keys nor tokens. No request leaves the roots.
 
 mod connect;
 mod read;
@@ -35,6 +35,7 @@ use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 pub(crate) use self::read::{Object, ObjectReader, is_same_state};
 use self::trace::{Trace, Traced};
 use crate::error::{Error, ErrorKind, Place, Result};
+use crate::roots::Roots;
 
 /// Requests run here, whatever runs the code that waits for them.
 static REQUESTS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
@@ -59,6 +60,7 @@ struct Inner {
     /// Gives them when a store is first named.
     lookup: Option<Lookup>,
     trace: OnceLock<Trace>,
+    roots: Roots,
     /// By the part of the URL before the key.
     stores: Mutex<BTreeMap<String, Arc<dyn ObjectStore>>>,
 }
@@ -149,9 +151,23 @@ impl Objects {
     pub fn with(self, name: &str, value: &str) -> Self {
         let mut settings = self.settings().clone();
         settings.insert(name.to_lowercase(), value.to_string());
-        let stores = Mutex::new(self.0.stores.lock().clone());
-        let trace = self.0.trace.clone();
-        Objects(Arc::new(Inner { settings: settings.into(), lookup: None, trace, stores }))
+        Objects(Arc::new(Inner { settings: settings.into(), ..self.copy() }))
+    }
+
+    /// These, as far as they lie in some roots.
+    #[must_use]
+    pub(crate) fn within(&self, roots: &Roots) -> Self {
+        Objects(Arc::new(Inner { roots: roots.clone(), ..self.copy() }))
+    }
+
+    fn copy(&self) -> Inner {
+        Inner {
+            settings: self.0.settings.clone(),
+            lookup: self.0.lookup,
+            trace: self.0.trace.clone(),
+            roots: self.0.roots.clone(),
+            stores: Mutex::new(self.0.stores.lock().clone()),
+        }
     }
 
     fn settings(&self) -> &Settings {
@@ -281,6 +297,7 @@ impl Objects {
     fn place(&self, url: &str) -> Result<(Arc<dyn ObjectStore>, Path)> {
         let at = |error: Error| error.at(Place::file(shown(url)));
         let (root, key) = bucket_and_key(url)?;
+        self.0.roots.check_url(url)?;
         if is_web(url) && root.contains('@') {
             return Err(at(Error::sql("addresses with a user or a password are not read")
                 .hint("fetch the file first, and name it where it lies then")));
@@ -298,7 +315,8 @@ impl Objects {
         if let Some(store) = self.0.stores.lock().get(root) {
             return Ok((Arc::clone(store), path));
         }
-        let store = self.traced(root, connect::connect(root, self.settings()).map_err(at)?);
+        let store =
+            self.traced(root, connect::connect(root, self.settings(), &self.0.roots).map_err(at)?);
         Ok((Arc::clone(self.0.stores.lock().entry(root.to_string()).or_insert(store)), path))
     }
 }

@@ -7,6 +7,7 @@ use object_store::{ObjectStoreExt, PutPayload, WriteMultipart};
 
 use super::{Objects, failed, wait};
 use crate::error::{Error, Result};
+use crate::gate::Gate;
 
 /// What is sent at once.
 const PART_LEN_BYTES: usize = 16 << 20;
@@ -17,8 +18,8 @@ impl Objects {
     /// Makes an object of a file: readers see all of it, or what was there before.
     ///
     /// # Errors
-    /// When the file cannot be read, or the store fails or refuses.
-    pub fn upload(&self, url: &str, mut file: File) -> Result<()> {
+    /// When the file cannot be read, the store fails or refuses, or the statement is stopped.
+    pub(crate) fn upload(&self, url: &str, mut file: File, gate: &Gate) -> Result<()> {
         let (store, path) = self.place(url)?;
         let unreadable = |error| Error::io("read what goes into", url, &error);
         let len = file.seek(SeekFrom::End(0)).map_err(unreadable)?;
@@ -26,15 +27,16 @@ impl Objects {
         if len <= PART_LEN_BYTES as u64 {
             let mut bytes = Vec::new();
             file.read_to_end(&mut bytes).map_err(unreadable)?;
+            gate.pass()?;
             let put = wait(async move { store.put(&path, PutPayload::from(bytes)).await })?;
             return put.map(drop).map_err(|error| failed("write", url, &error));
         }
-        let url = url.to_string();
+        let (url, gate) = (url.to_string(), gate.clone());
         wait(async move {
             let fail = |error| failed("write", &url, &error);
             let upload = store.put_multipart(&path).await.map_err(fail)?;
             let mut parts = WriteMultipart::new_with_chunk_size(upload, PART_LEN_BYTES);
-            match send(&url, &mut parts, file).await {
+            match send(&url, &mut parts, file, &gate).await.and_then(|()| gate.pass()) {
                 Ok(()) => parts.finish().await.map(drop).map_err(fail),
                 Err(error) => {
                     // Parts without an object cost money; why there are some matters more.
@@ -46,8 +48,9 @@ impl Objects {
     }
 }
 
-async fn send(url: &str, parts: &mut WriteMultipart, mut file: File) -> Result<()> {
+async fn send(url: &str, parts: &mut WriteMultipart, mut file: File, gate: &Gate) -> Result<()> {
     loop {
+        gate.check()?;
         let mut bytes = Vec::with_capacity(PART_LEN_BYTES);
         let read = file.by_ref().take(PART_LEN_BYTES as u64).read_to_end(&mut bytes);
         if read.map_err(|error| Error::io("read what goes into", url, &error))? == 0 {

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! <folder>/.swath/stage-ID/    files are written here, locked by their writer
-//!                 lock         held from here on, so that commits form one line
+//!                 lock         held from here on, so that commits form one line, also those into its partitions
 //!                 begin-ID     names what is added and removed; readers leave out what is added
 //!                              ... the staged files are renamed to their places ...
 //!                 commit-ID    begin-ID renamed: THE commit; readers now leave out what is removed
@@ -23,15 +23,17 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 
+use super::disk::{self, Disk};
 use super::file::OutputFile;
 use super::folder::{FolderOptions, is_code, key_and_value};
 use crate::error::{Error, Result};
+use crate::gate::Gate;
 use crate::roots::without_links;
 
 /// The folder of the journal.
@@ -57,6 +59,8 @@ pub(crate) enum IfExists {
 /// Files on their way into a folder. Dropped before it is published, nothing was.
 #[derive(Debug)]
 pub(crate) struct Commit {
+    disk: Disk,
+    gate: Gate,
     target: PathBuf,
     if_exists: IfExists,
     batch: Option<String>,
@@ -70,19 +74,21 @@ pub(crate) struct Commit {
 /// The folder in which files wait, locked as long as its writer lives.
 #[derive(Debug)]
 struct Stage {
+    disk: Disk,
     path: PathBuf,
-    _lock: File,
+    lock: File,
 }
 
 impl Stage {
-    fn new(folder: &Path, prefix: &str) -> io::Result<Self> {
+    fn new(disk: &Disk, folder: &Path, prefix: &str) -> io::Result<Self> {
         loop {
             let path = folder.join(format!("{prefix}{}", new_id()));
-            fs::create_dir(&path)?;
-            match File::open(&path).and_then(|lock| Ok(claim(&lock, &path)?.then_some(lock))) {
-                Ok(Some(lock)) => return Ok(Stage { path, _lock: lock }),
+            disk.create_dir(&path)?;
+            match disk.0.open(&path).and_then(|lock| Ok(disk::claim(&lock, &path)?.then_some(lock)))
+            {
+                Ok(Some(lock)) => return Ok(Stage { disk: disk.clone(), path, lock }),
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    let _ = fs::remove_dir(&path);
+                    disk.discard(&path);
                     return Err(error);
                 }
                 _ => {}
@@ -93,7 +99,7 @@ impl Stage {
 
 impl Drop for Stage {
     fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.path);
+        self.disk.discard(&self.path);
     }
 }
 
@@ -136,7 +142,7 @@ impl Commit {
         if is_filled && if_exists == IfExists::Overwrite {
             check_dispensable(&target)?;
         }
-        let id = new_id();
+        let (id, disk) = (new_id(), Disk(options.roots.clone()));
         let is_whole = !target.is_dir()
             || if_exists == IfExists::Overwrite
             || if_exists == IfExists::Error && !target.join(JOURNAL).is_dir();
@@ -146,20 +152,22 @@ impl Commit {
         let outside = outside.map(|(parent, name)| (parent, format!(".{name}.swath-")));
         let within = (within.as_path(), "stage-".to_string());
         for (folder, prefix) in outside.iter().filter(|_| !is_root).chain([&within]) {
-            sweep_stages(folder, prefix);
+            disk.sweep(folder, prefix);
         }
         let (folder, prefix) = if is_whole && !is_root { outside.map_err(fail)? } else { within };
-        fs::create_dir_all(folder).map_err(fail)?;
-        let stage = Stage::new(folder, &prefix).map_err(fail)?;
+        disk.create_dir_all(folder).map_err(fail)?;
+        let stage = Stage::new(&disk, folder, &prefix).map_err(fail)?;
         // Whoever could not look into the old folder cannot into the new one.
         let permissions = |path: &Path| fs::metadata(path).ok().map(|found| found.permissions());
         if let Some(old) = permissions(&target).filter(|_| is_whole)
             && permissions(&stage.path).as_ref() != Some(&old)
         {
-            fs::set_permissions(&stage.path, old).map_err(fail)?;
+            stage.lock.set_permissions(old).map_err(fail)?;
         }
         let batch = batch.map(str::to_string);
         Ok(Some(Commit {
+            disk,
+            gate: options.gate.clone(),
             target,
             if_exists,
             batch,
@@ -175,6 +183,7 @@ impl Commit {
     /// # Errors
     /// When it cannot be created.
     pub(crate) fn create(&mut self, folder: &str, extension: &str) -> Result<OutputFile> {
+        self.gate.check()?;
         let number = self.files.len();
         // Others write into a folder that exists.
         let name = if self.is_beside() {
@@ -183,9 +192,11 @@ impl Commit {
             format!("part-{}-{number:05}.{extension}", self.id)
         };
         let parent = self.stage.path.join(folder);
-        disk::create_dir_all(&parent).map_err(|error| Error::cannot_write(&self.target, &error))?;
+        self.disk
+            .create_dir_all(&parent)
+            .map_err(|error| Error::cannot_write(&self.target, &error))?;
         let staged = if self.is_beside() { name.clone() } else { staged_name(&name) };
-        let file = OutputFile::staged(&parent.join(staged), &name)?;
+        let file = OutputFile::staged(&parent.join(staged), &name, &self.disk.0)?;
         self.files.push((folder.to_string(), name));
         Ok(file)
     }
@@ -211,7 +222,9 @@ impl Commit {
         {
             return Ok(true);
         }
-        let done = if self.is_beside() { self.take_the_name() } else { self.add_to_the_folder() };
+        let done = self.lock_dataset().and_then(|_held| {
+            if self.is_beside() { self.take_the_name() } else { self.add_to_the_folder() }
+        });
         done.map_err(|error| {
             let failed = Error::cannot_write(&self.target, &error);
             match error.kind() {
@@ -224,9 +237,44 @@ impl Commit {
         })
     }
 
+    /// If the target is a partition, waits for the writers of the folder that it is part of.
+    fn lock_dataset(&self) -> io::Result<Option<Journal>> {
+        use io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
+        let is_partition =
+            |folder: &&Path| split(folder).is_ok_and(|(_, name)| key_and_value(&name).is_some());
+        let top = self.target.ancestors().take_while(is_partition).last().and_then(Path::parent);
+        match top.map(|top| Journal::lock(top, &self.disk, &self.gate)).transpose() {
+            // A writer may have been given its partition only.
+            Err(error) if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem) => Ok(None),
+            locked => locked,
+        }
+    }
+
+    /// Makes the names on the way to all files survive a power cut, from the folder down in which they lie now.
+    fn sync_folders(&self, top: &Path) -> io::Result<()> {
+        let ways = self.files.iter().flat_map(|(folder, _)| Path::new(folder).ancestors());
+        let folders: BTreeSet<&Path> = ways.chain([Path::new("")]).collect();
+        folders.into_iter().rev().try_for_each(|folder| {
+            self.gate.check().map_err(io::Error::other)?;
+            self.disk.sync_folder(&top.join(folder))
+        })
+    }
+
+    /// Gives the staged folder the files that say which batches are in.
+    fn stage_batches(&self, batches: &[PathBuf]) -> io::Result<()> {
+        if batches.is_empty() {
+            return Ok(());
+        }
+        let (stage, journal) = (&self.stage.path, self.stage.path.join(JOURNAL));
+        self.disk.create_dir_all(&journal)?;
+        batches.iter().try_for_each(|done| self.disk.write(&stage.join(done), b""))?;
+        self.disk.sync_folder(&journal)?;
+        self.disk.sync_folder(stage)
+    }
+
     /// Waits for the commits before this one; None if one of them has brought its batch.
     fn take_turn(&self) -> io::Result<Option<Journal>> {
-        let journal = Journal::lock(&self.target)?;
+        let journal = Journal::lock(&self.target, &self.disk, &self.gate)?;
         if let Some(read) = &self.made_from
             && !read.is_same(&Version::of(&self.target)?)
         {
@@ -243,27 +291,25 @@ impl Commit {
     fn take_the_name(&self) -> io::Result<bool> {
         let stage = &self.stage.path;
         if let Some(batch) = &self.batch {
-            disk::create_dir_all(&stage.join(JOURNAL))?;
-            disk::write(&stage.join(JOURNAL).join(done_name(batch)), b"")?;
+            self.stage_batches(&[Path::new(JOURNAL).join(done_name(batch))])?;
         }
-        sync_folders(stage)?;
+        self.sync_folders(stage)?;
         let (parent, _) = split(&self.target)?;
         if self.if_exists == IfExists::Overwrite && self.target.is_dir() {
             // Whoever adds to the old folder comes before, or finds that it is another one.
             let Some(journal) = self.take_turn()? else { return Ok(false) };
             // Rows that are written anew are still those of their batches.
-            let batches = if self.made_from.is_some() { journal.batches()? } else { Vec::new() };
-            if !batches.is_empty() {
-                disk::create_dir_all(&stage.join(JOURNAL))?;
-                batches.iter().try_for_each(|done| disk::write(&stage.join(done), b""))?;
-                sync_up(&stage.join(JOURNAL), stage)?;
+            if self.made_from.is_some() {
+                self.stage_batches(&journal.batches()?)?;
             }
-            disk::exchange(stage, &self.target)?;
+            self.gate.pass().map_err(io::Error::other)?;
+            self.disk.exchange(stage, &self.target)?;
             // The old folder is deleted with the stage.
         } else {
-            disk::rename(stage, &self.target)?;
+            self.gate.pass().map_err(io::Error::other)?;
+            self.disk.rename(stage, &self.target)?;
         }
-        let _ = disk::sync_folder(parent);
+        let _ = self.disk.sync_folder(parent);
         Ok(true)
     }
 
@@ -300,22 +346,18 @@ impl Commit {
             let text = serde_json::to_vec(&change).map_err(io::Error::other)?;
             journal.write(&begin, &text)?;
             journal.bump(&format!("begin {}", self.id))?;
-            let mut folders = BTreeSet::new();
             for path in &change.add {
                 let place = self.target.join(path);
-                let folder = place.parent().unwrap_or(&self.target).to_path_buf();
-                disk::create_dir_all(&folder)?;
+                self.disk.create_dir_all(place.parent().unwrap_or(&self.target))?;
                 let name = path.file_name().unwrap_or_default().to_string_lossy();
-                disk::rename(
+                self.disk.rename(
                     &self.stage.path.join(path).with_file_name(staged_name(&name)),
                     &place,
                 )?;
-                folders.insert(folder);
             }
-            for folder in folders {
-                sync_up(&folder, &self.target)?;
-            }
-            disk::rename(&begin, &committed)
+            self.sync_folders(&self.target)?;
+            self.gate.pass().map_err(io::Error::other)?;
+            self.disk.rename(&begin, &committed)
         })();
         if let Err(error) = published {
             // What cannot be undone now is left out by readers, and undone by the next writer.
@@ -323,7 +365,7 @@ impl Commit {
             return Err(error);
         }
         // It is in: whatever fails from here on, the next writer finishes.
-        let _ = disk::sync_folder(&journal.folder);
+        let _ = self.disk.sync_folder(&journal.folder);
         let _ = journal.finish(&committed, &change);
         Ok(true)
     }
@@ -336,23 +378,34 @@ fn staged_name(name: &str) -> String {
 
 /// The journal of a folder, while its lock is held.
 struct Journal {
+    disk: Disk,
     target: PathBuf,
     folder: PathBuf,
     _lock: File,
 }
 
 impl Journal {
-    fn lock(target: &Path) -> io::Result<Self> {
+    /// Waits for the lock, unless the statement is stopped.
+    fn lock(target: &Path, disk: &Disk, gate: &Gate) -> io::Result<Self> {
+        const ASKED_EVERY: Duration = Duration::from_millis(2);
         let folder = target.join(JOURNAL);
-        fs::create_dir_all(&folder)?;
+        check_journal(&folder)?;
+        disk.create_dir_all(&folder)?;
         let place = folder.join("lock");
-        let lock = File::options().create(true).truncate(false).write(true).open(&place)?;
-        lock.lock()?;
+        let lock =
+            disk.0.open_with(&place, File::options().create(true).truncate(false).write(true))?;
+        while let Err(error) = lock.try_lock() {
+            if let fs::TryLockError::Error(error) = error {
+                return Err(error);
+            }
+            gate.check().map_err(io::Error::other)?;
+            std::thread::sleep(ASKED_EVERY);
+        }
         if !is_same(&lock.metadata()?, &fs::metadata(&place)?) {
             let message = "another writer has put a new folder in its place";
             return Err(io::Error::new(io::ErrorKind::NotFound, message));
         }
-        Ok(Journal { target: target.to_path_buf(), folder, _lock: lock })
+        Ok(Journal { disk: disk.clone(), target: target.to_path_buf(), folder, _lock: lock })
     }
 
     fn at(&self, name: &str) -> PathBuf {
@@ -362,9 +415,9 @@ impl Journal {
     /// Writes a file of the journal as a whole.
     fn write(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         let staged = self.at("new");
-        disk::write(&staged, bytes)?;
-        disk::rename(&staged, path)?;
-        disk::sync_folder(&self.folder)
+        self.disk.write(&staged, bytes)?;
+        self.disk.rename(&staged, path)?;
+        self.disk.sync_folder(&self.folder)
     }
 
     fn bump(&self, version: &str) -> io::Result<()> {
@@ -386,7 +439,7 @@ impl Journal {
 
     fn roll_back(&self, begin: &Path, change: &Change) -> io::Result<()> {
         self.remove(&change.add)?;
-        remove_file(begin)
+        self.disk.remove_file(begin)
     }
 
     fn finish(&self, committed: &Path, change: &Change) -> io::Result<()> {
@@ -395,12 +448,12 @@ impl Journal {
         }
         self.remove(&change.remove)?;
         self.bump(&committed.display().to_string())?;
-        remove_file(committed)
+        self.disk.remove_file(committed)
     }
 
     fn remove(&self, paths: &[PathBuf]) -> io::Result<()> {
         self.check_within(paths)?;
-        paths.iter().try_for_each(|path| remove_file(&self.target.join(path)))
+        paths.iter().try_for_each(|path| self.disk.remove_file(&self.target.join(path)))
     }
 
     /// The files that say which batches are in.
@@ -420,10 +473,16 @@ impl Journal {
         let target = fs::canonicalize(&self.target)?;
         let folders: BTreeSet<_> = files.into_iter().filter_map(|file| file.parent()).collect();
         let is_outside = |folder: &&Path| {
-            !without_links(&target.join(folder)).is_some_and(|found| found.starts_with(&target))
+            folder.components().any(|part| !matches!(part, Component::Normal(_)))
+                || !without_links(&target.join(folder))
+                    .is_some_and(|found| found.starts_with(&target))
         };
         folders.into_iter().find(is_outside).map_or(Ok(()), |folder| {
-            Err(io::Error::other(format!("{} leads out of it", folder.display())))
+            let message = format!("{} leads out of {}", folder.display(), target.display());
+            Err(io::Error::other(
+                Error::data(message)
+                    .hint("write to where it leads, or put a folder in the place of the link"),
+            ))
         })
     }
 }
@@ -433,7 +492,9 @@ fn check_journal(journal: &Path) -> io::Result<()> {
     let within = fs::read_dir(journal).into_iter().flatten().flatten();
     let mut kinds = within.filter_map(|entry| entry.file_type().ok());
     if journal.is_symlink() || kinds.any(|kind| kind.is_symlink()) {
-        return Err(io::Error::other(format!("its journal, {JOURNAL}, is a link or holds one")));
+        let error =
+            Error::data(format!("the journal {} is a link or holds one", journal.display()));
+        return Err(io::Error::other(error.hint("swath makes none: delete the link")));
     }
     Ok(())
 }
@@ -689,133 +750,6 @@ fn files_below(target: &Path, folder: &Path, found: &mut Vec<PathBuf>) -> io::Re
         }
     }
     Ok(())
-}
-
-/// Locks what has just been made; false if another writer has taken it for that of a dead one meanwhile.
-pub(super) fn claim(stage: &File, path: &Path) -> io::Result<bool> {
-    match stage.try_lock() {
-        Err(fs::TryLockError::WouldBlock) => Ok(false),
-        locked => locked.map_err(io::Error::from).and_then(|()| path.try_exists()),
-    }
-}
-
-/// Deletes what dead writers left: the lock of a file or folder that they staged is free.
-pub(super) fn sweep_stages(folder: &Path, prefix: &str) {
-    let Ok(listing) = fs::read_dir(folder) else { return };
-    for entry in listing.flatten() {
-        let name = entry.file_name().to_string_lossy().into_owned();
-        // Where folders cannot be exchanged in one step, that may be all that is left of the old one.
-        if !name.starts_with(prefix) || name.ends_with("-old") {
-            continue;
-        }
-        let Ok(stage) = File::open(entry.path()) else { continue };
-        if stage.try_lock().is_ok() {
-            let path = entry.path();
-            let _ = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
-        }
-    }
-}
-
-fn remove_file(path: &Path) -> io::Result<()> {
-    match disk::remove_file(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        result => result,
-    }
-}
-
-/// Makes the names in all folders in a folder, and in itself, survive a power cut.
-fn sync_folders(folder: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(folder)? {
-        let entry = entry?;
-        if entry.file_type()?.is_dir() {
-            sync_folders(&entry.path())?;
-        }
-    }
-    disk::sync_folder(folder)
-}
-
-/// The same for a folder and those above it, up to `top`.
-fn sync_up(folder: &Path, top: &Path) -> io::Result<()> {
-    folder.ancestors().take_while(|above| above.starts_with(top)).try_for_each(disk::sync_folder)
-}
-
-/// The steps that change a disk; in tests each of them can fail.
-mod disk {
-    use super::{File, Path, fs, io};
-
-    #[cfg(test)]
-    thread_local! {
-        /// How many more steps succeed.
-        pub(super) static STEPS_LEFT: std::cell::Cell<usize> =
-            const { std::cell::Cell::new(usize::MAX) };
-        /// Whether all steps behind the one that fails do so too.
-        pub(super) static DIES: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
-    }
-
-    fn step() -> io::Result<()> {
-        #[cfg(test)]
-        match STEPS_LEFT.get().checked_sub(1) {
-            Some(left) => STEPS_LEFT.set(left),
-            None => {
-                STEPS_LEFT.set(if DIES.get() { 0 } else { usize::MAX });
-                return Err(io::Error::other("injected"));
-            }
-        }
-        Ok(())
-    }
-
-    pub(super) fn create_dir_all(path: &Path) -> io::Result<()> {
-        step()?;
-        fs::create_dir_all(path)
-    }
-
-    pub(super) fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
-        step()?;
-        fs::write(path, bytes)?;
-        step()?;
-        File::open(path)?.sync_all()
-    }
-
-    pub(super) fn rename(from: &Path, to: &Path) -> io::Result<()> {
-        step()?;
-        fs::rename(from, to)
-    }
-
-    pub(super) fn remove_file(path: &Path) -> io::Result<()> {
-        step()?;
-        fs::remove_file(path)
-    }
-
-    /// Makes the names in a folder survive a power cut.
-    pub(super) fn sync_folder(path: &Path) -> io::Result<()> {
-        step()?;
-        match File::open(path)?.sync_all() {
-            // Some file systems cannot.
-            Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
-            result => result,
-        }
-    }
-
-    /// Gives two folders each other's name: in one step where the system can, else in three.
-    pub(super) fn exchange(one: &Path, other: &Path) -> io::Result<()> {
-        step()?;
-        #[cfg(target_os = "linux")]
-        {
-            use rustix::fs::{CWD, RenameFlags, renameat_with};
-            match renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE) {
-                Err(rustix::io::Errno::INVAL | rustix::io::Errno::NOSYS) => {}
-                result => return Ok(result?),
-            }
-        }
-        let mut aside = one.as_os_str().to_os_string();
-        aside.push("-old");
-        fs::rename(other, &aside)?;
-        if let Err(error) = fs::rename(one, other) {
-            fs::rename(&aside, other)?;
-            return Err(error);
-        }
-        fs::rename(&aside, one)
-    }
 }
 
 #[cfg(test)]

@@ -14,9 +14,12 @@ use flate2::write::GzEncoder;
 use parking_lot::Mutex;
 use tempfile::NamedTempFile;
 
+use super::disk::{Disk, claim};
 use super::sink::Format;
 use crate::error::{Error, Result};
+use crate::gate::Gate;
 use crate::objects::{self, Objects};
+use crate::roots::{Pinned, Roots};
 
 /// How the names of files begin that are not published.
 const STAGE_PREFIX: &str = ".swath-";
@@ -96,9 +99,10 @@ impl Write for Handle {
 
 #[derive(Debug)]
 enum Stage {
-    Beside(NamedTempFile),
+    /// Takes a name in its folder.
+    Beside(NamedTempFile, Pinned),
     /// The same, for a name that must be free.
-    New(NamedTempFile),
+    New(NamedTempFile, Pinned),
     /// Becomes an object.
     Here(NamedTempFile, Objects),
     /// Pipes and devices cannot be replaced: they are written to as they are.
@@ -111,8 +115,9 @@ impl OutputFile {
     /// Starts a file that will be published as `target`, a path or a URL.
     ///
     /// # Errors
-    /// When the folder cannot be written to.
-    pub(crate) fn create(target: &Path, objects: &Objects) -> Result<Self> {
+    /// When the folder cannot be written to, or lies outside the roots.
+    pub(crate) fn create(target: &Path, objects: &Objects, roots: &Roots) -> Result<Self> {
+        roots.check_target(target)?;
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         if target.to_str().is_some_and(objects::is_url) {
             Objects::check_writable(&target.to_string_lossy())?;
@@ -137,18 +142,19 @@ impl OutputFile {
                 .hint("name a file, for example result.parquet"));
         }
         if existing.as_ref().is_some_and(|metadata| !metadata.is_file()) {
-            return OutputFile::direct(&target, File::options().write(true).open(&target));
+            return OutputFile::direct(
+                &target,
+                roots.open_with(&target, File::options().write(true)),
+            );
         }
-        let folder = match target.parent() {
-            Some(folder) if !folder.as_os_str().is_empty() => folder,
-            _ => Path::new("."),
-        };
+        let folder = folder_of(&target);
         if !folder.is_dir() {
             let (target, folder) = (target.display(), folder.display());
             return Err(Error::data(format!("cannot write {target}: there is no folder {folder}"))
                 .hint(format!("mkdir -p {folder}")));
         }
-        super::commit::sweep_stages(folder, STAGE_PREFIX);
+        Disk(roots.clone()).sweep(folder, STAGE_PREFIX);
+        let place = roots.pin(&target).map_err(fail)?;
         let mut builder = tempfile::Builder::new();
         builder.prefix(STAGE_PREFIX).suffix(".tmp");
         let permissions = existing.map(|metadata| metadata.permissions()).or_else(new_permissions);
@@ -156,21 +162,23 @@ impl OutputFile {
             builder.permissions(permissions);
         }
         let stage = loop {
-            let stage = builder.tempfile_in(folder).map_err(fail)?;
+            let stage = builder.tempfile_in(folder_of(place.as_ref())).map_err(fail)?;
             // Held as long as this process lives; where there are no locks, nothing is swept.
-            if super::commit::claim(stage.as_file(), stage.path()).unwrap_or(true) {
+            if claim(stage.as_file(), stage.path()).unwrap_or(true) {
                 break stage;
             }
         };
         let file = stage.as_file().try_clone().map_err(fail)?;
         let packer = Arc::new(Mutex::new(Packer::new(file, &target).map_err(fail)?));
-        Ok(OutputFile { target, stage: Stage::Beside(stage), packer })
+        Ok(OutputFile { target, stage: Stage::Beside(stage, place), packer })
     }
 
     /// Says whether it may take the place of a file that is there when it is published, as it does by default.
     pub(crate) fn replacing(self, may_replace: bool) -> Self {
         match self.stage {
-            Stage::Beside(stage) if !may_replace => OutputFile { stage: Stage::New(stage), ..self },
+            Stage::Beside(stage, place) if !may_replace => {
+                OutputFile { stage: Stage::New(stage, place), ..self }
+            }
             _ => self,
         }
     }
@@ -179,8 +187,12 @@ impl OutputFile {
     ///
     /// # Errors
     /// When it cannot be opened.
-    pub(crate) fn behind(target: &Path) -> Result<Self> {
-        OutputFile::direct(target, File::options().append(true).create(true).open(target))
+    pub(crate) fn behind(target: &Path, roots: &Roots) -> Result<Self> {
+        roots.check_target(target)?;
+        OutputFile::direct(
+            target,
+            roots.open_with(target, File::options().append(true).create(true)),
+        )
     }
 
     fn direct(target: &Path, file: io::Result<File>) -> Result<Self> {
@@ -194,9 +206,10 @@ impl OutputFile {
     ///
     /// # Errors
     /// When it exists, or cannot be created.
-    pub(crate) fn staged(target: &Path, name: &str) -> Result<Self> {
+    pub(crate) fn staged(target: &Path, name: &str, roots: &Roots) -> Result<Self> {
         let create = || {
-            let file = File::options().write(true).create_new(true).open(target)?;
+            let file =
+                roots.open_with(target, File::options().read(true).write(true).create_new(true))?;
             Ok((Packer::new(file.try_clone()?, Path::new(name))?, file))
         };
         let (packer, file) =
@@ -217,15 +230,15 @@ impl OutputFile {
     pub(crate) fn check(&self, format: Format, row_count: u64) -> Result<u64> {
         let check = || {
             self.packer.lock().finish()?;
-            let (file, path) = match &self.stage {
+            let file = match &self.stage {
                 Stage::Direct(_) => return Ok(0),
-                Stage::Beside(staged) | Stage::New(staged) | Stage::Here(staged, _) => {
-                    (staged.as_file(), staged.path())
+                Stage::Beside(staged, _) | Stage::New(staged, _) | Stage::Here(staged, _) => {
+                    staged.as_file()
                 }
-                Stage::Folder(file) => (file, self.target.as_path()),
+                Stage::Folder(file) => file,
             };
             file.sync_all()?;
-            format.check(path, row_count)?;
+            format.check(file, row_count)?;
             Ok(file.metadata()?.len())
         };
         check().map_err(|error| Error::cannot_write(&self.target, &error))
@@ -236,37 +249,52 @@ impl OutputFile {
     /// # Errors
     /// When the disk is full or the rename fails; the target is then as it was.
     pub(crate) fn publish(self) -> Result<()> {
+        self.publish_through(&Gate::default())
+    }
+
+    /// The same, unless the statement is stopped first.
+    pub(crate) fn publish_through(self, gate: &Gate) -> Result<()> {
         let fail = |error: &io::Error| Error::cannot_write(&self.target, error);
         let finished = self.packer.lock().finish();
         finished.map_err(|error| fail(&error))?;
-        let is_new = matches!(self.stage, Stage::New(_));
+        let is_new = matches!(self.stage, Stage::New(..));
         match self.stage {
             Stage::Direct(mut file) => file.flush().map_err(|error| fail(&error)),
             Stage::Folder(_) => Ok(()),
             Stage::Here(stage, objects) => {
                 let file = stage.reopen().map_err(|error| fail(&error))?;
-                objects.upload(&self.target.to_string_lossy(), file)
+                objects.upload(&self.target.to_string_lossy(), file, gate)
             }
-            Stage::Beside(stage) | Stage::New(stage) => {
+            Stage::Beside(stage, place) | Stage::New(stage, place) => {
                 let persist =
                     if is_new { NamedTempFile::persist_noclobber } else { NamedTempFile::persist };
-                persist(stage, &self.target).map_err(|error| fail(&error.error))?;
-                if let Some(folder) =
-                    self.target.parent().filter(|path| !path.as_os_str().is_empty())
-                    && let Ok(folder) = File::open(folder)
-                {
-                    // Best effort: some systems cannot sync folders.
-                    let _ = folder.sync_all();
-                }
+                // If it fails, the stage is deleted here: its path holds only while the place is pinned.
+                gate.pass()
+                    .and_then(|()| persist(stage, &place).map_err(|error| fail(&error.error)))?;
+                // Best effort: some systems cannot sync folders.
+                let _ = File::open(folder_of(place.as_ref())).and_then(|folder| folder.sync_all());
                 Ok(())
             }
         }
+    }
+
+    /// Writes all that it is to hold, and publishes it.
+    #[cfg(feature = "shell")]
+    pub(crate) fn publish_bytes(self, bytes: &[u8]) -> Result<()> {
+        self.handle()
+            .write_all(bytes)
+            .map_err(|error| Error::cannot_write(&self.target, &error))?;
+        self.publish()
     }
 
     /// Something to write the bytes into.
     pub(crate) fn handle(&self) -> Handle {
         Handle { packer: Arc::clone(&self.packer), len_bytes: Arc::default() }
     }
+}
+
+fn folder_of(file: &Path) -> &Path {
+    file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 /// What stdout goes to, if a path says that: behind what is there, be it a pipe or a file.
@@ -330,12 +358,14 @@ mod tests {
         let hour = std::time::Duration::from_secs(3600);
         let open = File::options().write(true).open(&litter).expect("opens");
         open.set_modified(std::time::SystemTime::now() - hour).expect("dated");
-        let file = OutputFile::create(&target, &Objects::default()).expect("create");
+        let file =
+            OutputFile::create(&target, &Objects::default(), &Roots::default()).expect("create");
         file.handle().write_all(b"new").expect("write");
         drop(file);
         assert_eq!(fs::read_to_string(&target).expect("read"), "old");
         assert_eq!(fs::read_dir(dir.path()).expect("list").count(), 1);
-        let file = OutputFile::create(&target, &Objects::default()).expect("create");
+        let file =
+            OutputFile::create(&target, &Objects::default(), &Roots::default()).expect("create");
         file.handle().write_all(b"new").expect("write");
         file.publish().expect("publish");
         assert_eq!(fs::read_to_string(&target).expect("read"), "new");
@@ -353,7 +383,8 @@ mod tests {
         let link = dir.path().join("out.csv");
         std::os::unix::fs::symlink(format!("/proc/self/fd/{}", open.as_raw_fd()), &link)
             .expect("a link");
-        let error = OutputFile::create(&link, &Objects::default()).expect_err("refused");
+        let error =
+            OutputFile::create(&link, &Objects::default(), &Roots::default()).expect_err("refused");
         assert!(error.to_string().contains("open already"), "{error}");
         assert_eq!(fs::read_to_string(&log).expect("read"), "before\n");
         assert!(fs::symlink_metadata(&link).expect("there").is_symlink());

@@ -15,6 +15,7 @@ use super::commit::{Commit, IfExists, Version};
 use super::file::OutputFile;
 use super::sink::{FileOptions, Format, RowWriter};
 use crate::error::{Error, Result};
+use crate::gate::Gate;
 use crate::roots::Roots;
 
 /// The folder of rows whose key is NULL.
@@ -40,8 +41,10 @@ const ESCAPED: &AsciiSet = &CONTROLS
 /// How rows go into a folder.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FolderOptions {
-    /// Where files may wait until they are published.
+    /// Where files may be written, and wait until they are published.
     pub roots: Roots,
+    /// Passed when they are.
+    pub gate: Gate,
     /// What to do when it holds files.
     pub if_exists: IfExists,
     /// The name of what is written, so that writing it again changes nothing.

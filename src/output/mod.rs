@@ -4,6 +4,7 @@
 
 pub(crate) mod commit;
 mod delimited;
+mod disk;
 mod file;
 mod folder;
 mod html;

@@ -250,13 +250,12 @@ impl Format {
     ///
     /// # Errors
     /// When it cannot.
-    pub(crate) fn check(self, path: &Path, row_count: u64) -> io::Result<()> {
+    pub(crate) fn check(self, file: &std::fs::File, row_count: u64) -> io::Result<()> {
         if self != Format::Parquet {
             return Ok(());
         }
-        let file = std::fs::File::open(path)?;
         let footer =
-            ParquetMetaDataReader::new().parse_and_finish(&file).map_err(io::Error::other)?;
+            ParquetMetaDataReader::new().parse_and_finish(file).map_err(io::Error::other)?;
         let found = footer.file_metadata().num_rows();
         if u64::try_from(found) == Ok(row_count) {
             return Ok(());

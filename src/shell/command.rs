@@ -354,6 +354,10 @@ impl Shell<'_> {
                 self.session.connect(None)?;
                 None
             }
+            _ if self.session.roots().is_confined() => {
+                return Err(Error::usage("with --allow-dir, no other cluster can be named")
+                    .hint("start with --cluster ADDRESS"));
+            }
             address => Some(self.session.connect(Some(address))?),
         };
         let Some(members) = members else {
@@ -465,8 +469,7 @@ impl Shell<'_> {
             Error::usage(format!("cannot tell a picture from {}", file.display()))
                 .hint("use .svg, .png or .html")
         })?;
-        self.session.check_target(&file)?;
-        chart.write(picture, &file, self.session.objects())?;
+        chart.write(picture, self.session.output(&file)?)?;
         STAY
     }
 

@@ -9,9 +9,6 @@
 mod picture;
 mod terminal;
 
-use std::io::Write;
-use std::path::Path;
-
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
 use datafusion::arrow::compute::{cast, concat_batches};
 use datafusion::arrow::datatypes::{DataType, Float64Type, SchemaRef, TimeUnit};
@@ -19,7 +16,6 @@ use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 
 pub(crate) use self::picture::Picture;
 use crate::error::{Error, Result};
-use crate::objects::Objects;
 use crate::output::OutputFile;
 use crate::units::{show_count, show_counted};
 
@@ -159,11 +155,8 @@ impl Chart {
     ///
     /// # Errors
     /// When it cannot be drawn or written.
-    pub(crate) fn write(&self, picture: Picture, path: &Path, objects: &Objects) -> Result<()> {
-        let bytes = picture::draw(self, picture)?;
-        let file = OutputFile::create(path, objects)?;
-        file.handle().write_all(&bytes).map_err(|error| Error::cannot_write(path, &error))?;
-        file.publish()
+    pub(crate) fn write(&self, picture: Picture, file: OutputFile) -> Result<()> {
+        file.publish_bytes(&picture::draw(self, picture)?)
     }
 
     /// Lines of text for a terminal.

@@ -15,7 +15,6 @@ use crate::objects::{Object, bucket_and_key, is_web, shown};
 pub(super) fn walk(pattern: &str, places: &Places, listing: &mut Listing) -> Result<()> {
     bucket_and_key(pattern)?;
     if is_web(pattern) {
-        places.roots.check_url(pattern)?;
         let path = pattern.split_once('?').map_or(pattern, |(path, _)| path);
         if has_glob(path) {
             return Err(Error::sql("a web server does not tell which files it has")
@@ -30,7 +29,6 @@ pub(super) fn walk(pattern: &str, places: &Places, listing: &mut Listing) -> Res
     let (root, parts) = parts.split_at(2.min(parts.len()));
     let plain_count = parts.iter().take_while(|part| !has_glob(part)).count();
     let url = |parts: &[&str]| [&[root[0], ""], &root[1..], parts].concat().join("/");
-    places.roots.check_url(&url(parts))?;
     // A key may really be called `a[1].csv`.
     let may_be_key = !pattern.contains(['*', '?']) && !pattern.ends_with('/');
     if may_be_key && let Some(object) = places.objects.find(&url(parts))? {

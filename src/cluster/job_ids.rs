@@ -1,0 +1,60 @@
+//! Ids of jobs, as others send them. Ballista names the folder of a job's rows by its id, whatever that is: `/home` too.
+
+use std::sync::Arc;
+
+use ballista_core::JobId;
+use ballista_core::execution_plans::{RangeShuffleReaderExec, ShuffleReaderExec};
+use ballista_core::serde::decode_protobuf;
+use ballista_core::serde::scheduler::Action;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::{Result, plan_err};
+use datafusion::physical_plan::ExecutionPlan;
+use tonic::Status;
+
+/// Refuses a task that would write or read rows outside an executor's own folder.
+pub(super) fn check_task(job_id: &JobId, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
+    plan.apply(|node| {
+        let by_hash = node.downcast_ref::<ShuffleReaderExec>().map(|reader| &reader.partition);
+        let by_range =
+            node.downcast_ref::<RangeShuffleReaderExec>().map(|reader| &reader.partition);
+        for read in by_hash.or(by_range).into_iter().flatten().flatten() {
+            check(&read.partition_id.job_id)?;
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    check(job_id)
+}
+
+/// Refuses a request for rows from there; what is none is left to Ballista.
+pub(super) fn check_request(body: &[u8]) -> Result<(), Status> {
+    let Ok(Action::FetchPartition { job_id, .. }) = decode_protobuf(body) else { return Ok(()) };
+    check(&job_id).map_err(|error| Status::invalid_argument(error.message()))
+}
+
+fn check(job_id: &JobId) -> Result<()> {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
+    if job_id.to_string().chars().all(is_plain) {
+        Ok(())
+    } else {
+        plan_err!("{job_id} is no id of a job")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ballista_core::serde::protobuf::{self, FetchPartition, action::ActionType};
+    use prost::Message;
+
+    #[test]
+    fn a_path_is_no_id() {
+        for (id, is_one) in [("Ab3xK9z", true), ("/home", false), ("..", false), ("a/b", false)] {
+            let fetch = FetchPartition { job_id: id.into(), ..Default::default() };
+            let action = protobuf::Action {
+                action_type: Some(ActionType::FetchPartition(fetch)),
+                ..Default::default()
+            };
+            assert_eq!(check_request(&action.encode_to_vec()).is_ok(), is_one, "{id}");
+        }
+    }
+}
