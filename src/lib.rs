@@ -15,29 +15,48 @@
 #![cfg_attr(not(all(feature = "shell", feature = "cluster")), allow(dead_code, unused_imports))]
 
 #[cfg(feature = "cluster")]
+#[forbid(unsafe_code)]
 pub mod cluster;
 
+#[forbid(unsafe_code)]
 mod buffers;
 #[cfg(feature = "shell")]
 #[doc(hidden)]
+#[forbid(unsafe_code)]
 pub mod cli;
 #[cfg(feature = "shell")]
+#[forbid(unsafe_code)]
 mod console;
+#[forbid(unsafe_code)]
 mod dataset;
+#[forbid(unsafe_code)]
 mod engine;
+#[forbid(unsafe_code)]
 mod error;
+#[forbid(unsafe_code)]
 mod exec;
+// Holds the scanner of CSV; that nothing else in it is unsafe is for `tests/layers.rs` to see.
 mod formats;
+#[forbid(unsafe_code)]
 mod gate;
+#[forbid(unsafe_code)]
 mod notes;
+#[forbid(unsafe_code)]
 mod objects;
+#[forbid(unsafe_code)]
 mod output;
+#[forbid(unsafe_code)]
 mod plan;
+#[forbid(unsafe_code)]
 mod roots;
 #[cfg(feature = "shell")]
+#[forbid(unsafe_code)]
 mod shell;
+#[forbid(unsafe_code)]
 mod sql_type;
+#[forbid(unsafe_code)]
 mod store;
+#[forbid(unsafe_code)]
 mod units;
 
 pub use engine::{
@@ -49,10 +68,12 @@ pub use exec::progress::Progress;
 pub use exec::stage::StageGraph;
 pub use notes::{Note, NoteKind, Notes};
 
-/// What tests and fuzzing look at by itself. It may change at any time.
+/// What the program, tests and fuzzing look at by itself. It may change at any time.
 #[doc(hidden)]
 pub mod parts {
     pub use crate::dataset::location;
+    pub use crate::engine::abandon_statement;
+    pub use crate::exec::limits::machine_bytes;
     pub use crate::formats::csv;
     pub use crate::objects::Objects;
     pub use crate::roots::Roots;

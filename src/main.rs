@@ -1,7 +1,12 @@
-//! The `swath` program; everything is in the library.
+//! The `swath` program: how it gets memory; everything else is in the library.
+
+use std::alloc::{GlobalAlloc, Layout};
+
+use mimalloc::MiMalloc;
+use swath::parts::{abandon_statement, machine_bytes};
 
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: Allocator = Allocator;
 
 /// What one statement frees the next one needs again, and the kernel would clear each page anew: statements of many
 /// groups take two thirds of the time that they took with the allocator's own second.
@@ -32,4 +37,48 @@ fn keep_free_memory(for_ms: std::ffi::c_long) {
     unsafe {
         libmimalloc_sys::mi_option_set(PURGE_DELAY, for_ms);
     }
+}
+
+/// mimalloc; a statement that asks it for more at once than there is fails, and the process goes on.
+struct Allocator;
+
+#[expect(unsafe_code, reason = "allocators are")]
+// SAFETY: each call is handed to mimalloc as it came, and gives its result or does not return; nothing unwinds.
+unsafe impl GlobalAlloc for Allocator {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: by the promises of the caller.
+        granted(layout.size(), || unsafe { MiMalloc.alloc(layout) })
+    }
+
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: by the promises of the caller.
+        granted(layout.size(), || unsafe { MiMalloc.alloc_zeroed(layout) })
+    }
+
+    unsafe fn realloc(&self, old: *mut u8, layout: Layout, len_bytes: usize) -> *mut u8 {
+        // SAFETY: by the promises of the caller.
+        granted(len_bytes, || unsafe { MiMalloc.realloc(old, layout, len_bytes) })
+    }
+
+    unsafe fn dealloc(&self, old: *mut u8, layout: Layout) {
+        // SAFETY: by the promises of the caller.
+        unsafe { MiMalloc.dealloc(old, layout) }
+    }
+}
+
+fn granted(len_bytes: usize, allocate: impl FnOnce() -> *mut u8) -> *mut u8 {
+    /// Less may be asked for by a thread that holds a lock, and by `machine_bytes` itself.
+    const LARGE_BYTES: usize = 256 << 20;
+    if len_bytes < LARGE_BYTES {
+        return allocate();
+    }
+    // The kernel would promise it, and kill the process that uses it.
+    if machine_bytes().is_some_and(|all| len_bytes > all) {
+        abandon_statement(len_bytes);
+    }
+    let memory = allocate();
+    if memory.is_null() {
+        abandon_statement(len_bytes);
+    }
+    memory
 }

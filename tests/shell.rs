@@ -104,6 +104,19 @@ fn ctrl_c_stops_the_statement_and_not_the_shell() {
     shell.exp_eof().expect("the end");
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn to_ask_for_more_memory_than_there_is_ends_the_statement_and_not_the_shell() {
+    let state = tempfile::tempdir().expect("dir");
+    let mut shell = shell(state.path(), "dumb", 60_000);
+    ask(
+        &mut shell,
+        "SELECT max(len(l)) FROM (SELECT list(x) OVER () AS l FROM range(1000000) t(x));",
+        "of memory at once",
+    );
+    ask(&mut shell, "SELECT count(*) AS n FROM range(1000000) t(x) WHERE x < 700 + 11;", "711");
+}
+
 /// Sends a line and waits for its answer, and for the prompt behind it; gives what came before the answer.
 fn ask(shell: &mut PtySession, line: &str, answer: &str) -> String {
     send(shell, line);

@@ -523,6 +523,10 @@ fn no_number_in_a_statement_makes_room_by_itself() {
         "SET datafusion.execution.batch_size = 100000000000",
         "SELECT approx_percentile_cont(x, 0.5, 100000000000) FROM range(3) t(x)",
         "SELECT NULL::INT[2000000000]",
+        "SELECT arrow_cast(NULL, 'FixedSizeList(2000000000, Int64)')",
+        &format!("SELECT arrow_cast(NULL, '{}Int8{}')", "List(".repeat(30_000), ")".repeat(30_000)),
+        &format!("SELECT count(*) FROM range(2) t(x) GROUP BY CUBE({}x)", "x, ".repeat(29)),
+        "SELECT count(*) OVER (ROWS BETWEEN CURRENT ROW AND 18446744073709551615 FOLLOWING) FROM range(3)",
     ] {
         assert_eq!(engine(2).query(sql).expect_err(sql).kind(), ErrorKind::Sql);
     }
@@ -539,4 +543,16 @@ fn a_format_or_a_type_takes_nothing_from_a_value_without_a_word() {
         .expect("answers");
     assert!(answer.to_string().contains("10:30"), "{answer}");
     assert!(format!("{:?}", answer.notes()).contains("Rounded"), "{:?}", answer.notes());
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_sort_spills_more_runs_than_it_may_open_files() {
+    let sql = "COPY (SELECT x, repeat('a', 100) || x FROM range(2000000) t(x) ORDER BY x % 1009) TO '/dev/null' (FORMAT arrow)";
+    let script = r#"ulimit -n 48; exec "$0" --no-rc --no-cache --format csv --threads 1 --memory 8MB "$1" 2>&1"#;
+    let done = std::process::Command::new("sh")
+        .args(["-c", script, env!("CARGO_BIN_EXE_swath"), sql])
+        .output();
+    let said = String::from_utf8(done.expect("runs").stdout).expect("text");
+    assert!(said.contains("2000000"), "{said}");
 }

@@ -337,6 +337,15 @@ fn what_is_added_is_read_back_as_it_was_given() {
         (&[("README.md", "#"), ("_a.json", "{}"), ("k=1/a.csv", one)][..], replace, "9 1"),
         (&[("k=01/a.csv", one), ("k=x/.keep", "")], replace, "9 1"),
         (&[("k=01/a.csv", one), ("k=x/a.csv", one)], replace, "1 01 1 x 9 1"),
+        // A dead writer has committed, and not yet deleted.
+        (
+            &[
+                ("k=1/part-00000.csv", one),
+                (".swath/commit-1", r#"{"add":[],"remove":["k=1/part-00000.csv"]}"#),
+            ],
+            "COPY (SELECT 9 AS v) TO '$/k=1' (OVERWRITE)",
+            "9 1",
+        ),
         (&[("k=1/m=2/a.csv", one)], "INSERT INTO '$/k=1' VALUES (5.0, '03')", "1 1 2 5 1 3"),
     ] {
         assert_eq!(
@@ -400,6 +409,7 @@ fn nothing_is_lost_that_another_writer_commits_meanwhile() {
     for (first, second, asked, expected) in [
         (anew("OVERWRITE"), batch, sum, "3"),
         (anew("OVERWRITE"), "INSERT INTO '$/t/k=1' VALUES (2)", sum, "3"),
+        (anew("OVERWRITE"), "COPY (SELECT 3 AS v) TO '$/t/k=1' (OVERWRITE)", sum, "3"),
         (anew("REPLACE_PARTITIONS"), batch, sum, "3"),
         (format!("{}; {batch}", anew("OVERWRITE")), batch, sum, "3"),
         ("COPY (SELECT meanwhile(7) AS v) TO '$/t' (OVERWRITE, BATCH 'b')".into(), batch, sum, "3"),
@@ -429,6 +439,17 @@ fn partitions_are_sorted_by_what_is_not_written() {
     let copy = format!("COPY ({query}) TO '$' (FORMAT csv, PARTITION_BY (p))");
     let found = in_folder(&[], &format!("{copy}; INSERT INTO '$' {query}; SELECT i FROM '$'"));
     assert_eq!(found, "4 2 0 4 2 0 5 3 1 5 3 1");
+    let first = copy.replacen("SELECT", "SELECT DISTINCT ON (x)", 1);
+    assert_eq!(in_folder(&[], &format!("{first}; SELECT i FROM '$'")), "4 2 0 5 3 1");
+}
+
+#[test]
+fn an_arrow_file_takes_batches_with_different_dictionaries() {
+    let rows = "SELECT arrow_cast((x // 5000)::VARCHAR, 'Dictionary(Int32, Utf8)') AS a FROM range(20000) t(x)";
+    assert_eq!(
+        in_folder(&[], &format!("COPY ({rows}) TO '$/a.arrow'; SELECT count(DISTINCT a) FROM '$'")),
+        "4"
+    );
 }
 
 #[test]
@@ -508,10 +529,67 @@ fn a_table_stays_if_what_is_to_replace_it_fails() {
             "time limit",
         ),
         ("CREATE OR REPLACE TABLE t AS FROM '$'", "is allowed"),
+        ("SELECT * INTO u FROM '$'", "is allowed"),
         ("ALTER TABLE t ALTER v TYPE INT", "'x'"),
     ] {
         let found = ask(sql);
         assert!(found.contains(said), "{sql}: {found}");
         assert_eq!(ask("FROM t"), "x", "{sql}");
     }
+}
+
+#[test]
+fn no_option_of_a_write_is_passed_over() {
+    let copy = |rest: &str| format!("COPY (SELECT [1] AS v, 2 AS \".k\") TO {rest}");
+    for (script, said) in [
+        (copy("'$/a.parquet' (BLOOM_FILTER (w))"), "no column w"),
+        (copy("'$/a.csv' (APPEND)"), "cannot be added to the file"),
+        (copy("'$' (APPEND, BATCH)"), "BATCH needs a name"),
+        (copy("'$' (PARTITION_BY (\".k\"))"), "would not take"),
+        (format!("COPY (SELECT 1 AS v) TO '$'; {}", copy("'$' (APPEND)")), "no type holds both"),
+        (
+            "CREATE TABLE '$/t/' PARTITION BY (k) AS SELECT 1 AS k, 2 AS v".into(),
+            "nor any other clause",
+        ),
+    ] {
+        let found = in_folder(&[], &script);
+        assert!(found.contains(said), "{script}: {found}");
+    }
+}
+
+#[test]
+fn long_rows_make_neither_long_files_nor_long_row_groups() {
+    let dir = tempfile::tempdir().expect("dir");
+    let engine =
+        Engine::builder().memory("40MB").and_then(swath::EngineBuilder::build).expect("an engine");
+    let copy =
+        "COPY (SELECT x AS \"Id\", [x] AS l, repeat('x', 600) || x AS t FROM range(20000) t(x))";
+    let script = format!(
+        "{copy} TO '$/t' (FORMAT csv, FILE_SIZE_BYTES '1MB');
+         {copy} TO '$/a.parquet' (COMPRESSION none, BLOOM_FILTER 'id, l', STATISTICS false)"
+    );
+    assert_eq!(outcome(&engine, &script, dir.path()), "20000");
+    let longest = files(&dir.path().join("t")).values().map(Vec::len).max();
+    assert!(longest.is_some_and(|len| len < 1_200_000), "{longest:?}");
+    let file = fs::File::open(dir.path().join("a.parquet")).expect("there");
+    let footer = parquet::file::metadata::ParquetMetaDataReader::new()
+        .parse_and_finish(&file)
+        .expect("Parquet");
+    assert!(footer.num_row_groups() > 1);
+    let columns = footer.row_group(0).columns().iter();
+    let has: Vec<_> = columns
+        .map(|column| (column.bloom_filter_offset().is_some(), column.statistics().is_some()))
+        .collect();
+    assert_eq!(has, [(true, false), (true, false), (false, false)]);
+}
+
+#[test]
+fn partitions_that_are_read_as_one_are_named() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().display();
+    let sql = format!(
+        "COPY (FROM (VALUES ('01', 1), ('1', 2)) t(k, v)) TO '{path}' (PARTITION_BY (k)); FROM '{path}'"
+    );
+    let answer = Engine::open().and_then(|engine| engine.query(&sql)).expect("answers");
+    assert!(format!("{:?}", answer.notes()).contains("k=01 and k=1"), "{:?}", answer.notes());
 }

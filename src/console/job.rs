@@ -19,7 +19,7 @@ use super::stage_page::stage_page;
 use crate::engine::{Answer, AnswerKind, AnswerStream, Handle, Params, Session, Statement};
 use crate::error::{Error, ErrorKind, Result};
 use crate::notes::{NoteKind, Notes};
-use crate::output::{Format, OutputFile, RowWriter, TableOptions};
+use crate::output::{FileOptions, Format, OutputFile, RowWriter, TableOptions};
 use crate::roots::Roots;
 
 /// How to run one statement.
@@ -253,8 +253,25 @@ impl Job<'_> {
             Destination::Command(_) | Destination::Pipe(_) => self.whole_table(),
             _ => self.table.clone(),
         };
-        let writer = format.writer(out, &schema, &table, false);
+        let writer = if format == Format::Parquet {
+            self.parquet_writer(out, &schema)
+        } else {
+            format.writer(out, &schema, &table, false)
+        };
         self.write_rows(writer.map_err(failed_write)?, answer, format)
+    }
+
+    fn parquet_writer<'a>(
+        &self,
+        out: Box<dyn Write + Send + 'a>,
+        schema: &SchemaRef,
+    ) -> io::Result<Box<dyn RowWriter + 'a>> {
+        let row_group_len_bytes = Some(self.session.row_group_len_max_bytes());
+        Format::Parquet.file_writer(
+            out,
+            schema,
+            &FileOptions { row_group_len_bytes, ..FileOptions::default() },
+        )
     }
 
     fn output(&self, path: &Path) -> Result<OutputFile> {
@@ -308,8 +325,13 @@ impl Job<'_> {
         let schema = std::sync::Arc::clone(answer.schema());
         let table = self.whole_table();
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
-        let writer = format.writer(Box::new(file.handle()), &schema, &table, true).map_err(fail)?;
-        let row_count = match self.write_rows(writer, answer, format) {
+        let out = Box::new(file.handle());
+        let writer = if format == Format::Parquet {
+            self.parquet_writer(out, &schema)
+        } else {
+            format.writer(out, &schema, &table, true)
+        };
+        let row_count = match self.write_rows(writer.map_err(fail)?, answer, format) {
             Err(Failure::ClosedPipe) => {
                 return Err(fail(io::ErrorKind::BrokenPipe.into()));
             }

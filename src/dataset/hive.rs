@@ -50,8 +50,10 @@ pub(crate) fn find(paths: &[&str], notes: &Notes) -> Partitions {
                 })
                 .collect();
             let data_type = type_of(&texts);
-            if data_type == DataType::Utf8View {
-                report_stray(key, &texts, notes);
+            match data_type {
+                DataType::Utf8View => report_stray(key, &texts, notes),
+                DataType::Int64 => report_merged(key, &texts, notes),
+                _ => {}
             }
             (data_type, texts)
         })
@@ -119,6 +121,15 @@ fn report_stray(key: &str, texts: &[Option<&str>], notes: &Notes) {
     if let (Some(first), true) = (strays.first(), 3 * strays.len() <= values.len()) {
         let note =
             format!("the folder {key}={first} is unlike the others: `{key}` is read as text");
+        notes.add(NoteKind::Layout, note);
+    }
+}
+
+/// Says where two names of folders are one number.
+fn report_merged(key: &str, texts: &[Option<&str>], notes: &Notes) {
+    let values: BTreeSet<&str> = texts.iter().flatten().copied().collect();
+    if let Some(short) = values.iter().find_map(|text| values.get(text.strip_prefix('0')?)) {
+        let note = format!("the folders {key}=0{short} and {key}={short} are read as one number");
         notes.add(NoteKind::Layout, note);
     }
 }

@@ -10,7 +10,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::Column;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::logical_expr::expr::Sort as SortExpr;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
+use datafusion::logical_expr::{Distinct, DistinctOn, Expr, LogicalPlan, LogicalPlanBuilder, col};
 use datafusion::sql::parser::{CopyToStatement, Statement as DfStatement};
 use datafusion::sql::sqlparser::ast::Value;
 use futures::{Stream, StreamExt, TryStreamExt};
@@ -35,7 +35,7 @@ use crate::plan::rules::ties::last_sort;
 /// Batches that may wait for the disk.
 const BATCHES_WAITING_MAX: usize = 4;
 /// The options of COPY.
-pub(crate) const OPTIONS: [&str; 16] = [
+pub(crate) const OPTIONS: [&str; 17] = [
     "FORMAT",
     "PARTITION_BY",
     "ERROR",
@@ -49,6 +49,7 @@ pub(crate) const OPTIONS: [&str; 16] = [
     "COMPRESSION",
     "ROW_GROUP_SIZE",
     "BLOOM_FILTER",
+    "STATISTICS",
     "DELIMITER",
     "HEADER",
     "NULLSTR",
@@ -130,6 +131,11 @@ impl Target {
                 "overwrite" | "overwrite_or_ignore" => {
                     ways.extend(value.flag()?.then_some(IfExists::Overwrite))
                 }
+                "batch" | "bloom_filter" if matches!(value.value, Value::Boolean(_)) => {
+                    return Err(Error::sql(format!("{} needs a name", name.to_uppercase()))
+                        .hint("BATCH '2024-12-31', BLOOM_FILTER (id)"));
+                }
+                "statistics" => file.no_statistics = !value.flag()?,
                 "batch" => (options.batch, is_folder) = (Some(value.text()), true),
                 "file_size_bytes" => {
                     let len = value.len_bytes()?;
@@ -151,7 +157,8 @@ impl Target {
                     file.row_group_rows = Some(rows.max(1));
                 }
                 "bloom_filter" => {
-                    file.bloom_filters = value.text().split(',').map(str::to_string).collect();
+                    file.bloom_filters =
+                        value.text().split(',').map(|name| name.trim().to_string()).collect();
                 }
                 "delim" | "delimiter" | "sep" => match value.text().as_bytes() {
                     [byte] if byte.is_ascii() && !b"\"\r\n".contains(byte) => {
@@ -184,6 +191,20 @@ impl Target {
                 .hint("OVERWRITE replaces the whole folder"));
         }
         let adds = matches!(options.if_exists, IfExists::Append | IfExists::ReplacePartitions);
+        if adds && !is_folder && Format::of_path(&path).is_ok() {
+            return Err(Error::sql(format!("rows cannot be added to the file {}", path.display()))
+                .hint(
+                    "APPEND adds a file to a folder: COPY .. TO 'folder/' (FORMAT csv, APPEND)",
+                ));
+        }
+        if let Some(key) =
+            copy.partitioned_by.iter().find(|key| key.is_empty() || key.starts_with('.'))
+        {
+            return Err(Error::sql(format!(
+                "readers would not take folders named `{key}=` for partitions"
+            ))
+            .hint("give the column another name with AS"));
+        }
         is_folder |= adds;
         if matches!(options.if_exists, IfExists::Overwrite | IfExists::ReplacePartitions)
             && path.is_dir()
@@ -276,6 +297,15 @@ impl Target {
                 read.join(".").canonicalize().map_or(true, |read| read.starts_with(&own))
             })
         });
+    }
+
+    /// Bounds the row groups of Parquet, unless the user has said how many rows they have.
+    pub(super) fn with_row_groups_of(mut self, len_max_bytes: usize) -> Self {
+        if self.file.row_group_rows.is_none() {
+            let len = self.file.row_group_len_bytes.get_or_insert(len_max_bytes);
+            *len = len_max_bytes.min(*len);
+        }
+        self
     }
 
     /// Whether rows go to where answers go.
@@ -386,6 +416,20 @@ fn sorted(logical: &LogicalPlan, keys: Vec<Expr>) -> datafusion::error::Result<L
             let input = sorted(&projection.input, keys.collect::<Result<_, _>>()?)?;
             return logical.with_new_exprs(projection.expr.clone(), vec![input]);
         }
+        // It has its ORDER BY within.
+        LogicalPlan::Distinct(Distinct::On(first @ DistinctOn { sort_expr: Some(order), .. })) => {
+            let (mut columns, mut outside) = (first.select_expr.clone(), Vec::new());
+            for (idx, key) in order.iter().enumerate() {
+                let name = format!("swath_order_{idx}");
+                columns.push(key.expr.clone().alias(&name));
+                outside.push(key.with_expr(col(name)));
+            }
+            let rows = LogicalPlanBuilder::from(Arc::clone(&first.input))
+                .distinct_on(first.on_expr.clone(), columns, Some(order.clone()))?
+                .sort(outside)?
+                .project(logical.schema().columns().into_iter().map(Expr::Column))?;
+            return sorted(&rows.build()?, keys);
+        }
         LogicalPlan::Sort(sort) if sort.fetch.is_none() => (sort.input.as_ref(), &sort.expr[..]),
         LogicalPlan::Limit(limit) => match limit.input.as_ref() {
             LogicalPlan::Sort(sort) => (logical, &sort.expr[..]),
@@ -454,6 +498,9 @@ impl Writer {
             let names: Vec<String> =
                 schema.fields().iter().map(|field| field.name().clone()).collect();
             let keys = positions(&folder.keys, &names)?;
+            if matches!(folder.options.if_exists, IfExists::Append | IfExists::ReplacePartitions) {
+                existing::check_types(&target.path, schema, &roots)?;
+            }
             let (file, options) =
                 (target.file.clone(), FolderOptions { roots, gate, ..folder.options.clone() });
             let schema = Arc::clone(schema);
@@ -547,7 +594,8 @@ impl OptionValue<'_> {
 fn check_fits(format: Format, file: &FileOptions) -> Result<()> {
     let is_csv = matches!(format, Format::Csv | Format::Tsv);
     let of_csv = file.delimiter.is_some() || file.no_header || !file.null_text.is_empty();
-    let of_parquet = file.row_group_rows.is_some() || !file.bloom_filters.is_empty();
+    let of_parquet =
+        file.row_group_rows.is_some() || !file.bloom_filters.is_empty() || file.no_statistics;
     let wrong = |what: &str| {
         Err(Error::sql(format!("{what} means nothing to {}", format.name()))
             .hint("leave it out, or name another FORMAT"))
@@ -556,7 +604,7 @@ fn check_fits(format: Format, file: &FileOptions) -> Result<()> {
         return wrong("DELIMITER, HEADER or NULLSTR");
     }
     if of_parquet && format != Format::Parquet {
-        return wrong("ROW_GROUP_SIZE or BLOOM_FILTER");
+        return wrong("ROW_GROUP_SIZE, BLOOM_FILTER or STATISTICS");
     }
     match file.compression {
         Some(Compression::Snappy | Compression::Lz4 | Compression::Brotli)

@@ -92,7 +92,7 @@ pub(super) async fn done<T>(task: Option<JoinHandle<T>>) -> Result<T> {
 #[derive(Debug, Clone, Default)]
 pub struct EngineBuilder {
     memory_bytes: Option<usize>,
-    is_whole_process: bool,
+    pub(super) is_whole_process: bool,
     threads: Option<usize>,
     spill_dir: Option<PathBuf>,
     pub(super) batch_rows: Option<usize>,

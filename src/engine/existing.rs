@@ -3,18 +3,22 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, Field, Schema, TimeUnit};
 use datafusion::common::{Column, DFSchema, ScalarValue};
 use datafusion::logical_expr::{
     Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, cast, lit, when,
 };
+use parquet::arrow::arrow_reader::ArrowReaderMetadata;
 
 use crate::dataset::location::is_hidden;
+use crate::dataset::schema::widen;
 use crate::dataset::{Dataset, hive};
 use crate::error::{Error, Result};
 use crate::formats::csv::value::{DateOrder, Notation};
 use crate::output::Format;
 use crate::plan::functions::unchanged;
+use crate::roots::Roots;
+use crate::sql_type::sql_type_name;
 
 /// A column that the rows of a folder have.
 #[derive(Debug, Clone)]
@@ -107,6 +111,31 @@ pub(super) fn check_keys(folder: &Path, keys: &[String], format: Format) -> Resu
             .hint(format!("write PARTITION_BY ({there})")),
     };
     Err(error.hint("OVERWRITE takes other keys, and deletes all rows that are there"))
+}
+
+/// Refuses columns that no reader could take for one with those of the first Parquet file in a folder.
+pub(super) fn check_types(folder: &Path, given: &Schema, roots: &Roots) -> Result<()> {
+    let first = first_file(folder, &|file| format_of(file) == Some(Format::Parquet));
+    let footer = first.and_then(|file| {
+        ArrowReaderMetadata::load(&roots.open(&file).ok()?, Default::default()).ok()
+    });
+    for there in footer.iter().flat_map(|footer| footer.schema().fields()) {
+        let same =
+            given.fields().iter().find(|field| field.name().eq_ignore_ascii_case(there.name()));
+        let Some(new) = same.map(|field| field.data_type()) else { continue };
+        let old = there.data_type();
+        // Of the others, readers make more alike than they are written.
+        let is_sure = old.is_nested() != new.is_nested() || old.is_decimal() && new.is_decimal();
+        if is_sure && widen(old, new).is_none() {
+            let (name, old, new) = (there.name(), sql_type_name(old), sql_type_name(new));
+            return Err(Error::sql(format!(
+                "`{name}` is {new} here and {old} in {}: no type holds both",
+                folder.display()
+            ))
+            .hint(format!("cast it to {old}, or give it another name")));
+        }
+    }
+    Ok(())
 }
 
 /// Refuses CSV files that are read in another way than new ones are written.

@@ -196,8 +196,8 @@ impl Session {
             let (analyze, view) = (explain.options.analyze, statement.view);
             return self.explain(inner, analyze, view, written, attempt).await;
         }
-        let has_query = matches!(plan::names::sql_of_mut(&mut parsed),
-            Some(SqlStatement::CreateTable(table)) if table.query.is_some());
+        let has_query = !matches!(plan::names::sql_of_mut(&mut parsed),
+            Some(SqlStatement::CreateTable(table)) if table.query.is_none());
         let state = self.shared.context.state();
         let logical = logical_plan(&state, parsed).await?;
         clock.check()?;

@@ -24,6 +24,9 @@ use crate::plan::place::WrittenCasts;
 use crate::plan::rules::ties::Ties;
 use crate::units::show_bytes;
 
+/// How often the memory of the process is looked at.
+const LOOKED_AT_EVERY: Duration = Duration::from_millis(20);
+
 type Batches = futures::stream::BoxStream<'static, Result<RecordBatch>>;
 
 /// What goes with one attempt to run a statement.
@@ -129,9 +132,26 @@ pub(super) async fn guarded<T>(work: impl Future<Output = T>) -> Result<T> {
 }
 
 /// Waits until the process holds far more memory than the limit for all of it: no operator counts what expressions build.
-pub(super) async fn outgrown(engine: &EngineBuilder) -> Error {
-    // What the program itself takes, and what operators count too late.
-    holds_more(engine, |limit| limit / 3 + (150 << 20)).await
+pub(super) async fn outgrown(engine: &Inner) -> Error {
+    tokio::select! {
+        // What the program itself takes, and what operators count too late.
+        error = holds_more(&engine.options, |limit| limit / 3 + (150 << 20)) => error,
+        error = refused(engine), if engine.options.is_whole_process => error,
+    }
+}
+
+/// Waits until a thread has asked for more than the machine gives.
+async fn refused(engine: &Inner) -> Error {
+    loop {
+        tokio::time::sleep(LOOKED_AT_EVERY).await;
+        if let Some(asked_bytes) = engine.workers.refused_bytes() {
+            let asked = show_bytes(asked_bytes as u64);
+            let message = format!(
+                "the statement asks for {asked} of memory at once, which the machine does not give"
+            );
+            return Error::new(ErrorKind::Limit, message).hint("a long list or text that goes with each row is copied for each: ask for shorter ones");
+        }
+    }
 }
 
 /// The same batches, or an error if the process comes to hold so much before the first that a frugal plan had better take
@@ -157,7 +177,6 @@ pub(super) fn unless_outgrowing(batches: Batches, engine: &Inner) -> Batches {
 }
 
 async fn holds_more(engine: &EngineBuilder, beside_bytes: fn(usize) -> usize) -> Error {
-    const LOOKED_AT_EVERY: Duration = Duration::from_millis(20);
     // Most statements end before that, and need not know.
     tokio::time::sleep(LOOKED_AT_EVERY).await;
     let limit = engine.process_bytes();
@@ -189,7 +208,7 @@ pub(super) async fn watch_over(
             engine.workers.leave();
             let _ = sender.send(Message::Failed(error)).await;
         }
-        error = stop.after(outgrown(&engine.options)) => {
+        error = stop.after(outgrown(&engine)) => {
             stop.ask().await;
             engine.workers.leave();
             let _ = sender.send(Message::Failed(error)).await;

@@ -344,6 +344,11 @@ impl Session {
         &self.places().roots
     }
 
+    /// About how long a row group of Parquet may get: it is held in memory until it is whole.
+    pub(crate) fn row_group_len_max_bytes(&self) -> usize {
+        (self.shared.engine.options.memory_bytes() / 8).max(1 << 20)
+    }
+
     /// Where locations are looked up.
     pub(super) fn places(&self) -> &Places {
         &self.shared.engine.options.places
@@ -373,7 +378,7 @@ impl Session {
                 done = engine.spawn(guarded(work)) => return done?,
                 error = stop.after(clock.given_up()) => error,
                 error = stop.unheeded() => error,
-                error = stop.after(outgrown(&engine.options)) => {
+                error = stop.after(outgrown(&engine)) => {
                     stop.ask().await;
                     error
                 }
@@ -595,7 +600,10 @@ impl Session {
                 }
                 attempt.has_given_rows = true;
             }
-            let written = target.write(planned.schema, attempt, batches).await?;
+            let written = target
+                .with_row_groups_of(self.row_group_len_max_bytes())
+                .write(planned.schema, attempt, batches)
+                .await?;
             self.shared.engine.keep_what_was_learned();
             let schema = written.schema();
             let _ = sender.try_send(Message::Batch(written));

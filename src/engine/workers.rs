@@ -1,8 +1,11 @@
 //! The threads that run statements, and one that keeps an eye on them.
 //!
 //! A function may compute for minutes on one batch: whoever asked it to stop, by Ctrl-C or a time limit, is
-//! answered all the same, and later statements get new threads.
+//! answered all the same, and later statements get new threads. So it is with one that asks for more memory at once
+//! than there is.
 
+use std::cell::OnceCell;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -15,6 +18,27 @@ use crate::error::{Error, ErrorKind, Result};
 const STACK_LEN_BYTES: usize = 64 << 20;
 const SHUTDOWN_WAIT: Duration = Duration::from_millis(500);
 
+/// How many bytes a thread of a runtime has asked for in vain, if one has.
+type Refused = Arc<OnceLock<usize>>;
+
+thread_local! {
+    /// That of the thread's runtime, if it runs statements.
+    static REFUSED: OnceCell<Refused> = const { OnceCell::new() };
+}
+
+/// For an allocator that cannot give so many bytes: fails the statement of this thread, and never returns. Other threads
+/// come back at once.
+///
+/// Rust ends the process when an allocation fails, and an allocator may not panic; so the thread sleeps for good, with what it holds.
+pub fn abandon_statement(asked_bytes: usize) {
+    let tell = |refused: &OnceCell<Refused>| refused.get().map(|refused| refused.set(asked_bytes));
+    if let Ok(Some(_)) = REFUSED.try_with(tell) {
+        loop {
+            std::thread::sleep(Duration::from_secs(3600));
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Workers {
     thread_count: usize,
@@ -26,6 +50,7 @@ pub(super) struct Workers {
 #[derive(Debug)]
 struct Runtimes {
     current: Option<Runtime>,
+    refused: Refused,
     /// Those whose threads are busy with what nobody waits for.
     left: Vec<Runtime>,
 }
@@ -38,8 +63,8 @@ impl Workers {
             .enable_all()
             .build()
             .map_err(|error| cannot_start(&error))?;
-        let current = Some(runtime(thread_count)?);
-        let runtimes = Mutex::new(Runtimes { current, left: Vec::new() });
+        let (current, refused) = runtime(thread_count)?;
+        let runtimes = Mutex::new(Runtimes { current: Some(current), refused, left: Vec::new() });
         Ok(Workers { thread_count, runtimes, eye: Some(eye) })
     }
 
@@ -59,23 +84,33 @@ impl Workers {
         self.eye.as_ref().map(|eye| eye.spawn(work))
     }
 
+    /// How many bytes one of the threads has asked for in vain; it is lost then.
+    pub(super) fn refused_bytes(&self) -> Option<usize> {
+        self.runtimes.lock().refused.get().copied()
+    }
+
     /// Leaves the threads to a statement that does not stop; the next ones get others.
     pub(super) fn leave(&self) {
-        if let Ok(new) = runtime(self.thread_count) {
+        if let Ok((new, refused)) = runtime(self.thread_count) {
             let mut runtimes = self.runtimes.lock();
             let busy = runtimes.current.replace(new);
+            runtimes.refused = refused;
             runtimes.left.extend(busy);
         }
     }
 }
 
-fn runtime(thread_count: usize) -> Result<Runtime> {
+fn runtime(thread_count: usize) -> Result<(Runtime, Refused)> {
+    let refused = Refused::default();
+    let told = Arc::clone(&refused);
     Builder::new_multi_thread()
         .worker_threads(thread_count)
         .thread_stack_size(STACK_LEN_BYTES)
         .thread_name("swath")
+        .on_thread_start(move || REFUSED.with(|own| drop(own.set(Arc::clone(&told)))))
         .enable_all()
         .build()
+        .map(|runtime| (runtime, refused))
         .map_err(|error| cannot_start(&error))
 }
 

@@ -176,6 +176,10 @@ fn of_data(text: &str) -> Error {
         return Error::new(ErrorKind::Limit, SHORT_OF_DISK)
             .hint("--spill-dir DIR names another place, --memory 8GB keeps more in memory");
     }
+    if text.contains("oo many open files") {
+        return Error::new(ErrorKind::Limit, "the system allows no more open files")
+            .hint("ulimit -n 4096, or fewer --threads");
+    }
     if let Some(name) = between("able '", "' doesn't exist") {
         return Error::sql(format!("no table named {name}"));
     }

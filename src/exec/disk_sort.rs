@@ -32,10 +32,9 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryFutureExt, TryStreamExt};
 
 use super::Pace;
+use super::spill_files::MERGED_RUNS_MAX;
 use crate::buffers::compact_batch;
 
-/// Runs that are merged at once, ...
-const MERGED_RUNS_MAX: usize = 24;
 /// ... of which batches of about this length are in memory then, uncounted.
 const BATCH_LEN_BYTES: usize = 128 << 10;
 /// A shorter run is not worth a file.

@@ -19,6 +19,7 @@ use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use object_store::memory::InMemory;
 
+use super::spill_files::{MERGED_RUNS_MAX, SpillFiles};
 use crate::error::{Error, Result};
 use crate::formats::column_cache::ColumnCache;
 
@@ -34,6 +35,11 @@ const CONSUMERS_NAMED: NonZeroUsize = NonZeroUsize::new(3).expect("three is not 
 
 /// The default memory limit: a share of what the machine or its control group allows.
 pub(crate) fn default_memory_bytes() -> usize {
+    (machine_bytes().unwrap_or(MEMORY_FALLBACK_BYTES) as f64 * MEMORY_SHARE) as usize
+}
+
+/// The memory of the machine or of its control group; None where the system does not tell.
+pub fn machine_bytes() -> Option<usize> {
     let machine = std::fs::read_to_string("/proc/meminfo").ok().and_then(|text| {
         let line = text.lines().find(|line| line.starts_with("MemTotal:"))?.to_string();
         let kib: usize = line.split_whitespace().nth(1)?.parse().ok()?;
@@ -42,12 +48,7 @@ pub(crate) fn default_memory_bytes() -> usize {
     let group = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"]
         .iter()
         .find_map(|path| std::fs::read_to_string(path).ok()?.trim().parse::<usize>().ok());
-    let available = match (machine, group) {
-        (Some(machine), Some(group)) => machine.min(group),
-        (Some(one), None) | (None, Some(one)) => one,
-        (None, None) => MEMORY_FALLBACK_BYTES,
-    };
-    (available as f64 * MEMORY_SHARE) as usize
+    machine.into_iter().chain(group).min()
 }
 
 /// How much memory this process has written to and still holds; None where the system does not tell.
@@ -83,14 +84,15 @@ pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<L
         })?;
     }
     let folder = SpillFolder::below(spill_dir.unwrap_or(&std::env::temp_dir()));
-    let mode = DiskManagerMode::Directories(vec![folder.path.clone()]);
+    let mode = DiskManagerMode::Custom(Arc::new(SpillFiles(folder.path.clone())));
+    let disk = DiskManagerBuilder::default().with_max_spill_merge_fan_in(MERGED_RUNS_MAX);
     let pool = TrackConsumersPool::new(FairSpillPool::new(memory_bytes), CONSUMERS_NAMED);
     let pool: Arc<dyn MemoryPool> = Arc::new(pool);
     let column_cache = ColumnCache::new(memory_bytes / COLUMN_CACHE_PART, Arc::clone(&pool));
     let pool = Yielding { pool, column_cache: column_cache.clone() };
     let environment = RuntimeEnvBuilder::new()
         .with_memory_pool(Arc::new(pool))
-        .with_disk_manager_builder(DiskManagerBuilder::default().with_mode(mode))
+        .with_disk_manager_builder(disk.with_mode(mode))
         .build_arc()?;
     hide_disk(&environment);
     Ok(Limited { environment, column_cache, spill_folder: folder })

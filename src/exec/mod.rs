@@ -37,6 +37,7 @@ pub(crate) mod once;
 pub(crate) mod padded;
 pub(crate) mod progress;
 pub(crate) mod shared;
+mod spill_files;
 pub(crate) mod stage;
 pub(crate) mod trial;
 

@@ -237,17 +237,26 @@ impl Commit {
         })
     }
 
-    /// If the target is a partition, waits for the writers of the folder that it is part of.
-    fn lock_dataset(&self) -> io::Result<Option<Journal>> {
+    /// If the target is a partition, waits for the writers of the folders that it is part of, and ends what dead ones left.
+    fn lock_dataset(&self) -> io::Result<Vec<Journal>> {
         use io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
         let is_partition =
             |folder: &&Path| split(folder).is_ok_and(|(_, name)| key_and_value(&name).is_some());
-        let top = self.target.ancestors().take_while(is_partition).last().and_then(Path::parent);
-        match top.map(|top| Journal::lock(top, &self.disk, &self.gate)).transpose() {
-            // A writer may have been given its partition only.
-            Err(error) if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem) => Ok(None),
-            locked => locked,
+        let above: Vec<_> =
+            self.target.ancestors().take_while(is_partition).filter_map(Path::parent).collect();
+        let mut held = Vec::new();
+        for folder in above.into_iter().rev() {
+            if held.is_empty() || folder.join(JOURNAL).is_dir() {
+                match Journal::lock(folder, &self.disk, &self.gate) {
+                    // A writer may have been given its partition only.
+                    Err(error) if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem) => {
+                    }
+                    locked => held.push(locked?),
+                }
+            }
         }
+        held.iter().try_for_each(Journal::recover)?;
+        Ok(held)
     }
 
     /// Makes the names on the way to all files survive a power cut, from the folder down in which they lie now.
@@ -393,7 +402,9 @@ impl Journal {
         disk.create_dir_all(&folder)?;
         let place = folder.join("lock");
         let lock =
-            disk.0.open_with(&place, File::options().create(true).truncate(false).write(true))?;
+            disk.0.open_with(&place, File::options().create(true).truncate(false).write(true));
+        // That of another user can be locked all the same.
+        let lock = lock.or_else(|error| disk.0.open(&place).or(Err(error)))?;
         while let Err(error) = lock.try_lock() {
             if let fs::TryLockError::Error(error) = error {
                 return Err(error);
@@ -543,8 +554,8 @@ impl State {
 pub(crate) struct Version {
     folder: fs::Metadata,
     journal: State,
-    /// Other programs, and writers into a folder below, leave the journal as it is.
-    files: Vec<PathBuf>,
+    /// Other programs, and writers into a folder below, leave the journal as it is, and may use a name again.
+    files: Vec<(PathBuf, Option<(u64, SystemTime)>)>,
 }
 
 impl Version {
@@ -557,6 +568,11 @@ impl Version {
         let mut files = Vec::new();
         files_below(folder, Path::new(""), &mut files)?;
         files.sort();
+        let state = |file: fs::Metadata| Ok((file.len(), file.modified()?));
+        let with_state = |path: PathBuf| {
+            (path.clone(), folder.join(path).symlink_metadata().and_then(state).ok())
+        };
+        let files = files.into_iter().map(with_state).collect();
         Ok(Version { folder: found, journal, files })
     }
 

@@ -141,6 +141,19 @@ impl FolderWriter {
     /// # Errors
     /// When the disk fails, or a value cannot be the name of a folder.
     pub(crate) fn write(&mut self, batch: &RecordBatch) -> Result<()> {
+        // A file ends between two slices.
+        const SLICES_OF_A_FILE: u64 = 16;
+        let row_count = batch.num_rows();
+        let row_len = (batch.columns().iter().map(own_len_bytes).sum::<usize>() / row_count.max(1))
+            .max(1) as u64;
+        let step = self.options.file_len_bytes.unwrap_or(u64::MAX) / SLICES_OF_A_FILE / row_len;
+        let step = step.min(row_count as u64).max(1) as usize;
+        (0..row_count).step_by(step).try_for_each(|start| {
+            self.write_slice(&batch.slice(start, step.min(row_count - start)))
+        })
+    }
+
+    fn write_slice(&mut self, batch: &RecordBatch) -> Result<()> {
         let arrow = |error: datafusion::arrow::error::ArrowError| Error::data(error.to_string());
         let rows = batch.project(&self.columns).map_err(arrow)?;
         if self.keys.is_empty() {
@@ -228,6 +241,14 @@ impl FolderWriter {
             written.path = path.display().to_string();
         }
         Ok(self.commit.publish()?.then_some(self.written))
+    }
+}
+
+/// About the bytes of a column, without those that it shares with other rows.
+fn own_len_bytes(column: &ArrayRef) -> usize {
+    match column.as_string_view_opt() {
+        Some(texts) => texts.lengths().map(|len| len as usize).sum(),
+        None => column.to_data().get_slice_memory_size().unwrap_or_default(),
     }
 }
 

@@ -3,13 +3,16 @@
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
 
-use datafusion::arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchWriter};
-use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::arrow::array::{
+    Array, ArrayRef, RecordBatch, RecordBatchOptions, RecordBatchWriter,
+};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
 use datafusion::arrow::ipc::writer::{FileWriter, StreamWriter};
+use parquet::arrow::ArrowSchemaConverter;
 use parquet::basic::Compression as ParquetCompression;
 use parquet::file::metadata::ParquetMetaDataReader;
-use parquet::file::properties::WriterProperties;
-use parquet::schema::types::ColumnPath;
+use parquet::file::properties::{EnabledStatistics, WriterProperties};
 
 use super::delimited::Delimited;
 use super::html::Html;
@@ -62,6 +65,8 @@ pub(crate) struct FileOptions {
     pub row_group_len_bytes: Option<usize>,
     /// Columns that get a bloom filter.
     pub bloom_filters: Vec<String>,
+    /// Whether Parquet tells no bounds of its columns.
+    pub no_statistics: bool,
     /// The byte between two fields of CSV.
     pub delimiter: Option<u8>,
     /// Whether CSV has no header.
@@ -285,7 +290,8 @@ impl Format {
             Format::Parquet => {
                 let out = BufWriter::with_capacity(1 << 16, out);
                 // No reader could tell two columns of one name apart.
-                Ok(Box::new(Parquet::new(out, &with_unique_names(schema), properties(options))?))
+                let schema = with_unique_names(schema);
+                Ok(Box::new(Parquet::new(out, &schema, properties(options, &schema)?)?))
             }
             _ => {
                 let table = TableOptions { rows_max: usize::MAX, ..TableOptions::default() };
@@ -325,16 +331,21 @@ impl Format {
             Format::Arrow => {
                 let schema = with_unique_names(schema);
                 match seekable {
-                    true => Box::new(Arrow(
-                        FileWriter::try_new(out, &schema).map_err(io::Error::other)?,
-                    )),
+                    true => {
+                        let schema = without_dictionaries(&schema);
+                        Box::new(Arrow(
+                            FileWriter::try_new(out, &schema).map_err(io::Error::other)?,
+                            schema,
+                        ))
+                    }
                     false => Box::new(Arrow(
                         StreamWriter::try_new(out, &schema).map_err(io::Error::other)?,
+                        schema,
                     )),
                 }
             }
             Format::Parquet => {
-                let options = properties(&FileOptions::default());
+                let options = properties(&FileOptions::default(), schema)?;
                 Box::new(Parquet::new(out, &with_unique_names(schema), options)?)
             }
         })
@@ -342,7 +353,7 @@ impl Format {
 }
 
 /// How Parquet is written: Zstandard pages unless told otherwise.
-fn properties(options: &FileOptions) -> WriterProperties {
+fn properties(options: &FileOptions, schema: &SchemaRef) -> io::Result<WriterProperties> {
     let compression = options.compression.unwrap_or(Compression::Zstd);
     let mut builder = WriterProperties::builder()
         .set_compression(compression.of_pages())
@@ -353,18 +364,49 @@ fn properties(options: &FileOptions) -> WriterProperties {
     if let Some(len) = options.row_group_len_bytes {
         builder = builder.set_max_row_group_bytes(Some(len));
     }
-    for column in &options.bloom_filters {
-        let path = ColumnPath::from(column.as_str());
-        builder = builder.set_column_bloom_filter_enabled(path, true);
+    if options.no_statistics {
+        builder = builder.set_statistics_enabled(EnabledStatistics::None);
     }
-    builder.build()
+    for name in &options.bloom_filters {
+        let mut leaves = ArrowSchemaConverter::new().convert(schema)?.columns().to_vec();
+        leaves.retain(|leaf| leaf.path().parts()[0].eq_ignore_ascii_case(name));
+        if leaves.is_empty() {
+            let names: Vec<_> = schema.fields().iter().map(|field| field.name().as_str()).collect();
+            return Err(Error::sql(format!("there is no column {name} for a bloom filter"))
+                .hint(format!("the file has {}", names.join(", ")))
+                .into());
+        }
+        for leaf in leaves {
+            builder = builder.set_column_bloom_filter_enabled(leaf.path().clone(), true);
+        }
+    }
+    Ok(builder.build())
 }
 
-struct Arrow<W>(W);
+/// An Arrow file has one dictionary for a column, and each batch may come with its own.
+fn without_dictionaries(schema: &Schema) -> SchemaRef {
+    let fields = schema.fields().iter().map(|field| match field.data_type() {
+        DataType::Dictionary(_, values) => field.as_ref().clone().with_data_type(*values.clone()),
+        _ => field.as_ref().clone(),
+    });
+    Schema::new_with_metadata(fields.collect::<Vec<_>>(), schema.metadata.clone()).into()
+}
+
+/// A writer, and the types that it takes.
+struct Arrow<W>(W, SchemaRef);
 
 impl<W: RecordBatchWriter + Send> RowWriter for Arrow<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
-        self.0.write(batch).map_err(io::Error::other)
+        let columns = batch.columns().iter().zip(self.1.fields());
+        let columns = columns.map(|(column, field)| cast(column, field.data_type()));
+        let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
+        columns
+            .collect::<Result<_, _>>()
+            .and_then(|columns| {
+                RecordBatch::try_new_with_options(self.1.clone(), columns, &options)
+            })
+            .and_then(|batch| self.0.write(&batch))
+            .map_err(io::Error::other)
     }
 
     fn finish(self: Box<Self>) -> io::Result<()> {

@@ -3,7 +3,10 @@
 //! DataFusion's own grammar (`STORED AS`, `PARTITIONED BY`, `OPTIONS ('key' 'value')`) is taken too.
 
 use datafusion::sql::parser::{CopyToSource, CopyToStatement, Statement};
-use datafusion::sql::sqlparser::ast::{ObjectNamePart, Statement as SqlStatement, Value};
+use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
+use datafusion::sql::sqlparser::ast::{
+    CreateTable, ObjectNamePart, Statement as SqlStatement, Value,
+};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
@@ -74,9 +77,13 @@ pub(crate) fn of_created(statement: &Statement) -> Result<Option<(Statement, boo
     let Some(query) = table.query.clone().filter(|_| name.quote_style == Some('\'')) else {
         return Ok(None);
     };
-    if !table.columns.is_empty() || table.if_not_exists {
-        return Err(Error::sql("a file takes neither columns nor IF NOT EXISTS")
-            .hint("CREATE TABLE 'file.parquet' AS SELECT a AS x, ..."));
+    let bare = CreateTableBuilder::new(table.name.clone()).or_replace(table.or_replace);
+    if (CreateTable { query: None, ..table.clone() }).to_string() != bare.build().to_string() {
+        return Err(Error::sql(
+            "a file takes neither columns nor IF NOT EXISTS, nor any other clause",
+        )
+        .hint("CREATE TABLE 'file.parquet' AS SELECT a AS x, ...")
+        .hint("COPY has options: COPY (SELECT ...) TO 'folder' (PARTITION_BY (day))"));
     }
     let copy = CopyToStatement {
         source: CopyToSource::Query(query),

@@ -9,7 +9,8 @@ use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::expr::{AggregateFunction, Cast, TryCast};
 use datafusion::logical_expr::{
-    Expr as LogicalExpr, ExprSchemable, LogicalPlan, WindowFrameBound, WindowFrameUnits,
+    Expr as LogicalExpr, ExprSchemable, LogicalPlan, WindowFrame, WindowFrameBound,
+    WindowFrameUnits,
 };
 use datafusion::sql::parser::{CopyToSource, Statement};
 use datafusion::sql::sqlparser::ast::{
@@ -21,6 +22,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use super::rules::{any_expr, any_node, compares, schema_within};
+use super::sugar::groupings::CUBED_MAX;
 use super::sugar::result;
 use super::sugar::templates::unknown_pattern;
 use crate::error::{Error, Result};
@@ -193,6 +195,15 @@ fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
         {
             return Err(refused("an array of so many items", "a list has any length: INT[]"));
         }
+        LogicalExpr::ScalarFunction(call)
+            if is_arrow_cast(call.name())
+                && type_of(expr).is_some_and(|made| fixed_len(&made) > ITEMS_MAX) =>
+        {
+            return Err(refused("an array of so many items", "a list has any length: INT[]"));
+        }
+        LogicalExpr::WindowFunction(call) if reaches_too_far(&call.params.window_frame) => {
+            return Err(refused("a frame of more rows than a BIGINT counts", "write UNBOUNDED"));
+        }
         LogicalExpr::AggregateFunction(call) if has_too_many_centroids(call) => {
             return Err(refused("a sketch of so many centroids", "quantile_cont is exact"));
         }
@@ -240,6 +251,24 @@ fn fixed_len(data_type: &DataType) -> i64 {
         }
         _ => 1,
     }
+}
+
+fn reaches_too_far(frame: &WindowFrame) -> bool {
+    [&frame.start_bound, &frame.end_bound].into_iter().any(|bound| {
+        matches!(bound, WindowFrameBound::Following(ScalarValue::UInt64(Some(count))) if i64::try_from(*count).is_err())
+    })
+}
+
+fn is_arrow_cast(name: &str) -> bool {
+    ["arrow_cast", "arrow_try_cast"].contains(&name.trim_matches('"').to_lowercase().as_str())
+}
+
+/// Arrow reads the text of a type by calling itself for each bracket.
+fn names_a_vast_type(function: &Function) -> bool {
+    const BRACKETS_MAX: usize = 1000;
+    let FunctionArguments::List(list) = &function.args else { return false };
+    is_arrow_cast(&function.name.to_string())
+        && list.args.last().is_some_and(|name| name.to_string().matches('(').count() > BRACKETS_MAX)
 }
 
 fn has_too_many_centroids(call: &AggregateFunction) -> bool {
@@ -417,6 +446,14 @@ impl Visitor for Refusals {
                 "count(DISTINCT *)",
                 "SELECT count(*) FROM (SELECT DISTINCT * FROM t)",
             )),
+            Expr::Function(function) if names_a_vast_type(function) => {
+                ControlFlow::Break(refused("a type of so many parts", "cast its parts one by one"))
+            }
+            Expr::Cube(groups) => refuse_if(
+                groups.len() > CUBED_MAX,
+                &format!("a CUBE of more than {CUBED_MAX} keys"),
+                "name the GROUPING SETS that are needed",
+            ),
             // It would be a text of its own.
             Expr::Function(function) => match unknown_pattern(function) {
                 Some(pattern) => ControlFlow::Break(refused(

@@ -31,7 +31,7 @@ mod calls;
 mod casts;
 mod columns;
 mod doubles;
-mod groupings;
+pub(super) mod groupings;
 mod inner_orders;
 mod joins;
 pub(super) mod json;

@@ -8,6 +8,7 @@ macro_rules! as_inner {
 }
 
 pub(crate) mod arithmetic;
+mod bit_count;
 pub(crate) mod bounds;
 pub(crate) mod by_type;
 pub(crate) mod calls;
@@ -15,6 +16,7 @@ pub(crate) mod counted;
 pub(crate) mod disk_percentile;
 pub(crate) mod distribution;
 pub(crate) mod double;
+mod epoch_seconds;
 pub(crate) mod extremes;
 mod formats;
 mod joined;
@@ -72,6 +74,7 @@ pub(crate) fn register(context: &mut SessionContext) {
     context.register_udaf(joined::string_agg());
     context.register_udaf(percentile::percentile_cont());
     context.register_udwf(one_way::lag());
+    epoch_seconds::register(context);
     moments::register(context);
     of_lists::register(context);
     sliding::register(context);
@@ -85,6 +88,7 @@ pub(crate) fn register(context: &mut SessionContext) {
 /// not know for its own runs here.
 static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
     let single = [
+        bit_count::function(),
         json_contains::json_contains(),
         lambdas::numbered(),
         texts::type_of(),

@@ -33,7 +33,6 @@ pub(super) fn functions() -> Vec<ScalarUDF> {
         of_number("formatreadabledecimalsize", |count| readable(count, 1000, DECIMAL)),
         of_number("to_binary", |number| format!("{number:b}")),
         of_number("bin", |number| format!("{number:b}")),
-        bit_count(),
         shift_left(),
         bar(),
     ]
@@ -127,14 +126,6 @@ fn split_text() -> ScalarUDF {
             lists.append(true);
         }
         Ok(Arc::new(lists.finish()))
-    })
-}
-
-fn bit_count() -> ScalarUDF {
-    of_arrays("bit_count", vec![DataType::Int64], DataType::Int64, |arrays| {
-        let numbers = as_int64_array(&arrays[0])?;
-        let counts: Int64Array = numbers.unary(|number| i64::from(number.count_ones()));
-        Ok(Arc::new(counts))
     })
 }
 

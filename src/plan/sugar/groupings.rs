@@ -8,8 +8,8 @@ use datafusion::sql::sqlparser::ast::{
 use super::own::has_own;
 use super::{Rewriter, expr_of, is_aggregate, is_window, parsed, position};
 
-/// The groups of a CUBE whose sets are spelled out; more are left to the planner to refuse.
-const CUBED_MAX: usize = 12;
+/// The groups of a CUBE whose sets are spelled out; more are refused.
+pub(crate) const CUBED_MAX: usize = 12;
 
 impl Rewriter<'_> {
     /// Spells out GROUP BY ALL, by the places of its items, where HAVING may name them by their aliases, or
