@@ -533,6 +533,12 @@ fn no_number_in_a_statement_makes_room_by_itself() {
 }
 
 #[test]
+fn bounds_of_another_type_are_a_mistake_of_the_statement() {
+    let error = engine(1).query("SELECT true BETWEEN 0.7 AND 0.8").expect_err("no number");
+    assert!(error.kind() == ErrorKind::Sql && !error.to_string().contains("report"), "{error}");
+}
+
+#[test]
 fn a_format_or_a_type_takes_nothing_from_a_value_without_a_word() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("t.csv");

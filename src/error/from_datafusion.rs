@@ -44,7 +44,8 @@ impl From<DataFusionError> for Error {
             | DataFusionError::IoError(_)
             | DataFusionError::ObjectStore(_)
             | DataFusionError::Execution(_) => of_data(&text),
-            DataFusionError::Internal(_) => {
+            // What DataFusion says so of BETWEEN is the statement's mistake.
+            DataFusionError::Internal(_) if !text.contains("in BETWEEN expression") => {
                 Error::new(ErrorKind::Internal, lower_first(trim_prefixes(&text)))
                     .hint("this is a mistake in swath or DataFusion: please report it")
             }
