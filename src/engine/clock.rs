@@ -45,6 +45,8 @@ pub(super) struct Clock(Arc<State>);
 struct State {
     hand: watch::Sender<Hand>,
     limit: Duration,
+    /// What parsing has left of it.
+    for_planning: Duration,
     cancel: Handle,
 }
 
@@ -106,7 +108,18 @@ impl fmt::Debug for Clock {
 
 impl Clock {
     pub(super) fn new(limit: Duration, cancel: Handle) -> Self {
-        Clock(Arc::new(State { hand: watch::Sender::new(Hand::Still), limit, cancel }))
+        Clock::after_parsing(Duration::ZERO, limit, cancel)
+    }
+
+    /// For a statement whose text took so long to parse. Half the limit is left in any case: it may have waited for a processor.
+    pub(super) fn after_parsing(parsed_in: Duration, limit: Duration, cancel: Handle) -> Self {
+        let for_planning = limit - parsed_in.min(limit / 2);
+        Clock(Arc::new(State {
+            hand: watch::Sender::new(Hand::Still),
+            limit,
+            for_planning,
+            cancel,
+        }))
     }
 
     /// Lets it run until the guard is dropped.
@@ -142,7 +155,7 @@ impl Clock {
         }
         match *self.0.hand.borrow() {
             Hand::GivenUp => Err(self.overdue()),
-            Hand::Since(start) if start.left(self.0.limit).is_zero() => Err(self.overdue()),
+            Hand::Since(start) if start.left(self.0.for_planning).is_zero() => Err(self.overdue()),
             _ => Ok(()),
         }
     }
@@ -169,7 +182,7 @@ impl Clock {
                 let _ = hand.changed().await;
                 continue;
             };
-            let left = start.left(self.0.limit);
+            let left = start.left(self.0.for_planning);
             if !left.is_zero() {
                 tokio::select! {
                     () = tokio::time::sleep(left) => {}

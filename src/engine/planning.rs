@@ -85,7 +85,13 @@ impl Session {
         if let Some(action) = plan::prepared::action(&statement.parsed) {
             let Some(parsed) = self.prepared(action)? else { return Ok(nothing()) };
             let text = Arc::clone(&statement.text);
-            let inner = Statement { parsed, view: ExplainView::default(), summarize: false, text };
+            let inner = Statement {
+                parsed,
+                view: ExplainView::default(),
+                summarize: false,
+                text,
+                ..*statement
+            };
             return Box::pin(self.plan(&inner, params, attempt)).await;
         }
         let mut may_replace = true;
@@ -932,7 +938,13 @@ impl Session {
         let query = SqlStatement::Query(Box::new(plan::sugar::view_query(view)?));
         let parsed = DfStatement::Statement(Box::new(query));
         let text = Arc::from("");
-        let inner = Statement { parsed, view: ExplainView::default(), summarize: false, text };
+        let inner = Statement {
+            parsed_in: Duration::ZERO,
+            parsed,
+            view: ExplainView::default(),
+            summarize: false,
+            text,
+        };
         Box::pin(self.plan(&inner, &Params::new(), attempt)).await.map(drop)
     }
 }

@@ -111,6 +111,8 @@ pub struct Statement {
     pub(super) summarize: bool,
     /// The text that it stands in, which places of errors refer to.
     pub(super) text: Arc<str>,
+    /// Its share of the time that the text took to parse.
+    pub(super) parsed_in: std::time::Duration,
 }
 
 impl Statement {
@@ -195,6 +197,7 @@ impl Session {
     /// # Errors
     /// When the text is not SQL, or uses a clause that is not supported.
     pub fn parse(&self, sql: &str) -> Result<Vec<Statement>> {
+        let started = std::time::Instant::now();
         plan::parse::check_len(sql, self.settings().planning_limit)?;
         plan::parse::with_stack(|| {
             let statements = plan::parse::parse(sql)?;
@@ -203,6 +206,7 @@ impl Session {
                     .map_err(|error| plan::place::placed(error, sql))?;
             }
             let text: Arc<str> = sql.into();
+            let parsed_in = started.elapsed().div_f64(statements.len().max(1) as f64);
             let statements = statements.into_iter();
             Ok(statements
                 .map(|Parsed { statement: parsed, view, summarize }| Statement {
@@ -210,6 +214,7 @@ impl Session {
                     view,
                     summarize,
                     text: Arc::clone(&text),
+                    parsed_in,
                 })
                 .collect())
         })
@@ -365,7 +370,11 @@ impl Session {
         cancel: Handle,
     ) -> Result<AnswerStream> {
         let text = Arc::clone(&statement.text);
-        let clock = Clock::new(self.settings().planning_limit, cancel.clone());
+        let clock = Clock::after_parsing(
+            statement.parsed_in,
+            self.settings().planning_limit,
+            cancel.clone(),
+        );
         let stop = Stop::new(cancel, self.shared.engine.options.timeout);
         let (session, bounds) = (self.clone(), (stop.clone(), clock.clone()));
         let work =
