@@ -7,8 +7,8 @@
 //! ```
 //!
 //! [`crate::exec::padded`] says what went wrong. An OFFSET without LIMIT is seen to as well: DataFusion (55) puts a sort
-//! from above it in the place of the one below it, and other rows are left out. Runs before all rules that look
-//! at orders.
+//! from above it in the place of the one below it, and other rows are left out. So is a merge join that does not keep
+//! its order. Runs before all rules that look at orders.
 
 use std::sync::Arc;
 
@@ -54,10 +54,16 @@ fn replacement(
         true => replace_children_if_necessary(Arc::clone(plan), inputs)?,
         false => Arc::clone(plan),
     };
-    if plan.is::<AggregateExec>() && is_mixed(plan, 0) && has_constants(&new) {
+    if plan.is::<AggregateExec>() && is_mixed(plan, 0) && has_constants(&new) || loses_order(plan) {
         return Ok(Some(Arc::new(PaddedExec::new(new))));
     }
     Ok(changed.then_some(new))
+}
+
+/// An outer merge join with a condition says that it keeps the order of its keys, and gives its last rows before others.
+fn loses_order(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    plan.downcast_ref::<SortMergeJoinExec>()
+        .is_some_and(|join| join.join_type().is_outer() && join.filter().is_some())
 }
 
 /// An OFFSET that holds on to the order below it. Columns are computed above it: they may lack those of the order.
