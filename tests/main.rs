@@ -18,6 +18,8 @@ mod library;
 mod objects;
 /// Files as other programs wrote and read them.
 mod oracle;
+/// Arithmetic and sums beside the same in 256 bits.
+mod overflow;
 /// Plans that are faster and give the same answers.
 mod plans;
 /// Partial aggregates of files that are kept.

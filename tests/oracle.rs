@@ -5,15 +5,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use datafusion::arrow::array::AsArray;
-use datafusion::arrow::datatypes::i256;
 use datafusion::arrow::util::display::array_value_to_string;
 use swath::{Engine, ErrorKind};
 
 /// A fixed sequence of pseudo-random numbers (SplitMix64).
-struct Random(u64);
+pub(crate) struct Random(pub(crate) u64);
 
 impl Random {
-    fn below(&mut self, limit: usize) -> usize {
+    pub(crate) fn below(&mut self, limit: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -66,14 +65,14 @@ fn read_by_arrow(bytes: &[u8], delimiter: u8, names: &[String]) -> Vec<Vec<Strin
     rows
 }
 
-/// How many files to try; SWATH_FUZZ_ROUNDS asks for more.
-fn rounds() -> u32 {
+/// How many cases to try; SWATH_FUZZ_ROUNDS asks for more.
+pub(crate) fn rounds() -> u32 {
     std::env::var("SWATH_FUZZ_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(400)
 }
 
 /// Where the sequence starts: always at the same place, unless more rounds are asked for.
 #[expect(clippy::print_stdout, reason = "a failure must be repeatable")]
-fn seed(own: u64) -> u64 {
+pub(crate) fn seed(own: u64) -> u64 {
     let more = std::env::var_os("SWATH_FUZZ_ROUNDS").map(|_| {
         let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
         now.map_or(0, |now| now.as_nanos() as u64)
@@ -270,117 +269,4 @@ fn numbers_are_those_of_the_standard_library() {
     assert_eq!(found_integers, integers);
     let bits = |numbers: &[f64]| numbers.iter().map(|number| number.to_bits()).collect::<Vec<_>>();
     assert_eq!(bits(&found_doubles), bits(&doubles));
-}
-
-/// An expression of whole numbers: its text, its value in 256 bits, and the outermost values
-/// between. There is no value where even 256 bits are too few.
-struct Whole {
-    sql: String,
-    value: Option<i256>,
-    between: (i256, i256),
-}
-
-impl Whole {
-    fn leaf(sql: &str, value: i256) -> Self {
-        Self { sql: sql.to_string(), value: Some(value), between: (value, value) }
-    }
-
-    /// One of `columns`, a small number, or two expressions and a sign.
-    fn random(random: &mut Random, columns: &[(&str, i256)], depth: usize) -> Self {
-        if depth == 0 || random.below(5) == 0 {
-            if random.below(5) == 0 {
-                let number = random.below(100) as i64;
-                return Self::leaf(&number.to_string(), number.into());
-            }
-            let (name, value) = columns[random.below(columns.len())];
-            return Self::leaf(name, value);
-        }
-        let left = Self::random(random, columns, depth - 1);
-        let (sql, value, right) = match random.below(6) {
-            0 => (format!("(-{})", left.sql), left.value.and_then(i256::checked_neg), None),
-            1 => {
-                let value = left.value.and_then(|value| value.checked_rem(7.into()));
-                (format!("({} % 7)", left.sql), value, None)
-            }
-            sign => {
-                type Sign = fn(i256, i256) -> Option<i256>;
-                let (sign, apply): (_, Sign) = match sign {
-                    2 => ("-", i256::checked_sub),
-                    3 => ("+", i256::checked_add),
-                    _ => ("*", i256::checked_mul),
-                };
-                let right = Self::random(random, columns, depth - 1);
-                let value = left.value.zip(right.value).and_then(|(one, two)| apply(one, two));
-                (format!("({} {sign} {})", left.sql, right.sql), value, Some(right))
-            }
-        };
-        let mut between = left.between;
-        let right = right.map(|right| [right.between.0, right.between.1]);
-        for inner in value.into_iter().chain(right.into_iter().flatten()) {
-            between = (between.0.min(inner), between.1.max(inner));
-        }
-        Self { sql, value, between }
-    }
-}
-
-/// Whole numbers of every width have the value that numbers of 256 bits have, or overflow is said;
-/// and it is said only where something left the range of the narrowest column.
-#[test]
-fn whole_numbers_are_exact_or_an_error() {
-    let types: [(&str, i128, i128); 6] = [
-        ("TINYINT", i8::MIN.into(), i8::MAX.into()),
-        ("SMALLINT", i16::MIN.into(), i16::MAX.into()),
-        ("INTEGER", i32::MIN.into(), i32::MAX.into()),
-        ("BIGINT", i64::MIN.into(), i64::MAX.into()),
-        ("UINTEGER", 0, u32::MAX.into()),
-        ("UBIGINT", 0, u64::MAX.into()),
-    ];
-    let mut random = Random(seed(5));
-    let dir = tempfile::tempdir().expect("dir");
-    let engine = Engine::open().expect("opens");
-    let (mut exact, mut refused) = (0, 0);
-    for round in 0..rounds() / 4 {
-        let path = dir.path().join(format!("{round}.csv"));
-        let names = ["a", "b", "c"];
-        let columns = names.map(|name| {
-            let (sql_type, least, most) = types[random.below(types.len())];
-            let near = random.below(12) as i128;
-            let value = match random.below(6) {
-                0 => least + near,
-                1 => most - near,
-                _ => near,
-            };
-            (name, i256::from_i128(value), sql_type, (least, most))
-        });
-        let text = columns.map(|(_, value, ..)| value.to_string()).join(",");
-        std::fs::write(&path, format!("a,b,c\n{text}\n")).expect("written");
-        let sql_types = columns.map(|(name, _, sql_type, _)| format!("{name}: '{sql_type}'"));
-        let (path, sql_types) = (path.display(), sql_types.join(", "));
-        for _ in 0..4 {
-            let values = columns.map(|(name, value, ..)| (name, value));
-            let whole = Whole::random(&mut random, &values, 3);
-            let sql =
-                format!("SELECT {} FROM read_csv('{path}', types={{{sql_types}}})", whole.sql);
-            match engine.query(&sql) {
-                Ok(answer) => {
-                    let found = array_value_to_string(answer.batches()[0].column(0), 0);
-                    let expected = whole.value.map(|value| value.to_string());
-                    assert_eq!(found.ok(), expected, "{text}: {sql}");
-                    exact += 1;
-                }
-                // The minus of an unsigned number.
-                Err(error) if error.to_string().contains("takes signed numbers") => {}
-                Err(error) => {
-                    let used = columns.iter().filter(|(name, ..)| whole.sql.contains(name));
-                    let leaves = used.into_iter().any(|(_, _, _, (least, most))| {
-                        whole.between.0 < i256::from_i128(*least)
-                            || whole.between.1 > i256::from_i128(*most)
-                    });
-                    assert!(leaves || whole.value.is_none(), "{text}: {sql}: {error}");
-                    refused += 1;
-                }
-            }
-        }
-    }
-    assert!(exact > refused && refused > 0, "{exact} exact, {refused} refused");
 }
