@@ -3,12 +3,12 @@
 
     python3 fuzz/bounds.py --swath PROGRAM [TRIAL ...] [--rounds 200] [--hostile FOLDER ...]
 
-Without names all trials run. They judge times and resident memory, so they want an optimised build and a machine
-that does nothing else; `cargo test` has the forms of them that look at no clock. Needs Linux and GNU time.
+Without names all trials run, and without --rounds each as often as TRUST.md says. They judge times and resident memory,
+so they want an optimised build and a machine that does nothing else; `cargo test` has the forms of them that look at no
+clock. Needs Linux, GNU time and pyarrow.
 """
 
 import argparse
-import gzip
 import os
 import pathlib
 import random
@@ -21,7 +21,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
+import pyarrow.parquet
+
 import faults
+from bombs import bombs
 
 MB = 1e6
 # Exit codes of errors that the program has words for.
@@ -52,9 +55,9 @@ class Run:
 class Bench:
     """The program, a folder to work in, and what went wrong."""
 
-    def __init__(self, asked, folder):
+    def __init__(self, asked, folder, rounds):
         self.program, self.folder = os.path.abspath(asked.swath), pathlib.Path(folder)
-        self.rounds, self.hostile, self.only = asked.rounds, asked.hostile, asked.only
+        self.rounds, self.hostile, self.only = asked.rounds or rounds, asked.hostile, asked.only
         self.spill = self.folder / "spill"
         self.tried, self.wrong = 0, 0
 
@@ -154,7 +157,7 @@ def full(bench):
 
 
 def sizes(bench):
-    """Statements of 100 to 1,000,000 parts: an answer or an error, within 2 s and 512 MB."""
+    """Statements of 30 to 1,000,000 parts: an answer or an error, within 2 s and 512 MB."""
     each = lambda count, part, between: between.join(part.format(n=n, m=n + 1) for n in range(count))  # noqa: E731
     shapes = {
         "brackets": lambda n: f"SELECT {'(' * n}1{')' * n}",
@@ -168,11 +171,29 @@ def sizes(bench):
         "case": lambda n: f"SELECT CASE {each(n, 'WHEN a={n} THEN {m}', ' ')} END FROM range(9) t(a)",
         "joins": lambda n: f"SELECT count(*) FROM range(2) t0(a) {each(n, 'JOIN range(2) t{m}(a) ON t{n}.a=t{m}.a', ' ')}",
         "with": lambda n: f"WITH t0 AS (SELECT 1), {each(n, 't{m} AS (FROM t{n})', ',')} FROM t{n}",
+        "casts": lambda n: f"SELECT a{'::INT::TEXT' * n} FROM range(2) t(a)",
+        "nested casts": lambda n: f"SELECT {'CAST(' * n}1{' AS INT)' * n}",
+        "nested cases": lambda n: f"SELECT {'CASE WHEN a=1 THEN 1 ELSE ' * n}a{' END' * n} FROM range(2) t(a)",
+        "not": lambda n: f"SELECT {'NOT ' * n}true",
+        "is null": lambda n: f"SELECT 1{' IS NULL' * n}",
+        "types": lambda n: f"SELECT NULL::INT{'[]' * n}",
+        "lists": lambda n: f"SELECT {'[' * n}1{']' * n}",
+        "subscripts": lambda n: f"SELECT [1]{'[1:]' * n}",
+        "names": lambda n: f"SELECT a{'.a' * n} FROM range(2) t(a)",
+        "pipes": lambda n: f"FROM range(2) t(a){' |> WHERE a > 0' * n}",
+        "explain": lambda n: f"{'EXPLAIN ' * n}SELECT 1",
+        "pattern": lambda n: f"SELECT regexp_matches('a', '{'(a*' * n}{')*' * n}')",
+        "braces": lambda n: f"FROM '{'{a,b}' * n}.csv'",
+        # Each part doubles what is meant.
+        "with twice": lambda n: f"WITH t0 AS (SELECT 1), {each(n, 't{m} AS (FROM t{n} UNION ALL FROM t{n})', ',')} FROM t{n}",
+        "aliases twice": lambda n: f"SELECT a AS c0, {each(n, 'c{n} + c{n} AS c{m}', ',')} FROM range(2) t(a)",
+        "macro twice": lambda n: f"CREATE MACRO f(x) AS x + x; SELECT {'f(' * n}a{')' * n} FROM range(2) t(a)",
+        "between twice": lambda n: f"SELECT {'(' * n}a = 1{' BETWEEN false AND true)' * n} FROM range(2) t(a)",
         "values": lambda n: f"SELECT count(*) FROM (VALUES {each(n, '({n})', ',')})",
     }
     runs = []
     for name, shape in bench.chosen(shapes):
-        for count in (10**power for power in range(2, 7)):
+        for count in (30, *(10**power for power in range(2, 7))):
             runs.append(done := bench.run(shape(count)))
             bench.judge(done.is_clear() and done.seconds <= 2 and done.peak_bytes <= 512 * MB, f"{name} {count}: {done}")
     worst(runs)
@@ -185,20 +206,10 @@ def worst(runs):
 
 def hostile(bench):
     """Bombs, and the files of --hostile, in 256 MB: rows or an error that names the file, within 5 s and 512 MB."""
-    endless = gzip.compress(b"a" * 10**7) * 400
-    bombs = {
-        "line.csv.gz": endless,
-        "field.csv.gz": gzip.compress(b'a,b\n1,"') + endless,
-        "fields.csv.gz": gzip.compress(b"," * 10**7) * 400,
-        "text.json.gz": gzip.compress(b'{"a":"') + endless,
-        "lists.json": b'{"a":' + b"[" * 10**6 + b"]" * 10**6 + b"}",
-        "objects.json": b'{"a":' * 10**6 + b"1" + b"}" * 10**6,
-        # One frame of blocks that each repeat a byte 131,072 times (RFC 8878).
-        "line.csv.zst": b"\x28\xb5\x2f\xfd\x00\x38" + b"\x02\x00\x10a" * 30_000 + b"\x03\x00\x10a",
-    }
-    for name, content in bombs.items():
-        (bench.folder / name).write_bytes(content)
-    paths = [bench.folder / name for name in bombs]
+    paths = []
+    for name, content in bombs().items():
+        paths.append(bench.folder / name)
+        paths[-1].write_bytes(content)
     paths += [path for folder in bench.hostile for path in sorted(folder.resolve().rglob("*")) if path.is_file()]
     runs = []
     for _, path in bench.chosen({str(path): path for path in paths}):
@@ -209,30 +220,52 @@ def hostile(bench):
 
 
 def stops(bench):
-    """Ctrl-C at a random moment: 99 of 100 are answered within 250 ms, each process is gone within 1 s, and nothing is left."""
+    """Ctrl-C or a time limit at a random moment: 99 of 100 are answered within 250 ms, each process is gone within 1 s, and nothing is left."""
     pairs = "SELECT count(*) FROM range(1000000) a(x), range(1000000) b(y) WHERE x * y % 1009 = x + y"
-    statements, waits = [*LARGE.values(), *list(HUNGRY.values())[:9], pairs], []
-    while len(waits) < bench.rounds:
-        sql = random.choice(statements)
-        process = bench.start(sql, *random.choice([[], ["--memory", "200MB"]]))
-        time.sleep(random.uniform(0.05, 1.5))
-        asked = time.perf_counter()
-        process.send_signal(signal.SIGINT)
-        process.stderr.readline()
+    statements, waits = [*LARGE.values(), *list(HUNGRY.values())[:9], pairs], {INTERRUPTED: [], LIMIT: []}
+    while bench.tried < bench.rounds:
+        sql, moment_ms, code = random.choice(statements), random.randrange(50, 1500), list(waits)[bench.tried % 2]
+        flags = random.choice([[], ["--memory", "200MB"]]) + ["--timeout", f"{moment_ms}ms"] * (code == LIMIT)
+        process = bench.start(sql, *flags)
+        # The time that the process takes to start counts against a time limit.
+        asked = time.perf_counter() + moment_ms / 1e3
+        if code == INTERRUPTED:
+            time.sleep(moment_ms / 1e3)
+            process.send_signal(signal.SIGINT)
+        said = process.stderr.readline()
         answered = time.perf_counter() - asked
         process.communicate()
         gone = time.perf_counter() - asked
         if process.returncode != 0:
-            waits.append(answered)
-            holds = process.returncode == INTERRUPTED and gone <= 1 and not bench.has_litter()
-            bench.judge(holds, f"exit {process.returncode} after {gone:.2f} s: {sql}")
-    median, most, longest = (sorted(waits)[round((len(waits) - 1) * share)] * 1e3 for share in (0.5, 0.99, 1))
-    bench.judge(most <= 250, f"median {median:.0f} ms, p99 {most:.0f} ms, at most {longest:.0f} ms", is_shown=True)
+            waits[code].append(answered)
+            holds = process.returncode == code and answered >= 0 and gone <= 1 and not bench.has_litter()
+            bench.judge(holds, f"exit {process.returncode} after {gone:.2f} s, {said!r}: {flags} {sql}")
+    for name, found in zip(["Ctrl-C", "time limit"], waits.values()):
+        median, most, longest = (sorted(found)[round((len(found) - 1) * share)] * 1e3 for share in (0.5, 0.99, 1))
+        bench.judge(most <= 250, f"{name}: median {median:.0f} ms, p99 {most:.0f} ms, at most {longest:.0f} ms", is_shown=True)
+
+
+def flips(bench):
+    """1 to 64 random bits change in the pages of a Parquet file: an error, or the same rows if only headers were hit."""
+    path, sql = bench.folder / "t.parquet", "FROM 't.parquet'"
+    bench.must(f"COPY (SELECT *, nullif(v % 7, 3) AS few FROM {rows(2000)}) TO '{path}' (COMPRESSION uncompressed, ROW_GROUP_SIZE 700)")
+    whole, footer, before, same = path.read_bytes(), pyarrow.parquet.read_metadata(path), bench.must(sql).rows, 0
+    last = footer.row_group(footer.num_row_groups - 1).column(footer.num_columns - 1)
+    end = (last.dictionary_page_offset or last.data_page_offset) + last.total_compressed_size
+    for _ in range(bench.rounds):
+        broken, bits = bytearray(whole), random.sample(range(4 * 8, end * 8), 2 ** random.randrange(7))
+        for bit in bits:
+            broken[bit // 8] ^= 1 << bit % 8
+        path.write_bytes(broken)
+        done = bench.run(sql)
+        same += done.code == 0
+        bench.judge(done.rows == before if done.code == 0 else done.code == DATA and path.name in done.said, f"bits {bits}: {done}")
+    print(f"  {bench.tried - same} errors")
 
 
 def changes(bench):
     """A file is cut, deleted, added to or replaced while it is read: the answer of one state, or an error."""
-    for form in ("csv", "parquet"):
+    for form in ("csv", "parquet", "arrow"):
         path, other = bench.folder / f"t.{form}", bench.folder / "other"
         sql, states = f"SELECT count(*), sum(v), max(t) FROM '{path}'", []
         for count in (150_000, 200_000):
@@ -245,7 +278,7 @@ def changes(bench):
                 file.write(b"1,2,x\n")
 
         ways = [lambda: os.truncate(path, random.randrange(len(states[1]))), path.unlink, append, lambda: other.rename(path)]
-        for _ in range(bench.rounds // 2):
+        for _ in range(-(-bench.rounds // 3)):
             other.write_bytes(states[0])
             path.write_bytes(states[1])
             done = bench.run(sql, meanwhile=lambda: (time.sleep(random.uniform(0, before.seconds)), random.choice(ways)()))
@@ -373,7 +406,8 @@ def threads(bench):
         bench.judge(len(answers) == 1, f"{len(answers)} answers: {sql}")
 
 
-TRIALS = {trial.__name__: trial for trial in (memory, large, full, sizes, hostile, stops, changes, kills, errors, cancels, commits, files, threads)}
+TRIALS = {trial.__name__: trial for trial in (memory, large, full, sizes, hostile, stops, flips, changes, kills, errors, cancels, commits, files, threads)}
+ROUNDS = {full: 500, stops: 1000, flips: 10_000, changes: 5000, kills: 2000, errors: 2000, cancels: 400, commits: 2000, threads: 100}
 
 
 def main():
@@ -381,14 +415,14 @@ def main():
     parser = argparse.ArgumentParser(description=f"{__doc__}\n{about}", formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("trials", nargs="*", default=list(TRIALS))
     parser.add_argument("--swath", default="target/release/swath")
-    parser.add_argument("--rounds", type=int, default=200, help="of the trials that pick at random")
+    parser.add_argument("--rounds", type=int, help="of the trials that pick at random")
     parser.add_argument("--hostile", type=pathlib.Path, nargs="*", default=[], help="folders of broken files")
     parser.add_argument("--only", default="", help="the cases whose name has this in it")
     asked, wrong = parser.parse_args(), 0
     for name in asked.trials:
         print(f"{name}: {TRIALS[name].__doc__}", flush=True)
         with tempfile.TemporaryDirectory() as folder:
-            bench = Bench(asked, folder)
+            bench = Bench(asked, folder, ROUNDS.get(TRIALS[name]))
             TRIALS[name](bench)
         print(f"  {bench.tried} tried, {bench.wrong} wrong", flush=True)
         wrong += bench.wrong

@@ -128,6 +128,20 @@ fn a_file_that_changes_is_an_error_or_the_answer_of_before() {
     }
 }
 
+/// It is not taken into memory as a whole, and so its end is still to be read when its first rows are out.
+#[test]
+fn an_arrow_file_is_read_batch_by_batch() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("t.arrow");
+    let (engine, name) = (engine(1), path.display());
+    engine.query(&format!("COPY (FROM range(1000000)) TO '{name}'")).expect("written");
+    let mut answer = engine.query_stream(&format!("FROM '{name}'")).expect("starts");
+    answer.next().expect("a batch").expect("rows");
+    fs::write(&path, "ARROW1").expect("cut");
+    let error = answer.find_map(Result::err).expect("an error");
+    assert!(error.message().starts_with("the file changed while it was read"), "{error}");
+}
+
 #[test]
 fn hostile_parquet_is_an_error_and_never_a_panic() {
     let dir = tempfile::tempdir().expect("dir");
@@ -154,6 +168,37 @@ fn hostile_parquet_is_an_error_and_never_a_panic() {
         assert!(engine.query(&sql).is_err(), "{len} of {} bytes", good.len());
     }
     assert!(errors > 50, "the test breaks files: {errors}");
+}
+
+/// They are those of fuzz/bombs.py. Each would end the process, or take gigabytes.
+#[test]
+fn what_parquet_claims_is_looked_at_before_room_is_made_for_it() {
+    let dir = tempfile::tempdir().expect("dir");
+    let group = b"\x35\x02\x18\x01g\x15\x02\x00".repeat(1 << 14);
+    let column = b"\x15\x02\x25\x02\x18\x01a\x00";
+    let footer =
+        [b"\x15\x02\x19\xfc\x81\x80\x01", &group[..], column, b"\x16\x00\x19\x0c\x00"].concat();
+    let deep = [b"PAR1", &footer[..], &(footer.len() as u32).to_le_bytes(), b"PAR1"].concat();
+    fs::write(dir.path().join("deep.parquet"), deep).expect("written");
+    let engine = Engine::builder().memory("200MB").expect("a size").build().expect("opens");
+    let evil = Path::new("testdata/formats/evil");
+    for (path, kind, said) in [
+        (dir.path().join("deep.parquet"), ErrorKind::Data, "nested more than"),
+        (evil.join("children.parquet"), ErrorKind::Data, "more columns than it has"),
+        (evil.join("groups.parquet"), ErrorKind::Data, "makes no sense"),
+        (evil.join("dictionary.parquet"), ErrorKind::Data, "claims 2147483647 values"),
+        (evil.join("claim.parquet"), ErrorKind::Limit, "a page takes 2.1"),
+        (evil.join("list.parquet"), ErrorKind::Limit, "a page takes 4"),
+    ] {
+        let name = path.display().to_string();
+        let error = engine.query(&format!("FROM '{name}'")).expect_err(&name);
+        let text = error.to_string();
+        assert!(error.kind() == kind && text.contains(said) && text.contains(&name), "{text}");
+    }
+    let target = dir.path().display();
+    let added =
+        engine.query(&format!("COPY (SELECT 1 AS a) TO '{target}' (FORMAT parquet, APPEND)"));
+    assert!(added.is_ok(), "{added:?}");
 }
 
 #[test]

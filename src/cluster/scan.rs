@@ -524,6 +524,7 @@ fn opened_scan(
                 in_flight: in_flight.clone(),
                 columns: None,
                 counted: Default::default(),
+                memory_bytes: None,
             };
             let source = parquet::source(schema.clone(), Arc::new(readers));
             Arc::new(match &sent.predicate {

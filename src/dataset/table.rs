@@ -25,6 +25,7 @@ use datafusion::datasource::physical_plan::{FileGroup, FileScanConfigBuilder, Fi
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::memory_pool::MemoryLimit;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::logical_expr::expr_rewriter::unnormalize_col;
 use datafusion::logical_expr::{Expr, Operator, TableProviderFilterPushDown};
@@ -249,6 +250,7 @@ impl DatasetTable {
     /// A scan over Parquet files; None if no row of them can be in the answer.
     fn parquet_scan(
         &self,
+        state: &dyn Session,
         files: &[&DatasetFile],
         projection: &[usize],
         limit: Option<usize>,
@@ -273,6 +275,10 @@ impl DatasetTable {
             in_flight: self.dataset.in_flight.clone(),
             columns: self.dataset.column_cache.clone(),
             counted: Mutex::default(),
+            memory_bytes: match state.runtime_env().memory_pool.memory_limit() {
+                MemoryLimit::Finite(len_bytes) => Some(len_bytes),
+                MemoryLimit::Infinite | MemoryLimit::Unknown => None,
+            },
         });
         let source = parquet_source(schema.clone(), readers);
         let planned = parts
@@ -956,7 +962,9 @@ impl TableProvider for DatasetTable {
         let mut scans = Vec::new();
         if !parquet.is_empty() {
             let skipper = skipper.as_ref();
-            scans.extend(self.parquet_scan(&parquet, projection, limit, task_count, skipper)?);
+            scans.extend(
+                self.parquet_scan(state, &parquet, projection, limit, task_count, skipper)?,
+            );
         }
         if !rows.is_empty() {
             let scan = self.row_scan(&rows, projection, limit, task_count, skipper.as_ref())?;

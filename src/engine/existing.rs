@@ -8,13 +8,15 @@ use datafusion::common::{Column, DFSchema, ScalarValue};
 use datafusion::logical_expr::{
     Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, cast, lit, when,
 };
-use parquet::arrow::arrow_reader::ArrowReaderMetadata;
 
 use crate::dataset::location::is_hidden;
 use crate::dataset::schema::widen;
 use crate::dataset::{Dataset, hive};
 use crate::error::{Error, Result};
+use crate::formats::compression::Compression;
 use crate::formats::csv::value::{DateOrder, Notation};
+use crate::formats::file::SourceFile;
+use crate::formats::parquet;
 use crate::output::Format;
 use crate::plan::functions::unchanged;
 use crate::roots::Roots;
@@ -116,10 +118,12 @@ pub(super) fn check_keys(folder: &Path, keys: &[String], format: Format) -> Resu
 /// Refuses columns that no reader could take for one with those of the first Parquet file in a folder.
 pub(super) fn check_types(folder: &Path, given: &Schema, roots: &Roots) -> Result<()> {
     let first = first_file(folder, &|file| format_of(file) == Some(Format::Parquet));
-    let footer = first.and_then(|file| {
-        ArrowReaderMetadata::load(&roots.open(&file).ok()?, Default::default()).ok()
+    let footer = first.and_then(|path| {
+        let (name, found) = (path.display().to_string(), path.metadata().ok()?);
+        let file = Arc::new(SourceFile::within(roots.clone(), name, path, &found));
+        parquet::inspect(&file, Compression::None).ok()?.parquet
     });
-    for there in footer.iter().flat_map(|footer| footer.schema().fields()) {
+    for there in footer.iter().flat_map(|footer| footer.schema.fields()) {
         let same =
             given.fields().iter().find(|field| field.name().eq_ignore_ascii_case(there.name()));
         let Some(new) = same.map(|field| field.data_type()) else { continue };

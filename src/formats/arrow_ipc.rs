@@ -7,14 +7,15 @@ use std::sync::Arc;
 use datafusion::arrow::array::{
     ArrayRef, Int64Array, RecordBatch, RecordBatchOptions, new_null_array,
 };
+use datafusion::arrow::buffer::{Buffer, MutableBuffer};
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::ipc;
-use datafusion::arrow::ipc::reader::{FileReader, StreamReader};
+use datafusion::arrow::ipc::reader::{FileDecoder, StreamReader, read_footer_length};
 
 use super::compression::Compression;
 use super::csv::decode::strict_cast;
-use super::file::SourceFile;
+use super::file::{OpenFile, SourceFile};
 use super::one_nan::one_nan;
 use super::{FileColumn, FileLayout, Format, Found, ReadRequest, Rows, Wanted};
 use crate::error::{Error, Place, Result};
@@ -47,24 +48,106 @@ pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Resul
 }
 
 fn batches(file: &Arc<SourceFile>, compression: Compression) -> Result<(SchemaRef, Batches)> {
-    let fail = |error: ArrowError| {
-        Error::data(format!("not a readable Arrow file: {error}")).at(Place::file(&file.name))
-    };
+    let fail = |error: ArrowError| located(&file.name, "not a readable Arrow file: ", &error);
     let io = |error: std::io::Error| Error::io("read", &file.name, &error);
     let mut bytes = compression.decode(file.read_all()?).map_err(io)?;
     let mut magic = [0; 6];
     bytes.read_exact(&mut magic).map_err(io)?;
     let mut bytes = Cursor::new(magic).chain(bytes);
-    if &magic == b"ARROW1" {
+    if &magic != b"ARROW1" {
+        let reader = guarded(|| StreamReader::try_new(Messages::new(bytes), None)).map_err(fail)?;
+        return Ok((reader.schema(), Box::new(reader)));
+    }
+    let blocks = if compression == Compression::None && !file.is_stream() {
+        Blocks::InFile(file.open()?, file.identity.len)
+    } else {
         // The footer stands at the end: the whole file is needed.
         let mut all = Vec::new();
         bytes.read_to_end(&mut all).map_err(io)?;
-        check_lengths(&all).map_err(fail)?;
-        let reader = FileReader::try_new(Cursor::new(all), None).map_err(fail)?;
-        return Ok((reader.schema(), Box::new(reader)));
+        Blocks::InMemory(Buffer::from_vec(all))
+    };
+    guarded(|| blocks.batches()).map_err(fail)
+}
+
+/// The decoder panics over some lengths and types that cannot be.
+fn guarded<T>(decode: impl FnOnce() -> Result<T, ArrowError>) -> Result<T, ArrowError> {
+    catch_unwind(AssertUnwindSafe(decode))
+        .unwrap_or_else(|_| Err(ArrowError::IpcError("its bytes make no sense".into())))
+}
+
+/// An error of the decoder as one of a file; ours stay as they are.
+fn located(name: &str, before: &str, error: &ArrowError) -> Error {
+    let own = std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<Error>());
+    own.cloned().unwrap_or_else(|| Error::data(format!("{before}{error}")).at(Place::file(name)))
+}
+
+/// The file format, whose footer says where its messages lie. No room is made for more bytes than it has.
+enum Blocks {
+    /// With its length.
+    InFile(OpenFile, u64),
+    InMemory(Buffer),
+}
+
+impl Blocks {
+    fn batches(self) -> Result<(SchemaRef, Batches), ArrowError> {
+        // The footer, its length, and the magic word.
+        let end = self.len() - 10;
+        let tail = self.read(end, 10)?.as_slice().try_into().map_err(|_| wrong())?;
+        let footer_len = read_footer_length(tail)? as i64;
+        let footer = self.read(end - footer_len, footer_len)?;
+        let footer = ipc::root_as_footer(&footer).map_err(flat)?;
+        let (schema, batches) = footer.schema().zip(footer.recordBatches()).ok_or_else(wrong)?;
+        if !schema.endianness().equals_to_target_endianness() {
+            return Err(flat("its numbers have another byte order than this machine's"));
+        }
+        let schema = Arc::new(ipc::convert::fb_to_schema(schema));
+        let mut decoder = FileDecoder::new(Arc::clone(&schema), footer.version());
+        for block in footer.dictionaries().iter().flatten() {
+            decoder.read_dictionary(block, &self.message(block)?)?;
+        }
+        let batches: Vec<ipc::Block> = batches.iter().copied().collect();
+        let decode = move |block| {
+            decoder.read_record_batch(&block, &self.message(&block)?)?.ok_or_else(wrong)
+        };
+        Ok((schema, Box::new(batches.into_iter().map(decode))))
     }
-    let reader = StreamReader::try_new(Messages::new(bytes), None).map_err(fail)?;
-    Ok((reader.schema(), Box::new(reader)))
+
+    fn len(&self) -> i64 {
+        match self {
+            Blocks::InFile(_, len) => len.cast_signed(),
+            Blocks::InMemory(all) => all.len() as i64,
+        }
+    }
+
+    fn read(&self, start: i64, len: i64) -> Result<Buffer, ArrowError> {
+        if start < 0 || len < 0 || len > self.len() - start {
+            return Err(wrong());
+        }
+        match self {
+            Blocks::InFile(file, _) => {
+                let mut bytes = MutableBuffer::from_len_zeroed(len as usize);
+                let read =
+                    file.read_exact_at(&mut bytes, start as u64).and_then(|()| file.verify());
+                read.map_err(|error| ArrowError::ExternalError(Box::new(error)))?;
+                Ok(bytes.into())
+            }
+            // A slice would count as long as the whole file.
+            Blocks::InMemory(all) => Ok(Buffer::from(&all[start as usize..][..len as usize])),
+        }
+    }
+
+    fn message(&self, block: &ipc::Block) -> Result<Buffer, ArrowError> {
+        let head_len = block.metaDataLength();
+        let bytes =
+            self.read(block.offset(), block.bodyLength().saturating_add(head_len.into()))?;
+        let parts = usize::try_from(head_len).ok().and_then(|len| bytes.split_at_checked(len));
+        let (head, body) = parts.ok_or_else(wrong)?;
+        // Behind its length, which newer files have a mark before.
+        let skipped = if head.starts_with(&[0xff; 4]) { 8 } else { 4 };
+        let message = ipc::root_as_message(head.get(skipped..).ok_or_else(wrong)?).map_err(flat)?;
+        check_packed(&message, body)?;
+        Ok(bytes)
+    }
 }
 
 /// A stream, of which only whole messages are passed on: the reader asks for as much memory as the head of a message
@@ -145,30 +228,6 @@ fn check_packed(message: &ipc::Message<'_>, body: &[u8]) -> Result<(), ArrowErro
     Ok(())
 }
 
-/// Refuses a file whose footer tells of more bytes than it has, for the same reason.
-fn check_lengths(all: &[u8]) -> Result<(), ArrowError> {
-    // The footer, its length, and the magic word.
-    let (rest, end) = all.split_last_chunk::<10>().ok_or_else(wrong)?;
-    let len = end.first_chunk().map_or(-1, |len| i32::from_le_bytes(*len));
-    let start = usize::try_from(len).ok().and_then(|len| rest.len().checked_sub(len));
-    let footer = ipc::root_as_footer(&rest[start.ok_or_else(wrong)?..]).map_err(flat)?;
-    let blocks = [footer.dictionaries(), footer.recordBatches()];
-    for block in blocks.iter().flatten().flatten() {
-        let at = |offset: i64, len: i64| {
-            let (start, len) = (usize::try_from(offset).ok()?, usize::try_from(len).ok()?);
-            all.get(start..start.checked_add(len)?)
-        };
-        let head_len = i64::from(block.metaDataLength());
-        let head = at(block.offset(), head_len).ok_or_else(wrong)?;
-        let body = at(block.offset() + head_len, block.bodyLength()).ok_or_else(wrong)?;
-        // Behind its length, which newer files have a mark before.
-        let skipped = if head.starts_with(&[0xff; 4]) { 8 } else { 4 };
-        let message = ipc::root_as_message(head.get(skipped..).ok_or_else(wrong)?).map_err(flat)?;
-        check_packed(&message, body)?;
-    }
-    Ok(())
-}
-
 /// Opens an Arrow file for reading.
 ///
 /// # Errors
@@ -179,16 +238,12 @@ pub(crate) fn open(
     request: &Arc<ReadRequest>,
 ) -> Result<Rows> {
     let (_, mut batches) = batches(file, layout.compression)?;
-    // The decoder panics over some lengths that cannot be.
-    let batches = std::iter::from_fn(move || {
-        let next = catch_unwind(AssertUnwindSafe(|| batches.next()));
-        next.unwrap_or_else(|_| Some(Err(ArrowError::IpcError("its batches make no sense".into()))))
-    });
+    let batches = std::iter::from_fn(move || guarded(|| batches.next().transpose()).transpose());
     let sources: Vec<_> = request.columns.iter().map(|wanted| layout.source_of(wanted)).collect();
     let (name, request) = (file.name.clone(), Arc::clone(request));
     let mut rows_before = 0;
     Ok(Box::new(batches.map(move |batch| {
-        let fail = |error: ArrowError| Error::data(error.to_string()).at(Place::file(&name));
+        let fail = |error: ArrowError| located(&name, "", &error);
         let batch = batch.map_err(fail)?;
         let start = rows_before;
         rows_before += batch.num_rows() as i64;

@@ -1,7 +1,9 @@
 //! Parquet: footers read and checked by us, pages read by DataFusion's own source.
 //!
-//! Invariant: the footer is checked against the file's length before it is decoded, and a decoder
+//! Invariant: what a footer and the headers of pages claim is checked before they are decoded, and a decoder
 //! that panics on hostile bytes becomes an error that names the file.
+
+mod claims;
 
 use std::collections::{BTreeMap, HashSet};
 use std::fmt;
@@ -416,6 +418,7 @@ fn read_footer(file: &Arc<SourceFile>) -> Result<ParquetMetaData> {
         read(&mut footer, len - TAIL_LEN_BYTES - footer_len)?;
         footer
     };
+    claims::check_footer(&footer).map_err(|message| unreadable(&file.name, &message))?;
     let metadata = guarded(&file.name, || ParquetMetaDataReader::decode_metadata(&footer))?;
     check_offsets(&metadata, len).map_err(fail)?;
     Ok(with_counted_rows(metadata))
@@ -525,14 +528,15 @@ fn check_offsets(metadata: &ParquetMetaData, len: u64) -> Result<(), String> {
 
 /// Runs a decoder; its errors and panics become errors of the file.
 fn guarded<T>(name: &str, decode: impl FnOnce() -> Result<T, ParquetError>) -> Result<T> {
-    let fail = |message: String| {
-        Error::data(format!("not a readable Parquet file: {message}")).at(Place::file(name))
-    };
     match catch_unwind(AssertUnwindSafe(decode)) {
         Ok(Ok(value)) => Ok(value),
-        Ok(Err(error)) => Err(fail(error.to_string())),
-        Err(_) => Err(fail("its footer makes no sense".into())),
+        Ok(Err(error)) => Err(unreadable(name, &error.to_string())),
+        Err(_) => Err(unreadable(name, "its footer makes no sense")),
     }
+}
+
+fn unreadable(name: &str, why: &str) -> Error {
+    Error::data(format!("not a readable Parquet file: {why}")).at(Place::file(name))
 }
 
 /// Decodes a whole file and returns what is wrong with it, if anything.
@@ -596,6 +600,8 @@ pub(crate) struct Readers {
     pub columns: Option<ColumnCache>,
     /// Names of the files that are counted already.
     pub counted: Mutex<HashSet<String>>,
+    /// The memory limit, where it is known.
+    pub memory_bytes: Option<usize>,
 }
 
 impl ParquetFileReaderFactory for Readers {
@@ -618,9 +624,12 @@ impl ParquetFileReaderFactory for Readers {
                 }
                 drop(counted);
                 let columns = self.columns.clone();
+                let group_rows = layout.metadata.row_groups().iter().map(|group| group.num_rows());
                 Ok(Box::new(Reader {
                     seen: columns.and_then(|columns| Some((columns, file_key(&file)?))),
                     file,
+                    group_rows_max: group_rows.max().unwrap_or(0).unsigned_abs(),
+                    memory_bytes: self.memory_bytes,
                     metadata: layout.bounded,
                     open: None,
                     notes: self.notes.clone(),
@@ -636,6 +645,8 @@ impl ParquetFileReaderFactory for Readers {
 struct Reader {
     file: Arc<SourceFile>,
     metadata: Arc<ParquetMetaData>,
+    group_rows_max: u64,
+    memory_bytes: Option<usize>,
     open: Option<OpenFile>,
     notes: Notes,
     read: Count,
@@ -670,6 +681,11 @@ impl Reader {
         Ok(())
     }
 
+    fn check_pages(&self, bytes: &[u8]) -> Result<()> {
+        claims::check_pages(bytes, self.group_rows_max, self.memory_bytes)
+            .map_err(|error| error.at(Place::file(&self.file.name)))
+    }
+
     fn open(&mut self) -> Result<&OpenFile> {
         Ok(match &mut self.open {
             Some(open) => open,
@@ -694,6 +710,7 @@ impl Reader {
         open.read_exact_at(&mut buffer.bytes[..len], range.start)?;
         open.verify()?;
         self.count(len as u64);
+        self.check_pages(buffer.as_ref())?;
         Ok(bytes::Bytes::from_owner(buffer))
     }
 
@@ -707,6 +724,7 @@ impl Reader {
         let len: u64 = ranges.iter().map(|range| range.end.saturating_sub(range.start)).sum();
         let bytes = object.ranges(ranges).await?;
         self.count(len);
+        bytes.iter().try_for_each(|bytes| self.check_pages(bytes))?;
         Ok(bytes)
     }
 }
