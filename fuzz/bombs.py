@@ -78,6 +78,7 @@ def bombs():
         "line.csv.gz": endless,
         "field.csv.gz": gzip.compress(b'a,b\n1,"') + endless,
         "fields.csv.gz": gzip.compress(b"," * 10**7) * 400,
+        "wide.csv": b",".join(b"c%d" % number for number in range(200_000)) + b"\n" + b"1," * 199_999 + b"1\n",
         "line.csv.zst": zstd(30_000),
         "text.json.gz": gzip.compress(b'{"a":"') + endless,
         "line.csv.xz": lzma.compress(b"a" * 10**7, preset=0) * 400,

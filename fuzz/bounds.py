@@ -188,6 +188,7 @@ def sizes(bench):
         "with twice": lambda n: f"WITH t0 AS (SELECT 1), {each(n, 't{m} AS (FROM t{n} UNION ALL FROM t{n})', ',')} FROM t{n}",
         "aliases twice": lambda n: f"SELECT a AS c0, {each(n, 'c{n} + c{n} AS c{m}', ',')} FROM range(2) t(a)",
         "macro twice": lambda n: f"CREATE MACRO f(x) AS x + x; SELECT {'f(' * n}a{')' * n} FROM range(2) t(a)",
+        "coalesce twice": lambda n: f"SELECT {'coalesce(' * n}a{', 1)' * n} FROM (SELECT nullif(value, 1) AS a FROM range(2))",
         "between twice": lambda n: f"SELECT {'(' * n}a = 1{' BETWEEN false AND true)' * n} FROM range(2) t(a)",
         "values": lambda n: f"SELECT count(*) FROM (VALUES {each(n, '({n})', ',')})",
     }

@@ -444,8 +444,16 @@ fn texts_without_measure_are_errors_with_a_place() {
     assert_eq!(asked("deep.json", nested(999)), Ok(1));
     assert_eq!(asked("blank.csv", format!("a\n1\n{}2\n\n", "\n".repeat(400_000))), Ok(400_002));
     let commas = ",".repeat(300_000);
+    let keyed = |before: &str, behind: &str| -> String {
+        (0..20_001).map(|id| format!("{before}{{\"{id}\":1}}{behind}\n")).collect()
+    };
+    fs::write(dir.path().join("map.json"), keyed("{\"a\":", "}")).expect("written");
+    let map =
+        engine(2).query(&format!("SELECT a FROM '{}/map.json' LIMIT 1", dir.path().display()));
+    assert_eq!(super::slt::rows(&map.expect("answers")), [["{\"0\":1}"]]);
     for (name, text, said, line) in [
         ("deeper.json", nested(100_000), "nested more than", 1),
+        ("keys.json", keyed("", ""), "more than 20,000 different keys", 20_001),
         ("wide.csv", commas.clone(), "more than 250,000 fields", 1),
         ("late.csv", format!("a,b\n1,2\n{commas}\"x\n"), "more than 250,000 fields", 3),
     ] {
@@ -557,6 +565,35 @@ fn a_statement_of_too_many_words_is_not_even_parsed() {
     let error = session.parse(&format!("SELECT {words}")).expect_err("too long");
     assert!(error.message().contains("more than 200,000 words"), "{error}");
     assert!(session.parse(&format!("SELECT '{words}'")).is_ok());
+}
+
+/// Each would overflow the stack, or keep a thread for years and fill the memory.
+#[test]
+fn short_statements_without_measure_are_errors() {
+    let nested = |before: &str, inner: &str, behind: &str, depth: usize| {
+        format!("SELECT {}{inner}{}", before.repeat(depth), behind.repeat(depth))
+    };
+    let twice = |n| format!(", t{} AS (FROM t{n} UNION ALL FROM t{n})", n + 1);
+    let twice: String = (0..80).map(twice).collect();
+    for (sql, said) in [
+        (nested("CAST(", "1 +", " AS INT)", 60), "has a mistake"),
+        (nested("CAST(", "1", " AS INT)", 1000), "too deep"),
+        (nested("INTERVAL ", "1", "", 50_000), "a chain"),
+        (nested("", "1", " ISNULL", 50_000), "a chain"),
+        (nested("value * ", "1", "", 50_000), "a chain"),
+        (nested("a.", "a", "", 50_000), "nests deeper"),
+        (format!("SELECT NULL::{}", "Nullable(".repeat(50_000)), "nests deeper"),
+        ("EXPLAIN ".repeat(50_000), "a chain"),
+        (nested("coalesce(", "random()", ", 1)", 80), "written out"),
+        (nested("(", "random() > 0", " BETWEEN false AND true)", 80), "written out"),
+        (format!("WITH t0 AS (SELECT 1){twice} FROM t80"), "written out"),
+        (format!("FROM '{}'", "{a,b}".repeat(3000)), "too many paths"),
+        (format!("FROM '{}'", "{".repeat(100_000)), "longer than"),
+    ] {
+        let error = engine(1).query(&sql).expect_err(&sql[..40]);
+        assert!(error.message().contains(said), "{}: {}", &sql[..40], error.message());
+    }
+    assert!(engine(1).query(&nested("coalesce(NULL, ", "1", ")", 40)).is_ok());
 }
 
 #[test]

@@ -34,6 +34,10 @@ pub const UNDERSCORED: &str = "its name begins with _ (name it by itself, or by 
 /// The folder in which Delta Lake says which files count.
 pub const DELTA_LOG: &str = "_delta_log";
 const BRACES_MAX: usize = 100_000;
+/// Of all the paths that braces stand for.
+const BRACES_LEN_MAX_BYTES: usize = 64 << 20;
+/// Four times what a path on Linux can have.
+const LOCATION_LEN_MAX_BYTES: usize = 16 << 10;
 /// From so many files of a folder on, all threads look at them, so many at a time.
 const TOGETHER_MIN: usize = 512;
 /// How often a folder is listed again because it changed meanwhile.
@@ -217,20 +221,28 @@ fn list_once(locations: &[String], places: &Places, listing: &mut Listing) -> Re
 
 /// Expands `{a,b}` and `{1..9}` (with leading zeros kept), also nested.
 fn expand_braces(text: &str) -> Result<Vec<String>> {
+    let shown = objects::shown(text);
+    if text.len() > LOCATION_LEN_MAX_BYTES {
+        let message = format!("a location is longer than {LOCATION_LEN_MAX_BYTES} bytes");
+        return Err(
+            Error::sql(message).hint("name many files by a list: read_csv(['a.csv', 'b.csv'])")
+        );
+    }
     let mut done = Vec::new();
     let mut open = vec![text.to_string()];
+    let mut made_bytes = 0;
     while let Some(text) = open.pop() {
         let Some((start, end, parts)) = first_brace(&text) else {
             done.push(text);
             continue;
         };
-        for part in parts.into_iter().rev() {
-            open.push(format!("{}{part}{}", &text[..start], &text[end..]));
-        }
-        if open.len() + done.len() > BRACES_MAX {
-            let shown = objects::shown(&text);
+        made_bytes += parts.len() * text.len();
+        if open.len() + done.len() + parts.len() > BRACES_MAX || made_bytes > BRACES_LEN_MAX_BYTES {
             return Err(Error::sql(format!("the braces in {shown:?} stand for too many paths"))
                 .hint("a star takes all that there are: 'data/*/*.csv'"));
+        }
+        for part in parts.into_iter().rev() {
+            open.push(format!("{}{part}{}", &text[..start], &text[end..]));
         }
     }
     Ok(done)

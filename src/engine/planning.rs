@@ -173,6 +173,9 @@ impl Session {
         }
         self.bind_params(&mut parsed, params)?;
         attempt.sources = self.bind(&mut parsed)?;
+        if let Some(sql) = plan::names::sql_of_mut(&mut parsed) {
+            plan::size::check_copies(sql, self.settings().planning_limit)?;
+        }
         attempt.casts =
             WrittenCasts::of(&parsed, &statement.text, |written| self.parse_type(written));
         let own = self.columns_by_table(&parsed).await;

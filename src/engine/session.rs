@@ -198,7 +198,7 @@ impl Session {
     /// When the text is not SQL, or uses a clause that is not supported.
     pub fn parse(&self, sql: &str) -> Result<Vec<Statement>> {
         let started = std::time::Instant::now();
-        plan::parse::check_len(sql, self.settings().planning_limit)?;
+        plan::size::check_len(sql, self.settings().planning_limit)?;
         plan::parse::with_stack(|| {
             let statements = plan::parse::parse(sql)?;
             for parsed in &statements {
@@ -437,7 +437,7 @@ impl Session {
         }
     }
 
-    fn settings(&self) -> Settings {
+    pub(super) fn settings(&self) -> Settings {
         let config = self.shared.context.copied_config();
         config.options().extensions.get::<Settings>().cloned().unwrap_or_default()
     }

@@ -24,6 +24,7 @@ use super::file::SourceFile;
 use super::{FileColumn, FileLayout, Format, Found, ReadRequest, Rows, Wanted, rows_of};
 use crate::error::{Error, Misfit, Place, Result};
 use crate::notes::{Counts, NoteKind};
+use crate::units::show_count;
 
 /// So many objects say what types there are; of those behind them only what is new is looked at.
 const SAMPLE_ROWS_MAX: usize = 2000;
@@ -31,6 +32,10 @@ const SAMPLE_ROWS_MAX: usize = 2000;
 const NESTING_MAX: usize = 64;
 /// What lies deeper than this is refused: Arrow's decoder calls itself for each level.
 const DEPTH_MAX: u32 = 1000;
+/// Objects within that have more different keys among them are maps, as of ids, and stay JSON text.
+const FIELDS_MAX: usize = 2000;
+/// A file whose objects have more is refused: each key is a column, and is looked for among all others.
+const COLUMNS_MAX: usize = 20_000;
 /// A batch ends when its objects are so long.
 const BATCH_LEN_MAX_BYTES: usize = 16 << 20;
 /// The longest line that is read.
@@ -128,10 +133,9 @@ struct Shape {
 
 impl Sample {
     fn take(&mut self, text: &str, name: &str, line: u64) -> Result<()> {
-        let pairs = pairs_of(text).map_err(|error| {
-            let place = Place::File { path: name.to_string(), line: Some(line), column: None };
-            Error::data(format!("not JSON: {error}")).at(place)
-        })?;
+        let place = || Place::File { path: name.to_string(), line: Some(line), column: None };
+        let pairs = pairs_of(text)
+            .map_err(|error| Error::data(format!("not JSON: {error}")).at(place()))?;
         self.row_count += 1;
         let depth = if self.row_count <= SAMPLE_ROWS_MAX { Look::Values } else { Look::Kinds };
         for (at, (key, value)) in pairs.into_iter().enumerate() {
@@ -140,6 +144,14 @@ impl Sample {
                 true => Some(at),
                 false => self.names.iter().position(|name| *name == key.0),
             };
+            if idx.is_none() && self.names.len() == COLUMNS_MAX {
+                let most = show_count(COLUMNS_MAX as u64);
+                return Err(Error::data(format!(
+                    "the objects have more than {most} different keys"
+                ))
+                .at(place())
+                .hint("each key is a column: write ids as values, as in {\"id\": \"a1\", ...}"));
+            }
             let idx = idx.unwrap_or_else(|| {
                 self.names.push(key.0.into_owned());
                 self.shapes.push(Shape::default());
@@ -224,6 +236,9 @@ impl Shape {
                 self.has_object = true;
                 for (at, (key, value)) in pairs_of(text).unwrap_or_default().into_iter().enumerate()
                 {
+                    if self.is_map() {
+                        break;
+                    }
                     let is_it = |(name, _): &(String, Shape)| *name == key.0;
                     let idx = match self.fields.get(at).is_some_and(is_it) {
                         true => Some(at),
@@ -260,6 +275,10 @@ impl Shape {
         }
     }
 
+    fn is_map(&self) -> bool {
+        self.fields.len() > FIELDS_MAX
+    }
+
     fn is_scalar(&self) -> bool {
         self.item.is_none() && !self.has_object
     }
@@ -281,13 +300,13 @@ impl Shape {
             (Some(item), false, false) => {
                 DataType::List(Arc::new(Field::new_list_field(item.data_type(), true)))
             }
-            (None, true, false) if !self.fields.is_empty() => DataType::Struct(
+            (None, true, false) if !self.fields.is_empty() && !self.is_map() => DataType::Struct(
                 self.fields
                     .iter()
                     .map(|(name, shape)| Field::new(name, shape.data_type(), true))
                     .collect::<Fields>(),
             ),
-            // An empty object, or values of several kinds: their JSON text.
+            // An empty object, a map, or values of several kinds: their JSON text.
             _ => DataType::Utf8View,
         }
     }

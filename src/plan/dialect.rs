@@ -1,6 +1,7 @@
 //! The dialect: what the parser takes. DataFusion's generic one, and what users of other tools write.
 
 use std::any::TypeId;
+use std::cell::RefCell;
 
 use datafusion::sql::sqlparser::ast::{Expr, UnaryOperator};
 use datafusion::sql::sqlparser::dialect::{Dialect, GenericDialect, Precedence};
@@ -8,16 +9,21 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::{Token, Word};
 
+use super::size::Retries;
+
 /// The generic dialect with numbers such as `1_000_000`, `ORDER BY ALL`, lambdas and commas behind the
 /// last item.
-#[derive(Debug)]
-pub(crate) struct SwathDialect;
+#[derive(Debug, Default)]
+pub(crate) struct SwathDialect {
+    /// The parser asks its dialect before each expression: nowhere else can it be stopped.
+    pub(super) retries: RefCell<Retries>,
+}
 
 /// The operator of JSON, where it is not the arrow of a function.
 pub(super) const ARROW: &str = "->";
 
 /// `ISNULL` or `NOTNULL` behind a value.
-fn is_null_test(word: &Word) -> bool {
+pub(super) fn is_null_test(word: &Word) -> bool {
     let is_test = word.keyword == Keyword::NOTNULL || word.value.eq_ignore_ascii_case("isnull");
     is_test && word.quote_style.is_none()
 }
@@ -63,6 +69,9 @@ impl Dialect for SwathDialect {
 
     /// As in PostgreSQL and DuckDB, `~1 + 1` is `~(1 + 1)`.
     fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
+        if !self.retries.borrow_mut().may_go_on(parser) {
+            return Some(Err(ParserError::RecursionLimitExceeded));
+        }
         parser.consume_token(&Token::Tilde).then(|| {
             let expr = Box::new(parser.parse_subexpr(self.prec_value(Precedence::PlusMinus) - 1)?);
             Ok(Expr::UnaryOp { op: UnaryOperator::BitwiseNot, expr })

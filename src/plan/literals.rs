@@ -114,7 +114,7 @@ mod tests {
     use crate::plan::dialect::SwathDialect;
 
     fn reparsed(expr: &Expr) -> Expr {
-        let parser = Parser::new(&SwathDialect).try_with_sql(&expr.to_string());
+        let parser = Parser::new(&SwathDialect::default()).try_with_sql(&expr.to_string());
         parser.and_then(|mut parser| parser.parse_expr()).expect("parses")
     }
 

@@ -24,6 +24,7 @@ pub(crate) mod refuse;
 pub(crate) mod respell;
 pub(crate) mod rules;
 pub(crate) mod shared;
+pub(crate) mod size;
 pub(crate) mod stage;
 pub(crate) mod sugar;
 pub(crate) mod summarize;

@@ -1,7 +1,6 @@
 //! Parsing: text into statements, with the place of a mistake.
 
 use std::ops::ControlFlow;
-use std::time::Duration;
 
 use datafusion::common::format::ExplainStatementOptions;
 use datafusion::error::DataFusionError;
@@ -14,19 +13,14 @@ use datafusion::sql::sqlparser::ast::{
 };
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
-use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer, Word};
+use datafusion::sql::sqlparser::tokenizer::{Location, Token, Tokenizer};
 
 use super::dialect::SwathDialect;
 use super::place::Offsets;
 use super::respell::{Respelled, respell};
-use crate::error::{Error, ErrorKind, Place, Result};
-use crate::units::show_count;
+use super::size::{DEPTH_MAX, check_chains, too_deep};
+use crate::error::{Error, Place, Result};
 
-/// Expressions nested deeper than this are refused before they can exhaust the stack.
-const DEPTH_MAX: usize = 200;
-/// Operators in one chain (`a + b + ...`, `x OR y OR ...`) and set operations in one statement: each
-/// nests one deeper in the syntax tree.
-const CHAIN_LEN_MAX: usize = 1500;
 /// Walking the deepest tree that is let through needs less stack than this.
 const STACK_LEN_BYTES: usize = 64 << 20;
 
@@ -58,7 +52,7 @@ pub(crate) enum ExplainView {
 /// # Errors
 /// When the text is not SQL; the place is the line and column of what was unexpected.
 pub(crate) fn parse(sql: &str) -> Result<Vec<Parsed>> {
-    let dialect = SwathDialect;
+    let dialect = SwathDialect::default();
     // What cannot be cut into tokens is the parser's to report.
     let tokens = Tokenizer::new(&dialect, sql).tokenize_with_location().unwrap_or_default();
     check_chains(&tokens)?;
@@ -71,45 +65,18 @@ pub(crate) fn parse(sql: &str) -> Result<Vec<Parsed>> {
     };
     let builder = has_arrows.then(marked).flatten();
     let builder = builder.unwrap_or_else(|| DFParserBuilder::new(respelled.text.as_ref()));
-    builder
-        .with_dialect(&dialect)
-        .with_recursion_limit(DEPTH_MAX)
-        .build()
-        .and_then(|mut parser| parse_all(&mut parser))
-        .map_err(|error| with_place(&Error::from(error), sql, &respelled))
-        .map(|mut all| {
-            all.iter_mut().for_each(|parsed| finish(&mut parsed.statement, has_arrows));
-            all
-        })
-}
-
-/// Refuses a statement that could not be planned in so much time, before its tokens take a thousand times its memory.
-///
-/// # Errors
-/// When there are too many words and signs between two semicolons; a text in quotes is one.
-pub(crate) fn check_len(sql: &str, planning_limit: Duration) -> Result<()> {
-    const WORDS_PER_SECOND: f64 = 200_000.0;
-    /// What only parts words makes no node of a tree, and counts so much less.
-    const WORD_WEIGHT: usize = 4;
-    let words_max = (planning_limit.as_secs_f64().max(1.0) * WORDS_PER_SECOND) as usize;
-    let is_letter =
-        |byte: &u8| byte.is_ascii_alphanumeric() || b"_.".contains(byte) || !byte.is_ascii();
-    let weight = |token: &[u8]| if b" \t\r\n,)".contains(&token[0]) { 1 } else { WORD_WEIGHT };
-    for statement in sql.split(';') {
-        let unquoted = statement.split('\'').step_by(2).map(str::as_bytes);
-        let tokens = unquoted
-            .flat_map(|part| part.chunk_by(|a, b| is_letter(a) && is_letter(b)).chain([&b"'"[..]]));
-        if tokens.map(weight).sum::<usize>() / WORD_WEIGHT > words_max {
-            let message = format!(
-                "a statement has more than {} words and signs",
-                show_count(words_max as u64)
-            );
-            return Err(Error::new(ErrorKind::Limit, message)
-                .hint("put its values into a file: FROM 'values.csv'")
-                .hint("or allow more, in the shell or by an earlier call: SET swath.planning_limit = '1min'"));
-        }
+    let parser = builder.with_dialect(&dialect).with_recursion_limit(DEPTH_MAX).build();
+    let all = parser.and_then(|mut parser| parse_all(&mut parser, &dialect));
+    // Whatever the parser has made of the rest.
+    if let Some(location) = dialect.retries.borrow().given_up_at() {
+        let offset = respelled.origin(Offsets::new(&respelled.text).of(location));
+        return Err(Error::sql("what is nested around this is too deep, or has a mistake")
+            .at(place_of(sql, offset))
+            .hint("try its inner parts by themselves"));
     }
-    Ok(())
+    let mut all = all.map_err(|error| with_place(&Error::from(error), sql, &respelled))?;
+    all.iter_mut().for_each(|parsed| finish(&mut parsed.statement, has_arrows));
+    Ok(all)
 }
 
 fn finish(mut statement: &mut Statement, has_arrows: bool) {
@@ -154,13 +121,17 @@ fn insert_with(statement: &mut SqlStatement) {
     }
 }
 
-fn parse_all(parser: &mut DFParser<'_>) -> Result<Vec<Parsed>, DataFusionError> {
+fn parse_all(
+    parser: &mut DFParser<'_>,
+    dialect: &SwathDialect,
+) -> Result<Vec<Parsed>, DataFusionError> {
     let mut all = Vec::new();
     loop {
         while parser.parser.consume_token(&Token::SemiColon) {}
         if parser.parser.peek_token().token == Token::EOF {
             return Ok(all);
         }
+        dialect.retries.borrow_mut().next_statement();
         let parsed = match own_explain(&mut parser.parser) {
             Some((view, analyze)) => {
                 let options = ExplainStatementOptions { analyze, ..Default::default() };
@@ -219,7 +190,10 @@ fn starts_query(parser: &Parser<'_>) -> bool {
 
 fn whole_table(table: &impl std::fmt::Display) -> Result<Statement, DataFusionError> {
     let sql = format!("SELECT * FROM {table}");
-    DFParserBuilder::new(sql.as_str()).with_dialect(&SwathDialect).build()?.parse_statement()
+    DFParserBuilder::new(sql.as_str())
+        .with_dialect(&SwathDialect::default())
+        .build()?
+        .parse_statement()
 }
 
 /// `SET VARIABLE name = value`, as a macro that `getvariable('name')` calls.
@@ -317,129 +291,11 @@ pub(crate) fn with_stack<T>(work: impl FnOnce() -> T) -> T {
     stacker::maybe_grow(STACK_LEN_BYTES / 2, STACK_LEN_BYTES, work)
 }
 
-/// Refuses chains of operators so long that their tree would exhaust the stack.
-fn check_chains(tokens: &[TokenWithSpan]) -> Result<()> {
-    // One count for each open parenthesis or CASE, and the sum of all; a comma starts a new chain.
-    let mut open: Vec<usize> = vec![0];
-    let (mut sum, mut deepest, mut set_operations) = (0, 0, 0);
-    let mut after_value = false;
-    let tokens = tokens.iter().map(|found| &found.token);
-    for token in tokens.filter(|token| !matches!(token, Token::Whitespace(_))) {
-        match token {
-            Token::LParen | Token::LBracket => {
-                // Each subscript, and each `[]` of a type, holds what stands before it.
-                if *token == Token::LBracket && after_value {
-                    *open.last_mut().unwrap_or(&mut 0) += 1;
-                    sum += 1;
-                }
-                open.push(0);
-            }
-            Token::RParen | Token::RBracket if open.len() > 1 => {
-                sum -= open.pop().unwrap_or_default();
-            }
-            Token::Comma => {
-                sum -= open.last_mut().map(std::mem::take).unwrap_or_default();
-            }
-            // The branches of a CASE stand beside each other, as the items of a list do.
-            Token::Word(Word { keyword: Keyword::CASE, .. }) => open.push(0),
-            Token::Word(Word {
-                keyword: Keyword::WHEN | Keyword::THEN | Keyword::ELSE, ..
-            }) => {
-                sum -= open.last_mut().map(std::mem::take).unwrap_or_default();
-            }
-            Token::Word(Word { keyword: Keyword::END, .. }) if open.len() > 1 => {
-                sum -= open.pop().unwrap_or_default();
-            }
-            Token::SemiColon => (open, sum, set_operations) = (vec![0], 0, 0),
-            token if is_set_operation(token) => set_operations += 1,
-            token if is_operator(token, after_value) => {
-                if let Some(chain) = open.last_mut() {
-                    *chain += 1;
-                    sum += 1;
-                }
-            }
-            _ => {}
-        }
-        after_value = match token {
-            Token::Word(word) => {
-                word.keyword == Keyword::NoKeyword || word.keyword == Keyword::NULL
-            }
-            token => matches!(
-                token,
-                Token::Number(..) | Token::SingleQuotedString(_) | Token::RParen | Token::RBracket
-            ),
-        };
-        deepest = deepest.max(sum + set_operations);
-    }
-    if deepest <= CHAIN_LEN_MAX {
-        return Ok(());
-    }
-    Err(Error::sql(format!("a chain of more than {CHAIN_LEN_MAX} operators in one statement"))
-        .hint("use x IN (...) for many values, and a file or VALUES for many rows"))
-}
-
-fn is_set_operation(token: &Token) -> bool {
-    matches!(token, Token::Word(word)
-        if matches!(word.keyword, Keyword::UNION | Keyword::INTERSECT | Keyword::EXCEPT))
-}
-
-/// Whether a token puts an expression into another one; `-` and `*` do so only after a value.
-fn is_operator(token: &Token, after_value: bool) -> bool {
-    use Keyword::{
-        AND, AT, COLLATE, ILIKE, IS, LIKE, NOT, NOTNULL, OR, REGEXP, RLIKE, SIMILAR, XOR,
-    };
-    match token {
-        Token::Minus | Token::Mul => after_value,
-        Token::Word(word) => {
-            [AND, AT, COLLATE, ILIKE, IS, LIKE, NOT, NOTNULL, OR, REGEXP, RLIKE, SIMILAR, XOR]
-                .contains(&word.keyword)
-        }
-        token => matches!(
-            token,
-            Token::Plus
-                | Token::Div
-                | Token::DuckIntDiv
-                | Token::Mod
-                | Token::StringConcat
-                | Token::Eq
-                | Token::DoubleEq
-                | Token::Neq
-                | Token::Lt
-                | Token::Gt
-                | Token::LtEq
-                | Token::GtEq
-                | Token::Spaceship
-                | Token::DoubleColon
-                | Token::Arrow
-                | Token::LongArrow
-                | Token::HashArrow
-                | Token::HashLongArrow
-                | Token::Caret
-                | Token::CaretAt
-                | Token::Ampersand
-                | Token::Overlap
-                | Token::Pipe
-                | Token::ShiftLeft
-                | Token::ShiftRight
-                | Token::Tilde
-                | Token::TildeAsterisk
-                | Token::ExclamationMarkTilde
-                | Token::ExclamationMarkTildeAsterisk
-                | Token::DoubleTilde
-                | Token::DoubleTildeAsterisk
-                | Token::ExclamationMarkDoubleTilde
-                | Token::ExclamationMarkDoubleTildeAsterisk
-                | Token::AtArrow
-                | Token::ArrowAt
-        ),
-    }
-}
-
 /// Whether a text is one or more whole statements: the last one ends with `;`.
 ///
 /// Quotes, dollar quotes and comments are respected, because the tokenizer knows them.
 pub(crate) fn is_complete(text: &str) -> bool {
-    let dialect = SwathDialect;
+    let dialect = SwathDialect::default();
     match Tokenizer::new(&dialect, text).tokenize() {
         // An open quote or comment: more lines must follow.
         Err(_) => false,
@@ -476,7 +332,7 @@ pub(crate) fn following(text: &str) -> Following {
 
 /// Whether a name needs no quotes where a column stands.
 pub(crate) fn is_plain_name(name: &str) -> bool {
-    let parsed = Parser::new(&SwathDialect)
+    let parsed = Parser::new(&SwathDialect::default())
         .try_with_sql(&format!("SELECT {name} FROM a"))
         .and_then(|mut parser| parser.parse_select());
     parsed.is_ok_and(|select| {
@@ -497,8 +353,7 @@ fn with_place(error: &Error, sql: &str, respelled: &Respelled<'_>) -> Error {
         }
     }
     if message.contains("recursionLimitExceeded") {
-        return Error::sql(format!("the statement nests deeper than {DEPTH_MAX} levels"))
-            .hint("give parts of it names: WITH a AS (SELECT ...) SELECT ...");
+        return too_deep();
     }
     if let Some(wanted) = message.strip_suffix(", found: EOF") {
         let wanted = wanted.replacen("Expected: ", "expected ", 1);

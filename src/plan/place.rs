@@ -31,7 +31,8 @@ pub(crate) fn placed(error: Error, text: &str) -> Error {
     let names = names_in(error.message());
     let mut tokens = Vec::new();
     // What cannot be cut into tokens has a place of its own.
-    let _ = Tokenizer::new(&SwathDialect, text).tokenize_with_location_into_buf(&mut tokens);
+    let _ =
+        Tokenizer::new(&SwathDialect::default(), text).tokenize_with_location_into_buf(&mut tokens);
     let place_of = |found: &TokenWithSpan| Place::Sql {
         line: found.span.start.line,
         column: found.span.start.column,

@@ -1000,7 +1000,8 @@ mod tests {
     use datafusion::sql::sqlparser::tokenizer::Tokenizer;
 
     fn check(sql: &str, expected: &str) {
-        let tokens = Tokenizer::new(&SwathDialect, sql).tokenize_with_location().expect("tokens");
+        let tokens =
+            Tokenizer::new(&SwathDialect::default(), sql).tokenize_with_location().expect("tokens");
         let found = respell(sql, &tokens).text.split_whitespace().collect::<Vec<_>>().join(" ");
         assert_eq!(found, expected, "{sql}");
     }
@@ -1125,7 +1126,8 @@ mod tests {
     #[test]
     fn offsets_lead_back() {
         let sql = "SELECT a: x, y FROM t";
-        let tokens = Tokenizer::new(&SwathDialect, sql).tokenize_with_location().expect("tokens");
+        let tokens =
+            Tokenizer::new(&SwathDialect::default(), sql).tokenize_with_location().expect("tokens");
         let respelled = respell(sql, &tokens);
         let at = respelled.text.find("y FROM").expect("there");
         assert_eq!(respelled.origin(at), sql.find("y FROM").expect("there"));

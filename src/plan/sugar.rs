@@ -656,7 +656,7 @@ fn parsed_by<T>(
     text: &str,
     parse: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>,
 ) -> Result<T> {
-    let dialect = super::dialect::SwathDialect;
+    let dialect = super::dialect::SwathDialect::default();
     Parser::new(&dialect)
         .try_with_sql(text)
         .and_then(|mut parser| parse(&mut parser))

@@ -38,8 +38,9 @@ pub(super) struct Piece {
 /// Cuts a text into pieces that cover all of it.
 pub(super) fn pieces(text: &str) -> Vec<Piece> {
     let mut tokens = Vec::new();
-    let is_whole =
-        Tokenizer::new(&SwathDialect, text).tokenize_with_location_into_buf(&mut tokens).is_ok();
+    let is_whole = Tokenizer::new(&SwathDialect::default(), text)
+        .tokenize_with_location_into_buf(&mut tokens)
+        .is_ok();
     let mut offsets = Offsets::new(text);
     let mut pieces: Vec<Piece> = Vec::with_capacity(tokens.len() + 1);
     for found in &tokens {
