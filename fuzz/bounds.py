@@ -181,6 +181,8 @@ def sizes(bench):
         "subscripts": lambda n: f"SELECT [1]{'[1:]' * n}",
         "names": lambda n: f"SELECT a{'.a' * n} FROM range(2) t(a)",
         "pipes": lambda n: f"FROM range(2) t(a){' |> WHERE a > 0' * n}",
+        "clauses": lambda n: f"FROM range(2) t(a){' QUALIFY a' * n}",
+        "lines": lambda n: "SELECT count(*) FROM (VALUES " + each(n, "('{n}; x')", ",\n") + ")",
         "explain": lambda n: f"{'EXPLAIN ' * n}SELECT 1",
         "pattern": lambda n: f"SELECT regexp_matches('a', '{'(a*' * n}{')*' * n}')",
         "braces": lambda n: f"FROM '{'{a,b}' * n}.csv'",

@@ -584,6 +584,7 @@ fn short_statements_without_measure_are_errors() {
         (nested("a.", "a", "", 50_000), "nests deeper"),
         (format!("SELECT NULL::{}", "Nullable(".repeat(50_000)), "nests deeper"),
         ("EXPLAIN ".repeat(50_000), "a chain"),
+        (format!("FROM t {}", "QUALIFY ".repeat(50_000)), "too many clauses"),
         (nested("coalesce(", "random()", ", 1)", 80), "written out"),
         (nested("(", "random() > 0", " BETWEEN false AND true)", 80), "written out"),
         (format!("WITH t0 AS (SELECT 1){twice} FROM t80"), "written out"),

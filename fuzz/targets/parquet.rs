@@ -1,11 +1,11 @@
-//! Any bytes named as Parquet are read, or an error: no crash, no hang, bounded memory.
+//! Any bytes named as Parquet are read, or an error that is not our own: no crash, no hang, bounded memory.
 #![no_main]
 
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use libfuzzer_sys::fuzz_target;
-use swath::Engine;
+use swath::{Engine, ErrorKind};
 
 fn engine() -> &'static (Engine, tempfile::TempDir) {
     static ENGINE: OnceLock<(Engine, tempfile::TempDir)> = OnceLock::new();
@@ -24,5 +24,14 @@ fuzz_target!(|data: &[u8]| {
     let path = dir.path().join("f.parquet");
     std::fs::write(&path, data).expect("written");
     let sql = format!("SELECT * FROM read_parquet('{}')", path.display());
-    let _ = engine.session().query(&sql);
+    let session = engine.session();
+    // A filter makes it look at bounds, indexes and bloom filters as well.
+    for sql in [&sql, &format!("{sql} WHERE COLUMNS(*) IS NOT NULL ORDER BY ALL LIMIT 3")] {
+        let Err(error) = session.query(sql) else { continue };
+        if error.kind() == ErrorKind::Internal {
+            eprintln!("{error}");
+            std::process::abort();
+        }
+        break;
+    }
 });

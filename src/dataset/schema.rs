@@ -61,8 +61,10 @@ pub(crate) fn unify(
     let mut columns: Vec<Column> = Vec::new();
     let mut positions: HashMap<String, usize> = HashMap::new();
     let mut left_out: BTreeSet<&str> = BTreeSet::new();
+    // Of each column, the last file that had it.
+    let mut last_files: Vec<Option<usize>> = Vec::new();
     for (file_idx, (file, layout)) in files.iter().enumerate() {
-        let mut in_this_file: Vec<usize> = Vec::with_capacity(layout.columns.len());
+        last_files.resize(columns.len() + layout.columns.len(), None);
         for column in &layout.columns {
             let lower = column.name.to_lowercase();
             if options.first_schema && file_idx > 0 && !positions.contains_key(&lower) {
@@ -80,7 +82,7 @@ pub(crate) fn unify(
                 });
                 columns.len() - 1
             });
-            if in_this_file.contains(&idx) {
+            if last_files[idx].replace(file_idx) == Some(file_idx) {
                 return Err(Error::data(format!(
                     "not supported: columns that differ only by case: {}",
                     column.name
@@ -94,7 +96,6 @@ pub(crate) fn unify(
                     _ => "rename one of them where the file is written",
                 }));
             }
-            in_this_file.push(idx);
             columns[idx].add(file, &column.found)?;
         }
     }

@@ -150,7 +150,7 @@ impl Sample {
                     "the objects have more than {most} different keys"
                 ))
                 .at(place())
-                .hint("each key is a column: write ids as values, as in {\"id\": \"a1\", ...}"));
+                .hint("each is a column; to read lines as texts: read_csv('..', delim => '\\t', quote => '', header => false)"));
             }
             let idx = idx.unwrap_or_else(|| {
                 self.names.push(key.0.into_owned());

@@ -56,7 +56,10 @@ pub(crate) fn parse(sql: &str) -> Result<Vec<Parsed>> {
     // What cannot be cut into tokens is the parser's to report.
     let tokens = Tokenizer::new(&dialect, sql).tokenize_with_location().unwrap_or_default();
     check_chains(&tokens)?;
-    let respelled = respell(sql, &tokens);
+    let respelled = respell(sql, &tokens).ok_or_else(|| {
+        Error::sql("the statement has too many clauses")
+            .hint("keep parts of it by CREATE VIEW v AS ...")
+    })?;
     let has_arrows = tokens.iter().any(|found| found.token == Token::Arrow);
     let marked = || {
         let mut tokens = Tokenizer::new(&dialect, &respelled.text).tokenize_with_location().ok()?;

@@ -26,6 +26,7 @@
 //! meaning in `plan/sugar.rs`.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::ops::Range;
 use std::sync::LazyLock;
 
@@ -57,6 +58,8 @@ pub(crate) const ASOF_LEFT: &str = "left";
 
 /// Brackets within each other that are looked into.
 const DEPTH_MAX: usize = 250;
+/// Tokens that searches may look at beside a few for each: a text of nothing but clauses has each search through all others.
+const STEPS_MAX: usize = 10_000_000;
 /// Words that end an item of a list or a table of a FROM.
 const ENDS: [&str; 19] = [
     "from",
@@ -115,8 +118,8 @@ impl Respelled<'_> {
     }
 }
 
-/// Respells a text that was cut into these tokens.
-pub(crate) fn respell<'a>(sql: &'a str, tokens: &[TokenWithSpan]) -> Respelled<'a> {
+/// Respells a text that was cut into these tokens; None if it has to look through them too often.
+pub(crate) fn respell<'a>(sql: &'a str, tokens: &[TokenWithSpan]) -> Option<Respelled<'a>> {
     let mut offsets = Offsets::new(sql);
     let pieces: Vec<_> = tokens
         .iter()
@@ -124,11 +127,14 @@ pub(crate) fn respell<'a>(sql: &'a str, tokens: &[TokenWithSpan]) -> Respelled<'
         .map(|found| (&found.token, offsets.of(found.span.start)..offsets.of(found.span.end)))
         .collect();
     let closings = closings(&pieces);
-    let samples = pieces.iter().any(|(token, _)| {
-        matches!(token, Token::Word(word) if word.value.eq_ignore_ascii_case("sample"))
-    });
+    let is = |token: &Token, wanted: &str| matches!(token, Token::Word(word) if word.value.eq_ignore_ascii_case(wanted));
+    let samples = pieces.windows(2).any(|pair| is(pair[0].0, "using") && is(pair[1].0, "sample"));
+    let semicolons = (0..pieces.len()).filter(|at| *pieces[*at].0 == Token::SemiColon).collect();
+    let steps_left = Cell::new(STEPS_MAX + 20 * pieces.len());
     let mut writer = Writer {
         samples,
+        semicolons,
+        steps_left,
         sql,
         pieces,
         text: String::new(),
@@ -139,10 +145,10 @@ pub(crate) fn respell<'a>(sql: &'a str, tokens: &[TokenWithSpan]) -> Respelled<'
         question_count: 0,
     };
     writer.write(0, writer.pieces.len());
-    if !writer.changed {
-        return Respelled { text: Cow::Borrowed(sql), anchors: Vec::new() };
-    }
-    Respelled { text: Cow::Owned(writer.text), anchors: writer.anchors }
+    (writer.steps_left.get() > 0).then(|| match writer.changed {
+        true => Respelled { text: Cow::Owned(writer.text), anchors: writer.anchors },
+        false => Respelled { text: Cow::Borrowed(sql), anchors: Vec::new() },
+    })
 }
 
 /// For each opening bracket the next one that closes at its depth.
@@ -184,8 +190,11 @@ struct Writer<'a> {
     /// For each opening bracket the one that closes it.
     closings: Vec<Option<usize>>,
     depth: usize,
-    /// Whether the word SAMPLE stands anywhere.
+    /// Whether USING SAMPLE stands anywhere.
     samples: bool,
+    semicolons: Vec<usize>,
+    /// How many more tokens searches may look at.
+    steps_left: Cell<usize>,
     /// How often `?` stood in the statement so far.
     question_count: usize,
 }
@@ -199,7 +208,7 @@ impl Writer<'_> {
     fn is_any(&self, at: usize, wanted: &[&str]) -> bool {
         matches!(self.pieces.get(at), Some((Token::Word(word), _))
             if word.quote_style.is_none()
-                && wanted.contains(&word.value.to_lowercase().as_str()))
+                && wanted.iter().any(|wanted| word.value.eq_ignore_ascii_case(wanted)))
     }
 
     fn token(&self, at: usize) -> Option<&Token> {
@@ -221,7 +230,8 @@ impl Writer<'_> {
 
     /// The first token from `at` on, outside of brackets, that is one of these; else `end`.
     fn find(&self, mut at: usize, end: usize, is_wanted: impl Fn(&Self, usize) -> bool) -> usize {
-        while at < end {
+        while at < end && self.steps_left.get() > 0 {
+            self.steps_left.update(|left| left - 1);
             if is_wanted(self, at) {
                 return at;
             }
@@ -286,11 +296,13 @@ impl Writer<'_> {
             && !self.is(at, "where");
         // Behind a table in brackets it is a name: FROM (SELECT 1) filter (x).
         is_filter
-            && self.closings.iter().position(|close| *close == Some(at - 3)).is_some_and(|open| {
-                open > 0
-                    && matches!(self.token(open - 1), Some(Token::Word(_)))
-                    && !self.is_any(open - 1, &["from", "join", "lateral"])
-            })
+            && self.closings[..at].iter().rposition(|close| *close == Some(at - 3)).is_some_and(
+                |open| {
+                    open > 0
+                        && matches!(self.token(open - 1), Some(Token::Word(_)))
+                        && !self.is_any(open - 1, &["from", "join", "lateral"])
+                },
+            )
     }
 
     /// Whether a query began with FROM, has come to its WHERE, and has no SELECT.
@@ -314,9 +326,8 @@ impl Writer<'_> {
 
     /// Where the statement begins that a token stands in.
     fn statement_start(&self, at: usize, start: usize) -> usize {
-        let before = self.pieces[start..at].iter();
-        let semicolon = before.rev().position(|(token, _)| **token == Token::SemiColon);
-        semicolon.map_or(start, |back| at - back)
+        let before = &self.semicolons[..self.semicolons.partition_point(|end| *end < at)];
+        before.last().map_or(start, |end| start.max(end + 1))
     }
 
     /// Writes the tokens from `start` up to `end`.
@@ -1002,7 +1013,12 @@ mod tests {
     fn check(sql: &str, expected: &str) {
         let tokens =
             Tokenizer::new(&SwathDialect::default(), sql).tokenize_with_location().expect("tokens");
-        let found = respell(sql, &tokens).text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let found = respell(sql, &tokens)
+            .expect("short")
+            .text
+            .split_whitespace()
+            .collect::<Vec<_>>()
+            .join(" ");
         assert_eq!(found, expected, "{sql}");
     }
 
@@ -1128,7 +1144,7 @@ mod tests {
         let sql = "SELECT a: x, y FROM t";
         let tokens =
             Tokenizer::new(&SwathDialect::default(), sql).tokenize_with_location().expect("tokens");
-        let respelled = respell(sql, &tokens);
+        let respelled = respell(sql, &tokens).expect("short");
         let at = respelled.text.find("y FROM").expect("there");
         assert_eq!(respelled.origin(at), sql.find("y FROM").expect("there"));
     }

@@ -14,8 +14,8 @@ use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, FunctionArg, FunctionArgExpr, FunctionArguments, ObjectName, Query, Statement, Visit,
-    Visitor,
+    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, ObjectName, Query, Statement,
+    Visit, Visitor,
 };
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
@@ -252,15 +252,14 @@ impl Visitor for Copies {
     }
 
     fn pre_visit_relation(&mut self, name: &ObjectName) -> ControlFlow<()> {
-        let name =
-            name.0.last().and_then(|part| part.as_ident()).map(|name| name.value.to_lowercase());
-        self.add(name.and_then(|name| self.tables.get(&name).copied()).unwrap_or(0))
+        self.add(self.tables.get(&name_of(name)).copied().unwrap_or(0))
     }
 
     fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
         let (operands, times) = copied(expr);
         self.operands
             .extend(operands.into_iter().map(|operand| (std::ptr::from_ref(operand), times)));
+        self.add(pattern_len(expr))?;
         self.begin(1)
     }
 
@@ -271,25 +270,43 @@ impl Visitor for Copies {
     }
 }
 
+/// How many signs the pattern of a call has: each becomes a node of its tree.
+fn pattern_len(expr: &Expr) -> usize {
+    let Expr::Function(call) = expr else { return 0 };
+    match arguments(call).get(1) {
+        Some(Expr::Value(pattern)) if name_of(&call.name).starts_with("regexp_") => {
+            pattern.to_string().len()
+        }
+        _ => 0,
+    }
+}
+
+fn name_of(name: &ObjectName) -> String {
+    let last = name.0.last().and_then(|part| part.as_ident());
+    last.map(|name| name.value.to_lowercase()).unwrap_or_default()
+}
+
+fn arguments(call: &Function) -> Vec<&Expr> {
+    let FunctionArguments::List(list) = &call.args else { return Vec::new() };
+    let plain = list.args.iter().filter_map(|arg| match arg {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr),
+        _ => None,
+    });
+    plain.collect()
+}
+
 /// The operands that an expression has several times when it is simplified, and how often.
 fn copied(expr: &Expr) -> (Vec<&Expr>, usize) {
     match expr {
         Expr::Between { expr, .. } | Expr::InSubquery { expr, .. } => (vec![expr], 2),
         Expr::InList { expr, list, .. } => (vec![expr], list.len().clamp(1, 3)),
         Expr::AnyOp { left, .. } | Expr::AllOp { left, .. } => (vec![left], 3),
-        Expr::Function(call) => {
-            let name = call.name.0.last().and_then(|part| part.as_ident());
-            let is = |known: &&str| name.is_some_and(|name| name.value.eq_ignore_ascii_case(known));
-            match &call.args {
-                FunctionArguments::List(list) if ["coalesce", "ifnull", "nvl"].iter().any(is) => {
-                    let tried = list.args.iter().rev().skip(1).filter_map(|arg| match arg {
-                        FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr),
-                        _ => None,
-                    });
-                    (tried.collect(), 2)
-                }
-                _ => (Vec::new(), 1),
-            }
+        Expr::Function(call)
+            if matches!(name_of(&call.name).as_str(), "coalesce" | "ifnull" | "nvl") =>
+        {
+            let mut tried = arguments(call);
+            tried.pop();
+            (tried, 2)
         }
         _ => (Vec::new(), 1),
     }

@@ -134,7 +134,9 @@ pub(crate) fn run(
 
 /// Whether dot-commands stand between the statements of a text.
 pub(crate) fn has_commands(text: &str) -> bool {
-    script::items(text).iter().any(|(_, item)| command::is_command(item))
+    // Most texts need not be cut into tokens for that.
+    text.lines().any(|line| command::is_command(line.trim()))
+        && script::items(text).iter().any(|(_, item)| command::is_command(item))
 }
 
 /// Runs texts of statements and dot-commands without a terminal, up to the first error, which is shown.

@@ -83,16 +83,23 @@ pub(super) enum Ending {
     Edit,
 }
 
+const LAST_WORDS: [(&str, Ending); 4] = [
+    ("\\gx", Ending::Upright),
+    ("\\G", Ending::Upright),
+    ("\\g", Ending::Run),
+    ("\\e", Ending::Edit),
+];
+
+/// Whether a line has such a word at its end, within quotes or not.
+pub(super) fn ends_by_word(line: &str) -> bool {
+    LAST_WORDS.iter().any(|(word, _)| line.ends_with(word))
+}
+
 /// Statements that end with a word of other shells: `SELECT 1 \G`, and `\e` behind what is not done yet.
 pub(super) fn ended(text: &str) -> Option<(&str, Ending)> {
-    const WORDS: [(&str, Ending); 4] = [
-        ("\\gx", Ending::Upright),
-        ("\\G", Ending::Upright),
-        ("\\g", Ending::Run),
-        ("\\e", Ending::Edit),
-    ];
     let text = text.trim_end();
-    let found = WORDS.iter().find_map(|(word, ending)| Some((text.strip_suffix(word)?, *ending)));
+    let found =
+        LAST_WORDS.iter().find_map(|(word, ending)| Some((text.strip_suffix(word)?, *ending)));
     // Within a text or a comment it is one of its words.
     found.filter(|(sql, _)| {
         let last = pieces(sql).pop();

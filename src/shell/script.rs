@@ -1,7 +1,7 @@
 //! Scripts: texts of statements and dot-commands, one after the other.
 
 use super::command::is_command;
-use super::pieces::is_whole;
+use super::pieces::{ends_by_word, is_whole};
 
 /// The statements and dot-commands of a text, with the line that each begins in, counted from 1.
 pub(super) fn items(text: &str) -> Vec<(usize, &str)> {
@@ -21,8 +21,7 @@ pub(super) fn items(text: &str) -> Vec<(usize, &str)> {
             continue;
         }
         let (line_number, from) = *start.get_or_insert((idx + 1, at));
-        // Only a line with one of these can end a statement.
-        if line.contains([';', '\\']) && is_whole(&text[from..end]) {
+        if may_end(trimmed) && is_whole(&text[from..end]) {
             items.push((line_number, text[from..end].trim()));
             start = None;
         }
@@ -31,6 +30,13 @@ pub(super) fn items(text: &str) -> Vec<(usize, &str)> {
         items.push((line_number, text[from..].trim()));
     }
     items
+}
+
+/// Whether a line can be the last of a statement; to be sure takes a look at all lines before it.
+fn may_end(line: &str) -> bool {
+    let mut rests = line.split(';').skip(1).map(str::trim_start);
+    rests.any(|rest| rest.is_empty() || rest.starts_with(['-', '/', '|', '#']))
+        || ends_by_word(line)
 }
 
 #[cfg(test)]
