@@ -72,8 +72,7 @@ pub use notes::{Note, NoteKind, Notes};
 #[doc(hidden)]
 pub mod parts {
     pub use crate::dataset::location;
-    pub use crate::engine::abandon_statement;
-    pub use crate::exec::limits::machine_bytes;
+    pub use crate::engine::granted;
     pub use crate::formats::csv;
     pub use crate::objects::Objects;
     pub use crate::roots::Roots;

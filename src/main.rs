@@ -3,7 +3,7 @@
 use std::alloc::{GlobalAlloc, Layout};
 
 use mimalloc::MiMalloc;
-use swath::parts::{abandon_statement, machine_bytes};
+use swath::parts::granted;
 
 #[global_allocator]
 static ALLOCATOR: Allocator = Allocator;
@@ -39,7 +39,7 @@ fn keep_free_memory(for_ms: std::ffi::c_long) {
     }
 }
 
-/// mimalloc; a statement that asks it for more at once than there is fails, and the process goes on.
+/// mimalloc; a statement that asks it for more at once than it can have fails, and the process goes on.
 struct Allocator;
 
 #[expect(unsafe_code, reason = "allocators are")]
@@ -47,38 +47,21 @@ struct Allocator;
 unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         // SAFETY: by the promises of the caller.
-        granted(layout.size(), || unsafe { MiMalloc.alloc(layout) })
+        granted(layout.size(), 0, || unsafe { MiMalloc.alloc(layout) })
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         // SAFETY: by the promises of the caller.
-        granted(layout.size(), || unsafe { MiMalloc.alloc_zeroed(layout) })
+        granted(layout.size(), 0, || unsafe { MiMalloc.alloc_zeroed(layout) })
     }
 
     unsafe fn realloc(&self, old: *mut u8, layout: Layout, len_bytes: usize) -> *mut u8 {
         // SAFETY: by the promises of the caller.
-        granted(len_bytes, || unsafe { MiMalloc.realloc(old, layout, len_bytes) })
+        granted(len_bytes, layout.size(), || unsafe { MiMalloc.realloc(old, layout, len_bytes) })
     }
 
     unsafe fn dealloc(&self, old: *mut u8, layout: Layout) {
         // SAFETY: by the promises of the caller.
         unsafe { MiMalloc.dealloc(old, layout) }
     }
-}
-
-fn granted(len_bytes: usize, allocate: impl FnOnce() -> *mut u8) -> *mut u8 {
-    /// Less may be asked for by a thread that holds a lock, and by `machine_bytes` itself.
-    const LARGE_BYTES: usize = 256 << 20;
-    if len_bytes < LARGE_BYTES {
-        return allocate();
-    }
-    // The kernel would promise it, and kill the process that uses it.
-    if machine_bytes().is_some_and(|all| len_bytes > all) {
-        abandon_statement(len_bytes);
-    }
-    let memory = allocate();
-    if memory.is_null() {
-        abandon_statement(len_bytes);
-    }
-    memory
 }

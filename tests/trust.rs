@@ -187,6 +187,8 @@ fn what_parquet_claims_is_looked_at_before_room_is_made_for_it() {
         (evil.join("children.parquet"), ErrorKind::Data, "more columns than it has"),
         (evil.join("groups.parquet"), ErrorKind::Data, "makes no sense"),
         (evil.join("dictionary.parquet"), ErrorKind::Data, "claims 2147483647 values"),
+        // Found by fuzzing: the same, with a wrong type for the header of the dictionary.
+        (evil.join("mistyped.parquet"), ErrorKind::Data, "claims 2147483647 values"),
         (evil.join("claim.parquet"), ErrorKind::Limit, "a page takes 2.1"),
         (evil.join("list.parquet"), ErrorKind::Limit, "a page takes 4"),
     ] {
@@ -616,9 +618,11 @@ fn no_number_in_a_statement_makes_room_by_itself() {
 }
 
 #[test]
-fn bounds_of_another_type_are_a_mistake_of_the_statement() {
-    let error = engine(1).query("SELECT true BETWEEN 0.7 AND 0.8").expect_err("no number");
-    assert!(error.kind() == ErrorKind::Sql && !error.to_string().contains("report"), "{error}");
+fn what_fuzzing_found_is_a_mistake_of_the_statement() {
+    for sql in ["SELECT true BETWEEN 0.7 AND 0.8", "VALUES (1, (SELECT 2))"] {
+        let error = engine(1).query(sql).expect_err(sql);
+        assert!(error.kind() == ErrorKind::Sql && !error.to_string().contains("report"), "{error}");
+    }
 }
 
 #[test]
@@ -632,6 +636,17 @@ fn a_format_or_a_type_takes_nothing_from_a_value_without_a_word() {
         .expect("answers");
     assert!(answer.to_string().contains("10:30"), "{answer}");
     assert!(format!("{:?}", answer.notes()).contains("Rounded"), "{:?}", answer.notes());
+}
+
+/// The program does not wait until it has been filled.
+#[test]
+fn a_value_far_beyond_the_limit_gets_no_room() {
+    let sql = "SELECT len(range(value * 200000000)) FROM range(2)";
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_swath"));
+    let done =
+        command.args(["--no-rc", "--no-cache", "--memory", "100MB", sql]).output().expect("runs");
+    let said = String::from_utf8_lossy(&done.stderr);
+    assert!(done.status.code() == Some(4) && said.contains("1.60 GB of memory at once"), "{said}");
 }
 
 #[cfg(target_os = "linux")]

@@ -1,11 +1,29 @@
 //! Any text is SQL that is answered, or an error: no crash, no hang, no file outside the roots.
 #![no_main]
 
+use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use libfuzzer_sys::{fuzz_mutator, fuzz_target, fuzzer_mutate};
 use swath::Engine;
+
+/// As that of the program: a statement that asks for too much at once fails.
+#[global_allocator]
+static ALLOCATOR: Bounded = Bounded;
+
+struct Bounded;
+
+// SAFETY: calls are handed to the system's allocator as they came.
+unsafe impl GlobalAlloc for Bounded {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        swath::parts::granted(layout.size(), 0, || unsafe { System.alloc(layout) })
+    }
+
+    unsafe fn dealloc(&self, old: *mut u8, layout: Layout) {
+        unsafe { System.dealloc(old, layout) }
+    }
+}
 
 fn engine() -> &'static Engine {
     static ENGINE: OnceLock<(Engine, tempfile::TempDir)> = OnceLock::new();

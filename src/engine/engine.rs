@@ -13,6 +13,7 @@ use tokio::task::JoinHandle;
 use super::answer::{Answer, AnswerStream, Handle};
 use super::params::Params;
 use super::remote::Remote;
+use super::running::held_max_bytes;
 use super::session::Session;
 use super::workers::Workers;
 use crate::dataset::cache::Cache;
@@ -307,7 +308,10 @@ impl EngineBuilder {
         self.places = self.places.confined();
         let Limited { environment, column_cache, spill_folder } =
             crate::exec::limits::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
-        let workers = Workers::new(self.thread_count())?;
+        let workers = Workers::new(
+            self.thread_count(),
+            self.process_bytes().map_or(usize::MAX, held_max_bytes),
+        )?;
         let inner = Arc::new(Inner {
             workers,
             environment,

@@ -29,4 +29,4 @@ pub use self::engine::{Engine, EngineBuilder};
 pub use self::params::{Param, Params};
 pub use self::session::{Session, Statement};
 pub use self::watch::Watch;
-pub use self::workers::abandon_statement;
+pub use self::workers::granted;

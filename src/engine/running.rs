@@ -134,22 +134,26 @@ pub(super) async fn guarded<T>(work: impl Future<Output = T>) -> Result<T> {
 /// Waits until the process holds far more memory than the limit for all of it: no operator counts what expressions build.
 pub(super) async fn outgrown(engine: &Inner) -> Error {
     tokio::select! {
-        // What the program itself takes, and what operators count too late.
-        error = holds_more(&engine.options, |limit| limit / 3 + (150 << 20)) => error,
+        error = holds_more(&engine.options, held_max_bytes) => error,
         error = refused(engine), if engine.options.is_whole_process => error,
     }
 }
 
-/// Waits until a thread has asked for more than the machine gives.
+/// A memory limit with what the program itself takes, and what operators count too late.
+pub(super) fn held_max_bytes(limit: usize) -> usize {
+    limit.saturating_add(limit / 3 + (150 << 20))
+}
+
+/// Waits until a thread has asked for more than it can have.
 async fn refused(engine: &Inner) -> Error {
     loop {
         tokio::time::sleep(LOOKED_AT_EVERY).await;
         if let Some(asked_bytes) = engine.workers.refused_bytes() {
             let asked = show_bytes(asked_bytes as u64);
             let message = format!(
-                "the statement asks for {asked} of memory at once, which the machine does not give"
+                "the statement asks for {asked} of memory at once, which is past the limit"
             );
-            return Error::new(ErrorKind::Limit, message).hint("a long list or text that goes with each row is copied for each: ask for shorter ones");
+            return Error::new(ErrorKind::Limit, message).hint("a long list or text that goes with each row is copied for each: ask for shorter ones").hint("give it more with --memory 8GB");
         }
     }
 }
@@ -161,7 +165,7 @@ pub(super) fn unless_outgrowing(batches: Batches, engine: &Inner) -> Batches {
     drop(engine.workers.wait(async move {
         tokio::select! {
             () = alarm.closed() => {}
-            error = holds_more(&options, |limit| limit / 8 + (8 << 20)) => drop(alarm.send(error)),
+            error = holds_more(&options, |limit| limit.saturating_add(limit / 8 + (8 << 20))) => drop(alarm.send(error)),
         }
     }));
     let mut batches = batches.fuse();
@@ -176,12 +180,12 @@ pub(super) fn unless_outgrowing(batches: Batches, engine: &Inner) -> Batches {
     all.flatten_stream().boxed()
 }
 
-async fn holds_more(engine: &EngineBuilder, beside_bytes: fn(usize) -> usize) -> Error {
+async fn holds_more(engine: &EngineBuilder, most_bytes: fn(usize) -> usize) -> Error {
     // Most statements end before that, and need not know.
     tokio::time::sleep(LOOKED_AT_EVERY).await;
     let limit = engine.process_bytes();
     while let Some((limit, held)) = limit.zip(held_bytes()) {
-        if held > limit + beside_bytes(limit) {
+        if held > most_bytes(limit) {
             let (held, limit) = (show_bytes(held as u64), show_bytes(limit as u64));
             let message =
                 format!("the memory limit is reached: the statement has taken {held}, not {limit}");

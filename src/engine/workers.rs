@@ -13,6 +13,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
 
 use crate::error::{Error, ErrorKind, Result};
+use crate::exec::limits::machine_bytes;
 
 /// Threads get this much stack: planning recurses.
 const STACK_LEN_BYTES: usize = 64 << 20;
@@ -22,26 +23,45 @@ const SHUTDOWN_WAIT: Duration = Duration::from_millis(500);
 type Refused = Arc<OnceLock<usize>>;
 
 thread_local! {
-    /// That of the thread's runtime, if it runs statements.
-    static REFUSED: OnceCell<Refused> = const { OnceCell::new() };
+    /// If the thread runs statements: that of its runtime, and how much the process may hold.
+    static BOUND: OnceCell<(Refused, usize)> = const { OnceCell::new() };
 }
 
-/// For an allocator that cannot give so many bytes: fails the statement of this thread, and never returns. Other threads
-/// come back at once.
+/// For the allocator of a program: has `allocate` make a block, or one of `old_len_bytes` longer. If that is more than the
+/// machine has or the process may hold, the statement of this thread fails instead, and the call never returns.
 ///
 /// Rust ends the process when an allocation fails, and an allocator may not panic; so the thread sleeps for good, with what it holds.
-pub fn abandon_statement(asked_bytes: usize) {
-    let tell = |refused: &OnceCell<Refused>| refused.get().map(|refused| refused.set(asked_bytes));
-    if let Ok(Some(_)) = REFUSED.try_with(tell) {
-        loop {
-            std::thread::sleep(Duration::from_secs(3600));
-        }
+#[inline]
+pub fn granted(
+    len_bytes: usize,
+    old_len_bytes: usize,
+    allocate: impl FnOnce() -> *mut u8,
+) -> *mut u8 {
+    /// Less may be asked for by a thread that holds a lock, and by `machine_bytes` itself.
+    const LARGE_BYTES: usize = 256 << 20;
+    if len_bytes < LARGE_BYTES {
+        return allocate();
+    }
+    let Ok(Some((refused, held_max_bytes))) = BOUND.try_with(|bound| bound.get().cloned()) else {
+        return allocate();
+    };
+    // The kernel would promise it, and kill the process that uses it. What is large already had better end and be freed.
+    let is_too_much = len_bytes > held_max_bytes && old_len_bytes < LARGE_BYTES
+        || machine_bytes().is_some_and(|all| len_bytes > all);
+    let memory = if is_too_much { std::ptr::null_mut() } else { allocate() };
+    if !memory.is_null() {
+        return memory;
+    }
+    refused.get_or_init(|| len_bytes);
+    loop {
+        std::thread::sleep(Duration::from_secs(3600));
     }
 }
 
 #[derive(Debug)]
 pub(super) struct Workers {
     thread_count: usize,
+    held_max_bytes: usize,
     runtimes: Mutex<Runtimes>,
     /// Runs nothing that computes, so that its clocks are right.
     eye: Option<Runtime>,
@@ -56,16 +76,16 @@ struct Runtimes {
 }
 
 impl Workers {
-    pub(super) fn new(thread_count: usize) -> Result<Self> {
+    pub(super) fn new(thread_count: usize, held_max_bytes: usize) -> Result<Self> {
         let eye = Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("swath-eye")
             .enable_all()
             .build()
             .map_err(|error| cannot_start(&error))?;
-        let (current, refused) = runtime(thread_count)?;
+        let (current, refused) = runtime(thread_count, held_max_bytes)?;
         let runtimes = Mutex::new(Runtimes { current: Some(current), refused, left: Vec::new() });
-        Ok(Workers { thread_count, runtimes, eye: Some(eye) })
+        Ok(Workers { thread_count, held_max_bytes, runtimes, eye: Some(eye) })
     }
 
     /// Runs work on the threads for statements.
@@ -91,7 +111,7 @@ impl Workers {
 
     /// Leaves the threads to a statement that does not stop; the next ones get others.
     pub(super) fn leave(&self) {
-        if let Ok((new, refused)) = runtime(self.thread_count) {
+        if let Ok((new, refused)) = runtime(self.thread_count, self.held_max_bytes) {
             let mut runtimes = self.runtimes.lock();
             let busy = runtimes.current.replace(new);
             runtimes.refused = refused;
@@ -100,14 +120,16 @@ impl Workers {
     }
 }
 
-fn runtime(thread_count: usize) -> Result<(Runtime, Refused)> {
+fn runtime(thread_count: usize, held_max_bytes: usize) -> Result<(Runtime, Refused)> {
     let refused = Refused::default();
     let told = Arc::clone(&refused);
     Builder::new_multi_thread()
         .worker_threads(thread_count)
         .thread_stack_size(STACK_LEN_BYTES)
         .thread_name("swath")
-        .on_thread_start(move || REFUSED.with(|own| drop(own.set(Arc::clone(&told)))))
+        .on_thread_start(move || {
+            BOUND.with(|own| drop(own.set((Arc::clone(&told), held_max_bytes))))
+        })
         .enable_all()
         .build()
         .map(|runtime| (runtime, refused))

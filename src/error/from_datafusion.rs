@@ -44,6 +44,10 @@ impl From<DataFusionError> for Error {
             | DataFusionError::IoError(_)
             | DataFusionError::ObjectStore(_)
             | DataFusionError::Execution(_) => of_data(&text),
+            DataFusionError::Internal(_) if text.contains("evaluated before the subquery was") => {
+                Error::sql("a subquery within VALUES is not supported")
+                    .hint("write its row as a query: SELECT 1, (SELECT ...) UNION ALL ...")
+            }
             // What DataFusion says so of BETWEEN is the statement's mistake.
             DataFusionError::Internal(_) if !text.contains("in BETWEEN expression") => {
                 Error::new(ErrorKind::Internal, lower_first(trim_prefixes(&text)))

@@ -681,9 +681,16 @@ impl Reader {
         Ok(())
     }
 
-    fn check_pages(&self, bytes: &[u8]) -> Result<()> {
-        claims::check_pages(bytes, self.group_rows_max, self.memory_bytes)
-            .map_err(|error| error.at(Place::file(&self.file.name)))
+    /// Looks at bytes that were read from `start` on; those of an index may seem to claim anything.
+    fn check_pages(&self, bytes: &[u8], start: u64) -> Result<()> {
+        let Err(error) = claims::check_pages(bytes, self.group_rows_max, self.memory_bytes) else {
+            return Ok(());
+        };
+        let chunks = self.metadata.row_groups().iter().flat_map(|group| group.columns());
+        let are_pages = chunks
+            .map(ColumnChunkMetaData::byte_range)
+            .any(|(first, len)| (first..first + len).contains(&start));
+        if are_pages { Err(error.at(Place::file(&self.file.name))) } else { Ok(()) }
     }
 
     fn open(&mut self) -> Result<&OpenFile> {
@@ -710,7 +717,7 @@ impl Reader {
         open.read_exact_at(&mut buffer.bytes[..len], range.start)?;
         open.verify()?;
         self.count(len as u64);
-        self.check_pages(buffer.as_ref())?;
+        self.check_pages(buffer.as_ref(), range.start)?;
         Ok(bytes::Bytes::from_owner(buffer))
     }
 
@@ -722,9 +729,12 @@ impl Reader {
     ) -> Result<Vec<bytes::Bytes>> {
         ranges.iter().try_for_each(|range| self.check(range))?;
         let len: u64 = ranges.iter().map(|range| range.end.saturating_sub(range.start)).sum();
-        let bytes = object.ranges(ranges).await?;
+        let bytes = object.ranges(ranges.clone()).await?;
         self.count(len);
-        bytes.iter().try_for_each(|bytes| self.check_pages(bytes))?;
+        bytes
+            .iter()
+            .zip(ranges)
+            .try_for_each(|(bytes, range)| self.check_pages(bytes, range.start))?;
         Ok(bytes)
     }
 }

@@ -114,7 +114,8 @@ mod tests {
     use crate::plan::dialect::SwathDialect;
 
     fn reparsed(expr: &Expr) -> Expr {
-        let parser = Parser::new(&SwathDialect::default()).try_with_sql(&expr.to_string());
+        let dialect = SwathDialect::default();
+        let parser = Parser::new(&dialect).try_with_sql(&expr.to_string());
         parser.and_then(|mut parser| parser.parse_expr()).expect("parses")
     }
 

@@ -65,8 +65,8 @@ fn check_schema(elements: &[Element]) -> Result<(), String> {
     }
 }
 
-/// Looks at the pages that some bytes hold, of row groups of so many rows at most. Whatever else they hold, an index or a
-/// header that makes no sense, is left to the decoder.
+/// Looks at the pages that some bytes hold, of row groups of so many rows at most. A header that makes no sense
+/// is left to the decoder.
 ///
 /// # Errors
 /// When a page cannot have what it claims, or would not fit into `memory_bytes`.
@@ -105,7 +105,6 @@ const TRUE: u8 = 1;
 const FALSE: u8 = 2;
 const BYTE: u8 = 3;
 const I16: u8 = 4;
-const I32: u8 = 5;
 const I64: u8 = 6;
 const DOUBLE: u8 = 7;
 const BINARY: u8 = 8;
@@ -128,20 +127,25 @@ impl Thrift<'_> {
     }
 
     fn varint(&mut self) -> Option<u64> {
-        let mut number = 0;
-        for shift in (0..u64::BITS).step_by(7) {
+        let (mut number, mut shift) = (0, 0_u32);
+        loop {
             let byte = self.byte()?;
-            number |= u64::from(byte & 0x7f) << shift;
+            number |= u64::from(byte & 0x7f).wrapping_shl(shift);
             if byte < 0x80 {
                 return Some(number);
             }
+            shift = shift.wrapping_add(7);
         }
-        None
     }
 
-    /// A number that is not negative.
+    /// A number, cut to 32 bits as the decoder cuts it.
+    fn int(&mut self) -> Option<i32> {
+        self.varint().map(|zigzag| (zigzag >> 1) as i32 ^ -((zigzag & 1) as i32))
+    }
+
+    /// A number; one that is negative stands for a vast one.
     fn count(&mut self) -> Option<u64> {
-        self.varint().filter(|zigzag| zigzag % 2 == 0).map(|zigzag| zigzag / 2)
+        self.int().map(|count| count.cast_unsigned().into())
     }
 
     /// The type of the items that follow, and how many they are.
@@ -157,7 +161,7 @@ impl Thrift<'_> {
             let head = self.byte()?;
             id = match (head >> 4, head & 0xf) {
                 (_, 0) => return Some(()),
-                (0, _) => i16::try_from(self.count()?).ok()?,
+                (0, _) => self.int()? as i16,
                 (step, _) => id.checked_add(step.into())?,
             };
             read(self, id, head & 0xf)?;
@@ -178,25 +182,28 @@ impl Thrift<'_> {
         Some(element)
     }
 
-    /// Reads the header of a page, and passes its body.
+    /// Reads the header of a page, and passes its body. As to the decoder, a field is what its number says, whatever its type.
     fn page(&mut self) -> Option<Page> {
         let (mut page, mut packed_len_bytes) = (Page::default(), None);
-        self.fields(|thrift, id, kind| match (id, kind) {
-            (2, I32) => thrift.count().map(|count| page.len_bytes = count),
-            (3, I32) => thrift.count().map(|count| packed_len_bytes = Some(count)),
-            (5 | 8, STRUCT) => thrift.first_count().map(|count| page.value_count = count),
-            (7, STRUCT) => thrift.first_count().map(|count| page.word_count = count),
-            (1 | 4, I32) | (6 | 9.., _) => thrift.skip(kind, 0),
-            _ => None,
+        self.fields(|thrift, id, kind| match id {
+            1 | 4 => thrift.int().map(drop),
+            2 => thrift.count().map(|count| page.len_bytes = count),
+            3 => thrift.count().map(|count| packed_len_bytes = Some(count)),
+            5 => thrift.first_of(4).map(|count| page.value_count = count),
+            6 => thrift.skip(STRUCT, 0),
+            7 => thrift.first_of(2).map(|count| page.word_count = count),
+            8 => thrift.first_of(6).map(|count| page.value_count = count),
+            _ => thrift.skip(kind, 0),
         })?;
         self.pass(packed_len_bytes?).map(|()| page)
     }
 
-    /// Reads a struct, and gives its first field.
-    fn first_count(&mut self) -> Option<u64> {
+    /// Reads a struct that begins with so many numbers, and gives the first.
+    fn first_of(&mut self, number_count: i16) -> Option<u64> {
         let mut first = 0;
-        self.fields(|thrift, id, kind| match (id, kind) {
-            (1, I32) => thrift.count().map(|count| first = count),
+        self.fields(|thrift, id, kind| match id {
+            1 => thrift.count().map(|count| first = count),
+            2.. if id <= number_count => thrift.int().map(drop),
             _ => thrift.skip(kind, 0),
         })?;
         Some(first)
