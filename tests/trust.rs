@@ -591,6 +591,7 @@ fn short_statements_without_measure_are_errors() {
         (nested("(", "random() > 0", " BETWEEN false AND true)", 80), "written out"),
         (format!("WITH t0 AS (SELECT 1){twice} FROM t80"), "written out"),
         (format!("FROM '{}'", "{a,b}".repeat(3000)), "too many paths"),
+        ("FROM 'testdata/regions/**/?/part-{88824..04}/*.csv'".to_string(), "too many paths"),
         (format!("FROM '{}'", "{".repeat(100_000)), "longer than"),
     ] {
         let error = engine(1).query(&sql).expect_err(&sql[..40]);

@@ -34,6 +34,7 @@ pub const UNDERSCORED: &str = "its name begins with _ (name it by itself, or by 
 /// The folder in which Delta Lake says which files count.
 pub const DELTA_LOG: &str = "_delta_log";
 const BRACES_MAX: usize = 100_000;
+const WALKS_MAX: usize = 5000;
 /// Of all the paths that braces stand for.
 const BRACES_LEN_MAX_BYTES: usize = 64 << 20;
 /// Four times what a path on Linux can have.
@@ -237,7 +238,9 @@ fn expand_braces(text: &str) -> Result<Vec<String>> {
             continue;
         };
         made_bytes += parts.len() * text.len();
-        if open.len() + done.len() + parts.len() > BRACES_MAX || made_bytes > BRACES_LEN_MAX_BYTES {
+        // Behind a star, each of them is another walk through the same folders.
+        let count_max = if text[..start].contains(['*', '?']) { WALKS_MAX } else { BRACES_MAX };
+        if open.len() + done.len() + parts.len() > count_max || made_bytes > BRACES_LEN_MAX_BYTES {
             return Err(Error::sql(format!("the braces in {shown:?} stand for too many paths"))
                 .hint("a star takes all that there are: 'data/*/*.csv'"));
         }
