@@ -23,7 +23,7 @@
 //! | `kept_casts` | analyser | a comparison does not drop a cast that rounds |
 //! | `keyless_groups` | logical | a condition without columns does not go below `count(*)` |
 //! | `late_columns` * | physical | a top-n reads the columns that do not decide of just its rows |
-//! | `left_out` | physical | a LIMIT takes no groups from a window, a projection no columns from a merge join |
+//! | `left_out` | physical | a LIMIT takes no groups from a window, a projection no columns from a merge join or a filter |
 //! | `lists_apart` | logical | lists of one expression are not merged where that changes what they mean |
 //! | `literals_right` | analyser | `3 = x` is `x = 3`, in conditions of joins too |
 //! | `min_max` | a setting | rows are left out by bounds of aggregates only if no other aggregate needs them |
