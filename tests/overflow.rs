@@ -217,6 +217,14 @@ fn arithmetic_and_sums_are_exact_or_an_error() {
         let (x, context) = (&term.sql, format!("{a}, {b}, {c}: {}", term.sql));
         let tried = match session.query(&format!("SELECT TRY({x}) FROM {table} ORDER BY id")) {
             Err(error) if error.to_string().contains("takes signed numbers") => continue,
+            // What stands twice within TRY is computed before it.
+            Err(error) if error.kind() == ErrorKind::Data => {
+                assert!(
+                    !(0..ROW_COUNT).all(|id| term.surely_fits(id, &types)),
+                    "{context}: {error}"
+                );
+                continue;
+            }
             tried => tried.unwrap_or_else(|error| panic!("{context}: {error}")),
         };
         let (mut ids, mut values, mut shown) = (Vec::new(), Vec::new(), Vec::new());

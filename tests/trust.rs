@@ -566,7 +566,12 @@ fn a_statement_of_too_many_words_is_not_even_parsed() {
     let words = "a, ".repeat(200_000);
     let error = session.parse(&format!("SELECT {words}")).expect_err("too long");
     assert!(error.message().contains("more than 200,000 words"), "{error}");
-    assert!(session.parse(&format!("SELECT '{words}'")).is_ok());
+    assert!(session.parse(&format!("-- it's a text\nSELECT '{words}'")).is_ok());
+    let texts = "'a; b', ".repeat(200_000);
+    assert_eq!(
+        session.parse(&format!("SELECT {texts}")).expect_err("too long").kind(),
+        ErrorKind::Limit
+    );
 }
 
 /// Each would overflow the stack, or keep a thread for years and fill the memory.

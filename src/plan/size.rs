@@ -47,24 +47,39 @@ pub(crate) fn check_len(sql: &str, planning_limit: Duration) -> Result<()> {
     /// What only parts words makes no node of a tree, and counts so much less.
     const WORD_WEIGHT: usize = 4;
     let words_max = words_max(planning_limit);
-    let is_letter =
-        |byte: &u8| byte.is_ascii_alphanumeric() || b"_.".contains(byte) || !byte.is_ascii();
-    let weight = |token: &[u8]| if b" \t\r\n,)".contains(&token[0]) { 1 } else { WORD_WEIGHT };
-    for statement in sql.split(';') {
-        let unquoted = statement.split('\'').step_by(2).map(str::as_bytes);
-        let tokens = unquoted
-            .flat_map(|part| part.chunk_by(|a, b| is_letter(a) && is_letter(b)).chain([&b"'"[..]]));
-        if tokens.map(weight).sum::<usize>() / WORD_WEIGHT > words_max {
-            let message = format!(
-                "a statement has more than {} words and signs",
-                show_count(words_max as u64)
-            );
+    let (mut rest, mut weight) = (sql.as_bytes(), 0);
+    while let Some(first) = rest.first() {
+        weight = match first {
+            b';' => 0,
+            b' ' | b'\t' | b'\r' | b'\n' | b',' | b')' => weight + 1,
+            _ => weight + WORD_WEIGHT,
+        };
+        if weight / WORD_WEIGHT > words_max {
+            let most = show_count(words_max as u64);
+            let message = format!("a statement has more than {most} words and signs");
             return Err(Error::new(ErrorKind::Limit, message)
                 .hint("put its values into a file: FROM 'values.csv'")
                 .hint(MORE_TIME));
         }
+        rest = &rest[token_len(rest)..];
     }
     Ok(())
+}
+
+/// About how long the first token of a text is, without the memory that the tokenizer takes.
+fn token_len(text: &[u8]) -> usize {
+    let up_to = |start: usize, end: &[u8]| {
+        memchr::memmem::find(&text[start..], end).map_or(text.len(), |at| start + at + end.len())
+    };
+    let is_letter =
+        |byte: &&u8| byte.is_ascii_alphanumeric() || b"_.".contains(byte) || !byte.is_ascii();
+    match text {
+        [b'\'' | b'"' | b'`', ..] => up_to(1, &text[..1]),
+        [b'-', b'-', ..] => up_to(2, b"\n"),
+        [b'/', b'*', ..] => up_to(2, b"*/"),
+        [b'$', b'$', ..] => up_to(2, b"$$"),
+        _ => text.iter().take_while(is_letter).count().max(1),
+    }
 }
 
 pub(super) fn too_deep() -> Error {
