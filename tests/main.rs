@@ -22,6 +22,8 @@ mod oracle;
 mod overflow;
 /// Plans that are faster and give the same answers.
 mod plans;
+/// Compatibility with released versions.
+mod release;
 /// Partial aggregates of files that are kept.
 mod reuse;
 /// Statements that are confined to folders.

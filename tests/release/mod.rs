@@ -1,0 +1,46 @@
+//! Compatibility with released versions. These tests record promises: extend them, but do not
+//! change or remove what they assert.
+
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
+
+mod api;
+mod cli;
+mod stored;
+
+/// What commit 8141e1e wrote.
+const FIXTURES: &str = "testdata/release/8141e1e";
+
+/// A scratch copy of the fixtures.
+fn fixtures() -> tempfile::TempDir {
+    fn copy(from: &Path, to: &Path) {
+        std::fs::create_dir_all(to).expect("a directory");
+        for entry in std::fs::read_dir(from).expect("fixtures").map(|entry| entry.expect("a file")) {
+            match entry.path().is_dir() {
+                true => copy(&entry.path(), &to.join(entry.file_name())),
+                false => drop(std::fs::copy(entry.path(), to.join(entry.file_name())).expect("copied")),
+            }
+        }
+    }
+    let dir = tempfile::tempdir().expect("a directory");
+    copy(Path::new(FIXTURES), dir.path());
+    dir
+}
+
+fn command(dir: &Path, args: &[&str]) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
+    command.args(args).current_dir(dir).stdin(Stdio::null());
+    command.env_clear().env("XDG_CACHE_HOME", dir.join("cache"));
+    command
+}
+
+fn run(dir: &Path, args: &[&str]) -> Output {
+    command(dir, args).output().expect("swath runs")
+}
+
+/// The standard output of a command that must succeed.
+fn stdout(dir: &Path, args: &[&str]) -> String {
+    let output = run(dir, args);
+    assert!(output.status.success(), "{args:?}: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).trim_end().to_string()
+}
