@@ -18,12 +18,12 @@
 #[forbid(unsafe_code)]
 pub mod cluster;
 
-#[forbid(unsafe_code)]
-mod buffers;
 #[cfg(feature = "shell")]
 #[doc(hidden)]
 #[forbid(unsafe_code)]
 pub mod cli;
+#[forbid(unsafe_code)]
+mod common;
 #[cfg(feature = "shell")]
 #[forbid(unsafe_code)]
 mod console;
@@ -32,49 +32,46 @@ mod dataset;
 #[forbid(unsafe_code)]
 mod engine;
 #[forbid(unsafe_code)]
-mod error;
-#[forbid(unsafe_code)]
 mod exec;
-// Holds the scanner of CSV; that nothing else in it is unsafe is for `tests/layers.rs` to see.
+#[forbid(unsafe_code)]
+mod explain;
+// Holds the SIMD kernels of the CSV reader; `tests/layers.rs` checks that nothing else is unsafe.
 mod formats;
 #[forbid(unsafe_code)]
-mod gate;
+mod functions;
 #[forbid(unsafe_code)]
-mod notes;
-#[forbid(unsafe_code)]
-mod objects;
+mod optimizer;
 #[forbid(unsafe_code)]
 mod output;
-#[forbid(unsafe_code)]
-mod plan;
-#[forbid(unsafe_code)]
-mod roots;
 #[cfg(feature = "shell")]
 #[forbid(unsafe_code)]
 mod shell;
 #[forbid(unsafe_code)]
-mod sql_type;
+mod sql;
 #[forbid(unsafe_code)]
-mod store;
-#[forbid(unsafe_code)]
-mod units;
+mod storage;
 
+pub use common::error::{Error, ErrorCode, ErrorKind, Place, Result};
+pub use common::notes::{Note, NoteKind, Notes};
 pub use engine::{
     Answer, AnswerKind, AnswerStream, Engine, EngineBuilder, Handle, Param, Params, Session,
     Statement, Watch,
 };
-pub use error::{Error, ErrorKind, Place, Result};
 pub use exec::progress::Progress;
-pub use exec::stage::StageGraph;
-pub use notes::{Note, NoteKind, Notes};
+pub use exec::stage_graph::StageGraph;
 
-/// What the program, tests and fuzzing look at by itself. It may change at any time.
+/// Internals for the binary, the tests and the fuzz targets. They may change in any release, except
+/// for what the fields of `cluster::ExecutorOptions` need.
 #[doc(hidden)]
 pub mod parts {
-    pub use crate::dataset::location;
     pub use crate::engine::granted;
     pub use crate::formats::csv;
-    pub use crate::objects::Objects;
-    pub use crate::roots::Roots;
-    pub use crate::store::Store;
+    pub use crate::storage::disk_cache::DiskCache as Store;
+    pub use crate::storage::object_store::Objects;
+    pub use crate::storage::sandbox::Sandbox as Roots;
+
+    /// Listing of locations.
+    pub mod location {
+        pub use crate::dataset::listing::{Listing, StorageContext as Places, list};
+    }
 }

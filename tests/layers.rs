@@ -1,21 +1,24 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The rooms of the house from the ground up; a module uses only rooms below its own.
-const LAYERS: [&[&str]; 10] = [
-    &["buffers", "error", "gate", "notes", "objects", "roots", "sql_type", "store", "units"],
+/// The layers from the bottom up. A module may use only those in lower layers.
+const LAYERS: [&[&str]; 13] = [
+    &["common"],
+    &["storage"],
     &["formats", "output"],
     &["dataset"],
     &["exec"],
-    &["plan"],
-    &["cluster"],
+    &["functions"],
+    &["optimizer"],
+    &["sql"],
+    &["cluster", "explain"],
     &["engine"],
     &["console"],
     &["shell"],
     &["cli"],
 ];
 
-/// Crates that only one room may name.
+/// Crates that only one module may name.
 const OWNED: [(&str, &str); 7] = [
     ("ballista_core", "cluster"),
     ("ballista_executor", "cluster"),
@@ -26,9 +29,9 @@ const OWNED: [(&str, &str); 7] = [
     ("tonic", "cluster"),
 ];
 
-fn sources(folder: &Path) -> Vec<PathBuf> {
+fn sources(directory: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    for entry in fs::read_dir(folder).expect("a source folder") {
+    for entry in fs::read_dir(directory).expect("a source directory") {
         let path = entry.expect("an entry").path();
         if path.is_dir() {
             found.extend(sources(&path));
@@ -39,15 +42,15 @@ fn sources(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The room of a file: its first folder below `src`, or its own name.
-fn room(path: &Path) -> String {
+/// The top-level module of a file: its first directory below `src`, or its own name.
+fn module(path: &Path) -> String {
     let below = path.strip_prefix("src").expect("below src");
     let first = below.components().next().expect("a name").as_os_str().to_string_lossy();
     first.trim_end_matches(".rs").to_string()
 }
 
-fn layer(room: &str) -> Option<usize> {
-    LAYERS.iter().position(|rooms| rooms.contains(&room))
+fn layer(module: &str) -> Option<usize> {
+    LAYERS.iter().position(|modules| modules.contains(&module))
 }
 
 /// Code without comments and tests.
@@ -61,7 +64,7 @@ fn code(path: &Path) -> String {
 fn no_module_uses_a_higher_one() {
     let mut checked = 0;
     for path in sources(Path::new("src")) {
-        let own = room(&path);
+        let own = module(&path);
         if own == "main" || own == "lib" {
             continue;
         }
@@ -71,7 +74,7 @@ fn no_module_uses_a_higher_one() {
                 part.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
             let Some(used_layer) = layer(&used) else { continue };
             assert!(
-                used == own || used_layer < own_layer || (own_layer == 0 && used_layer == 0),
+                used == own || used_layer < own_layer,
                 "{}: {own} uses {used}, which lies above it or beside it",
                 path.display()
             );
@@ -82,9 +85,9 @@ fn no_module_uses_a_higher_one() {
 }
 
 #[test]
-fn some_crates_are_named_in_one_room_only() {
+fn some_crates_are_named_in_one_module_only() {
     for path in sources(Path::new("src")) {
-        let own = room(&path);
+        let own = module(&path);
         let code = code(&path);
         for (name, owner) in OWNED {
             let named =
@@ -97,13 +100,13 @@ fn some_crates_are_named_in_one_room_only() {
 #[test]
 fn the_library_reads_no_environment_and_no_terminal() {
     for path in sources(Path::new("src")) {
-        let own = room(&path);
-        if layer(&own).is_none_or(|layer| layer > 5) {
+        let own = module(&path);
+        if layer(&own).is_none_or(|layer| Some(layer) > self::layer("engine")) {
             continue;
         }
         let code = code(&path);
         // COPY .. TO '/dev/stdout' asks for it.
-        let is_named = path.ends_with("output/file.rs");
+        let is_named = path.ends_with("output/atomic_file.rs");
         for forbidden in ["std::env::var", "io::stdin()", "io::stdout()", "is_terminal", "println!"]
         {
             let is_asked_for = is_named && forbidden == "io::stdout()";
@@ -114,9 +117,9 @@ fn the_library_reads_no_environment_and_no_terminal() {
 }
 
 #[test]
-fn one_folder_has_all_unsafe_code() {
-    const SCANNER: &str = "src/formats/csv/scan";
-    // Says how memory is to be held.
+fn one_directory_has_all_unsafe_code() {
+    const SIMD_KERNELS: &str = "src/formats/csv/simd";
+    // Holds the allocator.
     const PROGRAM: &str = "src/main.rs";
     let unsafe_files: Vec<_> = sources(Path::new("src"))
         .into_iter()
@@ -124,7 +127,7 @@ fn one_folder_has_all_unsafe_code() {
         .collect();
     assert!(!unsafe_files.is_empty(), "the test looks at the code");
     for path in unsafe_files {
-        let is_known = path.starts_with(SCANNER) || path.ends_with(PROGRAM);
+        let is_known = path.starts_with(SIMD_KERNELS) || path.ends_with(PROGRAM);
         assert!(is_known, "{} has unsafe code", path.display());
     }
 }

@@ -3,9 +3,9 @@
 
 use libfuzzer_sys::fuzz_target;
 use swath::parts::csv::dialect::{CsvOptions, Ragged};
-use swath::parts::csv::probe::{How, read};
 use swath::parts::csv::reject::OnError;
 use swath::parts::csv::sniff;
+use swath::parts::csv::test_support::{How, read};
 
 fuzz_target!(|data: &[u8]| {
     let Some((knobs, text)) = data.split_first_chunk::<3>() else { return };

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 
 use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches, Parser, ValueEnum};
 
+use crate::common::error::{Error, Result};
 use crate::console::chart::Picture;
 use crate::dataset::options::{OPTIONS, OptionDoc};
 use crate::engine::{Param, Params};
-use crate::error::{Error, Result};
-use crate::output::Format;
+use crate::output::OutputFormat;
 
 /// SQL over directories of CSV, Parquet, JSON and Arrow files.
 ///
@@ -238,7 +238,9 @@ impl Args {
                 .hide_short_help(true)
                 .help_heading("Reading CSV, unless read_csv(...) says otherwise")
         });
-        Args::command().args(flags).after_help(format!("{}\n{EXAMPLES}", super::verbs::help()))
+        Args::command()
+            .args(flags)
+            .after_help(format!("{}\n{EXAMPLES}", super::subcommands::help()))
     }
 
     /// Reads the process's arguments.
@@ -284,12 +286,12 @@ impl Args {
     ///
     /// # Errors
     /// When there is none of that name, or the output file's extension says nothing.
-    pub(super) fn output_format(&self) -> Result<Option<Format>> {
+    pub(super) fn output_format(&self) -> Result<Option<OutputFormat>> {
         match (&self.format, &self.output) {
-            (Some(name), _) => Format::parse(name).map(Some),
+            (Some(name), _) => OutputFormat::parse(name).map(Some),
             // A picture is no format of rows.
             (None, Some(path)) if Picture::of_path(path).is_some() => Ok(None),
-            (None, Some(path)) => Format::of_path(path).map(Some),
+            (None, Some(path)) => OutputFormat::of_path(path).map(Some),
             (None, None) => Ok(None),
         }
     }

@@ -16,11 +16,11 @@ use crate::cluster::{
     Cluster, ExecutorOptions, JobRecord, JobState, Key, PORT_DEFAULT, Running, SchedulerOptions,
     Submission, run_executor, run_scheduler,
 };
-use crate::dataset::location::Places;
-use crate::error::{Error, ErrorKind, Result};
-use crate::exec::limits::{SpillFolder, default_memory_bytes, default_threads};
-use crate::roots::Roots;
-use crate::units::parse_bytes;
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::units::parse_bytes;
+use crate::dataset::listing::StorageContext;
+use crate::exec::resources::{SpillFolder, default_memory_bytes, default_threads};
+use crate::storage::sandbox::Sandbox;
 
 /// How often the processes of a cluster are looked after by the one that started them.
 const PARTS_LOOK: Duration = Duration::from_millis(500);
@@ -354,10 +354,10 @@ fn serve(role: Role) -> Result<()> {
                     .map(|size| parse_bytes(size).map(|bytes| bytes as u64))
                     .transpose()?,
                 work_dir: folder.path().to_path_buf(),
-                places: Places {
-                    roots: Roots::of_flags(&limits.allowed_dirs)?,
-                    objects: super::stores::objects(),
-                    ..Places::default()
+                places: StorageContext {
+                    roots: Sandbox::of_flags(&limits.allowed_dirs)?,
+                    objects: super::credentials::objects(),
+                    ..StorageContext::default()
                 },
                 key: common.key.read()?,
             };
@@ -448,7 +448,7 @@ fn job(id: u64, wait: bool, cancel: bool, format: Option<String>, at: &At) -> Re
         say("done");
         return Ok(());
     }
-    let path = crate::units::show_literal(&file.path().to_string_lossy());
+    let path = crate::common::units::quote_literal(&file.path().to_string_lossy());
     let mut shown = Command::new(std::env::current_exe().map_err(cannot)?);
     shown.args(["--quiet", "--no-cache", "--command", &format!("SELECT * FROM {path}")]);
     if let Some(format) = format {
@@ -571,7 +571,7 @@ fn up(
         }
         executors.push(Part::start(arguments)?);
     }
-    let of = crate::units::show_counted(executor_count as u64, "executor");
+    let of = crate::common::units::format_counted(executor_count as u64, "executor");
     say(&format!("{address} with {of} of {share} cores each; Ctrl-C stops it"));
     let key = key.iter().map(|word| format!("{word} ")).collect::<String>();
     say(&format!("try: swath --cluster {address} {key}\"SELECT 42\""));

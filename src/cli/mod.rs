@@ -6,25 +6,25 @@
 mod args;
 #[cfg(feature = "cluster")]
 mod cluster;
+mod credentials;
 mod one_shot;
-mod stores;
-mod verbs;
+mod subcommands;
 
 use std::io::{IsTerminal, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use self::args::{Args, Color, NotesForm, ProgressArg};
-use self::verbs::Task;
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::units::format_bytes;
 use crate::console::{Interrupt, ProgressForm, Report, Settings, is_dumb, terminal_width, watch};
-use crate::dataset::cache::Cache;
+use crate::dataset::metadata_cache::MetadataCache;
 use crate::engine::Engine;
-use crate::error::{Error, ErrorKind, Result};
-use crate::exec::fragment::Fragments;
+use crate::exec::aggregate_cache::AggregateCache;
 use crate::output::{TableOptions, UPRIGHT_LINES_MAX};
 use crate::shell::Files;
-use crate::store::StoreStats;
-use crate::units::show_bytes;
+use crate::storage::disk_cache::StoreStats;
+use subcommands::Task;
 
 /// Runs the program with the process's arguments and returns its exit code. Where they limit its memory, it
 /// calls `give_back_at_once`, after which free memory should not be kept.
@@ -37,7 +37,7 @@ pub fn main(give_back_at_once: fn()) -> ExitCode {
     }
     let words: Vec<String> =
         std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
-    if let Some(help) = verbs::help_of(&words) {
+    if let Some(help) = subcommands::help_of(&words) {
         let _ = std::io::stdout().write_all(help.as_bytes());
         return ExitCode::SUCCESS;
     }
@@ -67,11 +67,13 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
         settings.report.error(&error, None);
         error.kind()
     };
-    let task = verbs::task(&args.sql, args.format.as_deref()).map_err(shown)?;
+    let task = subcommands::task(&args.sql, args.format.as_deref()).map_err(shown)?;
     match &task {
-        Some(Task::Cache(what)) => return about_cache(what).map_err(shown),
-        Some(Task::Completions(shell)) => return verbs::write_completions(*shell).map_err(shown),
-        Some(Task::Manual) => return verbs::write_manual().map_err(shown),
+        Some(Task::MetadataCache(what)) => return about_cache(what).map_err(shown),
+        Some(Task::Completions(shell)) => {
+            return subcommands::write_completions(*shell).map_err(shown);
+        }
+        Some(Task::Manual) => return subcommands::write_manual().map_err(shown),
         _ => {}
     }
     let interrupt = Interrupt::install();
@@ -82,7 +84,7 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     let engine = engine(args, sql_from_stdin).map_err(shown)?;
     let _sweep = Sweep(&engine);
     if let Some(Task::Watch(sql)) = &task {
-        let every = crate::units::parse_duration(&args.every).map_err(shown)?;
+        let every = crate::common::units::parse_duration(&args.every).map_err(shown)?;
         if args.output.is_some() {
             let error = Error::usage("swath watch writes to stdout, not to a file");
             return Err(shown(error.hint("swath watch \"SELECT ...\" > FILE")));
@@ -105,7 +107,7 @@ struct Sweep<'a>(&'a Engine);
 
 impl Drop for Sweep<'_> {
     fn drop(&mut self) {
-        crate::exec::limits::remove_spilled(self.0.spill_path());
+        crate::exec::resources::remove_spilled(self.0.spill_path());
     }
 }
 
@@ -115,8 +117,8 @@ fn about_cache(what: &str) -> Result<()> {
         Error::usage("there is no folder for a cache").hint("set XDG_CACHE_HOME, or HOME")
     })?;
     let stores = [
-        ("what files hold", Cache::new(&folder).store().clone()),
-        ("partial aggregates", Fragments::new(&folder).store().clone()),
+        ("what files hold", MetadataCache::new(&folder).store().clone()),
+        ("partial aggregates", AggregateCache::new(&folder).store().clone()),
     ];
     match what {
         "stats" => {
@@ -125,7 +127,7 @@ fn about_cache(what: &str) -> Result<()> {
                 let entries =
                     format!("{entry_count} {}", if entry_count == 1 { "entry" } else { "entries" });
                 let folder = store.folder().display();
-                let line = format!("{of}: {entries}, {} in {folder}\n", show_bytes(len_bytes));
+                let line = format!("{of}: {entries}, {} in {folder}\n", format_bytes(len_bytes));
                 let _ = std::io::stdout().write_all(line.as_bytes());
             }
             Ok(())
@@ -142,7 +144,7 @@ fn about_cache(what: &str) -> Result<()> {
 
 /// The engine with the limits that the flags give.
 fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
-    let objects = stores::objects();
+    let objects = credentials::objects();
     if args.trace_requests {
         // A stderr that is closed is no reason to stop.
         objects.set_trace(|line| drop(writeln!(std::io::stderr(), "{line}")));
@@ -155,7 +157,7 @@ fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
         builder = builder.threads(threads);
     }
     if let Some(timeout) = &args.timeout {
-        builder = builder.timeout(crate::units::parse_duration(timeout)?);
+        builder = builder.timeout(crate::common::units::parse_duration(timeout)?);
     }
     if let Some(size) = &args.max_scan_bytes {
         builder = builder.max_scan_bytes(size)?;

@@ -5,13 +5,14 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use super::args::Args;
-use super::verbs::{self, Task};
+use super::subcommands::{self, Task};
+use crate::common::error::Detail;
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::units::BOM;
 use crate::console::{Destination, Failure, Interrupt, Job, Settings};
 use crate::engine::Engine;
-use crate::error::{Error, ErrorKind, Result};
-use crate::output::Format;
+use crate::output::OutputFormat;
 use crate::shell;
-use crate::units::BOM;
 
 /// Runs everything that the arguments name; errors are shown here, where the text is known.
 ///
@@ -46,8 +47,8 @@ pub(super) fn run(
     let session = engine.default_session();
     let mut statements = Vec::new();
     for text in &texts {
-        let parsed = session.parse(text).map_err(|error| match verbs::meant(text) {
-            Some(hint) if error.message().starts_with("expected an SQL statement") => {
+        let parsed = session.parse(text).map_err(|error| match subcommands::meant(text) {
+            Some(hint) if error.has_detail(&Detail::ExpectedStatement) => {
                 failed(&error.hint(hint), Some(text))
             }
             _ => failed(&error, Some(text)),
@@ -69,7 +70,7 @@ pub(super) fn run(
     let last = last.unwrap_or(statements.len() - 1);
     // Among rows that a program reads, a count of those that were written would be one more.
     let has_data = is_verb && !std::io::stdout().is_terminal()
-        || settings.format.is_some_and(Format::is_data)
+        || settings.format.is_some_and(OutputFormat::is_data)
             && statements.iter().any(|(one, _)| one.gives_rows() && !one.gives_count());
     let mut found_any = false;
     for (idx, (statement, text)) in statements.iter().enumerate() {

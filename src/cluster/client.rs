@@ -30,13 +30,13 @@ use tonic::{Code, Request};
 
 use super::codec::{self, Codec};
 use super::distribute::{self, Subqueries};
+use super::flight_actions::{Answer, Busy, End, Member, Question, StageProgress, ask, connect};
 use super::jobs::{JobRecord, Submission};
-use super::key::Key;
-use super::service::{Answer, Busy, End, Member, Question, StageProgress, ask, connect};
-use super::{MESSAGE_LEN_MAX, scan};
-use crate::error::{Error, ErrorKind, Result};
-use crate::exec::progress::Elsewhere;
-use crate::notes::{Notes, Record};
+use super::tls::Key;
+use super::{MESSAGE_LEN_MAX, scan_codec};
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::notes::{Notes, Record};
+use crate::exec::progress::RemoteProgress;
 
 /// How often a job is asked after, at first and later.
 const POLL_FIRST: Duration = Duration::from_millis(4);
@@ -231,7 +231,7 @@ impl Cluster {
         members: &[Member],
         plan: &Arc<dyn ExecutionPlan>,
     ) -> Result<()> {
-        let mut files = scan::files_of(plan);
+        let mut files = scan_codec::files_of(plan);
         if files.is_empty() {
             return Ok(());
         }
@@ -250,7 +250,7 @@ impl Cluster {
         Err(match count {
             0 | 1 => error,
             _ => {
-                let others = crate::units::show_counted(count - 1, "other file");
+                let others = crate::common::units::format_counted(count - 1, "other file");
                 error.hint(format!("and it is the same with {others}"))
             }
         })
@@ -285,7 +285,7 @@ impl Cluster {
             let error = Error::data(format!("cannot reach the scheduler at {address}: {error}"));
             // It was there: somebody may be starting it anew.
             match self.had_members() {
-                true => error.hint(hint).passing(),
+                true => error.hint(hint).transient(),
                 false => error.hint(hint),
             }
         })?;
@@ -325,7 +325,7 @@ impl Cluster {
             }
             Code::Unavailable => Error::data(format!("the scheduler at {address} is gone: {text}"))
                 .hint("once it is back, run the statement again")
-                .passing(),
+                .transient(),
             _ => Error::data(format!("the scheduler at {address} says: {text}")),
         }
     }
@@ -339,7 +339,7 @@ impl Cluster {
         plan: Arc<dyn ExecutionPlan>,
         options: &ConfigOptions,
         notes: &Notes,
-        elsewhere: &Elsewhere,
+        elsewhere: &RemoteProgress,
     ) -> Result<impl Stream<Item = Result<RecordBatch>> + Send + use<>> {
         for Subqueries { links, results } in distribute::subqueries(&plan) {
             results.clear();
@@ -349,7 +349,7 @@ impl Cluster {
                 results.set(link.index, only_value(rows, &link.plan).await?)?;
             }
         }
-        let files = scan::files_of(&plan);
+        let files = scan_codec::files_of(&plan);
         elsewhere.set_total(files.len() as u64, files.iter().map(|file| file.len).sum());
         let job = self.submit(&plan, options).await?;
         job.rows(notes, elsewhere).await
@@ -446,7 +446,7 @@ impl Job {
     async fn rows(
         mut self,
         notes: &Notes,
-        elsewhere: &Elsewhere,
+        elsewhere: &RemoteProgress,
     ) -> Result<impl Stream<Item = Result<RecordBatch>> + Send + use<>> {
         let locations = self.ended(elsewhere).await?;
         let end = self.end().await?;
@@ -472,7 +472,7 @@ impl Job {
         }))
     }
 
-    async fn ended(&mut self, elsewhere: &Elsewhere) -> Result<Vec<PartitionLocation>> {
+    async fn ended(&mut self, elsewhere: &RemoteProgress) -> Result<Vec<PartitionLocation>> {
         let mut pause = POLL_FIRST;
         let mut away_since: Option<Instant> = None;
         let started = Instant::now();
@@ -508,7 +508,7 @@ impl Job {
                             self.is_open = false;
                             return Err(Error::data("the scheduler has lost the statement")
                                 .hint("it was started anew; run the statement again")
-                                .passing());
+                                .transient());
                         }
                         Some(JobStatus::Running(_)) if asked.elapsed() > POLL_LAST => {
                             asked = Instant::now();
@@ -525,7 +525,7 @@ impl Job {
     }
 
     /// Learns how far the job has come, and gives it up where nobody works at it.
-    async fn follow(&self, still: &mut Still, elsewhere: &Elsewhere) -> Result<()> {
+    async fn follow(&self, still: &mut Still, elsewhere: &RemoteProgress) -> Result<()> {
         let question = Question::Progress(self.id.clone());
         let Ok(Answer::Progress(stages)) = self.cluster.ask_scheduler(question).await else {
             return Ok(());
@@ -535,7 +535,7 @@ impl Job {
             tokio::time::sleep(RECOUNT_WAIT).await;
             return Err(Error::data("the cluster does not go on")
                 .hint("executors were lost: run it again")
-                .passing());
+                .transient());
         }
         elsewhere.set(stages.iter().map(|stage| (stage.done_count, stage.partition_count)));
         if still.read_at.elapsed() > READ_POLL {
@@ -563,7 +563,7 @@ impl Job {
             None => Ok(end),
             Some(fault) => Err(Error::data(format!("the cluster lost track of rows: {fault}"))
                 .hint("executors were lost while the statement ran: run it again")
-                .passing()),
+                .transient()),
         }
     }
 }
@@ -690,7 +690,7 @@ fn fetched(
             move |error: &dyn fmt::Display| {
                 Error::data(format!("executor {place} was lost with rows of the answer: {error}"))
                     .hint("run the statement again: the others take over")
-                    .passing()
+                    .transient()
             }
         };
         let port = u16::try_from(executor.port).unwrap_or_default();
@@ -729,5 +729,5 @@ fn of_job(text: &str) -> Error {
     }
     let error = Error::data(format!("the cluster could not run the statement: {text}"));
     // A disk that fails stays so; of lost executors the next attempt knows.
-    if text.contains("IO error") { error } else { error.passing() }
+    if text.contains("IO error") { error } else { error.transient() }
 }

@@ -25,10 +25,11 @@ use datafusion_proto::protobuf::{PhysicalExprNode, PhysicalPlanNode};
 use prost::Message;
 use serde::{Deserialize, Serialize};
 
-use super::scan;
-use crate::exec::group_top::GroupTopExec;
-use crate::exec::padded::PaddedExec;
-use crate::plan::functions;
+use super::scan_codec;
+use crate::exec::partitioned_top_n::PartitionedTopNExec;
+use crate::exec::property_barrier::PropertyBarrierExec;
+use crate::functions;
+use crate::functions::list::higher_order;
 
 /// What the bytes of a node begin with.
 const SCAN: u8 = b's';
@@ -42,7 +43,7 @@ pub(super) struct Codec {
     ballista: BallistaPhysicalExtensionCodec,
 }
 
-/// A [`GroupTopExec`] without its input.
+/// A [`PartitionedTopNExec`] without its input.
 #[derive(Debug, Serialize, Deserialize)]
 struct SentTop {
     keys: Vec<Vec<u8>>,
@@ -60,12 +61,12 @@ impl PhysicalExtensionCodec for Codec {
         bytes: &mut Vec<u8>,
         converter: &dyn PhysicalProtoConverterExtension,
     ) -> Result<()> {
-        if let Some(scan) = scan::encode(&node, self, converter)? {
+        if let Some(scan) = scan_codec::encode(&node, self, converter)? {
             bytes.push(SCAN);
             bytes.extend(scan);
             return Ok(());
         }
-        if let Some(top) = node.downcast_ref::<GroupTopExec>() {
+        if let Some(top) = node.downcast_ref::<PartitionedTopNExec>() {
             let expr = |expr: &Arc<dyn PhysicalExpr>| -> Result<Vec<u8>> {
                 Ok(converter.physical_expr_to_proto(expr, self)?.encode_to_vec())
             };
@@ -86,7 +87,7 @@ impl PhysicalExtensionCodec for Codec {
                 Err(error) => internal_err!("an operator cannot be described: {error}"),
             };
         }
-        if node.is::<PaddedExec>() {
+        if node.is::<PropertyBarrierExec>() {
             bytes.push(PADDED);
             return Ok(());
         }
@@ -102,7 +103,7 @@ impl PhysicalExtensionCodec for Codec {
         converter: &dyn PhysicalProtoConverterExtension,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match (bytes.split_first(), inputs) {
-            (Some((&SCAN, rest)), _) => scan::decode(rest, context, self, converter),
+            (Some((&SCAN, rest)), _) => scan_codec::decode(rest, context, self, converter),
             (Some((&GROUP_TOP, rest)), [input]) => {
                 let Ok(sent) = postcard::from_bytes::<SentTop>(rest) else {
                     return internal_err!("an operator whose description makes no sense");
@@ -118,9 +119,17 @@ impl PhysicalExtensionCodec for Codec {
                     SortOptions { descending: sent.descending, nulls_first: sent.nulls_first };
                 let order = PhysicalSortExpr::new(expr(&sent.order)?, options);
                 let input = Arc::clone(input);
-                Ok(Arc::new(GroupTopExec::new(input, keys, order, sent.count, sent.is_final)))
+                Ok(Arc::new(PartitionedTopNExec::new(
+                    input,
+                    keys,
+                    order,
+                    sent.count,
+                    sent.is_final,
+                )))
             }
-            (Some((&PADDED, _)), [input]) => Ok(Arc::new(PaddedExec::new(Arc::clone(input)))),
+            (Some((&PADDED, _)), [input]) => {
+                Ok(Arc::new(PropertyBarrierExec::new(Arc::clone(input))))
+            }
             (Some((&BALLISTA, rest)), _) => {
                 self.ballista.try_decode(rest, inputs, context, converter)
             }
@@ -140,7 +149,7 @@ impl PhysicalExtensionCodec for Codec {
         name: &str,
         _bytes: &[u8],
     ) -> Result<Arc<HigherOrderUDF>> {
-        match functions::lambdas::functions().into_iter().find(|function| function.name() == name) {
+        match higher_order::functions().into_iter().find(|function| function.name() == name) {
             Some(function) => Ok(Arc::new(function)),
             None => not_impl_err!("there is no function {name} on the cluster"),
         }

@@ -20,7 +20,7 @@ use datafusion::physical_plan::{
 };
 use futures::StreamExt;
 
-use crate::buffers;
+use crate::common::string_view;
 
 /// How often a task lets go of its thread at least, as far as single batches allow it.
 const PAUSE_EVERY: Duration = Duration::from_millis(10);
@@ -115,7 +115,7 @@ impl ExecutionPlan for StepExec {
             });
             return Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), paused)));
         }
-        let batches = batches.map(|batch| Ok(buffers::compact_batch(&batch?)?));
+        let batches = batches.map(|batch| Ok(string_view::compact_batch(&batch?)?));
         Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches)))
     }
 }

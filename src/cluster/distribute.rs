@@ -21,7 +21,7 @@ use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary,
 };
 
-use super::{functions, scan};
+use super::{functions, scan_codec};
 
 /// Operators that were looked at: what a task gives of its partitions does not depend on others.
 const KNOWN: [&str; 28] = [
@@ -35,13 +35,13 @@ const KNOWN: [&str; 28] = [
     "EmptyExec",
     "FilterExec",
     "GlobalLimitExec",
-    "GroupTopExec",
+    "PartitionedTopNExec",
     "HashJoinExec",
     "InterleaveExec",
     "LazyMemoryExec",
     "LocalLimitExec",
     "NestedLoopJoinExec",
-    "PaddedExec",
+    "PropertyBarrierExec",
     "PlaceholderRowExec",
     "ProjectionExec",
     "RepartitionExec",
@@ -115,7 +115,7 @@ pub(super) fn distribute(plan: &Arc<dyn ExecutionPlan>) -> Result<Fit> {
         let scan = node
             .downcast_ref::<DataSourceExec>()
             .filter(|scan| !scan.data_source().is::<MemorySourceConfig>());
-        Ok(match scan.map(scan::sent) {
+        Ok(match scan.map(scan_codec::sent) {
             Some(Ok(sent)) => Transformed::yes(sent),
             Some(Err(why)) => {
                 reason = Some(why);

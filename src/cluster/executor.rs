@@ -21,13 +21,13 @@ use datafusion::prelude::SessionConfig;
 use parking_lot::Mutex;
 
 use super::compact::compacted;
-use super::scan::{self, Layouts};
-use super::service::Busy;
-use crate::dataset::location::Places;
-use crate::error::{Error, ErrorKind};
+use super::flight_actions::Busy;
+use super::scan_codec::{self, Layouts};
+use crate::common::error::{Error, ErrorKind};
+use crate::common::notes::{Notes, Record};
+use crate::dataset::listing::StorageContext;
 use crate::formats::parquet::InFlight;
-use crate::notes::{Notes, Record};
-use crate::plan::rules;
+use crate::optimizer;
 
 /// What is known of more jobs than this is forgotten, as far as they have ended.
 const JOBS_MAX: usize = 64;
@@ -38,14 +38,14 @@ pub(super) struct Host {
     /// What errors call it.
     pub(super) name: String,
     /// Where the files of tasks lie.
-    pub(super) places: Places,
+    pub(super) places: StorageContext,
     pub(super) layouts: Layouts,
     /// What tasks do and have done, by job.
     work: Mutex<BTreeMap<String, Work>>,
 }
 
 impl Host {
-    pub(super) fn new(name: String, places: Places) -> Self {
+    pub(super) fn new(name: String, places: StorageContext) -> Self {
         Host { name, places, layouts: Layouts::default(), work: Mutex::default() }
     }
 
@@ -128,8 +128,8 @@ impl ExecutionEngine for TaskEngine {
         super::job_ids::check_task(&job_id, &plan)?;
         let (notes, in_flight) = (Notes::default(), InFlight::default());
         let counted = Counted::new(job_id.to_string(), Arc::clone(&self.host), notes.clone());
-        let plan = scan::opened(plan, &self.host, &notes, &in_flight).map_err(told)?;
-        let plan = compacted(rules::where_it_runs(plan)?)?;
+        let plan = scan_codec::opened(plan, &self.host, &notes, &in_flight).map_err(told)?;
+        let plan = compacted(optimizer::where_it_runs(plan)?)?;
         let inner = self.inner.create_query_stage_exec(
             job_id, stage_id, task_id, partitions, plan, work_dir, config,
         )?;

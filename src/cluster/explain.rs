@@ -13,9 +13,9 @@ use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMerge
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 
 use super::distribute::{self, Fit};
-use crate::error::{Error, ErrorKind, Result};
-use crate::exec::stage::{Exchange, StageGraph};
-use crate::plan::stage::{keys_of, order_of, stage_of};
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::exec::stage_graph::{Exchange, StageGraph};
+use crate::explain::stages::{keys_of, order_of, stage_of};
 
 type Plan = Arc<dyn ExecutionPlan>;
 

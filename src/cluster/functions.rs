@@ -7,8 +7,8 @@ use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::ScalarUDF;
 use datafusion::prelude::{SessionConfig, SessionContext};
 
-use crate::exec::limits::hide_disk;
-use crate::plan::functions;
+use crate::exec::resources::hide_disk;
+use crate::functions;
 
 /// What a session without functions of its own has.
 static KNOWN: LazyLock<Arc<BallistaFunctionRegistry>> = LazyLock::new(|| {

@@ -17,10 +17,10 @@ use serde::{Deserialize, Serialize};
 use tokio::io::AsyncReadExt;
 use tokio::sync::Notify;
 
-use super::key::Key;
-use crate::error::{Error, ErrorKind, Result};
-use crate::objects;
-use crate::roots::Roots;
+use super::tls::Key;
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::storage::object_store;
+use crate::storage::sandbox::Sandbox;
 
 /// How often a job is run whose cluster failed it.
 const ATTEMPTS_MAX: u32 = 3;
@@ -101,7 +101,7 @@ pub(super) struct Terms {
     /// The address of the scheduler that keeps them.
     pub(super) scheduler: String,
     /// The folders that they may touch.
-    pub(super) roots: Roots,
+    pub(super) roots: Sandbox,
     /// What the cluster asks them for.
     pub(super) key: Key,
 }
@@ -304,7 +304,7 @@ impl Jobs {
         let program = std::env::current_exe().map_err(cannot)?;
         let Submission { sql, folder, output } = &record.submission;
         if let Some(output) = output {
-            let checked = match objects::is_url(output) {
+            let checked = match object_store::is_url(output) {
                 true => roots.check_url(output),
                 false => roots.check(&folder.join(output)),
             };

@@ -9,21 +9,21 @@
 //! Everything up to the physical plan happens in the session, as it does without a cluster: locations,
 //! schema, guesses, pruning, places of errors. Only this module names Ballista.
 
-mod audit;
 mod client;
 mod codec;
 mod compact;
 mod distribute;
 mod executor;
 mod explain;
+mod flight_actions;
 mod functions;
 mod job_ids;
 mod jobs;
-mod key;
 mod operator;
 mod roles;
-mod scan;
-mod service;
+mod scan_codec;
+mod shuffle_audit;
+mod tls;
 mod verify;
 
 use std::sync::Arc;
@@ -36,10 +36,10 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 pub(crate) use self::client::Cluster;
 pub(crate) use self::explain::stages;
 pub(crate) use self::jobs::{JobRecord, JobState, Submission};
-pub use self::key::Key;
 pub(crate) use self::operator::placed;
 pub use self::roles::{ExecutorOptions, Running, SchedulerOptions, run_executor, run_scheduler};
-pub use self::service::Member;
+pub use flight_actions::Member;
+pub use tls::Key;
 
 /// Where a scheduler listens unless told otherwise.
 pub const PORT_DEFAULT: u16 = 50050;

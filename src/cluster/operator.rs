@@ -16,10 +16,10 @@ use futures::TryStreamExt;
 use super::client::Cluster;
 use super::distribute::{self, Fit};
 use super::verify;
-use crate::exec::in_turn::in_turn;
-use crate::exec::progress::Elsewhere;
-use crate::notes::{NoteKind, Notes};
-use crate::plan::rules;
+use crate::common::notes::{NoteKind, Notes};
+use crate::exec::ordered_coalesce::in_turn;
+use crate::exec::progress::RemoteProgress;
+use crate::optimizer;
 
 /// Runs a plan on a cluster; its one partition has all rows, in the order of the plan's partitions.
 #[derive(Debug)]
@@ -29,7 +29,7 @@ pub(crate) struct ClusterExec {
     /// The plan as it would run here, and the share of its files that is run here as well.
     sample: Option<(Arc<dyn ExecutionPlan>, f64)>,
     notes: Notes,
-    elsewhere: Elsewhere,
+    elsewhere: RemoteProgress,
     properties: Arc<PlanProperties>,
 }
 
@@ -41,11 +41,11 @@ pub(crate) async fn placed(
     plan: Arc<dyn ExecutionPlan>,
     cluster: &Cluster,
     notes: &Notes,
-    elsewhere: &Elsewhere,
+    elsewhere: &RemoteProgress,
 ) -> crate::Result<Arc<dyn ExecutionPlan>> {
     match distribute::distribute(&plan)? {
         Fit::Here(reason) => {
-            let plan = rules::where_it_runs(plan)?;
+            let plan = optimizer::where_it_runs(plan)?;
             let Some(reason) = reason else {
                 // It reads no files: its few rows come in their order.
                 return Ok(in_turn(plan)?);
@@ -55,7 +55,7 @@ pub(crate) async fn placed(
         }
         Fit::There(sent) => {
             let sample = match cluster.verified_share() {
-                Some(share) => Some((rules::where_it_runs(plan)?, share)),
+                Some(share) => Some((optimizer::where_it_runs(plan)?, share)),
                 None => None,
             };
             let plan = sent;

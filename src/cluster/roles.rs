@@ -33,19 +33,21 @@ use tonic::service::RoutesBuilder;
 
 use super::codec::Codec;
 use super::executor::{Host, TaskEngine, record_of};
+use super::flight_actions::{
+    Answer, Busy, End, Member, Question, Service, StageProgress, ask, connect,
+};
 use super::jobs::{Jobs, Terms};
-use super::key::Key;
-use super::scan::FileVersion;
-use super::service::{Answer, Busy, End, Member, Question, Service, StageProgress, ask, connect};
-use super::{MESSAGE_LEN_MAX, audit, functions};
-use crate::dataset::location::Places;
+use super::scan_codec::FileVersion;
+use super::tls::Key;
+use super::{MESSAGE_LEN_MAX, functions, shuffle_audit};
+use crate::common::error::{Error, Result};
+use crate::common::notes::Record;
+use crate::dataset::listing::StorageContext;
 use crate::dataset::{REQUESTS_MAX, in_parallel};
-use crate::error::{Error, Result};
-use crate::exec::limits::default_memory_bytes;
-use crate::exec::stage::Measured;
-use crate::notes::Record;
-use crate::plan::stage::of_metrics;
-use crate::roots::Roots;
+use crate::exec::resources::default_memory_bytes;
+use crate::exec::stage_graph::Measured;
+use crate::explain::stages::of_metrics;
+use crate::storage::sandbox::Sandbox;
 
 /// Where Ballista takes tasks if there is a key: it speaks no TLS there. The port must be that which others know.
 const GUARDED_HOST: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
@@ -153,7 +155,7 @@ pub async fn run_scheduler(
             .max_encoding_message_size(MESSAGE_LEN_MAX)
             .max_decoding_message_size(MESSAGE_LEN_MAX),
     );
-    let roots = Roots::of_flags(&options.allowed_dirs)?;
+    let roots = Sandbox::of_flags(&options.allowed_dirs)?;
     started(Running { address });
     if let Some(jobs) = kept {
         let key = options.key.clone();
@@ -211,7 +213,7 @@ impl Asked {
                 stages.sort_by_key(|(id, _)| **id);
                 Ok(Answer::Ended(End {
                     said: stages.iter().flat_map(|(_, stage)| notes_of(stage)).collect(),
-                    fault: audit::fault(&graph),
+                    fault: shuffle_audit::fault(&graph),
                     stages: stages.iter().filter_map(|(_, stage)| measured(stage)).collect(),
                 }))
             }
@@ -330,7 +332,7 @@ pub struct ExecutorOptions {
     /// Where rows lie between stages.
     pub work_dir: PathBuf,
     /// The folders that tasks may read, and the object stores.
-    pub places: Places,
+    pub places: StorageContext,
     /// What it asks others for.
     pub key: Key,
 }

@@ -12,10 +12,10 @@ use futures::TryStreamExt;
 
 use super::client::Cluster;
 use super::distribute::{self, Fit};
-use crate::error::{Error, ErrorKind, Result};
-use crate::exec::progress::Elsewhere;
-use crate::formats::source::RowSource;
-use crate::notes::{NoteKind, Notes};
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::notes::{NoteKind, Notes};
+use crate::exec::progress::RemoteProgress;
+use crate::formats::file_source::RowSource;
 use crate::output::Values;
 
 type Plan = Arc<dyn ExecutionPlan>;
@@ -36,7 +36,7 @@ pub(super) async fn verify(
     let Fit::There(sent) = distribute::distribute(&sample)? else {
         return Ok(());
     };
-    let (unheard, unseen) = (Notes::default(), Elsewhere::default());
+    let (unheard, unseen) = (Notes::default(), RemoteProgress::default());
     let there: Vec<RecordBatch> =
         cluster.run(sent, &options, &unheard, &unseen).await?.try_collect().await?;
     // The values of scalar subqueries are found out anew.

@@ -3,30 +3,30 @@
 //! Running a statement under Ctrl-C, writing its answer, saying on stderr how it went. What the
 //! terminal is like comes from `cli`.
 
-pub(crate) mod about;
-mod bar;
 pub(crate) mod chart;
-mod excerpt;
+mod explain_html;
+pub(crate) mod inspect_queries;
 mod interrupt;
-mod job;
-mod kept;
+mod last_result;
 mod pager;
 mod pipe;
+mod progress;
 mod report;
-mod stage_page;
+mod run_statement;
+mod snippet;
 mod watch;
 
-pub(crate) use self::bar::ProgressForm;
 pub(crate) use self::interrupt::{Interrupt, next_stop};
-pub(crate) use self::job::{Destination, Failure, Job, show_rows, show_text};
-pub(crate) use self::kept::Kept;
 pub(crate) use self::pager::{Screen, is_dumb, terminal_width};
 pub(crate) use self::pipe::{Pipe, users_command};
 pub(crate) use self::report::Report;
 pub(crate) use self::watch::watch;
+pub(crate) use last_result::LastResult;
+pub(crate) use progress::ProgressForm;
+pub(crate) use run_statement::{Destination, Failure, Job, show_rows, show_text};
 
 use crate::engine::Params;
-use crate::output::{Format, TableOptions};
+use crate::output::{OutputFormat, TableOptions};
 
 /// What flags and terminal say about showing answers.
 #[derive(Debug, Clone)]
@@ -36,7 +36,7 @@ pub(crate) struct Settings {
     /// How tables look.
     pub table: TableOptions,
     /// The format that was asked for.
-    pub format: Option<Format>,
+    pub format: Option<OutputFormat>,
     /// Bound parameters.
     pub params: Params,
 }

@@ -4,8 +4,8 @@ use std::io::Write;
 use std::process::{Child, Command, Stdio};
 
 use super::pager::shell_command;
-use crate::error::{Error, Result};
-use crate::roots::Roots;
+use crate::common::error::{Error, Result};
+use crate::storage::sandbox::Sandbox;
 
 /// A running program; it is waited for when this goes.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ impl Pipe {
     ///
     /// # Errors
     /// When there is no shell to run it, or it may not be run.
-    pub(crate) fn open(line: &str, roots: &Roots) -> Result<Self> {
+    pub(crate) fn open(line: &str, roots: &Sandbox) -> Result<Self> {
         let child = users_command(line, roots)?.stdin(Stdio::piped()).spawn();
         let child = child.map_err(|error| Error::usage(format!("cannot run {line}: {error}")))?;
         Ok(Pipe { line: line.to_string(), child })
@@ -51,7 +51,7 @@ impl Pipe {
 ///
 /// # Errors
 /// When there are roots, of which other programs know nothing.
-pub(crate) fn users_command(line: &str, roots: &Roots) -> Result<Command> {
+pub(crate) fn users_command(line: &str, roots: &Sandbox) -> Result<Command> {
     if roots.is_confined() {
         return Err(Error::usage("other programs could go outside the allowed folders")
             .hint("start without --allow-dir, or pipe all that swath prints: swath ... | sort"));

@@ -4,12 +4,12 @@ use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use super::bar::ProgressForm;
-use super::excerpt::Excerpt;
 use super::pager::terminal_width;
-use crate::error::Error;
-use crate::notes::Notes;
-use crate::units::{show_bytes, show_count, show_counted, show_seconds};
+use super::progress::ProgressForm;
+use super::snippet::SourceSnippet;
+use crate::common::error::Error;
+use crate::common::notes::Notes;
+use crate::common::units::{format_bytes, format_counted, show_count, show_seconds};
 
 /// Writes a line to stderr; whoever closed it wants to hear nothing.
 macro_rules! say {
@@ -44,7 +44,7 @@ impl Report {
             say!("{object}");
             return;
         }
-        match Excerpt::of(error.place(), sql) {
+        match SourceSnippet::of(error.place(), sql) {
             Some(excerpt) => {
                 let width = std::io::stderr().is_terminal().then(terminal_width).flatten();
                 say!("{}", excerpt.draw(error.message(), self.color, width));
@@ -125,15 +125,15 @@ fn summary(notes: &Notes, elapsed: Duration) -> Option<String> {
         count => format!(", {} reused", show_count(count)),
     };
     let len = match (load(&counts.bytes_read), load(&counts.bytes_in_memory)) {
-        (read, 0) => show_bytes(read),
-        (0, kept) => format!("{} from memory", show_bytes(kept)),
-        (read, kept) => format!("{}, {} from memory", show_bytes(read), show_bytes(kept)),
+        (read, 0) => format_bytes(read),
+        (0, kept) => format!("{} from memory", format_bytes(kept)),
+        (read, kept) => format!("{}, {} from memory", format_bytes(read), format_bytes(kept)),
     };
     Some(format!(
         "read {} of {}{partitions}{reused}, {}, {len} in {}",
         show_count(read),
-        show_counted(total, "file"),
-        show_counted(load(&counts.rows_read), "row"),
+        format_counted(total, "file"),
+        format_counted(load(&counts.rows_read), "row"),
         show_seconds(elapsed)
     ))
 }

@@ -4,9 +4,9 @@ use std::io::{IsTerminal, Write};
 use std::time::{Duration, Instant};
 
 use super::{Interrupt, Screen, Settings};
+use crate::common::error::{Error, ErrorKind, Result};
 use crate::engine::{Answer, Handle, Session};
-use crate::error::{Error, ErrorKind, Result};
-use crate::output::{Format, Table, TableOptions};
+use crate::output::{OutputFormat, Table, TableOptions};
 
 /// Lines of a screen that no row has: names, types, a rule, the mark of rows left out, the count, a blank, the time, and
 /// the cursor's.
@@ -103,7 +103,7 @@ fn screen(answer: &Answer, settings: &Settings) -> String {
 
 /// One JSON object: the rows, and what is to be known about them.
 fn line(answer: &Answer, settings: &Settings) -> Result<String> {
-    let format = settings.format.unwrap_or(Format::Json);
+    let format = settings.format.unwrap_or(OutputFormat::Json);
     let mut bytes = Vec::new();
     let fail = |error: std::io::Error| Error::data(format!("cannot write the answer: {error}"));
     {
@@ -116,7 +116,7 @@ fn line(answer: &Answer, settings: &Settings) -> Result<String> {
         writer.finish().map_err(fail)?;
     }
     let text = String::from_utf8_lossy(&bytes).into_owned();
-    if format != Format::Json {
+    if format != OutputFormat::Json {
         return Ok(text);
     }
     let notes: Vec<&str> = answer.notes().iter().map(|note| note.message.as_str()).collect();

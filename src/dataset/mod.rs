@@ -6,18 +6,16 @@
 //!                        -> one schema by name -> DatasetTable
 //! ```
 
-pub(crate) mod cache;
-pub(crate) mod check;
-pub(crate) mod hive;
-pub(crate) mod inventory;
-mod layouts;
-pub mod location;
+pub(crate) mod file_selection;
+pub(crate) mod hive_partitions;
+mod layout_cache;
+pub(crate) mod listing;
+pub(crate) mod metadata_cache;
 pub(crate) mod options;
-pub(crate) mod schema;
-pub(crate) mod seen;
-pub(crate) mod skip;
-pub(crate) mod sniffed;
-pub(crate) mod table;
+pub(crate) mod provider;
+pub(crate) mod pruning;
+pub(crate) mod schema_merge;
+pub(crate) mod table_functions;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -27,26 +25,27 @@ use datafusion::arrow::datatypes::{DataType, Field, SchemaRef};
 use datafusion::common::Statistics;
 use datafusion::scalar::ScalarValue;
 
-use self::cache::{Cache, Entry};
-use self::hive::Partitions;
-pub(crate) use self::layouts::LayoutCache;
-use self::layouts::Layouts;
-use self::location::{Listing, Places};
 use self::options::ReadOptions;
-use self::schema::Misfits;
-use self::seen::FileSelection;
-use crate::error::{Error, Result};
+use crate::common::error::{Error, Result};
+use crate::common::notes::NoteTag;
+use crate::common::notes::{Counts, NoteKind, Notes};
 use crate::formats::column_cache::ColumnCache;
 use crate::formats::csv::Depth;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::csv::dialect::Ragged;
-use crate::formats::csv::learned::Learned;
 use crate::formats::csv::reject::OnError;
-use crate::formats::file::SourceFile;
+use crate::formats::csv::zone_map::Learned;
 use crate::formats::parquet::InFlight;
-use crate::formats::{FileLayout, Format};
-use crate::notes::{Counts, NoteKind, Notes};
-use crate::objects::shown;
+use crate::formats::source_file::SourceFile;
+use crate::formats::{FileLayout, InputFormat};
+use crate::storage::object_store::shown;
+use file_selection::FileSelection;
+use hive_partitions::Partitions;
+pub(crate) use layout_cache::LayoutCache;
+use layout_cache::Layouts;
+use listing::{Listing, StorageContext};
+use metadata_cache::{Entry, MetadataCache};
+use schema_merge::TypeMismatches;
 
 /// How many files are sampled in the middle and at the end as well.
 const DEEP_FILES_MAX: usize = 24;
@@ -77,7 +76,7 @@ pub(crate) struct Dataset {
     /// Parquet files that are being read.
     pub in_flight: InFlight,
     /// Where what is learned of files goes.
-    pub cache: Option<Cache>,
+    pub cache: Option<MetadataCache>,
     /// Where columns are kept that are read more than once.
     pub column_cache: Option<ColumnCache>,
     /// Where scans ask for files that were not looked at.
@@ -111,9 +110,9 @@ pub(crate) struct OpenRequest<'a> {
     /// What the user said.
     pub options: ReadOptions,
     /// Where locations are looked up.
-    pub places: &'a Places,
+    pub places: &'a StorageContext,
     /// Texts that did not fit guessed types in an earlier try.
-    pub misfits: &'a Misfits,
+    pub misfits: &'a TypeMismatches,
     /// Spellings of column names that the statement uses elsewhere, by lower-case name.
     pub spelling: &'a HashMap<String, String>,
     /// What the statement mentions, in lower case; columns among it.
@@ -125,7 +124,7 @@ pub(crate) struct OpenRequest<'a> {
     /// The zone in which instants are shown, if it is not UTC.
     pub zone: Option<Arc<str>>,
     /// What was learned of files before.
-    pub cache: Option<&'a Cache>,
+    pub cache: Option<&'a MetadataCache>,
     /// Columns that are in memory.
     pub column_cache: Option<ColumnCache>,
     /// How many threads may look at files.
@@ -145,11 +144,11 @@ impl Dataset {
     /// # Errors
     /// When nothing matches, no file can be read, or columns cannot be unified.
     pub(crate) fn open(mut request: OpenRequest<'_>) -> Result<Self> {
-        let mut listing = location::list(request.locations, request.places)?;
+        let mut listing = listing::list(request.locations, request.places)?;
         let is_glance = request.seen.is_glance();
         if is_glance {
             // What is remembered of all files takes longer to load than a few take to look at.
-            (listing.files, request.cache) = (seen::few_of(&listing.files), None);
+            (listing.files, request.cache) = (file_selection::few_of(&listing.files), None);
         }
         let OpenRequest { id, locations, options, notes, .. } = &request;
         report_skipped(&listing, notes);
@@ -167,7 +166,7 @@ impl Dataset {
         let partitions = if options.no_partitions {
             no_partitions(names.len())
         } else {
-            hive::find(&names, notes)
+            hive_partitions::find(&names, notes)
         };
         let is_mentioned = |field: &Field| request.mentioned.contains(&field.name().to_lowercase());
         let chooses_by_path = options.filename || partitions.fields.iter().any(is_mentioned);
@@ -190,15 +189,15 @@ impl Dataset {
         let mut options = options.clone();
         options.name_types(&readable[0].1.columns)?;
         report_unseen(&seen, notes);
-        for (kind, message) in readable.iter().flat_map(|(_, layout)| &layout.notes) {
-            notes.add(*kind, message.clone());
+        for note in readable.iter().flat_map(|(_, layout)| &layout.notes) {
+            notes.add_file_note(note);
         }
         let entries = remembered(&listing.files, &layouts, &request);
         let mut misfits = request.misfits.clone();
         for (column, texts) in entries.iter().flatten().flat_map(|entry| &entry.misfits) {
             misfits.entry(column.clone()).or_default().extend(texts.iter().cloned());
         }
-        let mut columns = schema::unify(
+        let mut columns = schema_merge::unify(
             &readable,
             &options,
             &misfits,
@@ -215,11 +214,12 @@ impl Dataset {
             }
         }
         if columns.is_empty() {
-            let found = match readable.iter().any(|(_, layout)| layout.format == Format::Json) {
+            let found = match readable.iter().any(|(_, layout)| layout.format == InputFormat::Json)
+            {
                 true => "no objects, so no columns",
                 false => "nothing but blank lines and comments",
             };
-            return Err(Error::data(found).at(crate::error::Place::file(names[0])));
+            return Err(Error::data(found).at(crate::common::error::Place::file(names[0])));
         }
         let fingerprints = match is_glance {
             true => Vec::new(),
@@ -238,9 +238,9 @@ impl Dataset {
         check_types_option(&options, &columns)?;
         let has = |name: &str| columns.iter().any(|column| column.name.eq_ignore_ascii_case(name));
         // A column of that name in the files comes first.
-        options.filename &= !has(table::FILENAME);
-        options.file_row_number &= !has(table::FILE_ROW_NUMBER);
-        let schema = table::table_schema(&columns, &partitions, &options);
+        options.filename &= !has(provider::FILENAME);
+        options.file_row_number &= !has(provider::FILE_ROW_NUMBER);
+        let schema = provider::table_schema(&columns, &partitions, &options);
         let counts = notes.counts();
         Counts::bump(&counts.files_total, listing.files.len() as u64);
         Counts::bump(&counts.partitions_total, partitions.count as u64);
@@ -318,15 +318,19 @@ fn no_partitions(file_count: usize) -> Partitions {
 
 fn report_skipped(listing: &Listing, notes: &Notes) {
     for (reason, count) in &listing.skipped {
-        if *reason == location::DELTA_LOG {
+        if *reason == listing::DELTA_LOG {
             let found = "a table of Delta Lake is read as plain files: rows that it has deleted or replaced are there, too";
             notes.add(NoteKind::Layout, found);
             continue;
         }
-        let noun = crate::units::show_counted(*count, "file");
-        let is_surprise = [location::NAMED_TWICE, location::UNDERSCORED].contains(reason);
+        let noun = crate::common::units::format_counted(*count, "file");
+        let is_surprise = [listing::NAMED_TWICE, listing::UNDERSCORED].contains(reason);
         let kind = if is_surprise { NoteKind::Layout } else { NoteKind::Skipped };
-        notes.add(kind, format!("{noun} skipped: {reason}"));
+        let message = format!("{noun} skipped: {reason}");
+        match [listing::HIDDEN_NAME, listing::NOT_DATA].contains(reason) {
+            true => notes.add_tagged(kind, NoteTag::Routine, message),
+            false => notes.add(kind, message),
+        }
     }
 }
 
@@ -343,11 +347,12 @@ fn check_outsiders(
             continue;
         }
         let outsider = files.iter().find(|(name, layout)| {
-            layout.columns.iter().any(|column| is_key(&column.name)) && !hive::has_key(name, key)
+            layout.columns.iter().any(|column| is_key(&column.name))
+                && !hive_partitions::has_key(name, key)
         });
         if let Some((name, _)) = outsider {
             let error = format!("`{key}` is a column of this file, and a folder's name elsewhere");
-            return Err(Error::data(error).at(crate::error::Place::file(*name)).hint(format!(
+            return Err(Error::data(error).at(crate::common::error::Place::file(*name)).hint(format!(
                 "read it apart: FROM 'folder/{key}=*' and FROM 'this file'; or by columns alone: \
                  read_csv('..', hive_partitioning => false)"
             )));
@@ -398,8 +403,8 @@ fn report_unseen(seen: &[bool], notes: &Notes) {
             NoteKind::Layout,
             format!(
                 "columns and types are those of {} of {} files: the ones that are read, and a sample",
-                crate::units::show_count(count as u64),
-                crate::units::show_count(seen.len() as u64),
+                crate::common::units::show_count(count as u64),
+                crate::common::units::show_count(seen.len() as u64),
             ),
         );
     }
@@ -421,11 +426,11 @@ fn look_at(
     };
     let look = |idx: usize| match seen[idx] {
         true => known.of(&files[idx], depth(idx)),
-        false => Err(seen::unseen()),
+        false => Err(file_selection::unseen()),
     };
     let died = |idx: usize| {
         Error::data("the file makes no sense to its reader")
-            .at(crate::error::Place::file(&files[idx].name))
+            .at(crate::common::error::Place::file(&files[idx].name))
     };
     let looked = in_parallel(files.len(), thread_count, look);
     looked
@@ -507,7 +512,9 @@ fn report_duplicates(
     if let Some((first, second)) = pairs.first() {
         let more = match pairs.len() - 1 {
             0 => String::new(),
-            count => format!(", and {} more", crate::units::show_counted(count as u64, "pair")),
+            count => {
+                format!(", and {} more", crate::common::units::format_counted(count as u64, "pair"))
+            }
         };
         notes.add(
             NoteKind::Duplicate,

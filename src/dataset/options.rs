@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use datafusion::arrow::datatypes::DataType;
 
-use crate::error::{Error, Result, nearest};
+use crate::common::error::{Error, Result, nearest};
 use crate::formats::csv::dialect::{Ragged, one_byte};
 use crate::formats::csv::reject::OnError;
-use crate::formats::{FileColumn, Format, FormatOptions};
+use crate::formats::{FileColumn, FormatOptions, InputFormat};
 
 /// No record can be longer: offsets within one have 32 bits.
 const RECORD_LEN_LIMIT: i64 = i32::MAX as i64;
@@ -194,10 +194,10 @@ impl ReadOptions {
     /// Options of a table function: `read_csv`, `read_parquet`, `read_json`, `read_arrow`.
     pub(crate) fn for_function(name: &str) -> Option<Self> {
         let format = match name {
-            "read_csv" | "read_csv_auto" => Format::Csv,
-            "read_parquet" => Format::Parquet,
-            "read_json" | "read_json_auto" | "read_ndjson" => Format::Json,
-            "read_arrow" => Format::Arrow,
+            "read_csv" | "read_csv_auto" => InputFormat::Csv,
+            "read_parquet" => InputFormat::Parquet,
+            "read_json" | "read_json_auto" | "read_ndjson" => InputFormat::Json,
+            "read_arrow" => InputFormat::Arrow,
             _ => return None,
         };
         let mut options = ReadOptions::default();
@@ -218,7 +218,7 @@ impl ReadOptions {
         let lower = name.to_lowercase();
         let own = own_name(&lower);
         if matches!(own, "on_error" | "max_rejects" | "ignore_errors")
-            && let Some(format @ (Format::Json | Format::Parquet | Format::Arrow)) =
+            && let Some(format @ (InputFormat::Json | InputFormat::Parquet | InputFormat::Arrow)) =
                 self.format.format
         {
             return Err(Error::sql(format!("{name} is not supported for {format} files"))
@@ -352,7 +352,7 @@ impl ReadOptions {
             return Err(Error::sql(format!(
                 "{} types are named, but the first file has {}",
                 types.len(),
-                crate::units::show_counted(columns.len() as u64, "column")
+                crate::common::units::format_counted(columns.len() as u64, "column")
             ))
             .hint("types => {'price': 'DOUBLE'} names columns"));
         }

@@ -13,10 +13,10 @@ use futures::Stream;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
-use crate::error::Result;
-use crate::exec::progress::{Elsewhere, Progress};
-use crate::exec::stage::StageGraph;
-use crate::notes::{Note, Notes};
+use crate::common::error::Result;
+use crate::common::notes::{Note, Notes};
+use crate::exec::progress::{Progress, RemoteProgress};
+use crate::exec::stage_graph::StageGraph;
 
 /// What an answer is made of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,7 +45,7 @@ pub(super) struct Running {
     pub(super) memory: Arc<dyn MemoryPool>,
     pub(super) started: Instant,
     /// How far it has come, if it runs elsewhere.
-    pub(super) elsewhere: Elsewhere,
+    pub(super) elsewhere: RemoteProgress,
 }
 
 impl Default for Handle {
@@ -76,14 +76,14 @@ impl Handle {
     /// The stages of the statement's plan and what they have done so far; None before it is planned.
     pub fn stages(&self) -> Option<StageGraph> {
         let running = self.0.running.lock();
-        running.as_ref().map(|running| crate::plan::stage::split(&running.plan, true))
+        running.as_ref().map(|running| crate::explain::stages::split(&running.plan, true))
     }
 
     /// How far the statement has come; None before it is planned, and if it has no plan.
     pub fn progress(&self) -> Option<Progress> {
         let running = self.0.running.lock();
         let running = running.as_ref()?;
-        let graph = crate::plan::stage::split(&running.plan, true);
+        let graph = crate::explain::stages::split(&running.plan, true);
         let measured = || graph.stages.iter().filter_map(|stage| stage.measured.as_ref());
         let scans = || graph.stages.iter().flat_map(|stage| &stage.scans);
         let counts = running.notes.counts();
@@ -142,7 +142,7 @@ pub struct AnswerStream {
 /// What the task that runs a statement sends; a stream without `End` was cut off.
 pub(super) enum Message {
     Batch(RecordBatch),
-    Failed(crate::error::Error),
+    Failed(crate::common::error::Error),
     End,
 }
 
@@ -186,8 +186,8 @@ impl AnswerStream {
             }
             None => {
                 self.done = true;
-                Some(Err(crate::error::Error::new(
-                    crate::error::ErrorKind::Internal,
+                Some(Err(crate::common::error::Error::new(
+                    crate::common::error::ErrorKind::Internal,
                     "the statement ended without saying so",
                 )))
             }

@@ -6,27 +6,23 @@
 //! ```
 
 mod answer;
-mod change;
-mod clock;
-pub(crate) mod copy;
-#[expect(clippy::module_inception, reason = "the type Engine is the module's main noun")]
-mod engine;
-mod existing;
-mod in_order;
-mod insert;
+mod attempt;
+mod builder;
+mod cancel;
 mod params;
-mod planning;
+mod planner;
+mod planning_timeout;
+mod preserve_order;
 mod remote;
-mod running;
+mod runtime;
 mod session;
 mod settings;
-mod stop;
+pub(crate) mod statements;
 mod watch;
-mod workers;
 
 pub use self::answer::{Answer, AnswerKind, AnswerStream, Handle};
-pub use self::engine::{Engine, EngineBuilder};
 pub use self::params::{Param, Params};
 pub use self::session::{Session, Statement};
 pub use self::watch::Watch;
-pub use self::workers::granted;
+pub use builder::{Engine, EngineBuilder};
+pub use runtime::granted;

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::{Expr, UnaryOperator, Value, visit_expressions_mut};
+use datafusion::sql::sqlparser::ast::{Expr, UnaryOperator, Value};
 
-use crate::error::{Error, Result};
-use crate::plan::literals;
-use crate::plan::sugar::double;
+use crate::common::error::{Error, Result};
+use crate::sql::ast::build;
+use crate::sql::ast::visit::visit_expressions_mut;
+use crate::sql::desugar::double;
 
 /// The value of one parameter.
 #[derive(Debug, Clone, PartialEq)]
@@ -36,7 +37,7 @@ impl Param {
     ///
     /// `007` and `+49` are texts: as numbers they would lose characters.
     pub fn parse(text: &str) -> Self {
-        use crate::formats::csv::value::{number_shape, parse_integer};
+        use crate::formats::text::parse::{number_shape, parse_integer};
         if let Some(number) = parse_integer(text.as_bytes(), true) {
             return Param::Integer(number);
         }
@@ -53,7 +54,7 @@ impl Param {
         match self {
             Param::Null => Expr::Value(Value::Null.into()),
             Param::Boolean(flag) => Expr::Value(Value::Boolean(*flag).into()),
-            Param::Text(text) => literals::text(text),
+            Param::Text(text) => build::text(text),
             Param::Integer(value) => signed(&value.to_string(), number),
             Param::Number(text) => signed(text, number),
             Param::Double(value) => double(&value.to_string()),

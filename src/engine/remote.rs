@@ -6,10 +6,10 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::execution::session_state::SessionState;
 use datafusion::physical_plan::ExecutionPlan;
 
-use crate::error::Result;
-use crate::exec::progress::Elsewhere;
-use crate::exec::stage::StageGraph;
-use crate::notes::Notes;
+use crate::common::error::Result;
+use crate::common::notes::Notes;
+use crate::exec::progress::RemoteProgress;
+use crate::exec::stage_graph::StageGraph;
 
 /// A cluster, if there is one; none is ever set in a build without the feature.
 #[derive(Debug, Clone, Default)]
@@ -31,8 +31,8 @@ impl Remote {
     pub(super) async fn planning(&self, state: SessionState) -> Result<SessionState> {
         use datafusion::execution::session_state::SessionStateBuilder;
 
-        use crate::error::Error;
-        use crate::plan::rules::{self, Purpose};
+        use crate::common::error::Error;
+        use crate::optimizer::{self, PlanTarget};
 
         let Some(cluster) = &self.cluster else { return Ok(state) };
         let cores: u32 = cluster.members().await?.iter().map(|member| member.cores).sum();
@@ -52,7 +52,7 @@ impl Remote {
         Ok(SessionStateBuilder::new_from_existing(state)
             .with_config(config)
             .with_optimizer_rules(logical)
-            .with_physical_optimizer_rules(rules::physical(Purpose::Cluster))
+            .with_physical_optimizer_rules(optimizer::physical(PlanTarget::Cluster))
             .build())
     }
 
@@ -73,7 +73,7 @@ impl Remote {
         &self,
         plan: Arc<dyn ExecutionPlan>,
         notes: &Notes,
-        elsewhere: &Elsewhere,
+        elsewhere: &RemoteProgress,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match &self.cluster {
             Some(cluster) => crate::cluster::placed(plan, cluster, notes, elsewhere).await,
@@ -104,7 +104,7 @@ impl Remote {
         &self,
         plan: Arc<dyn ExecutionPlan>,
         _notes: &Notes,
-        _elsewhere: &Elsewhere,
+        _elsewhere: &RemoteProgress,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         Ok(plan)
     }

@@ -28,33 +28,40 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::answer::{Answer, AnswerKind, AnswerStream, Handle, Message, Running};
-use super::clock::{self, Clock};
-use super::engine::{Inner, done};
+use super::attempt::{Attempt, guarded, outgrown, pump, relabel, unless_outgrowing, watch_over};
+use super::builder::{Inner, done};
+use super::cancel::Cancellation;
 use super::params::Params;
+use super::planning_timeout::{self, PlanningTimer};
 use super::remote::Remote;
-use super::running::{Attempt, guarded, outgrown, pump, relabel, unless_outgrowing, watch_over};
 use super::settings::Settings;
-use super::stop::Stop;
 use super::watch::Watch;
+use crate::common::error::{Detail, ErrorCode};
+use crate::common::error::{Error, ErrorKind, Place, Result, TypeMismatch, nearest};
+use crate::common::notes::{FileNote, NoteTag};
+use crate::common::notes::{NoteKind, Notes};
+use crate::common::units::{format_bytes, format_counted};
 use crate::dataset::LayoutCache;
-use crate::dataset::location::Places;
+use crate::dataset::file_selection::FileSelection;
+use crate::dataset::listing::StorageContext;
 use crate::dataset::options::ReadOptions;
-use crate::dataset::schema::read_wider;
-use crate::dataset::seen::FileSelection;
-use crate::error::{Error, ErrorKind, Misfit, Place, Result, nearest};
-use crate::exec::progress::Elsewhere;
-use crate::formats::file::SourceFile;
-use crate::notes::{NoteKind, Notes};
-use crate::objects::Objects;
-use crate::plan;
-use crate::plan::bind::Source;
-use crate::plan::functions::calls::CALLS;
-use crate::plan::macros::Macros;
-use crate::plan::parse::{ExplainView, Parsed};
-use crate::plan::prepared::Prepared;
-use crate::plan::rules::Purpose;
-use crate::plan::rules::ties::Ties;
-use crate::units::{show_bytes, show_counted};
+use crate::dataset::schema_merge::read_wider;
+use crate::exec::progress::RemoteProgress;
+use crate::explain::stages;
+use crate::formats::source_file::SourceFile;
+use crate::functions::signatures::CALLS;
+use crate::functions::string::slice;
+use crate::functions::{self, operators};
+use crate::optimizer;
+use crate::optimizer::PlanTarget;
+use crate::optimizer::logical::tie_break::Ties;
+use crate::sql::binder::tables;
+use crate::sql::binder::tables::Source;
+use crate::sql::macros::Macros;
+use crate::sql::parser::{ExplainView, Parsed};
+use crate::sql::statement::prepare::Prepared;
+use crate::sql::{complexity_limits, error_span, macros, type_planner, unsupported};
+use crate::storage::object_store::Objects;
 
 /// Up to so many rows, shared among the tasks, one of them builds the table of a hash join for all.
 const SHARED_BUILD_ROWS_MAX: usize = 4_000_000;
@@ -88,7 +95,7 @@ pub(super) struct Shared {
     pub(super) prepared: Mutex<HashMap<String, Prepared>>,
     pub(super) layouts: LayoutCache,
     /// What did not fit, by location: guessed types stay wide once they had to be.
-    pub(super) misfits: Mutex<HashMap<String, Vec<Met>>>,
+    pub(super) misfits: Mutex<HashMap<String, Vec<ObservedMismatch>>>,
     /// How locations were read last where rows could be left out: what `rejects` is about.
     pub(super) rejecting: Mutex<HashMap<Vec<String>, ReadOptions>>,
     /// Where statements run.
@@ -198,12 +205,12 @@ impl Session {
     /// When the text is not SQL, or uses a clause that is not supported.
     pub fn parse(&self, sql: &str) -> Result<Vec<Statement>> {
         let started = std::time::Instant::now();
-        plan::size::check_len(sql, self.settings().planning_limit)?;
-        plan::parse::with_stack(|| {
-            let statements = plan::parse::parse(sql)?;
+        complexity_limits::check_len(sql, self.settings().planning_limit)?;
+        crate::sql::parser::with_stack(|| {
+            let statements = crate::sql::parser::parse(sql)?;
             for parsed in &statements {
-                plan::refuse::check(&parsed.statement)
-                    .map_err(|error| plan::place::placed(error, sql))?;
+                unsupported::check(&parsed.statement)
+                    .map_err(|error| error_span::placed(error, sql))?;
             }
             let text: Arc<str> = sql.into();
             let parsed_in = started.elapsed().div_f64(statements.len().max(1) as f64);
@@ -345,7 +352,7 @@ impl Session {
 
     /// The folders that statements are confined to.
     #[cfg(feature = "shell")]
-    pub(crate) fn roots(&self) -> &crate::roots::Roots {
+    pub(crate) fn roots(&self) -> &crate::storage::sandbox::Sandbox {
         &self.places().roots
     }
 
@@ -355,7 +362,7 @@ impl Session {
     }
 
     /// Where locations are looked up.
-    pub(super) fn places(&self) -> &Places {
+    pub(super) fn places(&self) -> &StorageContext {
         &self.shared.engine.options.places
     }
 
@@ -370,12 +377,12 @@ impl Session {
         cancel: Handle,
     ) -> Result<AnswerStream> {
         let text = Arc::clone(&statement.text);
-        let clock = Clock::after_parsing(
+        let clock = PlanningTimer::after_parsing(
             statement.parsed_in,
             self.settings().planning_limit,
             cancel.clone(),
         );
-        let stop = Stop::new(cancel, self.shared.engine.options.timeout);
+        let stop = Cancellation::new(cancel, self.shared.engine.options.timeout);
         let (session, bounds) = (self.clone(), (stop.clone(), clock.clone()));
         let work =
             async move { session.until_first_rows(statement, &params, &bounds.0, &bounds.1).await };
@@ -398,24 +405,25 @@ impl Session {
         let started = done(self.shared.engine.workers.wait(work)).await?;
         started
             .and_then(|started| started)
-            .map_err(|error| plan::place::placed(self.with_nearest_table(error), &text))
+            .map_err(|error| error_span::placed(self.with_nearest_table(error), &text))
     }
 
     /// A hint at the table or table function that may have been meant, or at the calls that a function has.
     fn with_nearest_table(&self, error: Error) -> Error {
-        let message = error.message().to_string();
-        if let Some(name) = message.strip_prefix("no table function named ") {
-            let all = plan::bind::TABLE_FUNCTIONS;
+        let Some(name) = error.subjects().next().map(str::to_string) else { return error };
+        let name = name.as_str();
+        if error.has_detail(&Detail::TableFunction) {
+            let all = tables::TABLE_FUNCTIONS;
             return match nearest(name, all) {
                 Some(nearest) => error.hint(format!("did you mean {nearest}?")),
                 None => error.hint(format!("there are {}", all.join(", "))),
             };
         }
-        if let Some(name) = message.strip_prefix("no function named ") {
+        if error.code() == ErrorCode::UndefinedFunction {
             let macros = self.shared.macros.lock();
             let mut same = macros.keys().filter(|(known, _)| known.eq_ignore_ascii_case(name));
             if let Some((_, count)) = same.next() {
-                let arguments = show_counted(*count as u64, "argument");
+                let arguments = format_counted(*count as u64, "argument");
                 return Error::sql(format!("`{name}` takes {arguments}"));
             }
             drop(macros);
@@ -430,7 +438,7 @@ impl Session {
             };
         }
         let names = self.table_names();
-        let missing = message.strip_prefix("no table or view named ");
+        let missing = (error.code() == ErrorCode::UndefinedTable).then_some(name);
         match missing.and_then(|name| nearest(name, names.iter().map(String::as_str))) {
             Some(nearest) => error.hint(format!("did you mean {nearest}?")),
             None => error,
@@ -446,20 +454,20 @@ impl Session {
         self,
         statement: Statement,
         params: &Params,
-        stop: &Stop,
-        clock: &Clock,
+        stop: &Cancellation,
+        clock: &PlanningTimer,
     ) -> Result<AnswerStream> {
         let started = std::time::Instant::now();
-        let mut widened: Vec<String> = Vec::new();
+        let mut widened: Vec<FileNote> = Vec::new();
         let mut misfit: Option<Error> = None;
-        let Settings { frugal: mut is_frugal, repeatable, .. } = self.settings();
-        let mut sorts_joins = is_frugal;
+        let Settings { frugal: mut uses_spill_plan, repeatable, .. } = self.settings();
+        let mut sorts_joins = uses_spill_plan;
         let mut change_count = 0;
         let seen = FileSelection::default();
         loop {
             let notes = Notes::default();
             for note in &widened {
-                notes.add(NoteKind::Widened, note.clone());
+                notes.add_file_note(note);
             }
             let clock = clock.clone();
             let remote = self.shared.remote.lock().clone();
@@ -469,7 +477,7 @@ impl Session {
                 seen: seen.clone(),
                 started,
                 sorts_joins,
-                is_frugal,
+                uses_spill_plan,
                 ties: if repeatable { Ties::All } else { Ties::OfFirstGroups },
                 clock,
                 remote,
@@ -488,15 +496,19 @@ impl Session {
                 continue;
             }
             // What does not fit into memory is tried in a way that spills; joins that are not at fault hash once more.
-            if error.is_short_of_memory() && !sorts_joins && !reads_stdin(&attempt.sources) {
-                sorts_joins = is_frugal || error.is_of_a_join();
-                is_frugal = true;
+            if error.code() == ErrorCode::OutOfMemory
+                && !sorts_joins
+                && !reads_stdin(&attempt.sources)
+            {
+                sorts_joins = uses_spill_plan || error.has_detail(&Detail::Join);
+                uses_spill_plan = true;
                 // A plan holds the tables of its joins, and tasks take a moment to notice that they are given up.
                 attempt.stop.handle.watch(None);
-                tokio::time::sleep(clock::GRACE).await;
+                tokio::time::sleep(planning_timeout::GRACE).await;
                 continue;
             }
-            if error.is_passing() && change_count < CHANGES_MAX && !reads_stdin(&attempt.sources) {
+            if error.is_transient() && change_count < CHANGES_MAX && !reads_stdin(&attempt.sources)
+            {
                 change_count += 1;
                 continue;
             }
@@ -515,30 +527,37 @@ impl Session {
     }
 
     /// Remembers the value that did not fit, so that the next attempt reads its column wider.
-    fn learn(&self, error: &Error, sources: &[Source]) -> Option<String> {
-        let misfit = error.as_misfit()?;
+    fn learn(&self, error: &Error, sources: &[Source]) -> Option<FileNote> {
+        let misfit = error.type_mismatch()?;
         let source = sources.iter().find(|source| source.id == misfit.dataset)?;
         if reads_stdin(std::slice::from_ref(source)) {
             return None;
         }
-        let met = Met {
+        let met = ObservedMismatch {
             column: misfit.column.to_lowercase(),
             text: misfit.text.clone(),
-            file: self.keep_misfit(error, source, misfit),
+            file: self.store_mismatch(error, source, misfit),
         };
         let mut known = self.shared.misfits.lock();
         known.entry(source_key(source)).or_default().push(met);
         let place = error.place().map_or_else(String::new, |place| format!(" at {place}"));
-        Some(format!("{}{place}", read_wider(&misfit.column, &misfit.text)))
+        let message = format!("{}{place}", read_wider(&misfit.column, &misfit.text));
+        let tag = NoteTag::TypeMismatch(misfit.column.to_lowercase());
+        Some(FileNote::tagged(NoteKind::Widened, tag, message))
     }
 
     /// Tells the cache, so that later processes need not try in vain either; gives the file.
-    fn keep_misfit(&self, error: &Error, source: &Source, misfit: &Misfit) -> Option<SourceFile> {
+    fn store_mismatch(
+        &self,
+        error: &Error,
+        source: &Source,
+        misfit: &TypeMismatch,
+    ) -> Option<SourceFile> {
         let Some(Place::File { path, .. }) = error.place() else { return None };
-        let file = if crate::objects::shown(path) != *path {
+        let file = if crate::storage::object_store::shown(path) != *path {
             // A file whose address is not to be kept anywhere.
             None
-        } else if crate::objects::is_url(path) {
+        } else if crate::storage::object_store::is_url(path) {
             self.places().objects.find(path).ok().flatten().map(SourceFile::object)
         } else {
             let local = |metadata| SourceFile::local(String::new(), path.into(), &metadata);
@@ -546,7 +565,7 @@ impl Session {
         };
         if let (Some(file), Some(cache)) = (&file, &self.shared.engine.options.cache) {
             let options = crate::dataset::options_key(&source.options);
-            cache.keep_misfit(file, &options, &misfit.column, &misfit.text);
+            cache.store_mismatch(file, &options, &misfit.column, &misfit.text);
         }
         file
     }
@@ -587,8 +606,9 @@ impl Session {
         };
         let (schema, context) = (Arc::clone(&planned.schema), self.shared.context.task_ctx());
         let placed = self.placed(physical, attempt).await?;
-        let may_begin_anew =
-            !attempt.is_frugal && !reads_stdin(&attempt.sources) && !placed.is::<DataSinkExec>();
+        let may_begin_anew = !attempt.uses_spill_plan
+            && !reads_stdin(&attempt.sources)
+            && !placed.is::<DataSinkExec>();
         let batches = execute_stream(placed, context)?.map(move |batch| {
             let batch = batch.map_err(Error::from)?;
             relabel(&batch, &schema)
@@ -640,7 +660,7 @@ impl Session {
         attempt: &Attempt,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         self.check_scan(&physical)?;
-        let elsewhere = Elsewhere::default();
+        let elsewhere = RemoteProgress::default();
         attempt.stop.handle.watch(Some(Running {
             plan: Arc::clone(&physical),
             notes: attempt.notes.clone(),
@@ -657,15 +677,15 @@ impl Session {
         let of_session = self.settings().max_scan_bytes;
         // A statement may ask for less, and not for more.
         let Some(max) = of_session.into_iter().chain(of_engine).min() else { return Ok(()) };
-        let graph = plan::stage::split(plan, false);
+        let graph = stages::split(plan, false);
         let scans = || graph.stages.iter().flat_map(|stage| &stage.scans);
         let len_bytes: u64 = scans().map(|scan| scan.len_bytes).sum();
         if len_bytes <= max {
             return Ok(());
         }
         let file_count: usize = scans().map(|scan| scan.file_count).sum();
-        let (len, max) = (show_bytes(len_bytes), show_bytes(max));
-        let files = show_counted(file_count as u64, "file");
+        let (len, max) = (format_bytes(len_bytes), format_bytes(max));
+        let files = format_counted(file_count as u64, "file");
         let message = format!("the statement would read {len} in {files}, and {max} is allowed");
         Err(Error::new(ErrorKind::Limit, message)
             .hint("filter on a partition key, or allow more: --max-scan-bytes 10GB"))
@@ -716,7 +736,7 @@ impl Session {
             .collect();
         // What only rewritten statements call.
         signatures.retain(|name, _| !name.starts_with("swath_"));
-        signatures.extend(plan::macros::signatures(&self.shared.macros.lock()));
+        signatures.extend(macros::signatures(&self.shared.macros.lock()));
         for (name, signature) in &mut signatures {
             let called = name.replacen("array_", "list_", 1);
             let is_it = |call: &&&str| call.split('(').next() == Some(&called);
@@ -801,8 +821,8 @@ impl Session {
     /// # Errors
     /// When the location cannot be read.
     pub fn register(&self, name: &str, location: &str) -> Result<()> {
-        let location = crate::units::show_literal(location);
-        let name = plan::literals::name(name);
+        let location = crate::common::units::quote_literal(location);
+        let name = crate::sql::ast::build::name(name);
         let sql = format!("CREATE OR REPLACE VIEW {name} AS SELECT * FROM {location}");
         self.query(&sql).map(drop)
     }
@@ -840,21 +860,20 @@ impl Session {
 
 /// An error about the type of a text, with what was said of columns that hold numbers or dates and are read as text.
 fn with_readings(error: Error, notes: &Notes) -> Error {
-    let is_about_texts = error.kind() == ErrorKind::Sql && error.message().contains("VARCHAR");
-    let notes = if is_about_texts { notes.list() } else { Vec::new() };
-    let readings = notes.into_iter().filter(|note| note.message.contains("read as text"));
-    readings.take(2).fold(error, |error, note| error.hint(note.message))
+    let has_string = error.kind() == ErrorKind::Sql && error.has_detail(&Detail::StringOperand);
+    let readings = if has_string { notes.tagged(&NoteTag::ReadAsString) } else { Vec::new() };
+    readings.into_iter().take(2).fold(error, |error, note| error.hint(note.message))
 }
 
 /// A value that did not fit the type of its column, and the file that had it.
 #[derive(Debug)]
-pub(super) struct Met {
+pub(super) struct ObservedMismatch {
     pub(super) column: String,
     pub(super) text: String,
     file: Option<SourceFile>,
 }
 
-impl Met {
+impl ObservedMismatch {
     /// Whether the file may still have it.
     pub(super) fn is_there(&self) -> bool {
         let Some((file, path)) = self.file.as_ref().and_then(|file| Some((file, file.path()?)))
@@ -869,14 +888,11 @@ impl Met {
 
 /// What fails because a column had to be read wider is told as the value that did not fit.
 fn first_cause(error: Error, misfit: Option<Error>) -> Error {
-    let is_of_types =
-        error.kind() == ErrorKind::Sql || error.message().contains("annot cast string");
+    let is_of_types = error.kind() == ErrorKind::Sql || error.has_detail(&Detail::StringOperand);
     match misfit {
         Some(misfit) if is_of_types => match misfit.place() {
             // Other formats leave out no rows.
-            Some(Place::File { path, .. })
-                if misfit.hints().iter().any(|hint| hint.contains("read_csv(")) =>
-            {
+            Some(Place::File { path, .. }) if misfit.has_detail(&Detail::RejectableRow) => {
                 let hint =
                     format!("to leave such rows out: read_csv('{path}', on_error => 'reject')");
                 misfit.hint(hint)
@@ -909,7 +925,7 @@ fn state(engine: &Inner) -> SessionState {
     options.sql_parser.default_null_ordering = "nulls_last".to_string();
     options.sql_parser.collect_spans = true;
     // What has a zone is an instant, also where none is named.
-    options.execution.time_zone = Some(plan::types::UTC.to_string());
+    options.execution.time_zone = Some(type_planner::UTC.to_string());
     // Files dealt by a partition key spare the exchange at any number of tasks.
     options.optimizer.subset_repartition_threshold = 1;
     // What a sort keeps back for merging what it spilled must leave it room to sort.
@@ -926,21 +942,21 @@ fn state(engine: &Inner) -> SessionState {
     options.execution.perfect_hash_join_small_build_threshold = 4_000_000;
     options.execution.perfect_hash_join_min_key_density = 0.04;
     options.explain.show_statistics = false;
-    let purpose = if engine.options.plain_plans { Purpose::Plain } else { Purpose::Here };
+    let purpose = if engine.options.plain_plans { PlanTarget::Plain } else { PlanTarget::Local };
     let mut builder = SessionStateBuilder::new()
         .with_config(config)
         .with_runtime_env(Arc::clone(&engine.environment))
         .with_default_features()
-        .with_type_planner(Arc::new(plan::types::TypeNames))
-        .with_analyzer_rules(plan::rules::analyzers())
-        .with_optimizer_rules(plan::rules::logical(purpose))
-        .with_physical_optimizer_rules(plan::rules::physical(purpose));
+        .with_type_planner(Arc::new(type_planner::SqlTypePlanner))
+        .with_analyzer_rules(optimizer::analyzers())
+        .with_optimizer_rules(optimizer::logical(purpose))
+        .with_physical_optimizer_rules(optimizer::physical(purpose));
     // Before those that take all slices for slices of lists.
     let planners = builder.expr_planners().get_or_insert_default();
-    planners.insert(0, Arc::new(plan::functions::texts::TextSlices));
-    planners.insert(0, Arc::new(plan::functions::by_type::Operators));
+    planners.insert(0, Arc::new(slice::StringSlicePlanner));
+    planners.insert(0, Arc::new(operators::OperatorPlanner));
     let mut context = SessionContext::new_with_state(builder.build());
-    plan::functions::register(&mut context);
+    functions::register(&mut context);
     context.state()
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use datafusion::common::config::{ConfigEntry, ConfigExtension, ExtensionOptions};
 use datafusion::error::{DataFusionError, Result};
 
-use crate::error::{Error, nearest};
+use crate::common::error::{Error, nearest};
 
 /// The settings whose names begin with `swath.`.
 #[derive(Debug, Clone)]
@@ -27,7 +27,7 @@ pub(super) struct Settings {
 
 impl Default for Settings {
     fn default() -> Self {
-        let planning_limit = super::clock::LIMIT_DEFAULT;
+        let planning_limit = super::planning_timeout::LIMIT_DEFAULT;
         Settings {
             reuse: false,
             column_cache: true,
@@ -86,12 +86,12 @@ impl ExtensionOptions for Settings {
                     _ => self.column_cache = is_on,
                 }
             }
-            ("planning_limit", text) => match crate::units::parse_duration(text) {
+            ("planning_limit", text) => match crate::common::units::parse_duration(text) {
                 Ok(limit) => self.planning_limit = limit,
                 Err(error) => return fail(error),
             },
             ("max_scan_bytes", "off" | "none") => self.max_scan_bytes = None,
-            ("max_scan_bytes", text) => match crate::units::parse_bytes(text) {
+            ("max_scan_bytes", text) => match crate::common::units::parse_bytes(text) {
                 Ok(len) => self.max_scan_bytes = Some(len as u64),
                 Err(error) => return fail(error),
             },

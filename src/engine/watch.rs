@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use super::answer::{Answer, Handle};
 use super::params::Params;
 use super::session::{Session, Statement};
-use crate::dataset::location;
-use crate::error::{ErrorKind, Result};
+use crate::common::error::{ErrorKind, Result};
+use crate::dataset::listing;
 
 /// How long a stop may go unnoticed.
 const PATIENCE: Duration = Duration::from_millis(50);
@@ -104,7 +104,7 @@ impl Watch {
         let mut hasher = DefaultHasher::new();
         for source in self.session.sources(&self.statement, &self.params)? {
             // That nothing is there is a state too.
-            let listing = location::list(&source.locations, self.session.places());
+            let listing = listing::list(&source.locations, self.session.places());
             for file in listing.iter().flat_map(|listing| &listing.files) {
                 (&file.name, file.state()).hash(&mut hasher);
             }

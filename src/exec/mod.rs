@@ -25,21 +25,19 @@ macro_rules! as_wrapped {
     };
 }
 
-pub(crate) mod all_of;
-pub(crate) mod disk_sort;
-pub(crate) mod fragment;
-pub(crate) mod group_top;
-pub(crate) mod groups;
-pub(crate) mod in_turn;
-pub(crate) mod late_columns;
-pub(crate) mod limits;
-pub(crate) mod once;
-pub(crate) mod padded;
+pub(crate) mod aggregate_cache;
+pub(crate) mod expr;
+pub(crate) mod external_sort;
+pub(crate) mod hash_aggregate;
+pub(crate) mod late_materialization;
+pub(crate) mod ordered_coalesce;
+pub(crate) mod partitioned_top_n;
 pub(crate) mod progress;
-pub(crate) mod shared;
+pub(crate) mod property_barrier;
+pub(crate) mod resources;
+pub(crate) mod shared_subplan;
 mod spill_files;
-pub(crate) mod stage;
-pub(crate) mod trial;
+pub(crate) mod stage_graph;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

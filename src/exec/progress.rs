@@ -8,8 +8,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::Serialize;
 
-use super::stage::Measured;
-use crate::units::{show_bytes, show_count, show_counted, show_seconds};
+use super::stage_graph::Measured;
+use crate::common::units::{format_bytes, format_counted, show_count, show_seconds};
 
 const BAR_LEN: usize = 24;
 
@@ -46,7 +46,7 @@ pub struct Progress {
 
 /// How far a statement has come that runs elsewhere; cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Elsewhere(Arc<Mutex<Told>>);
+pub(crate) struct RemoteProgress(Arc<Mutex<Told>>);
 
 /// What is known of it here.
 #[derive(Debug, Default)]
@@ -61,7 +61,7 @@ struct Told {
     measured: Vec<Measured>,
 }
 
-impl Elsewhere {
+impl RemoteProgress {
     /// Takes in what the stages of a job did.
     pub(crate) fn add_measured(&self, stages: Vec<Measured>) {
         self.0.lock().measured.extend(stages);
@@ -127,8 +127,8 @@ impl Progress {
                 show_count(total)
             ),
         };
-        let files = show_counted(self.file_count, "file");
-        format!("{files}, {}{partitions}", show_bytes(self.bytes_total))
+        let files = format_counted(self.file_count, "file");
+        format!("{files}, {}{partitions}", format_bytes(self.bytes_total))
     }
 
     /// The time that reading the rest will take if it goes on like this.
@@ -152,7 +152,7 @@ impl fmt::Display for Progress {
             write!(f, "{} left  ", show_seconds(Duration::from_secs(remaining.as_secs().max(1))))?;
         }
         if self.spilled_bytes > 0 {
-            write!(f, "{} on disk  ", show_bytes(self.spilled_bytes))?;
+            write!(f, "{} on disk  ", format_bytes(self.spilled_bytes))?;
         }
         write!(
             f,
@@ -163,8 +163,8 @@ impl fmt::Display for Progress {
             self.task_count
         )?;
         let rate = self.rows_read as f64 / self.seconds.max(1e-3);
-        write!(f, "  {} rows/s  {}", show_count(rate as u64), show_bytes(self.bytes_read))?;
-        write!(f, "  memory {}", show_bytes(self.memory_bytes))
+        write!(f, "  {} rows/s  {}", show_count(rate as u64), format_bytes(self.bytes_read))?;
+        write!(f, "  memory {}", format_bytes(self.memory_bytes))
     }
 }
 

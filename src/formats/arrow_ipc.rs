@@ -13,13 +13,13 @@ use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::ipc;
 use datafusion::arrow::ipc::reader::{FileDecoder, StreamReader, read_footer_length};
 
+use super::canonical_nan::one_nan;
 use super::compression::Compression;
 use super::csv::decode::strict_cast;
-use super::file::{OpenFile, SourceFile};
-use super::one_nan::one_nan;
-use super::{FileColumn, FileLayout, Format, Found, ReadRequest, Rows, Wanted};
-use crate::error::{Error, Place, Result};
-use crate::notes::Counts;
+use super::source_file::{OpenFile, SourceFile};
+use super::{FileColumn, FileLayout, Found, InputFormat, ReadRequest, Rows, Wanted};
+use crate::common::error::{Error, Place, Result};
+use crate::common::notes::Counts;
 
 type Batches = Box<dyn Iterator<Item = Result<RecordBatch, ArrowError>> + Send>;
 
@@ -38,7 +38,7 @@ pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Resul
         })
         .collect();
     Ok(FileLayout {
-        format: Format::Arrow,
+        format: InputFormat::Arrow,
         compression,
         columns,
         csv: None,

@@ -18,13 +18,14 @@ use serde_json::value::RawValue;
 
 use super::compression::Compression;
 use super::csv::decode::{ColumnBuilder, ColumnSpec, strict_cast};
-use super::csv::types::Evidence;
-use super::csv::value::Notation;
-use super::file::SourceFile;
-use super::{FileColumn, FileLayout, Format, Found, ReadRequest, Rows, Wanted, rows_of};
-use crate::error::{Error, Misfit, Place, Result};
-use crate::notes::{Counts, NoteKind};
-use crate::units::show_count;
+use super::source_file::SourceFile;
+use super::text::parse::Notation;
+use super::text::type_inference::Evidence;
+use super::{FileColumn, FileLayout, Found, InputFormat, ReadRequest, Rows, Wanted, rows_of};
+use crate::common::error::{Error, Place, Result, TypeMismatch};
+use crate::common::notes::FileNote;
+use crate::common::notes::{Counts, NoteKind};
+use crate::common::units::show_count;
 
 /// So many objects say what types there are; of those behind them only what is new is looked at.
 const SAMPLE_ROWS_MAX: usize = 2000;
@@ -88,7 +89,7 @@ pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Resul
         }
     }
     Ok(FileLayout {
-        format: Format::Json,
+        format: InputFormat::Json,
         compression,
         notes: std::mem::take(&mut sample.notes),
         columns: sample.columns(),
@@ -116,7 +117,7 @@ struct Sample {
     shapes: Vec<Shape>,
     /// The last object in which each key was.
     seen_in: Vec<usize>,
-    notes: Vec<(NoteKind, String)>,
+    notes: Vec<FileNote>,
 }
 
 /// What the values of one key look like.
@@ -165,7 +166,7 @@ impl Sample {
                 let note = format!(
                     "{name}:{line}: `{key}` comes twice in an object, the last value counts"
                 );
-                self.notes.push((NoteKind::Renamed, note));
+                self.notes.push(FileNote::new(NoteKind::Renamed, note));
             }
             self.shapes[idx].observe(value.get(), depth, NESTING_MAX);
         }
@@ -522,7 +523,7 @@ impl JsonReader {
     }
 
     fn misread(&self, spec: &ColumnSpec, text: &str, line: u64) -> Error {
-        let wanted = crate::sql_type::sql_type_name(&spec.data_type);
+        let wanted = crate::common::sql_type::sql_type_name(&spec.data_type);
         let error = Error::data(format!("cannot read `{}` as {wanted}: found {text:?}", spec.name))
             .at(Place::File { path: self.name.clone(), line: Some(line), column: None })
             .hint(format!(
@@ -532,7 +533,7 @@ impl JsonReader {
         if !spec.guessed {
             return error;
         }
-        error.misfit(Misfit {
+        error.misfit(TypeMismatch {
             dataset: self.request.dataset,
             column: spec.name.clone(),
             text: text.to_string(),

@@ -4,17 +4,15 @@
 //! is to produce it learns from a [`ReadRequest`], what it found out it tells in a [`FileLayout`].
 
 pub(crate) mod arrow_ipc;
-pub(crate) mod codes;
+pub(crate) mod canonical_nan;
 pub(crate) mod column_cache;
 pub(crate) mod compression;
 pub mod csv;
-pub(crate) mod encoding;
-pub(crate) mod file;
+pub(crate) mod file_source;
 pub(crate) mod json;
-pub(crate) mod one_nan;
 pub(crate) mod parquet;
-pub(crate) mod source;
-pub(crate) mod uuids;
+pub(crate) mod source_file;
+pub(crate) mod text;
 
 use std::fmt;
 use std::sync::Arc;
@@ -28,18 +26,19 @@ use serde::{Deserialize, Serialize};
 use self::compression::Compression;
 use self::csv::decode::ColumnSpec;
 use self::csv::dialect::CsvOptions;
-use self::csv::learned::Learner;
 use self::csv::reject::Rejects;
-use self::csv::types::Evidence;
 use self::csv::{CsvLayout, Depth, Piece};
-use self::file::SourceFile;
 use self::parquet::ParquetLayout;
-use crate::error::{Error, Place, Result};
-use crate::notes::{NoteKind, Notes};
+use crate::common::error::{Error, Place, Result};
+use crate::common::notes::FileNote;
+use crate::common::notes::Notes;
+use csv::zone_map::Learner;
+use source_file::SourceFile;
+use text::type_inference::Evidence;
 
 /// How the bytes of a file are to be understood.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Format {
+pub enum InputFormat {
     /// Delimited text.
     Csv,
     /// JSON objects, one after the other or in an array.
@@ -50,13 +49,13 @@ pub enum Format {
     Arrow,
 }
 
-impl fmt::Display for Format {
+impl fmt::Display for InputFormat {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Format::Csv => "CSV",
-            Format::Json => "JSON",
-            Format::Parquet => "Parquet",
-            Format::Arrow => "Arrow",
+            InputFormat::Csv => "CSV",
+            InputFormat::Json => "JSON",
+            InputFormat::Parquet => "Parquet",
+            InputFormat::Arrow => "Arrow",
         })
     }
 }
@@ -85,7 +84,7 @@ pub enum Found {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct FileLayout {
     /// The format.
-    pub format: Format,
+    pub format: InputFormat,
     /// How it is packed.
     pub compression: Compression,
     /// Its columns in file order.
@@ -96,7 +95,7 @@ pub struct FileLayout {
     #[serde(skip)]
     pub parquet: Option<ParquetLayout>,
     /// What was guessed.
-    pub notes: Vec<(NoteKind, String)>,
+    pub notes: Vec<FileNote>,
 }
 
 impl FileLayout {
@@ -174,7 +173,7 @@ fn rows_of(mut next_batch: impl FnMut() -> Result<Option<RecordBatch>> + Send + 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FormatOptions {
     /// The format, from `read_csv` and the like; else the content decides.
-    pub format: Option<Format>,
+    pub format: Option<InputFormat>,
     /// Options of CSV.
     pub csv: CsvOptions,
 }
@@ -190,7 +189,7 @@ pub(crate) fn inspect(
 ) -> Result<FileLayout> {
     // The end of such a file tells more than its head, and each has to be asked for.
     if says_parquet(&file.name)
-        && matches!(options.format, None | Some(Format::Parquet))
+        && matches!(options.format, None | Some(InputFormat::Parquet))
         && let Ok(layout) = parquet::inspect(file, Compression::None)
     {
         return Ok(layout);
@@ -212,18 +211,18 @@ pub(crate) fn inspect(
     let found = detect(&head, &file.name);
     if let Some(wanted) = options.format
         && wanted != found
-        && (matches!(found, Format::Parquet | Format::Arrow)
-            || matches!(wanted, Format::Parquet | Format::Arrow))
+        && (matches!(found, InputFormat::Parquet | InputFormat::Arrow)
+            || matches!(wanted, InputFormat::Parquet | InputFormat::Arrow))
     {
         return Err(Error::data(format!("this is no {wanted} file, it looks like {found}"))
             .at(Place::file(&file.name))
             .hint("leave the format to swath: FROM 'path'"));
     }
     match options.format.unwrap_or(found) {
-        Format::Csv => csv::inspect(file, compression, &options.csv, depth),
-        Format::Json => json::inspect(file, compression),
-        Format::Arrow => arrow_ipc::inspect(file, compression),
-        Format::Parquet => parquet::inspect(file, compression),
+        InputFormat::Csv => csv::inspect(file, compression, &options.csv, depth),
+        InputFormat::Json => json::inspect(file, compression),
+        InputFormat::Arrow => arrow_ipc::inspect(file, compression),
+        InputFormat::Parquet => parquet::inspect(file, compression),
     }
 }
 
@@ -275,19 +274,19 @@ fn says_json(name: &str) -> bool {
 }
 
 /// The format by content; the name only helps where text could be two things.
-fn detect(head: &[u8], name: &str) -> Format {
+fn detect(head: &[u8], name: &str) -> InputFormat {
     if head.starts_with(b"PAR1") || head.starts_with(b"PARE") || says_parquet(name) {
-        return Format::Parquet;
+        return InputFormat::Parquet;
     }
     if head.starts_with(b"ARROW1") || head.starts_with(&[0xff, 0xff, 0xff, 0xff]) {
-        return Format::Arrow;
+        return InputFormat::Arrow;
     }
     let text = head.strip_prefix(b"\xef\xbb\xbf").unwrap_or(head);
     let start = text.iter().position(|byte| !byte.is_ascii_whitespace()).unwrap_or(0);
     if json::looks_like_json(&text[start..]) || says_json(name) && start < text.len() {
-        return Format::Json;
+        return InputFormat::Json;
     }
-    Format::Csv
+    InputFormat::Csv
 }
 
 /// Opens a file, or a piece of it, for reading; Parquet goes through its own source instead.
@@ -302,11 +301,11 @@ pub(crate) fn open(
     request: &Arc<ReadRequest>,
 ) -> Result<Rows> {
     match (layout.format, &layout.csv) {
-        (Format::Csv, Some(csv)) => csv::open(file, layout, csv, piece, learner, request),
-        (Format::Json, _) => json::open(file, layout, request),
-        (Format::Arrow, _) => arrow_ipc::open(file, layout, request),
+        (InputFormat::Csv, Some(csv)) => csv::open(file, layout, csv, piece, learner, request),
+        (InputFormat::Json, _) => json::open(file, layout, request),
+        (InputFormat::Arrow, _) => arrow_ipc::open(file, layout, request),
         _ => Err(Error::new(
-            crate::error::ErrorKind::Internal,
+            crate::common::error::ErrorKind::Internal,
             format!("{} files are not read as rows", layout.format),
         )),
     }

@@ -29,12 +29,12 @@ use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 
-use super::disk::{self, Disk};
-use super::file::OutputFile;
-use super::folder::{FolderOptions, is_code, key_and_value};
-use crate::error::{Error, Result};
-use crate::gate::Gate;
-use crate::roots::without_links;
+use super::atomic_file::OutputFile;
+use super::fs_ops::{self, Disk};
+use super::partitioned_writer::{FolderOptions, is_code, key_and_value};
+use crate::common::commit_gate::CommitGate;
+use crate::common::error::{Error, Result};
+use crate::storage::sandbox::without_links;
 
 /// The folder of the journal.
 const JOURNAL: &str = ".swath";
@@ -60,7 +60,7 @@ pub(crate) enum IfExists {
 #[derive(Debug)]
 pub(crate) struct Commit {
     disk: Disk,
-    gate: Gate,
+    gate: CommitGate,
     target: PathBuf,
     if_exists: IfExists,
     batch: Option<String>,
@@ -84,7 +84,10 @@ impl Stage {
         loop {
             let path = folder.join(format!("{prefix}{}", new_id()));
             disk.create_dir(&path)?;
-            match disk.0.open(&path).and_then(|lock| Ok(disk::claim(&lock, &path)?.then_some(lock)))
+            match disk
+                .0
+                .open(&path)
+                .and_then(|lock| Ok(fs_ops::claim(&lock, &path)?.then_some(lock)))
             {
                 Ok(Some(lock)) => return Ok(Stage { disk: disk.clone(), path, lock }),
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -231,7 +234,7 @@ impl Commit {
                 // Another writer has made the folder meanwhile, changed it, or put a new one in its place.
                 io::ErrorKind::DirectoryNotEmpty
                 | io::ErrorKind::ResourceBusy
-                | io::ErrorKind::NotFound => failed.passing(),
+                | io::ErrorKind::NotFound => failed.transient(),
                 _ => failed,
             }
         })
@@ -395,7 +398,7 @@ struct Journal {
 
 impl Journal {
     /// Waits for the lock, unless the statement is stopped.
-    fn lock(target: &Path, disk: &Disk, gate: &Gate) -> io::Result<Self> {
+    fn lock(target: &Path, disk: &Disk, gate: &CommitGate) -> io::Result<Self> {
         const ASKED_EVERY: Duration = Duration::from_millis(2);
         let folder = target.join(JOURNAL);
         check_journal(&folder)?;
@@ -871,10 +874,10 @@ mod tests {
         let dir = tempfile::tempdir().expect("dir");
         let target = dir.path().join("t");
         write(&target, IfExists::Error, None, &OLD).expect("old");
-        disk::STEPS_LEFT.set(steps);
-        disk::DIES.set(dies);
+        fs_ops::STEPS_LEFT.set(steps);
+        fs_ops::DIES.set(dies);
         let written = write(&target, how, None, &NEW);
-        let left = disk::STEPS_LEFT.replace(usize::MAX);
+        let left = fs_ops::STEPS_LEFT.replace(usize::MAX);
         let mut found = read(&target);
         let what = format!("{how:?} after {steps} steps, {dies}: {written:?}");
         assert_eq!(found, set(if written.is_ok() { new } else { &OLD }), "{what}");

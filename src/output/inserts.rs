@@ -5,9 +5,9 @@ use std::io::{self, Write};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 
-use super::sink::RowWriter;
+use super::format::RowWriter;
 use super::value::{Values, is_number, names};
-use crate::units::show_literal;
+use crate::common::units::quote_literal;
 
 /// Where the rows go; whoever reads them may put another name.
 const TABLE: &str = "\"table\"";
@@ -39,7 +39,7 @@ impl<W: Write + Send> RowWriter for Inserts<W> {
                 Ok(match column.get(row)? {
                     None => "NULL".to_string(),
                     Some(text) if is_bare(idx, &text) => text.to_string(),
-                    Some(text) => show_literal(&text),
+                    Some(text) => quote_literal(&text),
                 })
             });
             let values = values.collect::<io::Result<Vec<_>>>()?.join(", ");

@@ -14,10 +14,10 @@ use datafusion::arrow::json::writer::{
     Writer, WriterBuilder,
 };
 
-use super::sink::RowWriter;
+use super::format::RowWriter;
 use super::value::{span_at, span_text};
-use crate::error::Error;
-use crate::units::unique_names;
+use crate::common::error::Error;
+use crate::common::units::unique_names;
 
 pub(super) struct Json<W: Write, F: JsonFormat>(Writer<W, F>);
 

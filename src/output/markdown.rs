@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 
-use super::sink::RowWriter;
+use super::format::RowWriter;
 use super::value::{Values, harmless, is_number, names};
 
 pub(super) struct Markdown<W> {

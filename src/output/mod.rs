@@ -2,28 +2,28 @@
 //!
 //! Invariant: every writer streams; only the table looks at all rows, and keeps those it shows.
 
+mod atomic_file;
 pub(crate) mod commit;
-mod delimited;
-mod disk;
-mod file;
-mod folder;
+mod csv;
+mod format;
+mod fs_ops;
 mod html;
 mod inserts;
 mod json;
-mod lines;
+mod line;
 mod markdown;
 mod parquet;
-mod sink;
+mod partitioned_writer;
 mod table;
 pub(crate) mod value;
 
-pub(crate) use self::file::OutputFile;
-pub(crate) use self::folder::{FolderOptions, FolderWriter, Written, is_code, key_and_value};
 #[cfg(feature = "shell")]
 pub(crate) use self::html::escape;
 pub(crate) use self::json::{JSON_WITHIN, OwnTexts, with_unique_names};
-pub(crate) use self::lines::text_lines;
-pub(crate) use self::sink::{Compression, FileOptions, Format, RowWriter};
 pub(crate) use self::table::{Table, TableOptions, UPRIGHT_LINES_MAX, fit};
 #[cfg(feature = "cluster")]
 pub(crate) use self::value::Values;
+pub(crate) use atomic_file::OutputFile;
+pub(crate) use format::{Compression, FileOptions, OutputFormat, RowWriter};
+pub(crate) use line::text_lines;
+pub(crate) use partitioned_writer::{FolderOptions, FolderWriter, Written, is_code, key_and_value};

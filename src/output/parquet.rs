@@ -30,8 +30,8 @@ use parquet::file::properties::WriterProperties;
 use parquet::file::reader::{ChunkReader, Length};
 use parquet::file::writer::SerializedFileWriter;
 
-use super::sink::RowWriter;
-use crate::error::Error;
+use super::format::RowWriter;
+use crate::common::error::Error;
 
 /// Writes rows as one Parquet file.
 pub(super) struct Parquet<W: Write + Send> {

@@ -14,9 +14,9 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-use super::sink::RowWriter;
+use super::format::RowWriter;
 use super::value::{Values, harmless, is_number};
-use crate::units::{show_count, show_counted};
+use crate::common::units::{format_counted, show_count};
 
 /// No column of texts is made narrower than this to fit, ...
 const COLUMN_WIDTH_MIN: usize = 10;
@@ -126,7 +126,7 @@ impl Table {
             .iter()
             .map(|field| Column {
                 name: printable(field.name()),
-                type_name: crate::sql_type::sql_type_name(field.data_type()).to_lowercase(),
+                type_name: crate::common::sql_type::sql_type_name(field.data_type()).to_lowercase(),
                 right: is_number(field.data_type()),
                 can_be_cut: !(field.data_type().is_primitive() || field.data_type().is_temporal()),
             })
@@ -239,14 +239,14 @@ impl Table {
     }
 
     fn footer(&self, layout: &[Option<(usize, usize)>]) -> String {
-        let mut text = show_counted(self.row_count as u64, "row");
+        let mut text = format_counted(self.row_count as u64, "row");
         let shown = self.head.len() + self.tail.len();
         if self.hidden_rows() > 0 {
             text.push_str(&format!(" ({} shown)", show_count(shown as u64)));
         }
         let column_count = layout.iter().flatten().count();
         if column_count < self.columns.len() {
-            let total = show_counted(self.columns.len() as u64, "column");
+            let total = format_counted(self.columns.len() as u64, "column");
             text.push_str(&format!(", {total} ({column_count} shown)"));
         }
         text
@@ -555,7 +555,9 @@ impl<W: Write + Send> RowWriter for TableWriter<W> {
             writeln!(self.out, "└{}┘", lines.join("┴"))?;
         }
         match self.widths {
-            Some(_) => writeln!(self.out, "{}", show_counted(self.table.row_count as u64, "row"))?,
+            Some(_) => {
+                writeln!(self.out, "{}", format_counted(self.table.row_count as u64, "row"))?
+            }
             None => write!(self.out, "{}", self.table)?,
         }
         self.out.flush()

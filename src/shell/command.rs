@@ -9,12 +9,12 @@ use rustyline::EditMode;
 
 use super::highlight::Palette;
 use super::{LAST, Output, Shell, script};
+use crate::common::error::{Error, Result, nearest};
+use crate::common::units::quote_literal;
 use crate::console::chart::{Chart, Picture, Request};
-use crate::console::{Pipe, Screen, about, show_rows, show_text, watch};
-use crate::error::{Error, Result, nearest};
-use crate::objects::is_url;
-use crate::output::Format;
-use crate::units::show_literal;
+use crate::console::{Pipe, Screen, inspect_queries, show_rows, show_text, watch};
+use crate::output::OutputFormat;
+use crate::storage::object_store::is_url;
 
 /// How often a watched statement looks after its files.
 const WATCH_EVERY: Duration = Duration::from_secs(2);
@@ -57,7 +57,7 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 ".files",
                 "'PATH'",
                 "lists the files, their sizes and formats",
-                |shell, path| shell.about(path, about::FILES, ".files 'data/sales'"),
+                |shell, path| shell.about(path, inspect_queries::FILES, ".files 'data/sales'"),
             ),
             command(".partitions", "'PATH'", "lists the partitions", |shell, path| {
                 shell.about(path, "SELECT * FROM partitions({})", ".partitions 'data/sales'")
@@ -67,11 +67,13 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 "'PATH'",
                 "shows how files are written, and the call that reads them so",
                 |shell, path| {
-                    shell.upright(|shell| shell.about(path, about::SNIFF, ".sniff 'data.csv'"))
+                    shell.upright(|shell| {
+                        shell.about(path, inspect_queries::SNIFF, ".sniff 'data.csv'")
+                    })
                 },
             ),
             command(".check", "'PATH'", "lists all that is wrong with files", |shell, path| {
-                shell.about(path, about::CHECK, ".check 'data/sales'")
+                shell.about(path, inspect_queries::CHECK, ".check 'data/sales'")
             }),
             command(".tables", "", "lists tables and views", |shell, _| shell.tables()),
             command(
@@ -331,14 +333,14 @@ impl Shell<'_> {
         let is_path = !argument.contains(['\'', '"', '('])
             && (argument.contains(['/', '.', '*', '~'])
                 || Path::new(argument).exists() && !is_table());
-        let argument = if is_path { show_literal(argument) } else { argument.to_string() };
+        let argument = if is_path { quote_literal(argument) } else { argument.to_string() };
         Ok(self.run_sql(&sql.replace("{}", &argument)).then_some(Outcome::Stay))
     }
 
     /// Runs work that shows one value a line, if nothing else was asked for.
     pub(super) fn upright<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
         let before = self.settings.format;
-        self.settings.format = before.or(Some(Format::Line));
+        self.settings.format = before.or(Some(OutputFormat::Line));
         let result = work(self);
         self.settings.format = before;
         result
@@ -365,13 +367,13 @@ impl Shell<'_> {
             return STAY;
         };
         let cores: u32 = members.iter().map(|member| member.cores).sum();
-        let of = crate::units::show_counted(members.len() as u64, "executor");
+        let of = crate::common::units::format_counted(members.len() as u64, "executor");
         println!(
             "statements run on {of} with {}",
-            crate::units::show_counted(cores.into(), "core")
+            crate::common::units::format_counted(cores.into(), "core")
         );
         for member in members {
-            let cores = crate::units::show_counted(member.cores.into(), "core");
+            let cores = crate::common::units::format_counted(member.cores.into(), "core");
             println!("  {}  {cores}", member.address());
         }
         STAY
@@ -391,7 +393,7 @@ impl Shell<'_> {
 
     fn schema(&mut self, name: &str) -> Done {
         if !name.is_empty() {
-            return self.about(name, about::SCHEMA, ".schema 'data/sales'");
+            return self.about(name, inspect_queries::SCHEMA, ".schema 'data/sales'");
         }
         let names = self.table_names();
         if names.is_empty() {
@@ -401,7 +403,7 @@ impl Shell<'_> {
         for name in names {
             println!("{name}");
             let quoted = name.replace('"', "\"\"");
-            done = self.about(&format!("\"{quoted}\""), about::SCHEMA, "");
+            done = self.about(&format!("\"{quoted}\""), inspect_queries::SCHEMA, "");
         }
         done
     }
@@ -409,10 +411,10 @@ impl Shell<'_> {
     /// Shows one value a line, or tables again.
     fn expanded(&mut self) -> Done {
         self.settings.format = match self.settings.format {
-            Some(Format::Line) => None,
-            _ => Some(Format::Line),
+            Some(OutputFormat::Line) => None,
+            _ => Some(OutputFormat::Line),
         };
-        println!("mode is {}", self.settings.format.unwrap_or(Format::Table).name());
+        println!("mode is {}", self.settings.format.unwrap_or(OutputFormat::Table).name());
         STAY
     }
 
@@ -430,7 +432,7 @@ impl Shell<'_> {
         let kept = self.kept.borrow();
         let (schema, batches) = kept.rows()?;
         let table = self.settings.table.whole();
-        let format = self.settings.format.unwrap_or(Format::Table);
+        let format = self.settings.format.unwrap_or(OutputFormat::Table);
         show_rows(schema, batches, format, &table, self.screen())?;
         STAY
     }
@@ -483,13 +485,13 @@ impl Shell<'_> {
 
     fn mode(&mut self, name: &str) -> Done {
         if name.is_empty() {
-            let names: Vec<_> = Format::ALL.iter().map(|(name, _)| *name).collect();
-            let mode = self.settings.format.unwrap_or(Format::Table).name();
+            let names: Vec<_> = OutputFormat::ALL.iter().map(|(name, _)| *name).collect();
+            let mode = self.settings.format.unwrap_or(OutputFormat::Table).name();
             println!("mode is {mode}, of {}", names.join(", "));
             return STAY;
         }
-        let format = Format::parse(name)?;
-        self.settings.format = (format != Format::Table).then_some(format);
+        let format = OutputFormat::parse(name)?;
+        self.settings.format = (format != OutputFormat::Table).then_some(format);
         STAY
     }
 
@@ -510,7 +512,7 @@ impl Shell<'_> {
         // `.watch 5` and `.watch 500ms SELECT ...`, as psql has it.
         let (first, rest) = words.split_once(char::is_whitespace).unwrap_or((words, ""));
         let seconds = first.parse::<u64>().ok().map(Duration::from_secs);
-        let every = seconds.or_else(|| crate::units::parse_duration(first).ok());
+        let every = seconds.or_else(|| crate::common::units::parse_duration(first).ok());
         let sql = if every.is_some() { rest.trim() } else { words };
         let sql = if sql.is_empty() { &self.last_sql } else { sql };
         if sql.is_empty() {
@@ -552,9 +554,9 @@ impl Shell<'_> {
         let shown = path.display();
         let text = std::fs::read_to_string(path).map_err(|error| {
             let error = Error::usage(format!("cannot read {shown}: {error}"));
-            crate::dataset::location::with_nearest(error, &shown.to_string())
+            crate::dataset::listing::with_nearest(error, &shown.to_string())
         })?;
-        let text = text.trim_start_matches(crate::units::BOM);
+        let text = text.trim_start_matches(crate::common::units::BOM);
         if self.depth == DEPTH_MAX {
             return Err(Error::usage(format!("{shown} reads itself")));
         }
@@ -586,7 +588,7 @@ impl Shell<'_> {
                 Error::usage("a file and a table are wanted").hint(".import sales.csv sales")
             );
         }
-        let source = show_literal(&self.path(path).to_string_lossy());
+        let source = quote_literal(&self.path(path).to_string_lossy());
         let name = unquoted(table);
         let is_there =
             self.session.table_names().iter().any(|known| known.eq_ignore_ascii_case(&name));
@@ -604,7 +606,7 @@ impl Shell<'_> {
             None => format!("SHOW {words}"),
             Some((name, value)) => {
                 let value = value.trim().trim_start_matches('=').trim().trim_matches('\'');
-                format!("SET {} = {}", name.trim_end_matches('='), show_literal(value))
+                format!("SET {} = {}", name.trim_end_matches('='), quote_literal(value))
             }
         };
         Ok(self.run_sql(&sql).then_some(Outcome::Stay))
@@ -638,7 +640,7 @@ impl Shell<'_> {
             return Ok(Output::Terminal);
         }
         if !tells_format(&path) && self.settings.format.is_none() {
-            Format::of_path(&path)?;
+            OutputFormat::of_path(&path)?;
         }
         // Before a long query is run for it.
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
@@ -690,12 +692,13 @@ fn unquoted(text: &str) -> String {
 /// Whether the name of a file says what is written into it; `.txt` takes any text.
 pub(super) fn tells_format(path: &Path) -> bool {
     Picture::of_path(path).is_some()
-        || Format::of_path(path).is_ok_and(|format| format != Format::Table)
+        || OutputFormat::of_path(path).is_ok_and(|format| format != OutputFormat::Table)
 }
 
 /// Whether nothing can stand behind an answer in a file.
 pub(super) fn holds_one(path: &Path) -> bool {
-    Picture::of_path(path).is_some() || Format::of_path(path).is_ok_and(Format::fills_file)
+    Picture::of_path(path).is_some()
+        || OutputFormat::of_path(path).is_ok_and(OutputFormat::fills_file)
 }
 
 fn switch(name: &str, word: &str, is_on: &mut bool) -> Done {

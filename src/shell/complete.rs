@@ -23,14 +23,15 @@ use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 use rustyline::completion::Pair;
 
 use super::command;
-use super::pieces::{Kind, Piece, pieces};
+use super::lexer::{Kind, Piece, pieces};
+use crate::common::units::quote_literal;
 use crate::dataset::options::OPTIONS;
-use crate::engine::{Session, copy};
-use crate::objects::{self, Objects};
-use crate::output::{Compression, Format};
-use crate::plan::bind::TABLE_FUNCTIONS;
-use crate::plan::parse::{Following, following, is_plain_name};
-use crate::units::show_literal;
+use crate::engine::Session;
+use crate::engine::statements::copy;
+use crate::output::{Compression, OutputFormat};
+use crate::sql::binder::tables::TABLE_FUNCTIONS;
+use crate::sql::parser::{Following, following, is_plain_name};
+use crate::storage::object_store::{self, Objects};
 
 /// What was looked up is looked up again after this time.
 const FRESH: Duration = Duration::from_secs(10);
@@ -328,7 +329,7 @@ impl Completion {
             ".explain" | ".watch" => return None,
             ".set" => return Some((at, self.settings(word))),
             ".help" => &command::names(),
-            ".mode" => &Format::ALL.map(|(name, _)| name),
+            ".mode" => &OutputFormat::ALL.map(|(name, _)| name),
             ".timer" | ".pager" => &["on", "off"],
             ".keys" => &["emacs", "vi"],
             ".colors" => &["dark", "light", "off"],
@@ -469,7 +470,9 @@ impl Completion {
             let literals: Vec<String> = values
                 .into_iter()
                 .map(
-                    |value| if value.parse::<f64>().is_ok() { value } else { show_literal(&value) },
+                    |value| {
+                        if value.parse::<f64>().is_ok() { value } else { quote_literal(&value) }
+                    },
                 )
                 .collect();
             if !literals.is_empty() {
@@ -548,7 +551,7 @@ impl Completion {
     /// The values of a partition key in what a statement reads that begin with a word.
     fn partition_values(&self, sources: &[Source], key: &str, word: &str) -> Vec<String> {
         let key = key.replace('"', "\"\"");
-        let word = show_literal(&word.to_lowercase());
+        let word = quote_literal(&word.to_lowercase());
         let of_source = |location: &String| {
             let sql = format!(
                 "SELECT DISTINCT \"{key}\" FROM partitions({location}) \
@@ -635,7 +638,7 @@ fn words_of_copy(head: &[Piece], text: &str) -> Option<Vec<&'static str>> {
     let is_copy = shown(head.first()?) == "copy" && head[target].kind == Kind::Text;
     match shown(head.last().filter(|_| is_copy)?).as_str() {
         "(" | "," => Some(copy::OPTIONS.to_vec()),
-        "format" => Some(Format::ALL.map(|(name, _)| name).to_vec()),
+        "format" => Some(OutputFormat::ALL.map(|(name, _)| name).to_vec()),
         "compression" => Some(Compression::NAMES.to_vec()),
         _ => None,
     }
@@ -779,7 +782,7 @@ fn paths(typed: &str, home: Option<&Path>, objects: &Objects, close: &str) -> Ve
 
 /// The names in a folder, and which of them are folders.
 fn entries(folder: &str, home: Option<&Path>, objects: &Objects) -> Vec<(String, bool)> {
-    if objects::is_url(folder) {
+    if object_store::is_url(folder) {
         let found = objects.look_into(folder).unwrap_or_default();
         let folders = found.folders.into_iter().map(|name| (name, true));
         return folders.chain(found.objects.into_iter().map(|name| (name, false))).collect();
@@ -854,7 +857,7 @@ fn is_like(text: &str, lower: &str) -> bool {
 mod tests {
     use super::*;
     use crate::engine::Engine;
-    use crate::objects::in_memory;
+    use crate::storage::object_store::in_memory;
 
     /// What is offered at `|`.
     fn offered(line: &str) -> Vec<String> {

@@ -6,8 +6,8 @@ use std::time::Duration;
 use terminal_colorsaurus::{QueryOptions, ThemeMode, theme_mode};
 
 use super::command::is_command;
-use super::pieces::{Kind, pieces};
-use crate::error::{Error, Result};
+use super::lexer::{Kind, pieces};
+use crate::common::error::{Error, Result};
 
 /// Longer texts are shown as they are: each key would be felt.
 const TEXT_LEN_MAX_BYTES: usize = 64 * 1024;

@@ -13,7 +13,7 @@ use unicode_width::UnicodeWidthStr;
 use super::command::{is_command, of_word};
 use super::complete::Completion;
 use super::highlight::Palette;
-use super::pieces::{Kind, is_whole, pieces};
+use super::lexer::{Kind, is_whole, pieces};
 use crate::console::Screen;
 
 /// Tells rustyline whether more lines must follow, what Tab offers, and the colours.

@@ -9,7 +9,7 @@ mod complete;
 mod highlight;
 mod history;
 mod input;
-mod pieces;
+mod lexer;
 mod script;
 
 use std::cell::RefCell;
@@ -26,14 +26,15 @@ use self::complete::Completion;
 use self::highlight::Palette;
 use self::history::FuzzyHistory;
 use self::input::Statements;
-use self::pieces::Ending;
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::notes::Note;
 use crate::console::{
-    Destination, Failure, Interrupt, Job, Kept, Pipe, Screen, Settings, is_dumb, terminal_width,
+    Destination, Failure, Interrupt, Job, LastResult, Pipe, Screen, Settings, is_dumb,
+    terminal_width,
 };
 use crate::engine::{Engine, Session};
-use crate::error::{Error, ErrorKind, Result};
-use crate::notes::Note;
-use crate::output::{Format, TableOptions};
+use crate::output::{OutputFormat, TableOptions};
+use lexer::Ending;
 
 const HISTORY_LEN_MAX: usize = 10_000;
 /// Lines of a screen that are not the rows': names, the count, a summary, the prompt.
@@ -190,7 +191,7 @@ struct Shell<'a> {
     palette: Option<Palette>,
     edit_mode: EditMode,
     /// The rows of the last result.
-    kept: RefCell<Kept>,
+    kept: RefCell<LastResult>,
     /// The notes of the last statement.
     notes: Vec<Note>,
     /// The last text of SQL.
@@ -225,7 +226,7 @@ impl Output {
     }
 
     /// What has no room for a second answer: a file of some kinds, or what reads one.
-    fn holds_one(&self, format: Option<Format>) -> Option<String> {
+    fn holds_one(&self, format: Option<OutputFormat>) -> Option<String> {
         match self {
             Output::Answers(path) => command::holds_one(path).then(|| path.display().to_string()),
             Output::Pipe(_) => {
@@ -276,7 +277,7 @@ impl<'a> Shell<'a> {
             let done = self.command(line);
             return self.shown(done);
         }
-        if let Some((sql, ending)) = pieces::ended(line) {
+        if let Some((sql, ending)) = lexer::ended(line) {
             return match ending {
                 Ending::Edit => {
                     self.last_sql = sql.trim_end().to_string();
@@ -287,7 +288,7 @@ impl<'a> Shell<'a> {
                 Ending::Upright => self.upright(|shell| shell.run_item(sql)),
             };
         }
-        let (sql, done) = match pieces::piped(line) {
+        let (sql, done) = match lexer::piped(line) {
             Some((_, "")) => {
                 let done = self.pipe_last("");
                 return self.shown(done);

@@ -1,7 +1,7 @@
 //! Scripts: texts of statements and dot-commands, one after the other.
 
 use super::command::is_command;
-use super::pieces::{ends_by_word, is_whole};
+use super::lexer::{ends_by_word, is_whole};
 
 /// The statements and dot-commands of a text, with the line that each begins in, counted from 1.
 pub(super) fn items(text: &str) -> Vec<(usize, &str)> {

@@ -77,13 +77,15 @@ mod signatures {
         let _: (Session, &Session) = (engine.session(), engine.default_session());
         let _: [Answer; 3] =
             [engine.query(sql)?, engine.query_with(sql, params)?, engine.query_async(sql).await?];
-        let _: [AnswerStream; 2] = [engine.query_stream(sql)?, engine.query_stream_async(sql).await?];
+        let _: [AnswerStream; 2] =
+            [engine.query_stream(sql)?, engine.query_stream_async(sql).await?];
         Ok(())
     }
 
     async fn session(session: &Session, sql: &str, params: &Params, handle: &Handle) -> Result<()> {
         let statement: Statement = session.parse(sql)?.remove(0);
-        let _: [bool; 3] = [statement.is_summary(), statement.gives_count(), statement.gives_rows()];
+        let _: [bool; 3] =
+            [statement.is_summary(), statement.gives_count(), statement.gives_rows()];
         let _: String = statement.to_string();
         let _: [Answer; 3] = [
             session.query(sql)?,
@@ -106,7 +108,11 @@ mod signatures {
         session.check_target(Path::new("file"))
     }
 
-    fn registration(session: &Session, table: Arc<dyn TableProvider>, udf: ScalarUDF) -> Result<()> {
+    fn registration(
+        session: &Session,
+        table: Arc<dyn TableProvider>,
+        udf: ScalarUDF,
+    ) -> Result<()> {
         session.register("name", "location")?;
         session.register_batches("name", Vec::<RecordBatch>::new())?;
         session.register_udf(udf);
@@ -174,8 +180,23 @@ mod signatures {
     fn notes(notes: &Notes) {
         use NoteKind::*;
         let kinds = [
-            Widened, MissingColumn, Padded, NullWord, Rejected, Duplicate, Layout, Dialect,
-            Encoding, DateOrder, Renamed, Skipped, Rounded, Verified, RanHere, NotWritten, Lost,
+            Widened,
+            MissingColumn,
+            Padded,
+            NullWord,
+            Rejected,
+            Duplicate,
+            Layout,
+            Dialect,
+            Encoding,
+            DateOrder,
+            Renamed,
+            Skipped,
+            Rounded,
+            Verified,
+            RanHere,
+            NotWritten,
+            Lost,
             NotKept,
         ];
         let _: (&str, bool, bool) =
@@ -185,7 +206,8 @@ mod signatures {
         notes.tally(Lost, "", 1, String::new);
         notes.absorb(&Notes::default());
         notes.records().into_iter().for_each(|(record, count)| notes.take_over(record, count));
-        let _: (bool, Vec<Note>, serde_json::Value) = (notes.is_empty(), notes.list(), notes.to_json());
+        let _: (bool, Vec<Note>, serde_json::Value) =
+            (notes.is_empty(), notes.list(), notes.to_json());
         let counts = notes.counts();
         let _: [u64; 2] = [counts.distinct_files_read(), counts.distinct_partitions_read()];
         let _: [&std::sync::atomic::AtomicU64; 9] = [
@@ -211,14 +233,21 @@ mod signatures {
         let _: [u64; 4] = [p.rows_read, p.bytes_read, p.bytes_total, p.file_count];
         let _: [u64; 4] = [p.partition_count, p.partition_total, p.memory_bytes, p.spilled_bytes];
         let graph: StageGraph = handle.stages()?;
-        let _: (usize, f64, u64) = (graph.task_count(), graph.run?.seconds, graph.run?.memory_bytes);
+        let _: (usize, f64, u64) =
+            (graph.task_count(), graph.run?.seconds, graph.run?.memory_bytes);
         let stage = graph.stages.first()?;
         let _: (usize, usize, &Vec<usize>, &Vec<Vec<String>>) =
             (stage.id, stage.task_count, &stage.inputs, &stage.pipelines);
         let _ = (&stage.exchange, stage.row_estimate?, stage.len_estimate_bytes?);
         let scan = stage.scans.first()?;
-        let _: (&String, &String, usize, usize, u64, &Vec<String>) =
-            (&scan.format, &scan.location, scan.file_count, scan.file_total, scan.len_bytes, &scan.columns);
+        let _: (&String, &String, usize, usize, u64, &Vec<String>) = (
+            &scan.format,
+            &scan.location,
+            scan.file_count,
+            scan.file_total,
+            scan.len_bytes,
+            &scan.columns,
+        );
         let m = stage.measured.as_ref()?;
         let _: (usize, f64, Option<f64>) = (m.task_done_count, m.work_seconds, m.skew);
         let _: [u64; 4] = [m.row_count, m.read_bytes, m.reused_file_count, m.spilled_bytes];
@@ -235,8 +264,13 @@ mod signatures {
         let key = Key::read(Path::new("file"))?;
         let _: bool = key.is_set();
         let started = |running: Running| drop::<String>(running.address.to_string());
-        let options =
-            SchedulerOptions { listen, advertise: None, jobs_dir: None, allowed_dirs: Vec::new(), key };
+        let options = SchedulerOptions {
+            listen,
+            advertise: None,
+            jobs_dir: None,
+            allowed_dirs: Vec::new(),
+            key,
+        };
         cluster::run_scheduler(options, started, std::future::pending()).await?;
         let options = ExecutorOptions {
             scheduler: String::new(),

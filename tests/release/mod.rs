@@ -15,10 +15,13 @@ const FIXTURES: &str = "testdata/release/8141e1e";
 fn fixtures() -> tempfile::TempDir {
     fn copy(from: &Path, to: &Path) {
         std::fs::create_dir_all(to).expect("a directory");
-        for entry in std::fs::read_dir(from).expect("fixtures").map(|entry| entry.expect("a file")) {
+        for entry in std::fs::read_dir(from).expect("fixtures").map(|entry| entry.expect("a file"))
+        {
             match entry.path().is_dir() {
                 true => copy(&entry.path(), &to.join(entry.file_name())),
-                false => drop(std::fs::copy(entry.path(), to.join(entry.file_name())).expect("copied")),
+                false => {
+                    _ = std::fs::copy(entry.path(), to.join(entry.file_name())).expect("copied")
+                }
             }
         }
     }

@@ -37,7 +37,10 @@ fn a_dataset_opens_and_remembers_its_batches() {
 fn a_dataset_accepts_writes_into_its_partitions() {
     let dir = fixtures();
     write(dir.path(), "2024, 'Zürich', 5.00", "APPEND");
-    stdout(dir.path(), &["INSERT INTO 'sales' (year, region, amount) VALUES (2023, 'north', 3.00)"]);
+    stdout(
+        dir.path(),
+        &["INSERT INTO 'sales' (year, region, amount) VALUES (2023, 'north', 3.00)"],
+    );
     write(dir.path(), "2024, 'south', 7.00", "REPLACE_PARTITIONS");
     assert_eq!(
         rows(dir.path()),
@@ -55,7 +58,9 @@ impl Server {
     fn start(dir: &Path, args: &[&str]) -> (Server, String) {
         let mut server = Server(command(dir, args).stdout(Stdio::piped()).spawn().expect("starts"));
         let mut line = String::new();
-        BufReader::new(server.0.stdout.take().expect("a pipe")).read_line(&mut line).expect("a line");
+        BufReader::new(server.0.stdout.take().expect("a pipe"))
+            .read_line(&mut line)
+            .expect("a line");
         let address = line.split_whitespace().nth(1).expect("an address");
         (server, address.trim_start_matches("df://").to_string())
     }

@@ -1,15 +1,15 @@
 //! The scanner's own files, with as much around them as they need.
 #![allow(dead_code)]
 
-#[path = "../../../src/formats/csv/records.rs"]
-pub mod records;
-#[path = "../../../src/formats/csv/scan/mod.rs"]
-pub mod scan;
+#[path = "../../../src/formats/csv/tokenizer.rs"]
+pub mod tokenizer;
+#[path = "../../../src/formats/csv/simd/mod.rs"]
+pub mod simd;
 
 /// Where these files look for each other.
 pub mod formats {
     pub mod csv {
-        pub use crate::records;
+        pub use crate::tokenizer;
     }
 }
 
@@ -43,8 +43,8 @@ pub mod dialect {
 #[cfg(test)]
 mod tests {
     use crate::dialect::Dialect;
-    use crate::records::Tokenizer;
-    use crate::scan::{Scanner, Structure};
+    use crate::tokenizer::Tokenizer;
+    use crate::simd::{Scanner, Structure};
 
     #[test]
     fn records_end_where_the_tokenizer_says() {

@@ -6,7 +6,7 @@
 //!
 //! Invariant: what is not drawn (NULL, bars beyond the last, columns) is counted in the caption.
 
-mod picture;
+mod image;
 mod terminal;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
@@ -14,10 +14,10 @@ use datafusion::arrow::compute::{cast, concat_batches};
 use datafusion::arrow::datatypes::{DataType, Float64Type, SchemaRef, TimeUnit};
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 
-pub(crate) use self::picture::Picture;
-use crate::error::{Error, Result};
+use crate::common::error::{Error, Result};
+use crate::common::units::{format_counted, show_count};
 use crate::output::OutputFile;
-use crate::units::{show_count, show_counted};
+pub(crate) use image::Picture;
 
 /// More bars are no picture.
 const BARS_MAX: usize = 40;
@@ -156,7 +156,7 @@ impl Chart {
     /// # Errors
     /// When it cannot be drawn or written.
     pub(crate) fn write(&self, picture: Picture, file: OutputFile) -> Result<()> {
-        file.publish_bytes(&picture::draw(self, picture)?)
+        file.publish_bytes(&image::draw(self, picture)?)
     }
 
     /// Lines of text for a terminal.
@@ -290,7 +290,8 @@ impl Plan {
             all.filter_map(|(label, value)| Some((label, value?))).collect();
         say_nulls(rows.num_rows() - bars.len(), left_out);
         if bars.len() > BARS_MAX {
-            left_out.push(format!("{} more", show_counted((bars.len() - BARS_MAX) as u64, "bar")));
+            left_out
+                .push(format!("{} more", format_counted((bars.len() - BARS_MAX) as u64, "bar")));
             bars.truncate(BARS_MAX);
         }
         if bars.is_empty() {
@@ -330,7 +331,7 @@ impl Plan {
 
 fn say_nulls(count: usize, left_out: &mut Vec<String>) {
     if count > 0 {
-        left_out.push(format!("{} without a value", show_counted(count as u64, "point")));
+        left_out.push(format!("{} without a value", format_counted(count as u64, "point")));
     }
 }
 

@@ -12,12 +12,12 @@ use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::arrow::error::ArrowError;
 
-use super::records::Field;
-use super::scan::fields::{ColumnFields, Lanes, STRIDE, Span};
-use super::scan::numbers;
-use super::scan::texts::TextBuilder;
-use super::value::{self, DateOrder, Notation};
-use crate::units::NULL_WORDS;
+use super::simd::fields::{ColumnFields, Lanes, STRIDE, Span};
+use super::simd::numbers;
+use super::simd::strings::TextBuilder;
+use super::tokenizer::Field;
+use crate::common::units::NULL_WORDS;
+use crate::formats::text::parse::{self, DateOrder, Notation};
 
 /// How one column of a dataset is read from text.
 #[derive(Debug, Clone, PartialEq)]
@@ -221,17 +221,17 @@ impl ColumnBuilder {
             }
             Values::Decimal(builder, precision, scale) => {
                 let Some(limit) = 10_i128.checked_pow(u32::from(*precision)) else { return 0 };
-                let shape = value::DecimalShape { limit, scale: scale.unsigned_abs().into() };
+                let shape = parse::DecimalShape { limit, scale: scale.unsigned_abs().into() };
                 append_all(
                     builder,
                     rest.map_while(|at| {
-                        value::decimal_within(bytes, at.start, at.end, decimal, guessed, shape)
+                        parse::decimal_within(bytes, at.start, at.end, decimal, guessed, shape)
                     }),
                 )
             }
             Values::Date(builder) if self.spec.order != DateOrder::Given => append_all(
                 builder,
-                rest.map_while(|at| value::parse_date(&bytes[at], self.spec.order)),
+                rest.map_while(|at| parse::parse_date(&bytes[at], self.spec.order)),
             ),
             _ => {
                 rest.take_while(|at| !at.is_empty() && self.push_value(&bytes[at.clone()])).count()
@@ -280,7 +280,7 @@ impl ColumnBuilder {
         let Some(text) = bare.as_deref() else { return false };
         match &mut self.values {
             Values::Text(builder) => return builder.append(text),
-            Values::Integer(builder) => match value::parse_integer(trim_blanks(text), guessed) {
+            Values::Integer(builder) => match parse::parse_integer(trim_blanks(text), guessed) {
                 Some(number) if fits(number, &self.spec.data_type) => {
                     builder.append_value(number);
                 }
@@ -288,7 +288,7 @@ impl ColumnBuilder {
             },
             Values::Double(builder) => {
                 let Some((number, rounded)) =
-                    value::parse_double(trim_blanks(text), decimal, guessed)
+                    parse::parse_double(trim_blanks(text), decimal, guessed)
                 else {
                     return false;
                 };
@@ -307,12 +307,12 @@ impl ColumnBuilder {
             }
             Values::Decimal(builder, precision, scale) => {
                 let text = trim_blanks(text);
-                match value::parse_decimal(text, *precision, *scale, decimal, guessed) {
+                match parse::parse_decimal(text, *precision, *scale, decimal, guessed) {
                     Some(number) => builder.append_value(number),
                     None => return false,
                 }
             }
-            Values::Boolean(builder) => match value::parse_boolean(trim_blanks(text), guessed) {
+            Values::Boolean(builder) => match parse::parse_boolean(trim_blanks(text), guessed) {
                 Some(flag) => builder.append_value(flag),
                 None => return false,
             },
@@ -340,7 +340,7 @@ impl ColumnBuilder {
                     None => return false,
                 }
             }
-            Values::Time(builder) => match value::parse_time(trim_blanks(text)) {
+            Values::Time(builder) => match parse::parse_time(trim_blanks(text)) {
                 Some(nanos) => builder.append_value(nanos),
                 None => return false,
             },

@@ -5,8 +5,8 @@ use encoding_rs::Encoding;
 use serde::{Deserialize, Serialize};
 
 use super::reject::OnError;
-use super::value::Notation;
-use crate::error::{Error, Result};
+use crate::common::error::{Error, Result};
+use crate::formats::text::parse::Notation;
 
 /// The writing of one CSV file, found by sniffing or given by the user.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

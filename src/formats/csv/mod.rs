@@ -9,18 +9,16 @@
 
 pub mod decode;
 pub mod dialect;
-pub mod learned;
-pub(super) mod prefilter;
-#[cfg(any(test, fuzzing))]
-pub mod probe;
+pub(super) mod filter_pushdown;
 pub mod reader;
-mod records;
 pub mod reject;
-mod scan;
+pub(crate) mod simd;
 pub mod sniff;
 pub mod split;
-pub mod types;
-pub mod value;
+#[cfg(any(test, fuzzing))]
+pub mod test_support;
+mod tokenizer;
+pub mod zone_map;
 
 use std::io::Read;
 use std::sync::Arc;
@@ -28,13 +26,13 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use self::dialect::{CsvOptions, Dialect};
-use self::learned::Learner;
 use self::split::Splits;
 use super::compression::Compression;
-use super::encoding::Utf8Reader;
-use super::file::SourceFile;
-use super::{FileColumn, FileLayout, Format, Found, ReadRequest, Rows, rows_of};
-use crate::error::{Error, Place, Result};
+use super::source_file::SourceFile;
+use super::text::encoding::Utf8Reader;
+use super::{FileColumn, FileLayout, Found, InputFormat, ReadRequest, Rows, rows_of};
+use crate::common::error::{Error, Place, Result};
+use zone_map::Learner;
 
 /// Bytes of one sample.
 const SAMPLE_LEN_BYTES: usize = 64 * 1024;
@@ -115,7 +113,7 @@ pub fn inspect(
         .map(|(name, evidence)| FileColumn { name, found: Found::Sniffed(evidence) })
         .collect();
     Ok(FileLayout {
-        format: Format::Csv,
+        format: InputFormat::Csv,
         compression,
         columns,
         csv: Some(CsvLayout {

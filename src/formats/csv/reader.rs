@@ -25,15 +25,16 @@ use datafusion::arrow::error::ArrowError;
 
 use super::decode::{ColumnBuilder, Misread};
 use super::dialect::{Dialect, Ragged};
-use super::learned::{Learner, RangeWalk};
-use super::prefilter::{self, Prefilter};
-use super::records::{FIELDS_MAX, Field, Malformed, Tokenizer};
+use super::filter_pushdown::{self, Prefilter};
 use super::reject::{OnError, Reject};
-use super::scan::fields::ColumnFields;
-use super::scan::{Scanner, Structure};
-use crate::error::{Error, ErrorKind, Misfit, Place, Result};
+use super::simd::fields::ColumnFields;
+use super::simd::{Scanner, Structure};
+use super::tokenizer::{FIELDS_MAX, Field, Malformed, Tokenizer};
+use super::zone_map::{Learner, RangeWalk};
+use crate::common::error::{Detail, ErrorCode};
+use crate::common::error::{Error, ErrorKind, Place, Result, TypeMismatch};
+use crate::common::notes::{Counts, NoteKind};
 use crate::formats::{ReadRequest, Wanted};
-use crate::notes::{Counts, NoteKind};
 
 const BUFFER_LEN_BYTES: usize = 256 * 1024;
 /// The longest record that is read; more is most likely a quote that was never closed.
@@ -171,12 +172,12 @@ impl CsvReader {
 
     /// Reads each record by itself.
     #[cfg(any(test, fuzzing))]
-    pub(super) fn forget_scanner(&mut self) {
+    pub(crate) fn forget_scanner(&mut self) {
         self.scanner = None;
     }
 
     /// None behind the last row.
-    pub(super) fn next_batch(&mut self) -> Result<Option<RecordBatch>> {
+    pub(crate) fn next_batch(&mut self) -> Result<Option<RecordBatch>> {
         let mut row_count = 0;
         let (first_row_number, start) = (self.row_number, self.offset());
         if let Some(ranges) = &mut self.ranges {
@@ -304,7 +305,7 @@ impl CsvReader {
         for (&column_idx, array) in prefilter.columns().iter().zip(arrays) {
             let Column::Field { done, .. } = &mut self.columns[column_idx] else { continue };
             done.push(match &passing {
-                Some(passing) => prefilter::keep(&array, passing).map_err(internal)?,
+                Some(passing) => filter_pushdown::keep(&array, passing).map_err(internal)?,
                 None => array,
             });
         }
@@ -559,7 +560,7 @@ impl CsvReader {
     ) -> Result<()> {
         let Column::Field { builder, .. } = &self.columns[column_idx] else { return Ok(()) };
         let spec = builder.spec();
-        let expected = crate::sql_type::sql_type_name(&spec.data_type);
+        let expected = crate::common::sql_type::sql_type_name(&spec.data_type);
         if self.input.on_error == OnError::Null {
             let subject = format!("`{}` is no {expected}: read as NULL", spec.name);
             self.request.notes.tally(NoteKind::Rejected, &subject, 1, || {
@@ -661,7 +662,7 @@ impl CsvReader {
         let at = self.fields.get(width).map_or(0, |field| field.start);
         let error = Error::data(format!(
             "row has {}, the header has {width}",
-            crate::units::show_counted(found as u64, "field")
+            crate::common::units::format_counted(found as u64, "field")
         ))
         .at(self.place(self.position, at));
         let name = &self.input.name;
@@ -714,7 +715,7 @@ impl CsvReader {
         for (column_idx, column) in self.columns.iter_mut().enumerate() {
             let Column::Field { builder, .. } = column else { continue };
             let name = builder.spec().name.clone();
-            let type_name = crate::sql_type::sql_type_name(&builder.spec().data_type);
+            let type_name = crate::common::sql_type::sql_type_name(&builder.spec().data_type);
             let has_note = builder.null_words_seen.is_some() || builder.rounded_count > 0;
             if let (true, Some(ranges)) = (has_note, &mut self.ranges) {
                 ranges.forget(column_idx);
@@ -835,7 +836,7 @@ impl CsvReader {
                 .hint(format!("name the encoding: read_csv('{file}', encoding => 'windows-1252')"))
                 .hint("if the rest is UTF-8, leave such rows out: on_error => 'reject'");
         }
-        let wanted = crate::sql_type::sql_type_name(&spec.data_type);
+        let wanted = crate::common::sql_type::sql_type_name(&spec.data_type);
         let hint = if spec.data_type.is_temporal() && !spec.guessed {
             format!("to say how it is written: read_csv('{file}', dateformat => '%d/%m/%Y')")
         } else {
@@ -843,10 +844,12 @@ impl CsvReader {
         };
         let error =
             Error::data(format!("cannot read `{name}` as {wanted}: found {:?}", shorten(text)))
+                .with_code(ErrorCode::InvalidTextRepresentation)
+                .with_detail(Detail::RejectableRow)
                 .at(place)
                 .hint(hint);
         if spec.guessed {
-            error.misfit(Misfit {
+            error.misfit(TypeMismatch {
                 dataset: self.request.dataset,
                 column: name.clone(),
                 text: text.to_string(),
@@ -876,8 +879,8 @@ impl CsvReader {
 }
 
 /// The error of a record that does not end, without its place.
-pub(super) fn too_long(name: &str, len_max_bytes: usize) -> Error {
-    let len_max = crate::units::show_bytes(len_max_bytes as u64);
+pub(crate) fn too_long(name: &str, len_max_bytes: usize) -> Error {
+    let len_max = crate::common::units::format_bytes(len_max_bytes as u64);
     Error::new(ErrorKind::Limit, format!("a record is longer than {len_max}")).hint(format!(
         "is a quote missing? if quotes are plain text here: read_csv('{name}', quote => ''); \
          for longer records: read_csv('{name}', max_line_size => 1000000000)"
@@ -885,10 +888,10 @@ pub(super) fn too_long(name: &str, len_max_bytes: usize) -> Error {
 }
 
 /// The error of [`Malformed::TooWide`], without its place.
-pub(super) fn too_wide(file_name: &str) -> Error {
+pub(crate) fn too_wide(file_name: &str) -> Error {
     Error::data(format!(
         "a record has more than {} fields",
-        crate::units::show_count(FIELDS_MAX as u64)
+        crate::common::units::show_count(FIELDS_MAX as u64)
     ))
     .hint(format!("if something else parts them: read_csv('{file_name}', delim => ';')"))
 }
@@ -947,8 +950,8 @@ fn internal(error: ArrowError) -> Error {
 
 #[cfg(test)]
 mod tests {
-    use super::super::probe::{How, read};
     use super::*;
+    use crate::formats::csv::test_support::{How, read};
 
     /// Texts in which odd pieces become more frequent, with an end and a mode.
     fn for_random_texts(mut check: impl FnMut(&str, u64, How)) {

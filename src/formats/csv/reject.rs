@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, ErrorKind, Place, Result};
+use crate::common::error::{Error, ErrorKind, Place, Result};
 
 /// What to do with a value that does not fit its type, and with a row of the wrong length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -93,7 +93,7 @@ impl Rejects {
         match self.row_count_max {
             Some(max) if before + count > max => Err(Error::new(
                 ErrorKind::Data,
-                format!("more than {} rejected", crate::units::show_counted(max, "row")),
+                format!("more than {} rejected", crate::common::units::format_counted(max, "row")),
             )
             .hint("raise max_rejects, or see them all: FROM rejects('path')")),
             _ => Ok(()),

@@ -12,13 +12,15 @@ use datafusion::arrow::datatypes::DataType;
 
 use super::dialect::{CsvOptions, Dialect};
 use super::reader::too_wide;
-use super::records::{Field, Malformed, Tokenizer};
-use super::types::Evidence;
-use super::value::{DateOrder, Notation};
-use crate::error::{Error, Place, Result};
-use crate::formats::encoding::{self, Detected};
-use crate::notes::NoteKind;
-use crate::units;
+use super::tokenizer::{Field, Malformed, Tokenizer};
+use crate::common::error::{Error, Place, Result};
+use crate::common::notes::FileNote;
+use crate::common::notes::NoteKind;
+use crate::common::notes::NoteTag;
+use crate::common::units;
+use crate::formats::text::encoding::{self, Detected};
+use crate::formats::text::parse::{DateOrder, Notation};
+use crate::formats::text::type_inference::Evidence;
 
 /// The last is what Hive writes.
 const DELIMITERS: [u8; 6] = [b',', b'\t', b';', b'|', b'^', 1];
@@ -30,9 +32,6 @@ const PREAMBLE_RECORDS_MAX: usize = 50;
 const TITLED_RECORDS_MAX: usize = 10;
 /// Survey questions serve as names; longer text is prose.
 const NAME_LEN_MAX_BYTES: usize = 1000;
-
-/// How a note ends that is wrong once it is known what commas are.
-const OF_COMMAS: &str = "`,` would fit too";
 
 /// What a sample of one file says.
 #[derive(Debug, Clone)]
@@ -48,7 +47,7 @@ pub struct Sniffed {
     /// Where the first data record begins, in decoded bytes (a byte order mark counts).
     pub data_start: u64,
     /// What was guessed.
-    pub notes: Vec<(NoteKind, String)>,
+    pub notes: Vec<FileNote>,
 }
 
 /// Finds the encoding of the head of a file.
@@ -74,7 +73,10 @@ pub fn sniff(
     let mut notes = Vec::new();
     if encoding.guessed {
         let name = encoding.encoding.name();
-        notes.push((NoteKind::Encoding, format!("{file_name}: read as {name}, a guess")));
+        notes.push(FileNote::new(
+            NoteKind::Encoding,
+            format!("{file_name}: read as {name}, a guess"),
+        ));
     }
     let body =
         &text[if encoding.encoding == encoding_rs::UTF_8 { encoding.mark_len_bytes } else { 0 }..];
@@ -144,7 +146,7 @@ pub fn sniff(
         && names_nothing(given)
         && evidence.iter().all(|column| column.decide().data_type == DataType::Utf8View)
     {
-        notes.push((
+        notes.push(FileNote::new(
             NoteKind::Dialect,
             format!(
                 "{file_name}: `{}` is taken for the header and left out; if it is a row: header => false",
@@ -156,7 +158,7 @@ pub fn sniff(
         let is_split_by_commas = dialect.delimiter == Some(b',');
         keep_commas(data, &names, &mut evidence, is_split_by_commas, file_name, &mut notes);
     } else if options.notation.decimal == b',' {
-        notes.retain(|(_, note)| !note.ends_with(OF_COMMAS));
+        notes.retain(|note| note.tag != Some(NoteTag::OtherDelimiter(Some(b','))));
     }
     if options.notation == Notation::default() && dialect.delimiter == Some(b';') {
         report_points(data, &names, &evidence, file_name, &mut notes);
@@ -385,14 +387,16 @@ fn keep_commas(
     evidence: &mut [Evidence],
     is_split_by_commas: bool,
     file_name: &str,
-    notes: &mut Vec<(NoteKind, String)>,
+    notes: &mut Vec<FileNote>,
 ) {
     let european = Notation { decimal: b',', thousands: Some(b'.'), ..Notation::default() };
     let american = Notation { thousands: Some(b','), ..Notation::default() };
     let values = |idx: usize| values_of(records, idx);
     let is_number = |value: &str, notation: &Notation| {
         let plain = notation.ungrouped(value.as_bytes());
-        plain.is_some_and(|plain| super::value::number_shape(&plain, notation.decimal).is_some())
+        plain.is_some_and(|plain| {
+            crate::formats::text::parse::number_shape(&plain, notation.decimal).is_some()
+        })
     };
     let are_numbers = |idx, notation| values(idx).all(|value| is_number(value, notation));
     let has_commas = |idx: &usize| {
@@ -413,7 +417,7 @@ fn keep_commas(
         }
     }
     // What commas are is known now.
-    notes.retain(|(_, note)| !note.ends_with(OF_COMMAS));
+    notes.retain(|note| note.tag != Some(NoteTag::OtherDelimiter(Some(b','))));
     let call = |options: &str| format!("read_csv('{file_name}', {options})");
     // Points are named only where they part thousands: elsewhere they may be decimal ones, or part an address.
     let has_points = columns.iter().any(|idx| values(*idx).any(|value| value.contains('.')));
@@ -425,8 +429,9 @@ fn keep_commas(
         (false, true) => ("commas between thousands", groups),
         _ => ("commas", format!("{groups} if 1,234 is more than 1000, else {decimal}")),
     };
-    notes.push((
+    notes.push(FileNote::tagged(
         NoteKind::Dialect,
+        NoteTag::ReadAsString,
         format!(
             "{file_name}: `{}` has {what} and is read as text; for numbers: {cure}",
             names[*first]
@@ -441,7 +446,7 @@ fn report_points(
     names: &[String],
     evidence: &[Evidence],
     file_name: &str,
-    notes: &mut Vec<(NoteKind, String)>,
+    notes: &mut Vec<FileNote>,
 ) {
     let is_grouped = |value: &str| {
         let (whole, rest) = value.split_once('.').unwrap_or((value, ""));
@@ -459,7 +464,7 @@ fn report_points(
                 "{file_name}: `{name}` has three digits behind each point, and {first} is a fraction; if points part \
                  thousands: read_csv('{file_name}', decimal => ',', thousands => '.')"
             );
-            notes.push((NoteKind::Dialect, note));
+            notes.push(FileNote::new(NoteKind::Dialect, note));
         }
     }
 }
@@ -469,7 +474,7 @@ fn report_prose(
     records: &[Record],
     evidence: &[Evidence],
     file_name: &str,
-    notes: &mut Vec<(NoteKind, String)>,
+    notes: &mut Vec<FileNote>,
 ) {
     let is_prose =
         |record: &Record| matches!(&record.values[..], [_, second] if second.starts_with(' '));
@@ -478,7 +483,7 @@ fn report_prose(
             "{file_name}: `{}` is cut at its comma; if each line is one value: delim => '\\t', header => false",
             records[0].values.join(",")
         );
-        notes.push((NoteKind::Dialect, note));
+        notes.push(FileNote::new(NoteKind::Dialect, note));
     }
 }
 
@@ -488,7 +493,7 @@ fn report_offsets(
     names: &[String],
     evidence: &[Evidence],
     file_name: &str,
-    notes: &mut Vec<(NoteKind, String)>,
+    notes: &mut Vec<FileNote>,
 ) {
     let is_zoned = |evidence: &Evidence| {
         matches!(evidence.decide().data_type, DataType::Timestamp(_, Some(_)))
@@ -502,7 +507,7 @@ fn report_offsets(
         if let Some(offset) = offset.into_iter().next() {
             let note =
                 format!("{file_name}: `{name}` has the offset {offset}: its times are UTC here");
-            notes.push((NoteKind::Dialect, note));
+            notes.push(FileNote::new(NoteKind::Dialect, note));
         }
     }
 }
@@ -513,7 +518,7 @@ fn report_header_again(
     data: &[Record],
     names: &[String],
     file_name: &str,
-    notes: &mut Vec<(NoteKind, String)>,
+    notes: &mut Vec<FileNote>,
 ) {
     let is_again = |record: &&Record| {
         let pairs = record.values.iter().zip(&header.values);
@@ -524,13 +529,13 @@ fn report_header_again(
     if let Some(again) = data.iter().find(is_again) {
         let (name, value) = (&names[0], &header.values[0]);
         let condition = match again.values[0] == *value {
-            true => format!("<> {}", units::show_literal(value)),
-            false => format!("NOT LIKE {}", units::show_literal(&format!("%{value}"))),
+            true => format!("<> {}", units::quote_literal(value)),
+            false => format!("NOT LIKE {}", units::quote_literal(&format!("%{value}"))),
         };
         let note = format!(
             "{file_name}: the header comes again and is a row there; WHERE \"{name}\" {condition} leaves it out"
         );
-        notes.push((NoteKind::Dialect, note));
+        notes.push(FileNote::new(NoteKind::Dialect, note));
     }
 }
 
@@ -540,7 +545,7 @@ fn report_short_years(
     names: &[String],
     evidence: &[Evidence],
     file_name: &str,
-    notes: &mut Vec<(NoteKind, String)>,
+    notes: &mut Vec<FileNote>,
 ) {
     const DATES: [&str; 7] =
         ["%m/%d/%y", "%d/%m/%y", "%d.%m.%y", "%m-%d-%y", "%d-%m-%y", "%y-%m-%d", "%d-%b-%y"];
@@ -568,8 +573,9 @@ fn report_short_years(
         let has_times = formats.iter().any(|format| format.contains(' '));
         let option = if has_times { "timestampformat" } else { "dateformat" };
         if !formats.is_empty() {
-            notes.push((
+            notes.push(FileNote::tagged(
                 NoteKind::DateOrder,
+                NoteTag::ReadAsString,
                 format!(
                     "{file_name}: `{name}` has years of two digits and is read as text; for dates \
                      from 1969 to 2068: {option} => {}",
@@ -595,7 +601,7 @@ fn sniff_dialect(
     body: &[u8],
     cut: bool,
     options: &CsvOptions,
-    notes: &mut Vec<(NoteKind, String)>,
+    notes: &mut Vec<FileNote>,
     file_name: &str,
 ) -> Dialect {
     let newline = sniff_newline(body);
@@ -616,7 +622,10 @@ fn sniff_dialect(
     };
     let start = skip_lines(body, base.skip_lines, newline);
     if options.delimiter.is_none() && is_log(&body[start..]) {
-        notes.push((NoteKind::Dialect, format!("{file_name}: lines of a log, read as one column")));
+        notes.push(FileNote::new(
+            NoteKind::Dialect,
+            format!("{file_name}: lines of a log, read as one column"),
+        ));
         return Dialect { delimiter: None, quote: options.quote.flatten(), ..base };
     }
     let mut best: Option<(f64, Score, Dialect)> = None;
@@ -664,16 +673,19 @@ fn sniff_dialect(
     let Some((_, score, mut dialect)) = best else { return base };
     if dialect.blank_after_delimiter && options.delimiter.is_none() {
         let delimiter = show_byte(dialect.delimiter);
-        notes.push((
+        notes.push(FileNote::new(
             NoteKind::Dialect,
             format!("{file_name}: blanks behind {delimiter} are read as part of the delimiter"),
         ));
     }
     if dialect.quote == Some(b'\'') && options.quote.is_none() {
-        notes.push((NoteKind::Dialect, format!("{file_name}: apostrophes are read as quotes")));
+        notes.push(FileNote::new(
+            NoteKind::Dialect,
+            format!("{file_name}: apostrophes are read as quotes"),
+        ));
     }
     if dialect.comment.is_some() && options.comment.is_none() {
-        notes.push((
+        notes.push(FileNote::new(
             NoteKind::Dialect,
             format!(
                 "{file_name}: all lines that begin with # are left out; to keep them: comment => ''"
@@ -681,8 +693,9 @@ fn sniff_dialect(
         ));
     }
     if let Some((_, other)) = rival {
-        notes.push((
+        notes.push(FileNote::tagged(
             NoteKind::Dialect,
+            NoteTag::OtherDelimiter(other.delimiter),
             format!(
                 "{file_name}: delimiter read as {}, {} would fit too",
                 show_byte(dialect.delimiter),
@@ -703,11 +716,11 @@ fn sniff_dialect(
         let end = preamble.last().map_or(0, |record| record.end);
         let title_lines = memchr::memchr_iter(newline, &body[start..start + end]).count();
         dialect.skip_lines += title_lines;
-        notes.push((
+        notes.push(FileNote::new(
             NoteKind::Dialect,
             format!(
                 "{file_name}: {} before the header skipped",
-                units::show_counted(title_lines as u64, "line")
+                units::format_counted(title_lines as u64, "line")
             ),
         ));
     }
@@ -854,7 +867,7 @@ fn single_column(
     dialect: &mut Dialect,
     body: &[u8],
     cut: bool,
-    notes: &mut Vec<(NoteKind, String)>,
+    notes: &mut Vec<FileNote>,
     file_name: &str,
 ) {
     *dialect =
@@ -863,7 +876,7 @@ fn single_column(
     let splits = records.iter().filter(|record| record.values.len() > 1).count();
     if splits > 0 {
         dialect.delimiter = None;
-        notes.push((
+        notes.push(FileNote::new(
             NoteKind::Dialect,
             format!(
                 "{file_name}: read as one column; a comma splits {splits} of {} sampled lines",
@@ -1157,7 +1170,8 @@ fn is_no_name(text: &str) -> bool {
     let text = text.trim_start_matches(['[', ' ']);
     let first = text.split(' ').next().unwrap_or_default();
     let begins_with_date = text.get(..10).is_some_and(|date| {
-        text.len() > 10 && super::value::parse_date(date.as_bytes(), DateOrder::Iso).is_some()
+        text.len() > 10
+            && crate::formats::text::parse::parse_date(date.as_bytes(), DateOrder::Iso).is_some()
     });
     // `12,50`
     let is_number = text.contains(',')
@@ -1174,7 +1188,7 @@ fn unique_names(
     names: Vec<String>,
     header: bool,
     file_name: &str,
-    notes: &mut Vec<(NoteKind, String)>,
+    notes: &mut Vec<FileNote>,
 ) -> Vec<String> {
     let wanted = names.iter().enumerate().map(|(idx, name)| match name.is_empty() {
         true => format!("column{}", idx + 1),
@@ -1184,7 +1198,8 @@ fn unique_names(
     let renamed = names.iter().zip(&unique).enumerate();
     let renamed = renamed.filter(|(_, (name, candidate))| header && candidate != name);
     let (nameless, doubled): (Vec<_>, Vec<_>) = renamed.partition(|(_, (name, _))| name.is_empty());
-    let mut note = |text: String| notes.push((NoteKind::Renamed, format!("{file_name}: {text}")));
+    let mut note =
+        |text: String| notes.push(FileNote::new(NoteKind::Renamed, format!("{file_name}: {text}")));
     match &nameless[..] {
         [] => {}
         [(idx, (_, candidate))] => {

@@ -17,8 +17,8 @@ use std::sync::{Arc, OnceLock};
 use serde::{Deserialize, Serialize};
 
 use super::dialect::Dialect;
-use crate::error::Result;
-use crate::formats::file::{OpenFile, SourceFile};
+use crate::common::error::Result;
+use crate::formats::source_file::{OpenFile, SourceFile};
 
 /// The first block is shorter: most walks end in it.
 const FIRST_LEN_BYTES: usize = 1 << 16;
@@ -45,7 +45,7 @@ pub struct Splits {
     file: Arc<SourceFile>,
     dialect: Dialect,
     cuts: Cuts,
-    pub(super) look_back_len_bytes: u64,
+    pub(crate) look_back_len_bytes: u64,
     transitions: Vec<OnceLock<Result<Transition>>>,
 }
 
@@ -317,8 +317,8 @@ impl Walk {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::formats::csv::probe::{check_cuts, written};
-    use crate::formats::csv::records::Tokenizer;
+    use crate::formats::csv::test_support::{check_cuts, written};
+    use crate::formats::csv::tokenizer::Tokenizer;
 
     fn record_starts(text: &[u8], from: usize) -> Vec<u64> {
         let tokenizer = Tokenizer::new(&Dialect::default());

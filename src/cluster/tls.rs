@@ -1,0 +1,197 @@
+//! The key of a cluster: whoever shows it may connect, and all that is said is encrypted.
+//!
+//! It is a certificate that has signed itself, with its private key, in one file that every process has. Each side of a
+//! connection shows it and trusts no other (mutual TLS), whatever the hosts are called.
+
+use std::fs::OpenOptions;
+use std::io::{ErrorKind, Write};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use ballista_core::extension::EndpointOverrideFn;
+use ballista_core::utils::{GrpcClientConfig, create_grpc_client_endpoint};
+use tokio::net::{TcpListener, TcpStream};
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::{RootCertStore, ServerConfig, crypto};
+use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity, Server, ServerTlsConfig};
+
+use crate::common::error::{Error, Result};
+
+/// The name in each certificate: it is the same for all hosts.
+const NAME: &str = "swath";
+/// An answer may begin late: a task of the other side may run for long before.
+const ANSWER_MAX: Duration = Duration::from_secs(3600);
+/// After a connection that could not be taken.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// How long a connection may take to show its key.
+const SHOWING_MAX: Duration = Duration::from_secs(10);
+
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
+
+/// What the processes of a cluster show each other: by default nothing, and then nothing is encrypted.
+#[derive(Debug, Clone, Default)]
+pub struct Key(Option<Arc<Pem>>);
+
+struct Pem {
+    path: PathBuf,
+    text: Vec<u8>,
+}
+
+impl std::fmt::Debug for Pem {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Pem({})", self.path.display())
+    }
+}
+
+impl Key {
+    /// Makes a new key and writes it into a file that only its owner can read.
+    ///
+    /// # Errors
+    /// When there is such a file, or it cannot be written.
+    pub fn create(path: &Path) -> Result<()> {
+        let made = rcgen::generate_simple_self_signed([NAME.to_string()]);
+        let made = made.map_err(|error| Error::data(format!("cannot make a key: {error}")))?;
+        let text = made.cert.pem() + &made.signing_key.serialize_pem();
+        let mut options = OpenOptions::new();
+        options.write(true).create_new(true);
+        #[cfg(unix)]
+        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+        let written = options.open(path).and_then(|mut file| {
+            file.write_all(text.as_bytes())?;
+            file.sync_all()
+        });
+        written.map_err(|error| match error.kind() {
+            ErrorKind::AlreadyExists => {
+                Error::usage(format!("{} is there already", path.display()))
+                    .hint("who has the old key would be shut out; take another name")
+            }
+            _ => Error::cannot_write(path, &error),
+        })
+    }
+
+    /// Reads the key that [`create`](Self::create) has written.
+    ///
+    /// # Errors
+    /// When the file cannot be read, or holds something else.
+    pub fn read(path: &Path) -> Result<Self> {
+        let read = path.canonicalize().and_then(|path| Ok((std::fs::read(&path)?, path)));
+        let (text, path) = read.map_err(|error| {
+            Error::usage(format!("cannot read the key {}: {error}", path.display())).hint(
+                "swath cluster key FILE makes one; every process of the cluster needs the same",
+            )
+        })?;
+        let key = Key(Some(Arc::new(Pem { path, text })));
+        key.acceptor()?;
+        Ok(key)
+    }
+
+    /// Whether there is one.
+    pub fn is_set(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Where it was read.
+    pub(super) fn path(&self) -> Option<&Path> {
+        self.0.as_ref().map(|pem| pem.path.as_path())
+    }
+
+    /// How addresses begin.
+    pub(super) fn scheme(&self) -> &'static str {
+        if self.is_set() { "https" } else { "http" }
+    }
+
+    /// Shows the key where an endpoint leads to.
+    pub(super) fn shown(&self, endpoint: Endpoint) -> Result<Endpoint, tonic::transport::Error> {
+        let Some(pem) = &self.0 else { return Ok(endpoint) };
+        let config = ClientTlsConfig::new()
+            .domain_name(NAME)
+            .ca_certificate(Certificate::from_pem(&pem.text))
+            .identity(Identity::from_pem(&pem.text, &pem.text));
+        endpoint.tls_config(config)
+    }
+
+    /// What Ballista calls with each of its endpoints; it names them all by http.
+    pub(super) fn of_ballista(&self) -> Option<EndpointOverrideFn> {
+        if !self.is_set() {
+            return None;
+        }
+        let key = self.clone();
+        Some(Arc::new(move |endpoint: Endpoint| {
+            let Some(address) = endpoint.uri().authority() else { return Ok(endpoint) };
+            let config = GrpcClientConfig::default();
+            let secure = create_grpc_client_endpoint(format!("https://{address}"), Some(&config))
+                .map_err(|error| -> BoxError { error.to_string().into() })?;
+            Ok(key.shown(secure.timeout(ANSWER_MAX))?)
+        }))
+    }
+
+    /// A server that asks for the key.
+    pub(super) fn asked_by(&self, server: Server) -> Result<Server, tonic::transport::Error> {
+        let Some(pem) = &self.0 else { return Ok(server) };
+        let config = ServerTlsConfig::new()
+            .identity(Identity::from_pem(&pem.text, &pem.text))
+            .client_ca_root(Certificate::from_pem(&pem.text));
+        server.tls_config(config)
+    }
+
+    fn acceptor(&self) -> Result<Option<TlsAcceptor>> {
+        let Some(pem) = &self.0 else { return Ok(None) };
+        let config = || -> Result<ServerConfig, BoxError> {
+            let certificate = CertificateDer::from_pem_slice(&pem.text)?;
+            let private = PrivateKeyDer::from_pem_slice(&pem.text)?;
+            let provider = Arc::new(crypto::ring::default_provider());
+            let mut trusted = RootCertStore::empty();
+            trusted.add(certificate.clone())?;
+            let verifier = WebPkiClientVerifier::builder_with_provider(
+                Arc::new(trusted),
+                Arc::clone(&provider),
+            );
+            let mut config = ServerConfig::builder_with_provider(provider)
+                .with_safe_default_protocol_versions()?
+                .with_client_cert_verifier(verifier.build()?)
+                .with_single_cert(vec![certificate], private)?;
+            config.alpn_protocols = vec![b"h2".to_vec()];
+            Ok(config)
+        };
+        let config = config().map_err(|error| {
+            Error::usage(format!("{} holds no key of a cluster: {error}", pem.path.display()))
+                .hint("swath cluster key FILE makes one")
+        })?;
+        Ok(Some(TlsAcceptor::from(Arc::new(config))))
+    }
+
+    /// Listens in front of a port of this machine that speaks no TLS, and lets those through who show the key.
+    ///
+    /// # Errors
+    /// When it cannot listen.
+    pub(super) async fn guard(&self, address: SocketAddr, inner: SocketAddr) -> Result<()> {
+        let Some(acceptor) = self.acceptor()? else { return Ok(()) };
+        let listener = TcpListener::bind(address).await.map_err(|error| {
+            Error::usage(format!("cannot listen on {address}: {error}"))
+                .hint("another program has the port, or the address is not of this machine")
+        })?;
+        drop(tokio::spawn(async move {
+            loop {
+                let Ok((stream, _)) = listener.accept().await else {
+                    // Too many files are open, perhaps.
+                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                    continue;
+                };
+                let acceptor = acceptor.clone();
+                drop(tokio::spawn(async move {
+                    let shown = tokio::time::timeout(SHOWING_MAX, acceptor.accept(stream)).await;
+                    let mut outer = shown.map_err(std::io::Error::from)??;
+                    let mut inner = TcpStream::connect(inner).await?;
+                    inner.set_nodelay(true)?;
+                    tokio::io::copy_bidirectional(&mut outer, &mut inner).await
+                }));
+            }
+        }));
+        Ok(())
+    }
+}

@@ -1,0 +1,86 @@
+//! The gate: where it is decided, once, whether a statement takes effect or is stopped.
+//!
+//! A writer passes it right before the step that shows its work; whoever wants to stop the statement closes it before
+//! saying so. Only one of them can: a user who reads "interrupted" may run an INSERT again.
+
+use tokio::sync::watch;
+
+use super::error::{Error, ErrorKind, Result};
+
+/// The gate of one statement. Cheap to clone.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct CommitGate(watch::Sender<State>);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+enum State {
+    #[default]
+    Open,
+    Passed,
+    Closed,
+}
+
+impl CommitGate {
+    /// Fails if the statement is stopped: what is left to do would be in vain.
+    pub(crate) fn check(&self) -> Result<()> {
+        if *self.0.borrow() == State::Closed { Err(interrupted()) } else { Ok(()) }
+    }
+
+    /// Fails if the statement is stopped; else it no longer can be.
+    pub(crate) fn pass(&self) -> Result<()> {
+        self.turn(State::Open, State::Passed);
+        self.check()
+    }
+
+    /// Whether the statement takes effect, or has.
+    pub(crate) fn is_passed(&self) -> bool {
+        *self.0.borrow() == State::Passed
+    }
+
+    /// Says that the step behind the gate has failed, and changed nothing.
+    pub(crate) fn come_back(&self) {
+        self.turn(State::Passed, State::Open);
+    }
+
+    /// Closes it; waits for as long as it is passed.
+    pub(crate) async fn close(&self) {
+        let mut changes = self.0.subscribe();
+        while self.check().is_ok() {
+            self.turn(State::Open, State::Closed);
+            // This gate holds the sender: it is never gone.
+            let _ = changes.changed().await;
+        }
+    }
+
+    fn turn(&self, from: State, to: State) {
+        self.0.send_if_modified(|state| {
+            let turns = *state == from;
+            if turns {
+                *state = to;
+            }
+            turns
+        });
+    }
+}
+
+/// The error of a statement that the user has stopped.
+pub(crate) fn interrupted() -> Error {
+    Error::new(ErrorKind::Interrupted, "interrupted")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+
+    #[test]
+    fn it_is_passed_or_closed_and_never_both() {
+        let gate = CommitGate::default();
+        assert!(gate.pass().is_ok());
+        let mut closing = Box::pin(gate.close());
+        assert_eq!((&mut closing).now_or_never(), None);
+        gate.come_back();
+        assert_eq!(closing.now_or_never(), Some(()));
+        gate.come_back();
+        assert!(gate.pass().is_err());
+    }
+}

@@ -1,0 +1,195 @@
+//! Translation of errors that occur while rows are computed.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+use super::type_names::in_sql;
+use super::{Detail, Error, ErrorCode, ErrorKind, Translation, between, lower_first};
+use crate::common::units::NULL_WORDS;
+
+const TRANSLATIONS: &[Translation] = &[
+    division_by_zero,
+    invalid_cast,
+    cast_overflow,
+    decimal_overflow,
+    arithmetic_overflow,
+    not_null_violation,
+    disk_full,
+    too_many_open_files,
+    missing_table,
+    invalid_interval,
+    scalar_subquery_rows,
+    invalid_timestamp,
+    nanosecond_overflow,
+];
+
+pub(super) fn translate(text: &str) -> Error {
+    let text = lower_first(text);
+    let known = TRANSLATIONS.iter().find_map(|translation| translation(&text));
+    known.unwrap_or_else(|| match text.contains("annot cast string") {
+        true => Error::data(text)
+            .with_code(ErrorCode::InvalidTextRepresentation)
+            .with_detail(Detail::StringOperand),
+        false => Error::data(text),
+    })
+}
+
+fn division_by_zero(text: &str) -> Option<Error> {
+    text.starts_with("divide by zero").then(|| {
+        Error::data("division by zero")
+            .with_code(ErrorCode::DivisionByZero)
+            .hint("to get NULL instead: TRY(a // b)")
+    })
+}
+
+fn try_cast_hint(target: &str) -> String {
+    format!("to get NULL for such values: TRY_CAST(x AS {target})")
+}
+
+fn invalid_cast(text: &str) -> Option<Error> {
+    let value = between(text, "annot cast string '", "' to value of ")
+        .or_else(|| between(text, "annot cast value '", "' to value of "))?
+        .trim_end();
+    let target = in_sql(between(text, "' to value of ", " type")?);
+    let mut error = Error::invalid_cast(value, &target);
+    if let Some(cleaned) = number_cleanup(value) {
+        // The cleaned number may have a fraction.
+        let integers = ["BIGINT", "INTEGER", "SMALLINT", "TINYINT", "HUGEINT"];
+        let target = if integers.contains(&&*target) { "DOUBLE" } else { &target };
+        error = error.hint(format!("to remove the formatting: {cleaned}::{target}"));
+    } else if NULL_WORDS.contains(&value) {
+        error = error.hint(
+            "in files this value is read as NULL unless nullstr is set; test it with x IS NOT NULL",
+        );
+    }
+    Some(error.hint(try_cast_hint(&target)))
+}
+
+/// An expression over `x` that removes the formatting of `$1,234.50`, `12 %` or `1.234,50`.
+fn number_cleanup(value: &str) -> Option<&'static str> {
+    let plain: String = value.chars().filter(|part| !"$€£¥% ".contains(*part)).collect();
+    let (digits, fraction) = plain.rsplit_once(',').unwrap_or((&plain, ""));
+    let is_decimal_comma = plain.matches(',').count() == 1
+        && !fraction.contains('.')
+        && (fraction.len() != 3 || digits.contains('.'));
+    let (number, cleaned) = if is_decimal_comma {
+        let cleaned = "replace(regexp_replace(x, '[^0-9,-]', '', 'g'), ',', '.')";
+        (format!("{}.{fraction}", digits.replace('.', "")), cleaned)
+    } else {
+        (plain.replace(',', ""), "regexp_replace(x, '[^0-9.-]', '', 'g')")
+    };
+    (number != value && number.parse::<f64>().is_ok()).then_some(cleaned)
+}
+
+fn cast_overflow(text: &str) -> Option<Error> {
+    static PATTERN: LazyLock<Option<Regex>> = LazyLock::new(|| {
+        Regex::new(r"(?:an't cast value|value of) (\S+) (?:to type|is out of range) (\w+)$").ok()
+    });
+    let found = PATTERN.as_ref()?.captures(text)?;
+    let (value, target) = (&found[1], in_sql(&found[2]));
+    let error = Error::data(format!("{value} is out of range for {target}"))
+        .with_code(ErrorCode::NumericOutOfRange)
+        .hint(try_cast_hint(&target));
+    Some(error.with_detail(Detail::CastTarget(target)))
+}
+
+fn decimal_overflow(text: &str) -> Option<Error> {
+    let (value, _) = text.split_once(" is too large to store in a Decimal")?;
+    let (_, max) = text.split_once("Max is ")?;
+    let error =
+        Error::data(format!("{value} is out of range for its DECIMAL type (maximum: {max})"))
+            .with_code(ErrorCode::NumericOutOfRange);
+    Some(error.hint("DECIMAL(12,2) holds ten digits before the decimal point and two after it"))
+}
+
+fn arithmetic_overflow(text: &str) -> Option<Error> {
+    let words = text.strip_prefix("arithmetic overflow: ")?.split(' ');
+    let error = Error::data(text).with_code(ErrorCode::NumericOutOfRange);
+    Some(words.filter(|word| ["+", "-", "*"].contains(word)).fold(error, Error::subject))
+}
+
+fn not_null_violation(text: &str) -> Option<Error> {
+    let name = between(text, "olumn '", "' is declared as non-nullable")?;
+    // The columns of VALUES are named column1, column2, ...
+    let ordinal = name.strip_prefix("column").filter(|ordinal| ordinal.parse::<usize>().is_ok());
+    let column = ordinal.map_or_else(|| format!("`{name}`"), str::to_string);
+    let error = Error::data(format!("NULL in column {column} violates its NOT NULL constraint"))
+        .with_code(ErrorCode::NotNullViolation);
+    Some(error.hint("to replace NULL by another value: coalesce(x, 0)"))
+}
+
+fn disk_full(text: &str) -> Option<Error> {
+    let causes = ["No space left on device", "quota exceeded", "ile too large"];
+    causes.iter().any(|cause| text.contains(cause)).then(|| {
+        Error::new(ErrorKind::Limit, "no space left in the spill directory")
+            .with_code(ErrorCode::DiskFull)
+            .hint("choose another directory with --spill-dir DIR, or spill less with --memory 8GB")
+    })
+}
+
+fn too_many_open_files(text: &str) -> Option<Error> {
+    text.contains("oo many open files").then(|| {
+        Error::new(ErrorKind::Limit, "too many open files")
+            .hint("raise the limit with ulimit -n 4096, or use fewer --threads")
+    })
+}
+
+fn missing_table(text: &str) -> Option<Error> {
+    between(text, "able '", "' doesn't exist").map(Error::undefined_table)
+}
+
+fn invalid_interval(text: &str) -> Option<Error> {
+    let value = between(text, "nvalid input syntax for type interval: \"", "\"")?;
+    let error = Error::invalid_cast(value, "INTERVAL").with_code(ErrorCode::InvalidDatetimeFormat);
+    Some(error.hint("example: INTERVAL '1 year 2 days 03:30:00'"))
+}
+
+fn scalar_subquery_rows(text: &str) -> Option<Error> {
+    text.starts_with("scalar subquery returned more than one row").then(Error::scalar_subquery_rows)
+}
+
+fn invalid_timestamp(text: &str) -> Option<Error> {
+    let value = between(text, "rror parsing timestamp from '", "'")?;
+    let message = format!("cannot parse '{value}' as a timestamp; expected YYYY-MM-DD HH:MM:SS");
+    let hint = match guess_date_format(value) {
+        Some(format) => format!(
+            "use strptime(x, '{format}'), or for a column of a file: dateformat => '{format}'"
+        ),
+        None => "to parse another format: strptime(x, '%d %B %Y')".to_string(),
+    };
+    Some(Error::data(message).with_code(ErrorCode::InvalidDatetimeFormat).hint(hint))
+}
+
+/// The most likely format in which a string is a valid date.
+fn guess_date_format(value: &str) -> Option<&'static str> {
+    const FORMATS: [&str; 12] = [
+        "%d/%m/%Y",
+        "%m/%d/%Y",
+        "%d.%m.%Y",
+        "%d-%m-%Y",
+        "%m-%d-%Y",
+        "%Y/%m/%d",
+        "%d/%m/%y",
+        "%m/%d/%y",
+        "%d %b %Y",
+        "%d-%b-%Y",
+        "%b %d, %Y",
+        "%b %d %Y",
+    ];
+    // The parser also accepts a two-digit year for %Y.
+    let is_short = value.rsplit(['/', '-', '.']).next().is_some_and(|last| last.len() == 2);
+    FORMATS
+        .into_iter()
+        .filter(|format| !is_short || !format.ends_with("%Y"))
+        .find(|format| chrono::NaiveDate::parse_from_str(value.trim(), format).is_ok())
+}
+
+fn nanosecond_overflow(text: &str) -> Option<Error> {
+    let value = between(text, "verflow converting ", " to Nanosecond").or_else(|| {
+        between(text, "annot cast ", " to Timestamp(ns)").filter(|_| text.contains("representable"))
+    })?;
+    let message = format!("{value} is out of range for TIMESTAMP_NS (years 1677 to 2262)");
+    let error = Error::data(message).with_code(ErrorCode::DatetimeOverflow);
+    Some(error.hint("TIMESTAMP has microsecond precision and reaches the year 9999: x::TIMESTAMP"))
+}

@@ -1,0 +1,8 @@
+//! Types that every layer uses: errors, notes, units, SQL type names and the commit gate.
+
+pub(crate) mod commit_gate;
+pub(crate) mod error;
+pub(crate) mod notes;
+pub(crate) mod sql_type;
+pub(crate) mod string_view;
+pub(crate) mod units;

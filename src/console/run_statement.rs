@@ -1,0 +1,507 @@
+//! A job: one statement from its start to the last byte of its answer.
+
+use std::cell::RefCell;
+use std::io::{self, IsTerminal, Write};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::SchemaRef;
+
+use super::chart::{self, Chart, Request};
+use super::explain_html::stage_page;
+use super::interrupt::Interrupt;
+use super::last_result::LastResult;
+use super::pager::{Paged, Screen};
+use super::pipe::Pipe;
+use super::progress::{Bar, ProgressForm};
+use super::report::Report;
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::notes::{NoteKind, Notes};
+use crate::engine::{Answer, AnswerKind, AnswerStream, Handle, Params, Session, Statement};
+use crate::output::{FileOptions, OutputFile, OutputFormat, RowWriter, TableOptions};
+use crate::storage::sandbox::Sandbox;
+
+/// How to run one statement.
+pub(crate) struct Job<'a> {
+    /// Where it runs.
+    pub session: &'a Session,
+    /// Its parameters.
+    pub params: &'a Params,
+    /// Where the answer goes.
+    pub destination: Destination<'a>,
+    /// The format that was asked for; a table if none.
+    pub format: Option<OutputFormat>,
+    /// How tables look.
+    pub table: TableOptions,
+    /// The file that gets a page about the stages.
+    pub stage_page: Option<&'a Path>,
+    /// What keeps the rows for later.
+    pub kept: Option<&'a RefCell<LastResult>>,
+}
+
+/// Where an answer goes.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Destination<'a> {
+    /// To stdout as it comes.
+    Stdout,
+    /// It is not written.
+    Nowhere,
+    /// To a terminal; through a pager if it does not fit.
+    Screen(Screen),
+    /// Into a file, whole or not at all.
+    File(&'a Path),
+    /// The same for the file in which a scheduler keeps it, which lies outside the roots.
+    OfScheduler(&'a Path),
+    /// Into a file, behind what is there.
+    Behind(&'a Path),
+    /// To a program that is started for it.
+    Command(&'a str),
+    /// To a program that also takes others.
+    Pipe(&'a Pipe),
+}
+
+/// How a statement went.
+#[derive(Debug)]
+pub(crate) struct Ran {
+    /// Whether it had an answer, and not only something to do.
+    pub has_answer: bool,
+    /// Rows of the answer.
+    pub row_count: u64,
+    /// What there is to be known about it.
+    pub notes: Notes,
+    /// How long it took up to its last row; looking at it in a pager does not count.
+    pub elapsed: Duration,
+}
+
+/// Why a statement did not end well.
+#[derive(Debug)]
+pub(crate) enum Failure {
+    /// An error to show.
+    Error(Error),
+    /// The reader of stdout is gone, which is fine.
+    ClosedPipe,
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Failure::Error(error)
+    }
+}
+
+impl Job<'_> {
+    /// Runs the statement, writes its answer and reports on it.
+    ///
+    /// # Errors
+    /// When it fails; an output file is then as it was before.
+    pub(crate) fn run(
+        &self,
+        statement: &Statement,
+        report: &Report,
+        interrupt: &Interrupt,
+    ) -> Result<Ran, Failure> {
+        let started = Instant::now();
+        let handle = interrupt.start();
+        // A program that reads the answer may have the terminal, as a pager does.
+        let shares = matches!(self.destination, Destination::Command(_) | Destination::Pipe(_));
+        let progress = match report.progress {
+            ProgressForm::Bar if shares => ProgressForm::Off,
+            form => form,
+        };
+        let bar = Bar::start(progress, &handle);
+        let table = TableOptions { wraps: statement.is_summary(), ..self.table.clone() };
+        let result = Job { table, ..*self }.answer(statement, &handle, bar, started);
+        interrupt.end();
+        if let (Err(_), Some(kept)) = (&result, self.kept) {
+            kept.borrow_mut().forget();
+        }
+        let ran = result?;
+        if let Some(kept) = self.kept {
+            kept.borrow_mut().finish();
+        }
+        if let Some(path) = self.stage_page {
+            match handle.stages() {
+                Some(stages) => {
+                    let page = stage_page(&statement.to_string(), &stages);
+                    self.session.output(path)?.publish_bytes(page.as_bytes())?;
+                }
+                // What it did is done.
+                None => {
+                    report.warn("--explain-html: this statement has no stages, no page is written")
+                }
+            }
+        }
+        report.statement(&ran.notes, ran.row_count, ran.elapsed);
+        Ok(ran)
+    }
+
+    fn answer(
+        &self,
+        statement: &Statement,
+        handle: &Handle,
+        bar: Bar,
+        started: Instant,
+    ) -> Result<Ran, Failure> {
+        let answer = self.session.run(statement, self.params, handle)?;
+        let is_shown = match self.destination {
+            Destination::Stdout => io::stdout().is_terminal(),
+            Destination::Screen(_) => true,
+            Destination::Nowhere
+            | Destination::File(_)
+            | Destination::OfScheduler(_)
+            | Destination::Behind(_) => false,
+            Destination::Command(_) | Destination::Pipe(_) => false,
+        };
+        // Rows and bar do not mix.
+        let _bar = (!is_shown).then_some(bar);
+        let notes = answer.notes().clone();
+        let timed = |row_count| (row_count, started.elapsed());
+        let has_answer = answer.kind() != AnswerKind::Done;
+        let (row_count, elapsed) = match answer.kind() {
+            AnswerKind::Done => {
+                answer.collect_all()?;
+                timed(0)
+            }
+            AnswerKind::Text => {
+                let answer = answer.collect_all()?;
+                if let Destination::File(path) | Destination::OfScheduler(path) = self.destination {
+                    self.text_to_file(&answer, path)?;
+                    return Ok(Ran {
+                        has_answer: true,
+                        row_count: answer.row_count() as u64,
+                        notes,
+                        elapsed: started.elapsed(),
+                    });
+                }
+                let text = answer.to_string();
+                self.with_output(|mut out| {
+                    let written = out.write_all(text.as_bytes()).and_then(|()| out.flush());
+                    written.map_err(failed_write).map(|()| timed(answer.row_count() as u64))
+                })?
+            }
+            _ => {
+                if let Some(kept) = self.kept {
+                    kept.borrow_mut().start(answer.schema());
+                }
+                match self.destination {
+                    Destination::File(path) | Destination::OfScheduler(path) => {
+                        timed(self.to_file(answer, path)?)
+                    }
+                    Destination::Behind(path) => timed(self.behind(answer, path)?),
+                    Destination::Screen(screen) if self.format.is_none() => {
+                        self.to_screen(answer, screen, timed)?
+                    }
+                    _ => self.with_output(|out| self.to_output(answer, out).map(timed))?,
+                }
+            }
+        };
+        Ok(Ran { has_answer, row_count, notes, elapsed })
+    }
+
+    /// Runs work that writes to the destination, which is no file.
+    fn with_output<T>(
+        &self,
+        work: impl FnOnce(Box<dyn Write + Send + '_>) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        match self.destination {
+            Destination::Command(line) => {
+                let pipe = Pipe::open(line, self.session.roots())?;
+                let result = work(pipe.stdin());
+                match (&result, pipe.close()) {
+                    // It has seen enough, unless it failed.
+                    (Ok(_) | Err(Failure::ClosedPipe), Err(error)) => Err(error.into()),
+                    _ => result,
+                }
+            }
+            Destination::Pipe(pipe) => work(pipe.stdin()),
+            Destination::Screen(screen) => {
+                let mut paged = Paged::new(screen, true);
+                let result = work(Box::new(&mut paged))?;
+                paged.finish().map_err(failed_write)?;
+                Ok(result)
+            }
+            Destination::Nowhere => work(Box::new(io::sink())),
+            Destination::Stdout
+            | Destination::File(_)
+            | Destination::OfScheduler(_)
+            | Destination::Behind(_) => work(Box::new(io::stdout())),
+        }
+    }
+
+    fn to_output(
+        &self,
+        answer: AnswerStream,
+        out: Box<dyn Write + Send + '_>,
+    ) -> Result<u64, Failure> {
+        // Another program wants rows, and no drawing of them.
+        let plain = match self.destination {
+            Destination::Command(_) | Destination::Pipe(_) => OutputFormat::Tsv,
+            _ => OutputFormat::Table,
+        };
+        let format = self.format.unwrap_or(plain);
+        let is_terminal = match self.destination {
+            Destination::Nowhere | Destination::Command(_) | Destination::Pipe(_) => false,
+            _ => io::stdout().is_terminal(),
+        };
+        if format.is_binary() && is_terminal {
+            return Err(Error::usage(format!("{} is not for a terminal", format.name()))
+                .hint("write it to a file with -o, or into a pipe")
+                .into());
+        }
+        let schema = std::sync::Arc::clone(answer.schema());
+        let table = match self.destination {
+            Destination::Command(_) | Destination::Pipe(_) => self.whole_table(),
+            _ => self.table.clone(),
+        };
+        let writer = if format == OutputFormat::Parquet {
+            self.parquet_writer(out, &schema)
+        } else {
+            format.writer(out, &schema, &table, false)
+        };
+        self.write_rows(writer.map_err(failed_write)?, answer, format)
+    }
+
+    fn parquet_writer<'a>(
+        &self,
+        out: Box<dyn Write + Send + 'a>,
+        schema: &SchemaRef,
+    ) -> io::Result<Box<dyn RowWriter + 'a>> {
+        let row_group_len_bytes = Some(self.session.row_group_len_max_bytes());
+        OutputFormat::Parquet.file_writer(
+            out,
+            schema,
+            &FileOptions { row_group_len_bytes, ..FileOptions::default() },
+        )
+    }
+
+    fn output(&self, path: &Path) -> Result<OutputFile> {
+        match self.destination {
+            Destination::OfScheduler(_) => {
+                OutputFile::create(path, self.session.objects(), &Sandbox::default())
+            }
+            _ => self.session.output(path),
+        }
+    }
+
+    /// How a table looks that nobody sees on this terminal.
+    fn whole_table(&self) -> TableOptions {
+        TableOptions { color: false, ..self.table.whole() }
+    }
+
+    /// Writes a text as it is, if that is what a file of this kind holds; else its lines as rows.
+    fn text_to_file(&self, answer: &Answer, path: &Path) -> Result<()> {
+        let text = answer.to_string();
+        let format = self.format.map_or_else(|| OutputFormat::of_path(path), Ok)?;
+        let is_whole = match format {
+            OutputFormat::Table | OutputFormat::Markdown => true,
+            OutputFormat::Json => text.starts_with('{'),
+            _ => false,
+        };
+        let file = self.output(path)?;
+        let mut out = file.handle();
+        let written = match is_whole {
+            true => out.write_all(text.as_bytes()),
+            false => {
+                let table = self.whole_table();
+                write_rows(Box::new(out), answer.schema(), answer.batches(), format, &table, true)
+            }
+        };
+        written.map_err(|error| Error::cannot_write(path, &error))?;
+        file.check(format, answer.row_count() as u64)?;
+        file.publish()
+    }
+
+    fn to_file(&self, answer: AnswerStream, path: &Path) -> Result<u64, Failure> {
+        if self.format.is_none()
+            && let Some(picture) = chart::Picture::of_path(path)
+        {
+            return Ok(self.draw(answer, picture, path)?);
+        }
+        let format = match self.format {
+            Some(format) => format,
+            None => OutputFormat::of_path(path)?,
+        };
+        let file = self.output(path)?;
+        let schema = std::sync::Arc::clone(answer.schema());
+        let table = self.whole_table();
+        let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
+        let out = Box::new(file.handle());
+        let writer = if format == OutputFormat::Parquet {
+            self.parquet_writer(out, &schema)
+        } else {
+            format.writer(out, &schema, &table, true)
+        };
+        let row_count = match self.write_rows(writer.map_err(fail)?, answer, format) {
+            Err(Failure::ClosedPipe) => {
+                return Err(fail(io::ErrorKind::BrokenPipe.into()));
+            }
+            result => result?,
+        };
+        file.check(format, row_count)?;
+        file.publish()?;
+        Ok(row_count)
+    }
+
+    /// A table on the terminal; where it does not fit, all rows in a pager, and what a table says of them.
+    fn to_screen(
+        &self,
+        answer: AnswerStream,
+        screen: Screen,
+        timed: impl Fn(u64) -> (u64, Duration),
+    ) -> Result<(u64, Duration), Failure> {
+        let schema = std::sync::Arc::clone(answer.schema());
+        let mut text = Vec::new();
+        let writer = OutputFormat::Table.writer(Box::new(&mut text), &schema, &self.table, false);
+        let writer = writer.map_err(failed_write)?;
+        let done = timed(self.write_rows(writer, answer, OutputFormat::Table)?);
+        let kept = self.kept.map(|kept| kept.borrow());
+        let rows = kept.as_ref().and_then(|kept| kept.rows().ok());
+        match rows.filter(|_| !screen.fits(&text)) {
+            Some((schema, batches)) => {
+                let table = match self.table.wraps {
+                    true => TableOptions { rows_max: usize::MAX, ..self.table.clone() },
+                    false => self.table.whole(),
+                };
+                show_rows(schema, batches, OutputFormat::Table, &table, Some(screen))?;
+                let count = crate::common::units::format_counted(done.0, "row");
+                println_bytes(count.as_bytes())?;
+            }
+            None => println_bytes(&text)?,
+        }
+        Ok(done)
+    }
+
+    /// Adds a text to what a file holds.
+    fn behind(&self, answer: AnswerStream, path: &Path) -> Result<u64, Failure> {
+        let format = match self.format.map_or_else(|| OutputFormat::of_path(path), Ok) {
+            Ok(format) if !format.is_binary() => format,
+            // Of these a file has one.
+            _ => return self.to_file(answer, path),
+        };
+        let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
+        let file = OutputFile::behind(path, self.session.roots())?;
+        let schema = std::sync::Arc::clone(answer.schema());
+        let out = Box::new(io::BufWriter::new(file.handle()));
+        let writer = format.writer(out, &schema, &self.whole_table(), true).map_err(fail)?;
+        let row_count = self.write_rows(writer, answer, format)?;
+        file.publish()?;
+        Ok(row_count)
+    }
+
+    /// Draws the answer into a file, and returns the count of its rows.
+    fn draw(&self, answer: AnswerStream, picture: chart::Picture, path: &Path) -> Result<u64> {
+        let answer = answer.collect_all()?;
+        if let Some(kept) = self.kept {
+            answer.batches().iter().for_each(|batch| kept.borrow_mut().push(batch));
+        }
+        let chart = Chart::of(answer.schema(), answer.batches(), &Request::default())?;
+        chart.write(picture, self.session.output(path)?)?;
+        Ok(answer.row_count() as u64)
+    }
+
+    fn write_rows(
+        &self,
+        mut writer: Box<dyn RowWriter + '_>,
+        answer: AnswerStream,
+        format: OutputFormat,
+    ) -> Result<u64, Failure> {
+        let notes = answer.notes().clone();
+        let mut row_count = 0;
+        for batch in answer {
+            let batch = batch?;
+            row_count += batch.num_rows() as u64;
+            if let Some(loss) = format.loss(&batch) {
+                notes.add(NoteKind::Lost, loss);
+            }
+            if let Some(kept) = self.kept {
+                kept.borrow_mut().push(&batch);
+            }
+            writer.write(&batch).map_err(failed_write)?;
+        }
+        writer.finish().map_err(failed_write)?;
+        Ok(row_count)
+    }
+}
+
+fn println_bytes(text: &[u8]) -> Result<(), Failure> {
+    let mut out = io::stdout().lock();
+    let ends = text.ends_with(b"\n");
+    let written = out.write_all(text).and_then(|()| out.write_all(if ends { b"" } else { b"\n" }));
+    written.and_then(|()| out.flush()).map_err(failed_write)
+}
+
+/// Shows a text, through a pager if it does not fit on the screen.
+///
+/// # Errors
+/// When stdout cannot be written to.
+pub(crate) fn show_text(text: &str, screen: Option<Screen>) -> Result<()> {
+    let written = match screen {
+        Some(screen) => {
+            let mut paged = Paged::new(screen, true);
+            paged.write_all(text.as_bytes()).and_then(|()| paged.finish())
+        }
+        None => io::stdout().write_all(text.as_bytes()),
+    };
+    shown(written)
+}
+
+/// Shows rows that are already there, through a pager if they do not fit on the screen.
+///
+/// # Errors
+/// When stdout cannot be written to.
+pub(crate) fn show_rows(
+    schema: &SchemaRef,
+    batches: &[RecordBatch],
+    format: OutputFormat,
+    table: &TableOptions,
+    screen: Option<Screen>,
+) -> Result<()> {
+    let write =
+        |out: Box<dyn Write + Send + '_>| write_rows(out, schema, batches, format, table, false);
+    let written = match screen {
+        Some(screen) if !format.is_binary() => {
+            let mut paged = Paged::new(screen, false);
+            write(Box::new(&mut paged)).and_then(|()| paged.finish())
+        }
+        _ => write(Box::new(io::stdout())),
+    };
+    shown(written)
+}
+
+/// How it went to show something; the reader may leave early.
+fn shown(written: io::Result<()>) -> Result<()> {
+    match written.map_err(failed_write) {
+        Err(Failure::Error(error)) => Err(error),
+        Ok(()) | Err(Failure::ClosedPipe) => Ok(()),
+    }
+}
+
+fn write_rows(
+    out: Box<dyn Write + Send + '_>,
+    schema: &SchemaRef,
+    batches: &[RecordBatch],
+    format: OutputFormat,
+    table: &TableOptions,
+    seekable: bool,
+) -> io::Result<()> {
+    let mut writer = format.writer(out, schema, table, seekable)?;
+    batches.iter().try_for_each(|batch| writer.write(batch))?;
+    writer.finish()
+}
+
+fn failed_write(error: io::Error) -> Failure {
+    let mut cause: Option<&(dyn std::error::Error + 'static)> = Some(&error);
+    while let Some(current) = cause {
+        if current
+            .downcast_ref::<io::Error>()
+            .is_some_and(|error| error.kind() == io::ErrorKind::BrokenPipe)
+        {
+            return Failure::ClosedPipe;
+        }
+        cause = match current.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
+            Some(inner) => Some(inner),
+            None => current.source(),
+        };
+    }
+    Failure::Error(Error::new(ErrorKind::Data, format!("cannot write the answer: {error}")))
+}

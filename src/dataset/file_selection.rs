@@ -1,0 +1,125 @@
+//! Which files of a large location a statement needs to have looked at.
+//!
+//! ```text
+//! a sample is looked at -> the statement is planned -> scans ask for the files that they would read
+//!                       -> those are looked at too  -> it is planned again, and now runs
+//! ```
+//!
+//! Invariant: a file that was not looked at is never read, and what is looked at depends on the
+//! statement and the listing alone, not on what is remembered.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use crate::common::error::{Error, ErrorKind};
+use crate::formats::source_file::SourceFile;
+
+/// Locations of so many files are looked at whole: it takes no time, and shows every column.
+const FILES_MAX: usize = 256;
+
+/// What the attempts at one statement have found that they must see; all clones are one.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct FileSelection(Arc<Mutex<Inner>>);
+
+#[derive(Debug, Default)]
+struct Inner {
+    /// Files that scans have asked for, by name.
+    wanted: HashSet<String>,
+    /// Whether a scan has asked since the last attempt.
+    has_asked: bool,
+    /// Whether some location of this attempt was only sampled.
+    is_partial: bool,
+    /// Whether a sample would not do.
+    all: bool,
+    /// Whether the heads of a few files will do: only names are asked for.
+    is_glance: bool,
+}
+
+impl FileSelection {
+    /// For statements that are planned only for the names of their columns.
+    pub(crate) fn glance() -> Self {
+        FileSelection(Arc::new(Mutex::new(Inner { is_glance: true, ..Inner::default() })))
+    }
+
+    pub(super) fn is_glance(&self) -> bool {
+        self.0.lock().is_glance
+    }
+
+    /// Whether to look at each file; the statement chooses among them by their paths.
+    pub(super) fn choose(
+        &self,
+        names: &[&str],
+        chooses_by_path: bool,
+        is_sampled: impl Fn(usize) -> bool,
+    ) -> Vec<bool> {
+        let mut inner = self.0.lock();
+        if inner.all || !chooses_by_path || names.len() <= FILES_MAX {
+            return vec![true; names.len()];
+        }
+        let is_wanted =
+            |(idx, name): (usize, &&str)| is_sampled(idx) || inner.wanted.contains(*name);
+        let chosen: Vec<bool> = names.iter().enumerate().map(is_wanted).collect();
+        inner.is_partial |= chosen.contains(&false);
+        chosen
+    }
+
+    /// Asks for files that a scan would read; the error says that it cannot do so yet.
+    pub(super) fn ask(&self, names: impl Iterator<Item = String>) -> Error {
+        let mut inner = self.0.lock();
+        inner.wanted.extend(names);
+        inner.has_asked = true;
+        unseen()
+    }
+
+    /// From now on all files are looked at.
+    pub(crate) fn see_all(&self) {
+        self.0.lock().all = true;
+    }
+
+    /// Asks for all files; the error says that this attempt has not seen them.
+    pub(crate) fn ask_for_all(&self) -> Error {
+        self.see_all();
+        self.ask(std::iter::empty())
+    }
+
+    /// Whether a sample stands for files of this attempt that a statement to be run may need.
+    pub(crate) fn is_partial(&self) -> bool {
+        self.0.lock().is_partial
+    }
+
+    /// The statement is planned: what fails from now on has other reasons.
+    pub(crate) fn settle(&self) {
+        self.0.lock().is_partial = false;
+    }
+
+    /// Whether another attempt would see files that this one, which failed, did not.
+    pub(crate) fn sees_more_after(&self, error: &Error) -> bool {
+        let mut inner = self.0.lock();
+        let was_partial = std::mem::take(&mut inner.is_partial);
+        if std::mem::take(&mut inner.has_asked) {
+            return true;
+        }
+        // Perhaps a column is missing that another file has.
+        let may_help = was_partial && matches!(error.kind(), ErrorKind::Sql | ErrorKind::Data);
+        inner.all |= may_help;
+        may_help
+    }
+}
+
+/// As many files as are looked at between two keystrokes, evenly apart, the first and the last among them.
+pub(super) fn few_of(files: &[Arc<SourceFile>]) -> Vec<Arc<SourceFile>> {
+    const LEN_MAX_BYTES: u64 = 384 * 1024;
+    // A file costs as much as its head, and something in any case.
+    let len: u64 = files.iter().map(|file| file.identity.len.clamp(12 * 1024, 64 * 1024)).sum();
+    let stride = len.div_ceil(LEN_MAX_BYTES) as usize;
+    let chosen =
+        (0..files.len()).filter(|idx| idx.is_multiple_of(stride) || idx + 1 == files.len());
+    chosen.map(|idx| Arc::clone(&files[idx])).collect()
+}
+
+/// What stands for the layout of a file that was not looked at.
+pub(super) fn unseen() -> Error {
+    Error::new(ErrorKind::Internal, "a file would be read that was not looked at")
+}

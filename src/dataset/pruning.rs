@@ -1,0 +1,145 @@
+//! Skipping: what was learned of a file, as ranges that a filter rules out and as statistics.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, BooleanArray, UInt64Array};
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::common::pruning::{PrunableStatistics, PruningStatistics};
+use datafusion::common::stats::Precision;
+use datafusion::common::{Column, ColumnStatistics, Statistics};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_optimizer::pruning::{PruningPredicate, PruningPredicateBuilder};
+use datafusion::scalar::ScalarValue;
+
+use crate::formats::csv::decode::ColumnSpec;
+use crate::formats::csv::zone_map::{ColumnBounds, Learned, LearnedRange};
+use crate::formats::parquet::ParquetLayout;
+
+/// Rules out ranges in which a filter holds for no row.
+pub(crate) struct FilePruner {
+    predicate: Arc<PruningPredicate>,
+    schema: SchemaRef,
+    names: HashMap<String, String>,
+}
+
+impl FilePruner {
+    /// A skipper for a filter over the columns of `schema`; None if it says nothing of bounds. `names` are those
+    /// under which columns of files are remembered; what has none there, such as a partition key, has no bounds.
+    pub(crate) fn new(
+        filter: Arc<dyn PhysicalExpr>,
+        schema: &SchemaRef,
+        names: HashMap<String, String>,
+    ) -> Option<Self> {
+        let builder = PruningPredicateBuilder::new().with_file_schema(Arc::clone(schema));
+        let predicate = builder.build(filter)?;
+        Some(FilePruner { predicate, schema: Arc::clone(schema), names })
+    }
+
+    /// Which files may have rows of the answer, by what is known of each over the columns of the table.
+    pub(crate) fn surviving_files(&self, statistics: Vec<Arc<Statistics>>) -> Vec<bool> {
+        let count = statistics.len();
+        let statistics = PrunableStatistics::new(statistics, Arc::clone(&self.schema));
+        self.predicate.prune(&statistics).unwrap_or_else(|_| vec![true; count])
+    }
+
+    /// Which row groups must be read.
+    pub(crate) fn surviving_row_groups(&self, layout: &ParquetLayout) -> Vec<bool> {
+        layout.surviving_row_groups(&self.predicate)
+    }
+
+    /// Which ranges must be read.
+    pub(crate) fn survivors(&self, learned: &Learned) -> Vec<bool> {
+        let ranges = RangeStatistics { ranges: &learned.ranges, skipper: self };
+        self.predicate.prune(&ranges).unwrap_or_else(|_| vec![true; learned.ranges.len()])
+    }
+}
+
+struct RangeStatistics<'a> {
+    ranges: &'a [LearnedRange],
+    skipper: &'a FilePruner,
+}
+
+impl RangeStatistics<'_> {
+    fn bounds(
+        &self,
+        column: &Column,
+        pick: impl Fn((ScalarValue, ScalarValue)) -> ScalarValue,
+    ) -> Option<ArrayRef> {
+        let data_type = self.skipper.schema.field_with_name(&column.name).ok()?.data_type();
+        let name = self.skipper.names.get(&column.name)?;
+        let unknown = ScalarValue::try_from(data_type).ok()?;
+        let values = self.ranges.iter().map(|range| {
+            let bounds = range.columns.get(name);
+            bounds.and_then(|bounds| bounds.scalars(data_type)).map_or(unknown.clone(), &pick)
+        });
+        ScalarValue::iter_to_array(values).ok()
+    }
+}
+
+impl PruningStatistics for RangeStatistics<'_> {
+    fn min_values(&self, column: &Column) -> Option<ArrayRef> {
+        self.bounds(column, |(low, _)| low)
+    }
+
+    fn max_values(&self, column: &Column) -> Option<ArrayRef> {
+        self.bounds(column, |(_, high)| high)
+    }
+
+    fn num_containers(&self) -> usize {
+        self.ranges.len()
+    }
+
+    fn null_counts(&self, column: &Column) -> Option<ArrayRef> {
+        let data_type = self.skipper.schema.field_with_name(&column.name).ok()?.data_type();
+        let name = self.skipper.names.get(&column.name)?;
+        let counts = self.ranges.iter().map(|range| {
+            let bounds = range.columns.get(name)?;
+            bounds.scalars(data_type).map(|_| bounds.null_count)
+        });
+        Some(Arc::new(counts.collect::<UInt64Array>()))
+    }
+
+    fn row_counts(&self) -> Option<ArrayRef> {
+        let counts = self.ranges.iter().map(|range| Some(range.row_count));
+        Some(Arc::new(counts.collect::<UInt64Array>()))
+    }
+
+    fn contained(&self, _column: &Column, _values: &HashSet<ScalarValue>) -> Option<BooleanArray> {
+        None
+    }
+}
+
+/// Exact statistics of a file, one for each of the columns.
+pub(crate) fn statistics<'a>(
+    learned: &Learned,
+    columns: impl Iterator<Item = &'a ColumnSpec>,
+) -> Statistics {
+    let column_statistics = columns
+        .map(|column| column_statistics(&learned.ranges, column).unwrap_or_default())
+        .collect();
+    Statistics {
+        num_rows: Precision::Exact(learned.row_count() as usize),
+        total_byte_size: Precision::Absent,
+        column_statistics,
+    }
+}
+
+fn column_statistics(ranges: &[LearnedRange], column: &ColumnSpec) -> Option<ColumnStatistics> {
+    let (name, data_type) = (column.learned_name(), &column.data_type);
+    let of = |range: &LearnedRange| -> Option<ColumnBounds> {
+        let bounds = range.columns.get(&name)?.clone();
+        bounds.scalars(data_type).map(|_| bounds)
+    };
+    // A range without rows says nothing, and spoils nothing.
+    let mut filled = ranges.iter().filter(|range| range.row_count > 0);
+    let first = of(filled.next()?)?;
+    let all = filled.try_fold(first, |joined, range| Some(joined.merge(of(range)?)))?;
+    let (low, high) = all.scalars(data_type)?;
+    Some(ColumnStatistics {
+        null_count: Precision::Exact(all.null_count as usize),
+        min_value: Precision::Exact(low),
+        max_value: Precision::Exact(high),
+        ..ColumnStatistics::default()
+    })
+}

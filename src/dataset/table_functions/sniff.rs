@@ -1,0 +1,201 @@
+//! What was found out about each file of a dataset, as a table: `FROM sniff('path')`.
+//!
+//! One row for each file, and in it the call of `read_csv` that reads the file in just this way. It
+//! names the types where every row was seen; those of a sample stay open, as later rows may widen them.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, BooleanArray, Int64Array, RecordBatch, StringArray};
+use datafusion::arrow::error::ArrowError;
+
+use crate::common::notes::NoteKind;
+use crate::common::sql_type::sql_type_name;
+use crate::common::units::quote_literal;
+use crate::dataset::Dataset;
+use crate::formats::csv::CsvLayout;
+use crate::formats::{FileLayout, Found};
+
+/// The table: one row for each file, in path order; what does not apply to a format is NULL.
+///
+/// # Errors
+/// None that a user can cause.
+pub(crate) fn sniffed(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
+    let rows: Vec<_> = dataset
+        .files
+        .iter()
+        .map(|file| (file.source.name.as_str(), file.layout.as_ref().map(AsRef::as_ref)))
+        .collect();
+    let text = |of: &dyn Fn(&FileLayout) -> Option<String>| -> ArrayRef {
+        let values = rows.iter().map(|(_, layout)| layout.ok().and_then(of));
+        Arc::new(values.collect::<StringArray>())
+    };
+    let csv = |of: &dyn Fn(&CsvLayout) -> Option<String>| -> ArrayRef {
+        text(&|layout| layout.csv.as_ref().and_then(of))
+    };
+    let byte = |byte: Option<u8>| byte.map(|byte| char::from(byte).to_string());
+    let header: BooleanArray =
+        rows.iter().map(|(_, layout)| Some(layout.ok()?.csv.as_ref()?.dialect.header)).collect();
+    let skip: Int64Array = rows
+        .iter()
+        .map(|(_, layout)| Some(layout.ok()?.csv.as_ref()?.dialect.skip_lines as i64))
+        .collect();
+    let notes: StringArray = rows.iter().map(|(_, layout)| Some(notes_of(*layout))).collect();
+    let calls: StringArray = rows
+        .iter()
+        .map(|(name, layout)| {
+            let layout = layout.ok()?;
+            Some(call(name, layout, layout.csv.as_ref()?, dataset))
+        })
+        .collect();
+    let columns: Vec<(&str, ArrayRef)> = vec![
+        ("file", Arc::new(rows.iter().map(|(name, _)| Some(*name)).collect::<StringArray>())),
+        ("format", text(&|layout| Some(layout.format.to_string()))),
+        ("compression", text(&|layout| Some(format!("{:?}", layout.compression).to_lowercase()))),
+        ("encoding", csv(&|csv| Some(csv.dialect.encoding.name().to_lowercase()))),
+        ("delim", csv(&|csv| byte(csv.dialect.delimiter))),
+        ("quote", csv(&|csv| byte(csv.dialect.quote))),
+        ("escape", csv(&|csv| byte(csv.dialect.escape))),
+        ("comment", csv(&|csv| byte(csv.dialect.comment))),
+        ("header", Arc::new(header)),
+        ("skip", Arc::new(skip)),
+        ("columns", text(&|layout| Some(columns_of(layout)))),
+        ("why", text(&|layout| Some(why(layout, layout.csv.as_ref()?, dataset)))),
+        ("notes", Arc::new(notes)),
+        ("call", Arc::new(calls)),
+    ];
+    RecordBatch::try_from_iter_with_nullable(
+        columns.into_iter().map(|(name, array)| (name, array, name != "file")),
+    )
+}
+
+/// What has decided each phase of sniffing.
+fn why(layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> String {
+    let given = &dataset.options.format.csv;
+    let columns = layout.columns.iter().filter_map(|column| match &column.found {
+        Found::Sniffed(evidence) => Some((&column.name, evidence)),
+        Found::Typed(_) => None,
+    });
+    let encoding = match csv.dialect.encoding {
+        _ if given.encoding.is_some() => "given",
+        _ if layout.notes.iter().any(|note| note.kind == NoteKind::Encoding) => {
+            "no UTF-8, and the likeliest other"
+        }
+        encoding if encoding == encoding_rs::UTF_8 => "the first bytes are valid",
+        _ => "by the first bytes",
+    };
+    let delimiter = match layout.columns.len() {
+        _ if given.delimiter.is_some() => "given".to_string(),
+        0 | 1 => "none cuts the records evenly".to_string(),
+        width => format!("cuts the records most evenly, into {width} fields"),
+    };
+    let typed = columns.clone().find(|(_, evidence)| !evidence.decide().data_type.is_string());
+    let header = match (csv.dialect.header, typed) {
+        _ if given.header.is_some() => "given".to_string(),
+        (true, Some((name, _))) => format!("`{name}` is unlike the values below it"),
+        (true, None) => "all is text, and the first record could be names".to_string(),
+        (false, _) => "the first record does not look like names".to_string(),
+    };
+    let sample = if csv.all_seen { "all rows" } else { "a sample" };
+    let types: Vec<_> =
+        columns.map(|(name, evidence)| format!("`{name}` {}", evidence.why())).collect();
+    let types = if given.all_varchar { "given".to_string() } else { types.join(", ") };
+    format!(
+        "encoding: {encoding}; delim: {delimiter}; header: {header}; types, by {sample}: {types}"
+    )
+}
+
+fn notes_of(layout: Result<&FileLayout, &crate::common::error::Error>) -> String {
+    match layout {
+        Ok(layout) => {
+            let mut notes: Vec<_> = layout.notes.iter().map(|note| note.message.clone()).collect();
+            for column in &layout.columns {
+                let Found::Sniffed(evidence) = &column.found else { continue };
+                if evidence.decide().ambiguous_order {
+                    let name = &column.name;
+                    notes.push(format!("`{name}`: dates whose day and month could be either way"));
+                }
+                if let [word, ..] = evidence.words_among_others() {
+                    let (name, others) = (&column.name, evidence.others());
+                    notes.push(format!("`{name}`: {others}, but for {}", quote_literal(word)));
+                }
+            }
+            notes.join("; ")
+        }
+        Err(error) => format!("cannot be read: {}", error.message()),
+    }
+}
+
+/// Names and types by the file's own values: `a BIGINT, b VARCHAR`.
+fn columns_of(layout: &FileLayout) -> String {
+    let columns = layout.columns.iter().map(|column| {
+        let data_type = match &column.found {
+            Found::Typed(data_type) => data_type.clone(),
+            Found::Sniffed(evidence) => evidence.decide().data_type,
+        };
+        format!("{} {}", column.name, sql_type_name(&data_type))
+    });
+    columns.collect::<Vec<_>>().join(", ")
+}
+
+/// The call that reads the file as it was sniffed, with the types of the whole dataset where they are sure.
+fn call(name: &str, layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> String {
+    let dialect = &csv.dialect;
+    let mut options = Vec::new();
+    let byte = |byte: Option<u8>| match byte {
+        Some(b'\t') => quote_literal(r"\t"),
+        Some(byte) => quote_literal(&char::from(byte).to_string()),
+        None => quote_literal(""),
+    };
+    if dialect.blank_after_delimiter {
+        let delimiter = char::from(dialect.delimiter.unwrap_or(b','));
+        options.push(format!("delim => {}", quote_literal(&format!("{delimiter} "))));
+    } else if dialect.delimiter.is_some() {
+        options.push(format!("delim => {}", byte(dialect.delimiter)));
+    }
+    options.push(format!("quote => {}", byte(dialect.quote)));
+    if dialect.escape.is_some() {
+        options.push(format!("escape => {}", byte(dialect.escape)));
+    }
+    if dialect.comment.is_some() {
+        options.push(format!("comment => {}", byte(dialect.comment)));
+    }
+    options.push(format!("header => {}", dialect.header));
+    if dialect.skip_lines > 0 {
+        options.push(format!("skip => {}", dialect.skip_lines));
+    }
+    if dialect.encoding != encoding_rs::UTF_8 {
+        let encoding = dialect.encoding.name().to_lowercase();
+        options.push(format!("encoding => {}", quote_literal(&encoding)));
+    }
+    let notation = &dataset.options.format.csv.notation;
+    if notation.decimal != b'.' {
+        options.push(format!("decimal => {}", byte(Some(notation.decimal))));
+    }
+    if notation.thousands.is_some() {
+        options.push(format!("thousands => {}", byte(notation.thousands)));
+    }
+    if !notation.units.is_empty() {
+        let units: Vec<_> = notation.units.iter().map(|unit| quote_literal(unit)).collect();
+        options.push(format!("units => [{}]", units.join(", ")));
+    }
+    for (option, format) in
+        [("dateformat", &notation.date_format), ("timestampformat", &notation.timestamp_format)]
+    {
+        if let Some(format) = format {
+            options.push(format!("{option} => {}", quote_literal(format)));
+        }
+    }
+    let types: Vec<_> = dataset
+        .columns
+        .iter()
+        .filter(|spec| layout.position_of(&spec.name).is_some())
+        .filter(|spec| {
+            csv.all_seen || dataset.options.types.contains_key(&spec.name.to_lowercase())
+        })
+        .map(|spec| format!("{}: '{}'", quote_literal(&spec.name), sql_type_name(&spec.data_type)))
+        .collect();
+    if !types.is_empty() {
+        options.push(format!("types => {{{}}}", types.join(", ")));
+    }
+    format!("read_csv({}, {})", quote_literal(name), options.join(", "))
+}

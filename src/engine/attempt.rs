@@ -1,0 +1,232 @@
+//! Running: one attempt at a statement, bounded in time, its errors given a place.
+
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
+use datafusion::arrow::datatypes::SchemaRef;
+use futures::{FutureExt, StreamExt};
+use tokio::sync::{mpsc, oneshot};
+
+use super::answer::{Handle, Message};
+use super::builder::{EngineBuilder, Inner};
+use super::cancel::Cancellation;
+use super::planning_timeout::{self, PlanningTimer};
+use super::remote::Remote;
+use crate::common::error::ErrorCode;
+use crate::common::error::{Error, ErrorKind, Place, Result};
+use crate::common::notes::Notes;
+use crate::common::units::format_bytes;
+use crate::dataset::file_selection::FileSelection;
+use crate::exec::resources::held_bytes;
+use crate::formats::parquet::InFlight;
+use crate::optimizer::logical::tie_break::Ties;
+use crate::sql::binder::tables::Source;
+use crate::sql::error_span::WrittenCasts;
+
+/// How often the memory of the process is looked at.
+const LOOKED_AT_EVERY: Duration = Duration::from_millis(20);
+
+type Batches = futures::stream::BoxStream<'static, Result<RecordBatch>>;
+
+/// What goes with one attempt to run a statement.
+#[derive(Debug, Clone)]
+pub(crate) struct Attempt {
+    pub(super) notes: Notes,
+    pub(super) stop: Cancellation,
+    pub(super) sources: Vec<Source>,
+    pub(super) in_flight: InFlight,
+    /// Which files of large locations are looked at.
+    pub(super) seen: FileSelection,
+    pub(super) started: std::time::Instant,
+    /// Whether joins sort their inputs, which can spill, and do not hash one in memory.
+    pub(super) sorts_joins: bool,
+    /// Whether the plan is one for little memory.
+    pub(super) uses_spill_plan: bool,
+    /// Which ties are not left to the tasks.
+    pub(super) ties: Ties,
+    /// Whether rows have gone where they cannot be taken back.
+    pub(super) has_given_rows: bool,
+    /// Bounds the time of planning.
+    pub(super) clock: PlanningTimer,
+    /// Where it runs.
+    pub(super) remote: Remote,
+    /// What may refuse a value while rows are computed.
+    pub(super) casts: WrittenCasts,
+}
+
+impl Default for Attempt {
+    fn default() -> Self {
+        Attempt {
+            notes: Notes::default(),
+            stop: Cancellation::default(),
+            sources: Vec::new(),
+            in_flight: InFlight::default(),
+            seen: FileSelection::default(),
+            started: std::time::Instant::now(),
+            sorts_joins: false,
+            uses_spill_plan: false,
+            ties: Ties::OfFirstGroups,
+            has_given_rows: false,
+            clock: PlanningTimer::new(planning_timeout::LIMIT_DEFAULT, Handle::default()),
+            remote: Remote::default(),
+            casts: WrittenCasts::default(),
+        }
+    }
+}
+
+impl Attempt {
+    /// Gives an error of a cast or of spilling its place, and one of a decoder, which comes without a name, the file that it came from.
+    pub(super) async fn located(&self, error: Error, engine: &Inner) -> Error {
+        if error.code() == ErrorCode::DiskFull && !self.remote.is_set() {
+            return error.at(Place::file(engine.spill_folder.path().to_string_lossy()));
+        }
+        let error = self.casts.placed(error);
+        if !error.is_nameless() {
+            return error;
+        }
+        let in_flight = self.in_flight.clone();
+        let diagnosis = tokio::task::spawn_blocking(move || in_flight.diagnose()).await;
+        diagnosis.ok().flatten().unwrap_or(error)
+    }
+}
+
+/// Hands batches on until the stream ends, its reader is gone, or it has to stop.
+pub(super) async fn pump(
+    first: Option<RecordBatch>,
+    mut batches: impl futures::Stream<Item = Result<RecordBatch>> + Unpin,
+    sender: mpsc::Sender<Message>,
+    attempt: Attempt,
+    engine: Arc<Inner>,
+) {
+    if let Some(first) = first {
+        let _ = sender.send(Message::Batch(first)).await;
+    }
+    let rest = async {
+        while let Some(batch) = batches.next().await {
+            if sender.send(Message::Batch(batch?)).await.is_err() {
+                return Ok(());
+            }
+        }
+        Ok(())
+    };
+    let message = match guarded(attempt.stop.bounded(rest)).await {
+        Ok(Ok(())) => Message::End,
+        Ok(Err(error)) | Err(error) => Message::Failed(attempt.located(error, &engine).await),
+    };
+    engine.keep_what_was_learned();
+    let _ = sender.send(message).await;
+}
+
+/// Turns a panic below into an error of the statement.
+pub(super) async fn guarded<T>(work: impl Future<Output = T>) -> Result<T> {
+    AssertUnwindSafe(work).catch_unwind().await.map_err(|panic| {
+        let text = panic
+            .downcast_ref::<String>()
+            .cloned()
+            .or_else(|| panic.downcast_ref::<&str>().map(ToString::to_string))
+            .unwrap_or_default();
+        Error::new(ErrorKind::Internal, format!("the statement could not be finished: {text}"))
+            .hint("this is a mistake in swath or DataFusion: please report it")
+    })
+}
+
+/// Waits until the process holds far more memory than the limit for all of it: no operator counts what expressions build.
+pub(super) async fn outgrown(engine: &Inner) -> Error {
+    tokio::select! {
+        error = holds_more(&engine.options, held_max_bytes) => error,
+        error = refused(engine), if engine.options.is_whole_process => error,
+    }
+}
+
+/// A memory limit with what the program itself takes, and what operators count too late.
+pub(super) fn held_max_bytes(limit: usize) -> usize {
+    limit.saturating_add(limit / 3 + (150 << 20))
+}
+
+/// Waits until a thread has asked for more than it can have.
+async fn refused(engine: &Inner) -> Error {
+    loop {
+        tokio::time::sleep(LOOKED_AT_EVERY).await;
+        if let Some(asked_bytes) = engine.workers.refused_bytes() {
+            let asked = format_bytes(asked_bytes as u64);
+            let message = format!(
+                "the statement asks for {asked} of memory at once, which is past the limit"
+            );
+            return Error::new(ErrorKind::Limit, message).hint("a long list or text that goes with each row is copied for each: ask for shorter ones").hint("give it more with --memory 8GB");
+        }
+    }
+}
+
+/// The same batches, or an error if the process comes to hold so much before the first that a frugal plan had better take
+/// over: lists and windows count too little.
+pub(super) fn unless_outgrowing(batches: Batches, engine: &Inner) -> Batches {
+    let ((mut alarm, heard), options) = (oneshot::channel(), engine.options.clone());
+    drop(engine.workers.wait(async move {
+        tokio::select! {
+            () = alarm.closed() => {}
+            error = holds_more(&options, |limit| limit.saturating_add(limit / 8 + (8 << 20))) => drop(alarm.send(error)),
+        }
+    }));
+    let mut batches = batches.fuse();
+    let all = async move {
+        let first = tokio::select! {
+            biased;
+            Ok(error) = heard => Some(Err(error)),
+            first = batches.next() => first,
+        };
+        futures::stream::iter(first).chain(batches)
+    };
+    all.flatten_stream().boxed()
+}
+
+async fn holds_more(engine: &EngineBuilder, most_bytes: fn(usize) -> usize) -> Error {
+    // Most statements end before that, and need not know.
+    tokio::time::sleep(LOOKED_AT_EVERY).await;
+    let limit = engine.process_bytes();
+    while let Some((limit, held)) = limit.zip(held_bytes()) {
+        if held > most_bytes(limit) {
+            let (held, limit) = (format_bytes(held as u64), format_bytes(limit as u64));
+            let message =
+                format!("the memory limit is reached: the statement has taken {held}, not {limit}");
+            return Error::new(ErrorKind::Limit, message)
+                .hint("long texts and lists take more than is counted: ask for shorter ones, or for fewer at once")
+                .hint("give it more with --memory 8GB");
+        }
+        tokio::time::sleep(LOOKED_AT_EVERY).await;
+    }
+    std::future::pending().await
+}
+
+/// Tells who reads an answer if its statement does not stop when it should; `ended` is heard when it has.
+pub(super) async fn watch_over(
+    sender: mpsc::Sender<Message>,
+    stop: Cancellation,
+    ended: oneshot::Receiver<()>,
+    engine: Arc<Inner>,
+) {
+    tokio::select! {
+        biased;
+        _ = ended => {}
+        error = stop.unheeded() => {
+            engine.workers.leave();
+            let _ = sender.send(Message::Failed(error)).await;
+        }
+        error = stop.after(outgrown(&engine)) => {
+            stop.ask().await;
+            engine.workers.leave();
+            let _ = sender.send(Message::Failed(error)).await;
+        }
+    }
+}
+
+/// The same columns under the answer's schema.
+pub(super) fn relabel(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch> {
+    if batch.schema_ref() == schema {
+        return Ok(batch.clone());
+    }
+    let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
+    RecordBatch::try_new_with_options(Arc::clone(schema), batch.columns().to_vec(), &options)
+        .map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))
+}

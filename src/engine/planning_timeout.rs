@@ -1,0 +1,319 @@
+//! The time that planning may take.
+//!
+//! Planning computes without a pause: a statement of thousands of joins keeps a thread for minutes.
+//! So it runs where other tasks need not wait for it, and rules between those of the optimizer stop
+//! it when its time is up or the user has lost patience; who waits for the statement hears at once.
+//!
+//! What counts is the time that a processor has worked, where the system tells: on a busy machine small statements wait
+//! for their turn, and are not too large.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use datafusion::common::Result as DataFusionResult;
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::Transformed;
+use datafusion::error::DataFusionError;
+use datafusion::execution::SessionState;
+use datafusion::execution::session_state::SessionStateBuilder;
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::optimizer::{AnalyzerRule, OptimizerConfig, OptimizerRule};
+use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_plan::ExecutionPlan;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::answer::Handle;
+use crate::common::commit_gate::interrupted;
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::units::show_seconds;
+
+/// How long planning may take unless the session says otherwise; debug builds are slower.
+pub(super) const LIMIT_DEFAULT: Duration =
+    Duration::from_millis(if cfg!(debug_assertions) { 30_000 } else { 1_700 });
+/// What is asked to stop and can, does so in this time.
+pub(super) const GRACE: Duration = Duration::from_millis(100);
+
+/// So many times longer than its limit may planning take in all, however little a processor has worked.
+const PATIENCE: u32 = 8;
+
+/// Runs while a statement is planned, and stands still while files are opened.
+#[derive(Clone)]
+pub(super) struct PlanningTimer(Arc<State>);
+
+struct State {
+    hand: watch::Sender<Hand>,
+    limit: Duration,
+    /// What parsing has left of it.
+    for_planning: Duration,
+    cancel: Handle,
+}
+
+/// What the clock does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Hand {
+    Still,
+    Since(Start),
+    /// The statement was given up: it must not do anything any more, however late it is planned.
+    GivenUp,
+}
+
+/// When planning began.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Start {
+    at: Instant,
+    worked: Option<Duration>,
+}
+
+impl Start {
+    fn now() -> Self {
+        Start { at: Instant::now(), worked: worked() }
+    }
+
+    /// Later by the time that has passed since a pause began.
+    fn without(self, pause: Start) -> Self {
+        let later = || Some(self.worked? + worked()?.saturating_sub(pause.worked?));
+        Start { at: self.at + pause.at.elapsed(), worked: later() }
+    }
+
+    /// How much is left of a limit, at least; zero if it is over.
+    fn left(self, limit: Duration) -> Duration {
+        let passed = self.at.elapsed();
+        if passed < limit {
+            return limit - passed;
+        }
+        let spent = match worked().zip(self.worked) {
+            Some((now, then)) => now.saturating_sub(then).clamp(passed / PATIENCE, passed),
+            None => passed,
+        };
+        limit.saturating_sub(spent)
+    }
+}
+
+/// How long processors have worked for this process, in hundredths of a second; None where the system does not tell.
+fn worked() -> Option<Duration> {
+    let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
+    // Behind the name, which may hold anything, these are the twelfth and thirteenth.
+    let fields = stat.rsplit_once(')')?.1.split_ascii_whitespace().skip(11).take(2);
+    let ticks: u64 = fields.filter_map(|field| field.parse::<u64>().ok()).sum();
+    Some(Duration::from_millis(ticks * 10))
+}
+
+impl fmt::Debug for PlanningTimer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Clock")
+    }
+}
+
+impl PlanningTimer {
+    pub(super) fn new(limit: Duration, cancel: Handle) -> Self {
+        PlanningTimer::after_parsing(Duration::ZERO, limit, cancel)
+    }
+
+    /// For a statement whose text took so long to parse. Half the limit is left in any case: it may have waited for a processor.
+    pub(super) fn after_parsing(parsed_in: Duration, limit: Duration, cancel: Handle) -> Self {
+        let for_planning = limit - parsed_in.min(limit / 2);
+        PlanningTimer(Arc::new(State {
+            hand: watch::Sender::new(Hand::Still),
+            limit,
+            for_planning,
+            cancel,
+        }))
+    }
+
+    /// Lets it run until the guard is dropped.
+    pub(super) fn run(&self) -> Running<'_> {
+        self.turn(Hand::Since(Start::now()));
+        Running(self)
+    }
+
+    /// Moves the hand, unless the statement was given up; says where it stood.
+    fn turn(&self, to: Hand) -> Hand {
+        let mut before = Hand::GivenUp;
+        self.0.hand.send_if_modified(|hand| {
+            before = *hand;
+            let moves = before != Hand::GivenUp;
+            if moves {
+                *hand = to;
+            }
+            moves
+        });
+        before
+    }
+
+    /// Lets it stand still until the guard is dropped, if it runs.
+    pub(super) fn pause(&self) -> Paused<'_> {
+        let Hand::Since(start) = self.turn(Hand::Still) else { return Paused(self, None) };
+        Paused(self, Some((start, Start::now())))
+    }
+
+    /// Fails when the time is up, the statement was given up, or the user wants no more.
+    pub(super) fn check(&self) -> Result<()> {
+        if self.0.cancel.is_cancelled() {
+            return Err(interrupted());
+        }
+        match *self.0.hand.borrow() {
+            Hand::GivenUp => Err(self.overdue()),
+            Hand::Since(start) if start.left(self.0.for_planning).is_zero() => Err(self.overdue()),
+            _ => Ok(()),
+        }
+    }
+
+    fn overdue(&self) -> Error {
+        let minutes = match self.0.limit.as_secs() / 60 {
+            0 => 1,
+            minutes => minutes * 5,
+        };
+        let limit = show_seconds(self.0.limit);
+        Error::new(ErrorKind::Limit, format!("the statement is too large to plan it in {limit}"))
+            .hint(format!(
+                "make it smaller, or give it more time: SET swath.planning_limit = '{minutes}min'"
+            ))
+    }
+
+    /// Waits until planning has taken too long.
+    pub(super) async fn given_up(&self) -> Error {
+        let mut hand = self.0.hand.subscribe();
+        loop {
+            let seen = *hand.borrow_and_update();
+            let Hand::Since(start) = seen else {
+                // This clock holds the sender: it is never closed.
+                let _ = hand.changed().await;
+                continue;
+            };
+            let left = start.left(self.0.for_planning);
+            if !left.is_zero() {
+                tokio::select! {
+                    () = tokio::time::sleep(left) => {}
+                    _ = hand.changed() => {}
+                }
+                continue;
+            }
+            let is_late = self.0.hand.send_if_modified(|hand| {
+                let is_late = *hand == seen;
+                if is_late {
+                    *hand = Hand::GivenUp;
+                }
+                is_late
+            });
+            if is_late {
+                return self.overdue();
+            }
+        }
+    }
+
+    /// The same state with this clock looked at before each rule.
+    pub(super) fn watch(&self, state: SessionState) -> SessionState {
+        let analyzer = between(&state.analyzer().rules, || Arc::new(self.clone()) as _);
+        let optimizer = between(state.optimizers(), || Arc::new(self.clone()) as _);
+        let physical = between(state.physical_optimizers(), || Arc::new(self.clone()) as _);
+        SessionStateBuilder::new_from_existing(state)
+            .with_analyzer_rules(analyzer)
+            .with_optimizer_rules(optimizer)
+            .with_physical_optimizer_rules(physical)
+            .build()
+    }
+}
+
+fn between<T: ?Sized>(rules: &[Arc<T>], look: impl Fn() -> Arc<T>) -> Vec<Arc<T>> {
+    rules.iter().flat_map(|rule| [look(), Arc::clone(rule)]).collect()
+}
+
+/// Stops a clock when dropped.
+pub(super) struct Running<'a>(&'a PlanningTimer);
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        self.0.turn(Hand::Still);
+    }
+}
+
+/// Lets a clock go on when dropped.
+pub(super) struct Paused<'a>(&'a PlanningTimer, Option<(Start, Start)>);
+
+impl Drop for Paused<'_> {
+    fn drop(&mut self) {
+        if let Some((start, pause)) = self.1 {
+            self.0.turn(Hand::Since(start.without(pause)));
+        }
+    }
+}
+
+impl AnalyzerRule for PlanningTimer {
+    fn name(&self) -> &str {
+        "clock"
+    }
+
+    fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> DataFusionResult<LogicalPlan> {
+        self.check().map(|()| plan).map_err(DataFusionError::from)
+    }
+}
+
+impl OptimizerRule for PlanningTimer {
+    fn name(&self) -> &str {
+        "clock"
+    }
+
+    fn rewrite(
+        &self,
+        plan: LogicalPlan,
+        _: &dyn OptimizerConfig,
+    ) -> DataFusionResult<Transformed<LogicalPlan>> {
+        self.check().map(|()| Transformed::no(plan)).map_err(DataFusionError::from)
+    }
+}
+
+impl PhysicalOptimizerRule for PlanningTimer {
+    fn name(&self) -> &str {
+        "clock"
+    }
+
+    fn schema_check(&self) -> bool {
+        true
+    }
+
+    fn optimize(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        _: &ConfigOptions,
+    ) -> DataFusionResult<Arc<dyn ExecutionPlan>> {
+        self.check().map(|()| plan).map_err(DataFusionError::from)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn wait<T>(work: impl Future<Output = T>) -> T {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
+        runtime.expect("a runtime").block_on(work)
+    }
+
+    /// Whoever was told that a statement is too large must not find its file later.
+    #[test]
+    fn what_was_given_up_does_nothing_any_more() {
+        let clock = PlanningTimer::new(Duration::ZERO, Handle::default());
+        let running = clock.run();
+        assert_eq!(wait(clock.given_up()).kind(), ErrorKind::Limit);
+        drop(running);
+        assert_eq!(clock.check().expect_err("given up").kind(), ErrorKind::Limit);
+        drop(clock.run());
+        assert_eq!(clock.check().expect_err("for good").kind(), ErrorKind::Limit);
+    }
+
+    #[test]
+    fn opening_files_does_not_count() {
+        let clock = PlanningTimer::new(Duration::from_secs(3600), Handle::default());
+        let running = clock.run();
+        let paused = clock.pause();
+        assert_eq!(*clock.0.hand.borrow(), Hand::Still);
+        drop(paused);
+        assert!(matches!(*clock.0.hand.borrow(), Hand::Since(_)));
+        drop(running);
+        drop(clock.pause());
+        assert_eq!(*clock.0.hand.borrow(), Hand::Still);
+        assert!(clock.check().is_ok());
+    }
+}

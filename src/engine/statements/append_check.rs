@@ -1,0 +1,233 @@
+//! What is in a folder already, and how new rows fit it: they must be read back as they were given.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, Field, Schema, TimeUnit};
+use datafusion::common::{Column, DFSchema, ScalarValue};
+use datafusion::logical_expr::{
+    Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, cast, lit, when,
+};
+
+use crate::common::error::{Error, Result};
+use crate::common::sql_type::sql_type_name;
+use crate::dataset::listing::is_hidden;
+use crate::dataset::schema_merge::widen;
+use crate::dataset::{Dataset, hive_partitions};
+use crate::formats::compression::Compression;
+use crate::formats::parquet;
+use crate::formats::source_file::SourceFile;
+use crate::formats::text::parse::{DateOrder, Notation};
+use crate::functions::cast::lossless;
+use crate::output::OutputFormat;
+use crate::storage::sandbox::Sandbox;
+
+/// A column that the rows of a folder have.
+#[derive(Debug, Clone)]
+pub(crate) struct FolderColumn {
+    field: Field,
+    is_key: bool,
+    /// Whether its type is only what the values so far suggest.
+    is_guessed: bool,
+}
+
+impl FolderColumn {
+    fn name(&self) -> &String {
+        self.field.name()
+    }
+
+    /// A value in the type of the column; nothing is cut off it for a type that nobody has declared.
+    fn fitted(&self, value: Expr, schema: &DFSchema) -> Result<Expr> {
+        let (given, wanted) = (value.get_type(schema)?, self.field.data_type());
+        let fitted = value.clone().cast_to(wanted, schema)?;
+        let may_cut = wanted.is_integer() && !given.is_integer() || *wanted == DataType::Date32;
+        if !self.is_guessed || !may_cut || given == *wanted || given.is_null() {
+            return Ok(fitted);
+        }
+        let text = cast(value.clone(), DataType::Utf8);
+        let instant = |time| cast(time, DataType::Timestamp(TimeUnit::Microsecond, None));
+        let mut is_same = match wanted {
+            DataType::Date32 if given.is_string() => instant(fitted.clone()).eq(instant(value)),
+            _ if given.is_numeric() => fitted.clone().eq(value),
+            _ => cast(fitted.clone(), given).eq(value),
+        };
+        if self.is_key {
+            // The month 01 is the month 1.
+            is_same = is_same.or(text.clone().like(lit("0_")));
+        }
+        Ok(when(lossless::function().call(vec![is_same, text, lit(self.name())]), fitted).end()?)
+    }
+}
+
+/// The columns of a dataset, and the names of those that are keys of folders below `path`, which come last.
+pub(crate) fn columns(path: &Path, dataset: &Dataset) -> (Vec<FolderColumn>, Vec<String>) {
+    let in_files = dataset.columns.iter().zip(dataset.schema.fields()).map(|(column, field)| {
+        FolderColumn { field: field.as_ref().clone(), is_key: false, is_guessed: column.guessed }
+    });
+    let above = format!("{}/", path.display());
+    let keys = dataset
+        .partitions
+        .fields
+        .iter()
+        .filter(|key| !hive_partitions::has_key(&above, key.name()));
+    let names = keys.clone().map(|key| key.name().clone()).collect();
+    let keys = keys.map(|key| FolderColumn { field: key.clone(), is_key: true, is_guessed: true });
+    (in_files.chain(keys).collect(), names)
+}
+
+/// The format of the first file with rows in a folder, by its name.
+pub(crate) fn format(folder: &Path) -> Option<OutputFormat> {
+    format_of(&first_file(folder, &|file| format_of(file).is_some())?)
+}
+
+fn format_of(file: &Path) -> Option<OutputFormat> {
+    OutputFormat::of_path(file).ok().filter(|format| {
+        format.is_binary()
+            || matches!(
+                format,
+                OutputFormat::Csv | OutputFormat::Tsv | OutputFormat::Json | OutputFormat::Jsonl
+            )
+    })
+}
+
+/// The first such file that a reader finds; those of partitions come before what lies beside them.
+fn first_file(folder: &Path, is_meant: &impl Fn(&Path) -> bool) -> Option<PathBuf> {
+    let listing = std::fs::read_dir(folder).ok()?.flatten();
+    let mut names: Vec<_> =
+        listing.filter_map(|entry| entry.file_name().into_string().ok()).collect();
+    names.sort_by_cached_key(|name| (!name.contains('='), name.clone()));
+    names.iter().filter(|name| !is_hidden(name)).map(|name| folder.join(name)).find_map(|path| {
+        match path.is_dir() && !path.is_symlink() {
+            true => first_file(&path, is_meant),
+            false => is_meant(&path).then_some(path),
+        }
+    })
+}
+
+/// Refuses other partition keys than those of the files in a folder.
+pub(crate) fn check_keys(folder: &Path, keys: &[String], format: OutputFormat) -> Result<()> {
+    let keys_of = |file: &Path| -> Vec<String> {
+        let below = file.strip_prefix(folder).unwrap_or(file).to_string_lossy();
+        hive_partitions::keys_in(&below).into_iter().map(|(key, _)| key).collect()
+    };
+    let has_rows = |file: &Path| format_of(file) == Some(format) || !keys_of(file).is_empty();
+    let Some(file) = first_file(folder, &has_rows) else { return Ok(()) };
+    let (there, shown) = (keys_of(&file).join(", "), folder.display());
+    let error = match there.as_str() {
+        _ if there.eq_ignore_ascii_case(&keys.join(", ")) => return Ok(()),
+        "" => Error::sql(format!("{shown} is not partitioned")).hint("leave PARTITION_BY out"),
+        _ => Error::sql(format!("{shown} is partitioned by {there}"))
+            .hint(format!("write PARTITION_BY ({there})")),
+    };
+    Err(error.hint("OVERWRITE takes other keys, and deletes all rows that are there"))
+}
+
+/// Refuses columns that no reader could take for one with those of the first Parquet file in a folder.
+pub(crate) fn check_types(folder: &Path, given: &Schema, roots: &Sandbox) -> Result<()> {
+    let first = first_file(folder, &|file| format_of(file) == Some(OutputFormat::Parquet));
+    let footer = first.and_then(|path| {
+        let (name, found) = (path.display().to_string(), path.metadata().ok()?);
+        let file = Arc::new(SourceFile::within(roots.clone(), name, path, &found));
+        parquet::inspect(&file, Compression::None).ok()?.parquet
+    });
+    for there in footer.iter().flat_map(|footer| footer.schema.fields()) {
+        let same =
+            given.fields().iter().find(|field| field.name().eq_ignore_ascii_case(there.name()));
+        let Some(new) = same.map(|field| field.data_type()) else { continue };
+        let old = there.data_type();
+        // Of the others, readers make more alike than they are written.
+        let is_sure = old.is_nested() != new.is_nested() || old.is_decimal() && new.is_decimal();
+        if is_sure && widen(old, new).is_none() {
+            let (name, old, new) = (there.name(), sql_type_name(old), sql_type_name(new));
+            return Err(Error::sql(format!(
+                "`{name}` is {new} here and {old} in {}: no type holds both",
+                folder.display()
+            ))
+            .hint(format!("cast it to {old}, or give it another name")));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses CSV files that are read in another way than new ones are written.
+pub(crate) fn check_notation(path: &Path, dataset: &Dataset) -> Result<()> {
+    let (said, shown) = (&dataset.options.format.csv, path.display());
+    let options = [
+        ("decimal", said.notation.decimal != Notation::default().decimal),
+        ("dateformat", said.notation.date_format.is_some()),
+        ("timestampformat", said.notation.timestamp_format.is_some()),
+        ("skip", said.skip_lines.is_some_and(|count| count > 0)),
+        ("comment", said.comment.flatten().is_some()),
+        ("quote", said.quote.is_some_and(|quote| quote != Some(b'"'))),
+        ("escape", said.escape.flatten().is_some_and(|escape| escape != b'"')),
+        ("encoding", said.encoding.is_some_and(|encoding| encoding.name() != "UTF-8")),
+    ];
+    let mut columns = dataset.columns.iter();
+    let dates =
+        columns.find(|column| column.data_type.is_temporal() && column.order != DateOrder::Iso);
+    let message = match (options.iter().find(|(_, differs)| *differs), dates) {
+        (Some((name, _)), _) => {
+            format!("{shown} is read with `{name}`, which new rows would not follow")
+        }
+        (_, Some(column)) => format!(
+            "the dates of {} are not written as 2024-12-31 in {shown}, as new ones would be",
+            column.name
+        ),
+        _ => return Ok(()),
+    };
+    Err(Error::sql(message)
+        .hint("make a new folder first: COPY (FROM 'folder') TO 'new/' (FORMAT parquet)"))
+}
+
+/// Whether names are those of the columns, but stand elsewhere.
+pub(crate) fn are_reordered(columns: &[FolderColumn], names: &[String]) -> bool {
+    let lower = |names: &mut dyn Iterator<Item = &String>| -> Vec<String> {
+        names.map(|name| name.to_lowercase()).collect()
+    };
+    let mut there = lower(&mut columns.iter().map(FolderColumn::name));
+    let mut given = lower(&mut names.iter());
+    let is_same = there == given;
+    there.sort();
+    given.sort();
+    !is_same && there == given
+}
+
+/// The columns of a plan as those of a folder: by the names in `into`, or else by position.
+pub(crate) fn cast_to(
+    logical: LogicalPlan,
+    columns: &[FolderColumn],
+    into: &[String],
+) -> Result<LogicalPlan> {
+    let schema = Arc::clone(logical.schema());
+    let names: Vec<String> = columns.iter().map(|column| column.name().clone()).collect();
+    let into = if into.is_empty() { &names[..] } else { into };
+    if schema.fields().len() != into.len() {
+        return Err(Error::sql(format!(
+            "the query has {} columns, {} are to be filled",
+            schema.fields().len(),
+            into.len()
+        ))
+        .hint(format!("the columns are {}", names.join(", "))));
+    }
+    for (idx, name) in into.iter().enumerate() {
+        if into[..idx].iter().any(|before| before.eq_ignore_ascii_case(name)) {
+            return Err(
+                Error::sql(format!("the column {name} is named twice")).hint("leave one out")
+            );
+        }
+        if !names.iter().any(|known| known.eq_ignore_ascii_case(name)) {
+            return Err(Error::sql(format!("the folder has no column {name}"))
+                .hint(format!("the columns are {}", names.join(", "))));
+        }
+    }
+    let mut filled = Vec::new();
+    for column in columns {
+        let at = into.iter().position(|name| name.eq_ignore_ascii_case(column.name()));
+        let value = match at {
+            Some(at) => Expr::Column(Column::from(schema.qualified_field(at))),
+            None => lit(ScalarValue::Null),
+        };
+        filled.push(column.fitted(value, &schema)?.alias(column.name()));
+    }
+    Ok(LogicalPlanBuilder::from(logical).project(filled)?.build()?)
+}

@@ -1,0 +1,359 @@
+//! Fragments: the partial aggregate of one file depends on that file alone, so it is kept.
+//!
+//! ```text
+//! Aggregate (final) <- exchange <- Aggregate (partial) <- filter, project <- scan of N files
+//!   becomes
+//! Aggregate (final) <- exchange <- Reuse: for each file, the states that were kept,
+//!                                         or the partial aggregate of just that file
+//! ```
+//!
+//! `key` says what the states of a file depend on, `bundles` which files have theirs together, `task` loads or computes
+//! them. (As in Presto's fragment result cache, presto#15155.)
+//!
+//! Invariant: an answer is the same with and without. Only functions are kept that are known to give
+//! one state for one input; nothing is kept of a file that gave a note, changed too shortly before,
+//! or whose states are too large to pay.
+
+mod key;
+mod multi_file;
+mod task;
+
+use std::collections::{HashMap, HashSet};
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::FileScanConfig;
+use datafusion::error::Result;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::{Partitioning, PhysicalExpr};
+use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
+use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
+use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet};
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::{
+    DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
+};
+use futures::TryStreamExt;
+use parking_lot::Mutex;
+
+use super::phase;
+use crate::common::notes::Notes;
+use crate::formats::file_source::{FilePlan, SkippedRanges};
+use crate::storage::disk_cache::DiskCache;
+use key::Key;
+use multi_file::{Bundle, Index};
+use task::{Queue, Task};
+
+/// All states together are not longer than this.
+const LEN_MAX_BYTES: u64 = 1 << 30;
+/// A task with as many files puts their states together.
+const FILES_REDUCED: usize = 4;
+/// The metric that counts files of which the states were kept.
+pub(crate) const FILES_REUSED: &str = "files_reused";
+/// A bundle that is read has one in so many of a statement's files at most: it is read again if one of them changes.
+const BUNDLES_MIN: usize = 8;
+
+/// Where partial aggregates are kept.
+#[derive(Debug, Clone)]
+pub(crate) struct AggregateCache {
+    store: DiskCache,
+    is_by_file: bool,
+}
+
+impl AggregateCache {
+    /// Partial aggregates in a folder, which is made when there is something to keep.
+    pub(crate) fn new(folder: impl Into<PathBuf>) -> Self {
+        AggregateCache {
+            store: DiskCache::new(folder.into().join("fragments"), LEN_MAX_BYTES),
+            is_by_file: false,
+        }
+    }
+
+    /// The same for files that are expected to change: each is read by itself, however long its states are.
+    pub(crate) fn by_file(self) -> Self {
+        AggregateCache { is_by_file: true, ..self }
+    }
+
+    /// The files of it.
+    pub(crate) fn store(&self) -> &DiskCache {
+        &self.store
+    }
+}
+
+/// Rewrites a plan so that partial aggregates of single files are kept and used again, wherever that
+/// is sure to give the same answer; `settings` names what else the answer depends on.
+///
+/// # Errors
+/// When a plan cannot be put together again.
+pub(crate) fn reuse(
+    plan: Arc<dyn ExecutionPlan>,
+    fragments: &AggregateCache,
+    settings: &str,
+    notes: &Notes,
+) -> Result<Arc<dyn ExecutionPlan>> {
+    plan.transform_up(|node| {
+        let Some(aggregate) = node.downcast_ref::<AggregateExec>() else {
+            return Ok(Transformed::no(node));
+        };
+        let Some(reused) = rewrite(aggregate, fragments, settings, notes)? else {
+            return Ok(Transformed::no(node));
+        };
+        Ok(Transformed::yes(reused))
+    })
+    .data()
+}
+
+/// Whether a plan keeps partial aggregates.
+///
+/// # Errors
+/// None of its own.
+pub(crate) fn is_reused(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
+    plan.exists(|node| Ok(node.is::<AggregateCacheExec>()))
+}
+
+fn rewrite(
+    aggregate: &AggregateExec,
+    fragments: &AggregateCache,
+    settings: &str,
+    notes: &Notes,
+) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+    if aggregate.limit_options().is_some() {
+        return Ok(None);
+    }
+    let partial = Arc::new(match aggregate.mode() {
+        AggregateMode::Partial => aggregate.clone(),
+        AggregateMode::Single | AggregateMode::SinglePartitioned => {
+            phase(aggregate, AggregateMode::Partial, Arc::clone(aggregate.input()))?
+        }
+        _ => return Ok(None),
+    });
+    let Some((key, scan)) = Key::new(&partial, settings) else { return Ok(None) };
+    let tasks = whole_files(scan);
+    // Fewer files than tasks would leave tasks without work.
+    let file_count: usize = tasks.iter().map(Vec::len).sum();
+    if file_count < scan.file_groups.len() || is_lopsided(&tasks) {
+        return Ok(None);
+    }
+    let store = fragments.store.clone();
+    let index = (may_move(&partial) && has_sketches(&partial)).then(|| Index::load(&store, &key));
+    let is_by_file = fragments.is_by_file || index.is_none();
+    let fragment = Arc::new(Fragment {
+        partial,
+        key,
+        store,
+        index,
+        bundle_files_max: if is_by_file { 1 } else { file_count / BUNDLES_MIN },
+        notes: notes.clone(),
+    });
+    let metrics = ExecutionPlanMetricsSet::new();
+    let reused = AggregateCacheExec {
+        fragment,
+        tasks,
+        bundles: OnceLock::new(),
+        queues: Mutex::default(),
+        metrics,
+    };
+    let reused = reduced(Arc::new(reused), aggregate, file_count)?;
+    if *aggregate.mode() == AggregateMode::Partial {
+        return Ok(Some(reused));
+    }
+    let final_mode = if *aggregate.mode() == AggregateMode::Single {
+        AggregateMode::Final
+    } else {
+        AggregateMode::FinalPartitioned
+    };
+    let states = match aggregate.mode() {
+        AggregateMode::Single if reused.output_partitioning().partition_count() > 1 => {
+            Arc::new(CoalescePartitionsExec::new(reused)) as Arc<dyn ExecutionPlan>
+        }
+        _ => reused,
+    };
+    let whole = phase(aggregate, final_mode, states)?;
+    // Names may depend on the mode: then the plan stays as it is.
+    Ok((whole.schema() == aggregate.schema()).then(|| Arc::new(whole) as Arc<dyn ExecutionPlan>))
+}
+
+/// Whether the states of a file may come out of any task: groups of a partition key are expected of one.
+fn may_move(partial: &AggregateExec) -> bool {
+    matches!(
+        partial.properties().output_partitioning(),
+        Partitioning::UnknownPartitioning(_) | Partitioning::RoundRobinBatch(_)
+    )
+}
+
+fn has_sketches(partial: &AggregateExec) -> bool {
+    partial.aggr_expr().iter().any(|function| function.fun().name() == "approx_distinct")
+}
+
+/// The states of many files put together by each task before they are exchanged: sketches are long, and those of a file
+/// are still in the processor's cache.
+fn reduced(
+    states: Arc<dyn ExecutionPlan>,
+    aggregate: &AggregateExec,
+    file_count: usize,
+) -> Result<Arc<dyn ExecutionPlan>> {
+    if file_count < FILES_REDUCED * states.output_partitioning().partition_count() {
+        return Ok(states);
+    }
+    let reduced = phase(aggregate, AggregateMode::PartialReduce, Arc::clone(&states))?;
+    Ok(if reduced.schema() == states.schema() { Arc::new(reduced) } else { states })
+}
+
+/// The files of each task, whole.
+fn whole_files(config: &FileScanConfig) -> Vec<Vec<PartitionedFile>> {
+    let mut seen = HashSet::new();
+    config
+        .file_groups
+        .iter()
+        .map(|group| {
+            group
+                .files()
+                .iter()
+                .filter_map(|file| {
+                    let plan = file.extension::<FilePlan>()?;
+                    seen.insert(plan.file.name.clone()).then(|| whole(file, plan))
+                })
+                .collect()
+        })
+        .collect()
+}
+
+/// Whether one file is most of the work: as a whole it would keep one task busy and leave the others idle.
+fn is_lopsided(tasks: &[Vec<PartitionedFile>]) -> bool {
+    const LEN_MIN_BYTES: u64 = 32 << 20;
+    let lens = || tasks.iter().flatten().map(|file| file.object_meta.size);
+    let longest = lens().max().unwrap_or(0);
+    tasks.len() > 1 && longest > LEN_MIN_BYTES && longest > lens().sum::<u64>() / 2
+}
+
+/// All of the file that a piece belongs to.
+fn whole(file: &PartitionedFile, plan: &FilePlan) -> PartitionedFile {
+    let plan = FilePlan { piece: None, skipped_ranges: SkippedRanges::default(), ..plan.clone() };
+    let mut whole = PartitionedFile::new(plan.file.name.clone(), plan.file.identity.len)
+        .with_partition_values(file.partition_values.clone());
+    whole.statistics.clone_from(&plan.statistics);
+    whole.with_extension(plan)
+}
+
+/// What the tasks of a statement share.
+struct Fragment {
+    /// The partial aggregate over all files.
+    partial: Arc<AggregateExec>,
+    key: Key,
+    store: DiskCache,
+    /// None where each file has its own states.
+    index: Option<Index>,
+    /// So many files are read together at most.
+    bundle_files_max: usize,
+    notes: Notes,
+}
+
+/// Gives the partial states of each file, from the store or from the file.
+pub(crate) struct AggregateCacheExec {
+    fragment: Arc<Fragment>,
+    tasks: Vec<Vec<PartitionedFile>>,
+    /// The same files as they were kept: found out once for all tasks, so that none counts twice.
+    bundles: OnceLock<Vec<Vec<Bundle>>>,
+    /// The same queue for each task that has not begun; one that runs again begins another.
+    queues: Mutex<HashMap<usize, Queue>>,
+    metrics: ExecutionPlanMetricsSet,
+}
+
+impl fmt::Debug for AggregateCacheExec {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("AggregateCacheExec")
+    }
+}
+
+impl AggregateCacheExec {
+    /// The partial aggregate that it stands for, over all files.
+    pub(crate) fn template(&self) -> Arc<dyn ExecutionPlan> {
+        Arc::clone(&self.fragment.partial) as _
+    }
+
+    fn queue(&self, task: usize) -> Queue {
+        if !may_move(&self.fragment.partial) {
+            return Queue::new(1);
+        }
+        let mut queues = self.queues.lock();
+        queues.remove(&task).unwrap_or_else(|| {
+            let queue = Queue::new(self.tasks.len().max(1));
+            let others = (0..self.tasks.len()).filter(|other| *other != task);
+            *queues = others.map(|other| (other, queue.clone())).collect();
+            queue
+        })
+    }
+
+    /// How many files it answers for.
+    pub(crate) fn file_count(&self) -> usize {
+        self.tasks.iter().map(Vec::len).sum()
+    }
+
+    /// How many files were not read, so far.
+    pub(crate) fn reused_count(&self) -> usize {
+        let metrics = self.metrics.clone_inner();
+        metrics.sum_by_name(FILES_REUSED).map_or(0, |count| count.as_usize())
+    }
+}
+
+impl DisplayAs for AggregateCacheExec {
+    fn fmt_as(&self, _t: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "AggregateCacheExec: {} files", self.file_count())
+    }
+}
+
+impl ExecutionPlan for AggregateCacheExec {
+    fn name(&self) -> &'static str {
+        "AggregateCacheExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.fragment.partial.properties()
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        Vec::new()
+    }
+
+    fn apply_expressions(
+        &self,
+        _visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn with_new_children(
+        self: Arc<Self>,
+        _children: Vec<Arc<dyn ExecutionPlan>>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        Ok(self)
+    }
+
+    fn execute(
+        &self,
+        partition: usize,
+        context: Arc<TaskContext>,
+    ) -> Result<SendableRecordBatchStream> {
+        let Fragment { index, key, .. } = &*self.fragment;
+        let bundles = self.bundles.get_or_init(|| multi_file::of(&self.tasks, index.as_ref(), key));
+        let bundles = bundles.get(partition).cloned().unwrap_or_default();
+        let task = Task::new(
+            Arc::clone(&self.fragment),
+            self.queue(partition),
+            context,
+            &self.metrics,
+            partition,
+        )?;
+        let baseline = BaselineMetrics::new(&self.metrics, partition);
+        let states =
+            task.states(bundles).inspect_ok(move |batch| baseline.record_output(batch.num_rows()));
+        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), states)))
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        Some(self.metrics.clone_inner())
+    }
+}

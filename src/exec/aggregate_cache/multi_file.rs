@@ -1,0 +1,112 @@
+//! Bundles: files whose states are kept together.
+//!
+//! A sketch is as long for one file as for forty, and to keep and load one for each file costs half of what reading
+//! does. So files are read and kept in bundles where states have sketches that are long beside them. New files leave
+//! bundles as they are. Where one of its files changes or goes, the others are read once more, and kept one by one.
+//!
+//! Invariant: each file of a statement is in one bundle. The index only proposes: a bundle's key names all its files.
+
+use std::collections::{HashMap, HashSet};
+
+use datafusion::datasource::listing::PartitionedFile;
+use parking_lot::Mutex;
+
+use super::key::Key;
+use crate::storage::disk_cache::{DiskCache, hash};
+
+/// The index forgets the oldest bundles beyond so many.
+const BUNDLES_MAX: usize = 4096;
+
+/// Files whose states may be in the store under one key; mostly it is one file.
+#[derive(Clone)]
+pub(super) struct Bundle {
+    pub(super) files: Vec<PartitionedFile>,
+    /// Whether they have been read with others before: if their states are not there, that has not paid.
+    pub(super) was_tried: bool,
+}
+
+/// The bundles that were made for a fragment, the newest first, each as the hashes of its files' keys.
+pub(super) struct Index {
+    name: String,
+    bundles: Mutex<Vec<Vec<u128>>>,
+}
+
+impl Index {
+    pub(super) fn load(store: &DiskCache, key: &Key) -> Self {
+        let name = format!("bundles\n{}", key.common);
+        let bundles = store.load(&name).and_then(|bytes| postcard::from_bytes(&bytes).ok());
+        Index { name, bundles: Mutex::new(bundles.unwrap_or_default()) }
+    }
+
+    pub(super) fn add(&self, files: &[PartitionedFile], key: &Key, store: &DiskCache) {
+        let Some(bundle) = files.iter().map(|file| id(file, key)).collect() else { return };
+        let mut bundles = self.bundles.lock();
+        bundles.insert(0, bundle);
+        bundles.truncate(BUNDLES_MAX);
+        if let Ok(bytes) = postcard::to_stdvec(&*bundles) {
+            store.keep(&self.name, bytes);
+        }
+    }
+}
+
+fn id(file: &PartitionedFile, key: &Key) -> Option<u128> {
+    Some(hash(&key.of_file(file)?))
+}
+
+/// The files of each task in bundles; a bundle falls to the task of its first file.
+pub(super) fn of(
+    tasks: &[Vec<PartitionedFile>],
+    index: Option<&Index>,
+    key: &Key,
+) -> Vec<Vec<Bundle>> {
+    let known = index.map(|index| index.bundles.lock().clone()).unwrap_or_default();
+    let files: Vec<(usize, &PartitionedFile)> = (tasks.iter().enumerate())
+        .flat_map(|(task, files)| files.iter().map(move |file| (task, file)))
+        .collect();
+    let id = |file| if known.is_empty() { None } else { id(file, key) };
+    let ids: Vec<_> = files.iter().map(|(_, file)| id(file)).collect();
+    let tried: HashSet<&u128> = known.iter().flatten().collect();
+    let mut bundles = vec![Vec::new(); tasks.len()];
+    for positions in cover(&ids, &known) {
+        let first = positions[0];
+        bundles[files[first].0].push(Bundle {
+            files: positions.iter().map(|&position| files[position].1.clone()).collect(),
+            was_tried: ids[first].is_some_and(|id| tried.contains(&id)),
+        });
+    }
+    bundles
+}
+
+/// Each position of `ids` once: in the first known bundle that is whole, or by itself.
+fn cover(ids: &[Option<u128>], known: &[Vec<u128>]) -> Vec<Vec<usize>> {
+    let places: HashMap<_, _> = ids.iter().copied().zip(0..).collect();
+    let mut is_free = vec![true; ids.len()];
+    let mut cover = Vec::new();
+    for bundle in known.iter().filter(|bundle| !bundle.is_empty()) {
+        let positions: Vec<usize> = (bundle.iter())
+            .map_while(|id| places.get(&Some(*id)).copied())
+            .take_while(|&position: &usize| std::mem::take(&mut is_free[position]))
+            .collect();
+        match positions.len() == bundle.len() {
+            true => cover.push(positions),
+            false => positions.into_iter().for_each(|position| is_free[position] = true),
+        }
+    }
+    cover.extend(
+        (0..ids.len()).filter(|&position| is_free[position]).map(|position| vec![position]),
+    );
+    cover
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_file_counts_once_whatever_the_index_says() {
+        let ids = [Some(10), Some(11), Some(12), None, Some(14), Some(14), Some(16)];
+        let (broken, twice, overlapping) = (vec![10, 99], vec![14, 14], vec![12, 11]);
+        let known = [broken, twice, vec![], vec![11, 10], overlapping, vec![12, 16]];
+        assert_eq!(cover(&ids, &known), [&[1, 0][..], &[2, 6], &[3], &[4], &[5]]);
+    }
+}

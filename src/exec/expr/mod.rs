@@ -1,0 +1,5 @@
+//! Physical expressions that wrap others to evaluate them faster.
+
+pub(crate) mod adaptive_filter;
+pub(crate) mod conjunction;
+pub(crate) mod memoize;

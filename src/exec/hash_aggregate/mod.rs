@@ -1,0 +1,481 @@
+//! Grouping within one process: the partial aggregate, the exchange and the final one, hand in hand.
+//!
+//! ```text
+//! Aggregate (final)   <- HashAggregateExec: the groups of the shared tables that fall to this task
+//!   exchange          <- tables that all tasks share, each with the groups of some hashes
+//! Aggregate (partial) <- PartialHashAggregateExec: a table for each task, emptied into those
+//! ```
+//!
+//! Groups go from table to table without an exchange of batches. Where memory is short, they go to disk
+//! in parts. Aggregates are added up by DataFusion's accumulators and ours, as in its own operators.
+
+use std::fmt;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::runtime::SpawnedTask;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::{DataFusionError, Result, internal_err};
+use datafusion::execution::memory_pool::MemoryConsumer;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::{Partitioning, PhysicalExpr};
+use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
+use datafusion::physical_plan::coop::cooperative;
+use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
+use datafusion::physical_plan::metrics::{
+    BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, SpillMetrics,
+};
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::{
+    ChildStats, DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties,
+    InputOrderMode, PlanProperties, SpillManager, Statistics, StatisticsArgs,
+};
+use futures::future::{BoxFuture, Shared};
+use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
+use parking_lot::Mutex;
+
+mod driver;
+mod group_keys;
+mod hash_index;
+mod partitioning;
+mod perfect_hash;
+mod spill;
+mod string_interner;
+mod table;
+
+use super::{ORDERLESS, Pace, phase};
+use driver::{Aggregation, Done};
+use group_keys::Keys;
+use partitioning::Exchange;
+use spill::SpillContext;
+use table::{GroupingSpec, Table};
+
+type Plan = Arc<dyn ExecutionPlan>;
+
+/// An aggregation: the operators of DataFusion that ours stand for.
+#[derive(Debug)]
+struct Template {
+    whole: Arc<AggregateExec>,
+    partial: Arc<AggregateExec>,
+    /// How groups come to the tasks of the reduce side; none if they are in one place anyway.
+    exchange: Option<Partitioning>,
+    spec: Arc<GroupingSpec>,
+}
+
+/// The map side: in each task, the groups of the rows that it reads.
+#[derive(Debug)]
+pub(crate) struct PartialHashAggregateExec {
+    template: Arc<Template>,
+    input: Plan,
+    metrics: ExecutionPlanMetricsSet,
+}
+
+/// The reduce side: the groups of all rows that fall to each task. Without an exchange, all of it.
+#[derive(Debug)]
+pub(crate) struct HashAggregateExec {
+    template: Arc<Template>,
+    /// A [`PartialHashAggregateExec`] if there is an exchange.
+    input: Plan,
+    state: Arc<Mutex<State>>,
+    metrics: ExecutionPlanMetricsSet,
+}
+
+/// What the tasks of the reduce side share.
+#[derive(Default)]
+struct State {
+    started: Option<Started>,
+    /// How many tasks have it: who has come last leaves nothing here that would go on without them.
+    given: usize,
+}
+
+#[derive(Clone)]
+struct Started {
+    aggregation: Arc<Aggregation>,
+    outcome: Shared<BoxFuture<'static, Outcome>>,
+}
+
+type Outcome = Result<Arc<Done>, Arc<DataFusionError>>;
+
+impl fmt::Debug for State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("State")
+    }
+}
+
+/// The operators for an aggregate, if they can stand for it.
+///
+/// # Errors
+/// Those of making DataFusion's.
+pub(crate) fn replacement(plan: &Plan) -> Result<Option<Plan>> {
+    let Some(whole) = plan.downcast_ref::<AggregateExec>() else { return Ok(None) };
+    match whole.mode() {
+        AggregateMode::FinalPartitioned => {
+            let Some(exchange) = whole.input().downcast_ref::<RepartitionExec>() else {
+                return Ok(None);
+            };
+            let Some(partial) = exchange.input().downcast_ref::<AggregateExec>() else {
+                return Ok(None);
+            };
+            let is_whole = *partial.mode() == AggregateMode::Partial && !exchange.preserve_order();
+            if !is_whole || !can_group(partial) || !is_plain(whole) {
+                return Ok(None);
+            }
+            let exchange = Some(exchange.partitioning().clone());
+            let template = Template::new(whole.clone(), partial.clone(), exchange);
+            Ok(template.map(HashAggregateExec::plan))
+        }
+        AggregateMode::Single | AggregateMode::SinglePartitioned if can_group(whole) => {
+            let (partial, whole) = in_two_phases(whole)?;
+            Ok(Template::new(whole, partial, None).map(HashAggregateExec::plan))
+        }
+        _ => Ok(None),
+    }
+}
+
+/// What a partial aggregate of one task gives, by a table of ours if that can hold its groups.
+///
+/// # Errors
+/// Those of starting its input.
+pub(crate) fn partial_states(
+    plan: &Plan,
+    context: Arc<TaskContext>,
+) -> Result<SendableRecordBatchStream> {
+    let partial = plan.downcast_ref::<AggregateExec>().filter(|partial| can_group(partial));
+    let by = partial.and_then(|partial| Exchange::new(None, partial.group_expr().expr().len()));
+    let Some((partial, by)) = partial.zip(by) else { return plan.execute(0, context) };
+    let spec = Arc::new(GroupingSpec::new(partial, by));
+    let consumer = MemoryConsumer::new("groups").with_can_spill(true);
+    let memory = Arc::new(consumer.register(context.memory_pool()));
+    let batch_size = context.session_config().batch_size();
+    let input = partial.input().execute(0, context)?.fuse();
+    // A table is handed on when it is full.
+    let tables = futures::stream::try_unfold(input, move |mut input| {
+        let (spec, memory) = (Arc::clone(&spec), Arc::clone(&memory));
+        async move {
+            let (mut table, mut pace) = (Table::new(&spec, &memory)?, Pace::new());
+            while let Some(batch) = input.try_next().await? {
+                pace.rest().await;
+                table.groups.update(&spec.look_at(&batch, None)?)?;
+                if !table.book() {
+                    break;
+                }
+            }
+            if table.groups.len() == 0 && input.is_done() {
+                return Ok::<_, DataFusionError>(None);
+            }
+            let states = table.into_states()?.batches(Arc::clone(spec.states()), batch_size);
+            Ok(Some((futures::stream::iter(states), input)))
+        }
+    });
+    Ok(Box::pin(RecordBatchStreamAdapter::new(plan.schema(), tables.try_flatten())))
+}
+
+/// The two phases of an aggregate that has one.
+fn in_two_phases(single: &AggregateExec) -> Result<(AggregateExec, AggregateExec)> {
+    let partial = phase(single, AggregateMode::Partial, Arc::clone(single.input()))?;
+    let whole = phase(single, AggregateMode::FinalPartitioned, Arc::new(partial.clone()))?;
+    Ok((partial, whole))
+}
+
+/// No order that must be kept, no limit that ends it early.
+fn is_plain(aggregate: &AggregateExec) -> bool {
+    *aggregate.input_order_mode() == InputOrderMode::Linear
+        && aggregate.limit_options().is_none()
+        && aggregate.group_expr().is_single()
+}
+
+fn can_group(aggregate: &AggregateExec) -> bool {
+    let schema = aggregate.schema();
+    let keys = schema.fields()[..aggregate.group_expr().expr().len()].iter();
+    let types: Vec<DataType> = keys.map(|field| field.data_type().clone()).collect();
+    let mut aggregates = aggregate.aggr_expr().iter();
+    is_plain(aggregate)
+        && Keys::can_hold(&types)
+        && aggregates.all(|one| {
+            (ORDERLESS.contains(&one.fun().name()) || one.fun().name() == "median")
+                && one.order_bys().is_empty()
+                && one.groups_accumulator_supported()
+        })
+}
+
+/// An operator of DataFusion over another input.
+fn over(aggregate: &Arc<AggregateExec>, input: Plan) -> Result<AggregateExec> {
+    let plan: Plan = Arc::<AggregateExec>::clone(aggregate);
+    let plan = replace_children_if_necessary(plan, vec![input])?;
+    match plan.downcast_ref::<AggregateExec>() {
+        Some(aggregate) => Ok(aggregate.clone()),
+        None => internal_err!("an aggregate over another input is none"),
+    }
+}
+
+impl Template {
+    /// None if the exchange is by something else than the keys.
+    fn new(
+        whole: AggregateExec,
+        partial: AggregateExec,
+        exchange: Option<Partitioning>,
+    ) -> Option<Self> {
+        let by = Exchange::new(exchange.as_ref(), partial.group_expr().expr().len())?;
+        let spec = Arc::new(GroupingSpec::new(&partial, by));
+        Some(Template { whole: Arc::new(whole), partial: Arc::new(partial), exchange, spec })
+    }
+
+    /// The same over another input.
+    fn over(&self, input: Plan) -> Result<Template> {
+        let partial = over(&self.partial, input)?;
+        let below: Plan = Arc::new(partial.clone());
+        let whole = over(&self.whole, self.exchanged(below)?)?;
+        match Template::new(whole, partial, self.exchange.clone()) {
+            Some(template) => Ok(template),
+            None => internal_err!("groups over another input have other keys"),
+        }
+    }
+
+    fn exchanged(&self, below: Plan) -> Result<Plan> {
+        match &self.exchange {
+            Some(exchange) => Ok(Arc::new(RepartitionExec::try_new(below, exchange.clone())?)),
+            None => Ok(below),
+        }
+    }
+}
+
+impl PartialHashAggregateExec {
+    /// The aggregate that it stands for.
+    pub(crate) fn aggregate(&self) -> &AggregateExec {
+        &self.template.partial
+    }
+}
+
+impl HashAggregateExec {
+    fn plan(template: Template) -> Plan {
+        let template = Arc::new(template);
+        let input = Arc::clone(template.partial.input());
+        let input = match template.exchange {
+            Some(_) => {
+                let (template, metrics) = (Arc::clone(&template), ExecutionPlanMetricsSet::new());
+                Arc::new(PartialHashAggregateExec { template, input, metrics })
+            }
+            None => input,
+        };
+        let metrics = ExecutionPlanMetricsSet::new();
+        Arc::new(HashAggregateExec { template, input, state: Arc::default(), metrics })
+    }
+
+    /// The aggregate that it stands for.
+    pub(crate) fn aggregate(&self) -> &AggregateExec {
+        &self.template.whole
+    }
+
+    /// How groups come to its tasks; none if it does all by itself.
+    pub(crate) fn exchange(&self) -> Option<&Partitioning> {
+        self.template.exchange.as_ref()
+    }
+
+    fn spill_context(&self, partition: usize, context: &TaskContext) -> Arc<SpillContext> {
+        let consumer = MemoryConsumer::new("groups").with_can_spill(true);
+        let metrics = SpillMetrics::new(&self.metrics, partition);
+        let schema = self.template.partial.schema();
+        let files = SpillManager::new(context.runtime_env(), metrics, schema)
+            .with_compression_type(context.session_config().spill_compression());
+        Arc::new(SpillContext {
+            spec: Arc::clone(&self.template.spec),
+            files,
+            memory: Arc::new(consumer.register(context.memory_pool())),
+            batch_size: context.session_config().batch_size(),
+            kept: context.session_config().get_extension(),
+        })
+    }
+
+    /// The run that the tasks of the reduce side share; the first of them starts it.
+    fn started(
+        &self,
+        below: &PartialHashAggregateExec,
+        context: &Arc<TaskContext>,
+    ) -> Result<Started> {
+        let into = self.properties().output_partitioning().partition_count();
+        let mut state = self.state.lock();
+        let started = match state.started.take() {
+            Some(started) => started,
+            None => self.start(below, into, context)?,
+        };
+        state.given = (state.given + 1) % into;
+        state.started = (state.given > 0).then(|| started.clone());
+        Ok(started)
+    }
+
+    fn start(
+        &self,
+        below: &PartialHashAggregateExec,
+        into: usize,
+        context: &Arc<TaskContext>,
+    ) -> Result<Started> {
+        let aggregation = Arc::new(Aggregation::new(self.spill_context(0, context), into));
+        let drive = |task: usize| {
+            let input = below.input.execute(task, Arc::clone(context))?;
+            let metrics = BaselineMetrics::new(&below.metrics, task);
+            let aggregation = Arc::clone(&aggregation);
+            Ok(SpawnedTask::spawn(async move { aggregation.drive(task, input, metrics).await }))
+        };
+        let task_count = below.input.output_partitioning().partition_count();
+        let tasks = (0..task_count).map(drive).collect::<Result<Vec<_>>>()?;
+        let all = Arc::clone(&aggregation);
+        let outcome = async move {
+            for task in tasks {
+                super::shared_subplan::finished(task).await?;
+            }
+            all.done().map(Arc::new)
+        };
+        let outcome = outcome.map_err(Arc::new).boxed().shared();
+        Ok(Started { aggregation, outcome })
+    }
+}
+
+impl DisplayAs for PartialHashAggregateExec {
+    fn fmt_as(&self, kind: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("PartialGroups: ")?;
+        self.template.partial.fmt_as(kind, f)
+    }
+}
+
+impl DisplayAs for HashAggregateExec {
+    fn fmt_as(&self, kind: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Groups: ")?;
+        self.template.whole.fmt_as(kind, f)
+    }
+}
+
+impl ExecutionPlan for PartialHashAggregateExec {
+    fn name(&self) -> &'static str {
+        "PartialHashAggregateExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.template.partial.properties()
+    }
+
+    fn children(&self) -> Vec<&Plan> {
+        vec![&self.input]
+    }
+
+    fn apply_expressions(
+        &self,
+        f: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        self.template.partial.apply_expressions(f)
+    }
+
+    fn with_new_children(self: Arc<Self>, mut children: Vec<Plan>) -> Result<Plan> {
+        let Some(input) = children.pop() else { return internal_err!("an operator without input") };
+        let template = Arc::new(self.template.over(Arc::clone(&input))?);
+        let metrics = ExecutionPlanMetricsSet::new();
+        Ok(Arc::new(PartialHashAggregateExec { template, input, metrics }))
+    }
+
+    fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {
+        vec![ChildStats::At(partition)]
+    }
+
+    fn statistics_from_inputs(
+        &self,
+        inputs: &[Arc<Statistics>],
+        args: &StatisticsArgs,
+    ) -> Result<Arc<Statistics>> {
+        self.template.partial.statistics_from_inputs(inputs, args)
+    }
+
+    /// By itself it is the aggregate that it stands for.
+    fn execute(
+        &self,
+        partition: usize,
+        context: Arc<TaskContext>,
+    ) -> Result<SendableRecordBatchStream> {
+        self.template.partial.execute(partition, context)
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        Some(self.metrics.clone_inner())
+    }
+}
+
+impl ExecutionPlan for HashAggregateExec {
+    fn name(&self) -> &'static str {
+        "HashAggregateExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.template.whole.properties()
+    }
+
+    fn children(&self) -> Vec<&Plan> {
+        vec![&self.input]
+    }
+
+    fn apply_expressions(
+        &self,
+        f: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        self.template.whole.apply_expressions(f)
+    }
+
+    fn with_new_children(self: Arc<Self>, mut children: Vec<Plan>) -> Result<Plan> {
+        let Some(input) = children.pop() else { return internal_err!("an operator without input") };
+        let template = match input.downcast_ref::<PartialHashAggregateExec>() {
+            Some(below) if self.template.exchange.is_some() => Arc::clone(&below.template),
+            None if self.template.exchange.is_none() => {
+                Arc::new(self.template.over(Arc::clone(&input))?)
+            }
+            _ => return internal_err!("half of a grouping"),
+        };
+        let metrics = ExecutionPlanMetricsSet::new();
+        Ok(Arc::new(HashAggregateExec { template, input, state: Arc::default(), metrics }))
+    }
+
+    fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {
+        // Behind the exchange no task has the rows of one below.
+        let is_known = self.template.exchange.is_none() || partition.is_none();
+        vec![if is_known { ChildStats::At(partition) } else { ChildStats::Skip }]
+    }
+
+    fn statistics_from_inputs(
+        &self,
+        inputs: &[Arc<Statistics>],
+        args: &StatisticsArgs,
+    ) -> Result<Arc<Statistics>> {
+        if self.template.exchange.is_some() {
+            return self.template.whole.statistics_from_inputs(inputs, args);
+        }
+        // The second phase knows its columns by where the first one puts them.
+        let partial = self.template.partial.statistics_from_inputs(inputs, args)?;
+        self.template.whole.statistics_from_inputs(&[partial], args)
+    }
+
+    fn execute(
+        &self,
+        partition: usize,
+        context: Arc<TaskContext>,
+    ) -> Result<SendableRecordBatchStream> {
+        let schema = self.schema();
+        let shared = Arc::clone(&schema);
+        let metrics = BaselineMetrics::new(&self.metrics, partition);
+        let Some(below) = self.input.downcast_ref::<PartialHashAggregateExec>() else {
+            let input = self.input.execute(partition, Arc::clone(&context))?;
+            let aggregation =
+                Arc::new(Aggregation::new(self.spill_context(partition, &context), 1));
+            let batches = aggregation.alone(input, metrics, shared).try_flatten_stream().boxed();
+            return Ok(Box::pin(cooperative(RecordBatchStreamAdapter::new(schema, batches))));
+        };
+        let Started { aggregation, outcome } = self.started(below, &context)?;
+        let batches = async move {
+            let done = outcome.await.map_err(DataFusionError::Shared)?;
+            let batches = aggregation.answers(&done, partition, &shared)?;
+            Ok(batches.inspect_ok(move |batch| metrics.record_output(batch.num_rows())))
+        };
+        let batches = RecordBatchStreamAdapter::new(schema, batches.try_flatten_stream().boxed());
+        Ok(Box::pin(cooperative(batches)))
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        Some(self.metrics.clone_inner())
+    }
+}

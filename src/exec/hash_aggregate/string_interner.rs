@@ -1,0 +1,379 @@
+//! Texts, each once, by number.
+
+use std::hash::BuildHasher;
+use std::hint::{black_box, select_unpredictable};
+
+use datafusion::arrow::array::{Array, StringViewArray};
+use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
+use datafusion::common::hash_utils::RandomState;
+use datafusion::common::{Result, exec_err};
+
+use super::group_keys::{HASH_FACTOR, HASH_START, mix};
+use super::hash_index::{STRIDE, Slots, UNKNOWN};
+use crate::formats::column_cache::dictionary::{CODES_MAX, Codes};
+
+/// The longest text that stands in its view.
+const INLINE_MAX: u32 = 12;
+/// No view begins like this: a text of that length does not fit into its array.
+const NULL_VIEW: u128 = u128::MAX;
+
+/// Long texts are kept in blocks of this size ...
+const BLOCK_LEN_MAX: usize = 1 << 21;
+/// ... the first of which are smaller.
+const BLOCK_LEN_MIN: usize = 1 << 13;
+
+/// So many views are kept at hand with their numbers, each at one of two places beside each other.
+const RECENT_COUNT: usize = 1024;
+/// So many where some hundred texts push each other out.
+const RECENT_COUNT_MAX: usize = 4096;
+/// After so many rows it is seen whether that is of use ...
+const RECENT_TRIAL: usize = 1 << 14;
+/// ... and if not, for so many it is left.
+const RECENT_PAUSE: usize = 1 << 19;
+
+/// A block of texts up to this length is held on to, in case that the next rows have it too.
+const SHARED_LEN_MAX: usize = 64 * 1024;
+
+/// A table of texts; NULL is one of them.
+#[derive(Debug)]
+pub(super) struct Texts {
+    slots: Slots,
+    /// As in an array of texts: of long ones where they lie in the blocks.
+    views: Vec<u128>,
+    blocks: Vec<Vec<u8>>,
+    finished: StringViewArray,
+    null: Option<u32>,
+    recent: Recent,
+    is_frozen: bool,
+}
+
+/// The numbers of texts that came last, by their views.
+#[derive(Debug)]
+struct Recent {
+    views: Vec<u128>,
+    numbers: Vec<u32>,
+    /// What the views of long texts point into, if that is one short block.
+    block: Option<Buffer>,
+    /// Rows that were looked up since the last decision, and those of them that were not found.
+    looked_up: usize,
+    missed: usize,
+    /// For so many rows it is not asked: too few texts come again.
+    pause: usize,
+}
+
+impl Recent {
+    fn new(count: usize) -> Self {
+        Recent {
+            views: vec![NULL_VIEW; count],
+            numbers: vec![0; count],
+            block: None,
+            looked_up: 0,
+            missed: 0,
+            pause: 0,
+        }
+    }
+
+    #[inline(always)]
+    fn place(view: u128, count: usize) -> usize {
+        let folded = (view as u64).wrapping_add(((view >> u64::BITS) as u64).rotate_left(29));
+        (folded.wrapping_mul(HASH_FACTOR) >> (u64::BITS - count.trailing_zeros())) as usize
+    }
+
+    /// The numbers of texts that are known, and the rows of those that are not.
+    #[inline]
+    fn look_up(&mut self, views: &[u128], numbers: &mut [u32; STRIDE], missed: &mut Vec<usize>) {
+        if self.pause > 0 {
+            self.pause = self.pause.saturating_sub(views.len());
+            missed.extend(0..views.len());
+            return;
+        }
+        match self.views.len() {
+            RECENT_COUNT => self.find::<RECENT_COUNT>(views, numbers, missed),
+            _ => self.find::<RECENT_COUNT_MAX>(views, numbers, missed),
+        }
+        self.looked_up += views.len();
+        self.missed += missed.len();
+        if self.looked_up >= RECENT_TRIAL {
+            if self.missed > self.looked_up / 2 {
+                self.pause = RECENT_PAUSE;
+            } else if self.missed > self.looked_up / 64 && self.views.len() < RECENT_COUNT_MAX {
+                *self = Recent::new(RECENT_COUNT_MAX);
+            }
+            (self.looked_up, self.missed) = (0, 0);
+        }
+    }
+
+    fn find<const COUNT: usize>(
+        &self,
+        views: &[u128],
+        numbers: &mut [u32; STRIDE],
+        missed: &mut Vec<usize>,
+    ) {
+        let (known, known_numbers) = (&self.views[..COUNT], &self.numbers[..COUNT]);
+        for (row, (view, number)) in views.iter().zip(numbers).enumerate() {
+            let place = Recent::place(*view, COUNT) % COUNT;
+            // Which of the two it is, no processor can foresee: a branch would cost more than all the rest.
+            let place = place ^ usize::from(known[place] != *view);
+            *number = known_numbers[place];
+            if known[place] != *view {
+                missed.push(row);
+            }
+        }
+    }
+
+    fn put(&mut self, view: u128, number: u32) {
+        let place = Recent::place(view, self.views.len());
+        if self.views[place] == view {
+            return;
+        }
+        // The one that was here goes next door, and the one from there goes.
+        self.views[place ^ 1] = self.views[place];
+        self.numbers[place ^ 1] = self.numbers[place];
+        self.views[place] = view;
+        self.numbers[place] = number;
+    }
+
+    /// The views of long texts say where these lie among the rows that they came with: with other blocks they are forgotten.
+    fn turn_to(&mut self, blocks: &[Buffer]) {
+        self.block = match blocks {
+            [] => return,
+            [block] if self.block.as_ref().is_some_and(|known| known.ptr_eq(block)) => return,
+            [block] if (1..=SHARED_LEN_MAX).contains(&block.capacity()) => Some(block.clone()),
+            _ => None,
+        };
+        for view in &mut self.views {
+            *view = if *view as u32 <= INLINE_MAX { *view } else { NULL_VIEW };
+        }
+    }
+}
+
+impl Default for Texts {
+    fn default() -> Self {
+        Texts {
+            slots: Slots::default(),
+            views: Vec::new(),
+            blocks: Vec::new(),
+            finished: StringViewArray::new_null(0),
+            null: None,
+            recent: Recent::new(RECENT_COUNT),
+            is_frozen: false,
+        }
+    }
+}
+
+/// Whether two views are of equal texts, as far as they show it.
+#[inline]
+fn look_alike(one: u128, other: u128) -> bool {
+    if one as u32 <= INLINE_MAX { one == other } else { one as u64 == other as u64 }
+}
+
+impl Texts {
+    /// Bytes that are held.
+    pub(super) fn size(&self) -> usize {
+        let views = self.views.capacity() * size_of::<u128>();
+        self.slots.size() + views + self.blocks.iter().map(Vec::capacity).sum::<usize>()
+    }
+
+    /// How many there are.
+    pub(super) fn len(&self) -> usize {
+        self.views.len().max(self.finished.len())
+    }
+
+    /// Makes room for so many, if the table is new.
+    pub(super) fn reserve(&mut self, len: usize) {
+        self.slots.reserve(len);
+        self.views.reserve(len);
+    }
+
+    /// From now on no text is added: one that is new has the number [`UNKNOWN`].
+    pub(super) fn freeze(&mut self) {
+        self.is_frozen = true;
+    }
+
+    /// Gives the number of each row's text to `give`, in order; those that are new are added.
+    pub(super) fn intern(
+        &mut self,
+        rows: &StringViewArray,
+        mut give: impl FnMut(u32),
+    ) -> Result<()> {
+        self.slots.prepare();
+        self.recent.turn_to(rows.data_buffers());
+        let nulls = rows.nulls().filter(|nulls| nulls.null_count() > 0);
+        let mut numbers = [0; STRIDE];
+        let mut missed = Vec::with_capacity(STRIDE);
+        for (stride, views) in rows.views().chunks(STRIDE).enumerate() {
+            let start = stride * STRIDE;
+            missed.clear();
+            self.recent.look_up(views, &mut numbers, &mut missed);
+            if let Some(nulls) = nulls {
+                missed.retain(|row| nulls.is_valid(start + row));
+            }
+            if !missed.is_empty() {
+                self.find_all(rows, start, &missed, &mut numbers)?;
+            }
+            for (row, number) in numbers[..views.len()].iter().enumerate() {
+                give(match nulls {
+                    Some(nulls) if nulls.is_null(start + row) => self.null()?,
+                    _ => *number,
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// The number of the text of each code; those that are new are added.
+    pub(super) fn numbers(&mut self, codes: &Codes) -> Result<[u32; CODES_MAX]> {
+        let (mut numbers, mut code) = ([0; CODES_MAX], 0);
+        self.intern(&codes.values, |number| {
+            numbers[code] = number;
+            code += 1;
+        })?;
+        Ok(numbers)
+    }
+
+    /// Finds or adds the texts of some rows of a stride.
+    fn find_all(
+        &mut self,
+        rows: &StringViewArray,
+        start: usize,
+        asked: &[usize],
+        numbers: &mut [u32; STRIDE],
+    ) -> Result<()> {
+        let views = &rows.views()[start..];
+        let mut hashes = [0; STRIDE];
+        for (hash, row) in hashes.iter_mut().zip(asked) {
+            *hash = match views[*row] {
+                view if view as u32 <= INLINE_MAX => {
+                    mix(mix(HASH_START, view as u64), (view >> u64::BITS) as u64)
+                }
+                _ => RandomState::default().hash_one(rows.value(start + row)),
+            };
+        }
+        let mut candidates = [0; STRIDE];
+        self.slots.candidates(&hashes[..asked.len()], &mut candidates);
+        let candidates = &mut candidates[..asked.len()];
+        let are_short = asked.iter().all(|row| views[*row] as u32 <= INLINE_MAX);
+        if are_short {
+            let known = self.views.as_slice();
+            for (candidate, row) in candidates.iter_mut().zip(asked) {
+                let found = (*candidate as usize).saturating_sub(1);
+                let is_it = known.get(found).is_some_and(|known| *known == views[*row]);
+                *candidate = select_unpredictable(is_it, *candidate, 0);
+            }
+        } else {
+            if self.slots.are_far() {
+                self.touch(candidates);
+            }
+            for (candidate, row) in candidates.iter_mut().zip(asked) {
+                let is_it = *candidate != 0
+                    && self.is_it(*candidate as usize - 1, views[*row], rows, start + row);
+                *candidate = if is_it { *candidate } else { 0 };
+            }
+        }
+        for ((candidate, row), hash) in candidates.iter().zip(asked).zip(hashes) {
+            numbers[*row] = match *candidate {
+                0 => self.find_or_add(rows, start + row, hash)?,
+                found => found - 1,
+            };
+            self.recent.put(views[*row], numbers[*row]);
+        }
+        Ok(())
+    }
+
+    /// Asks for the memory of texts.
+    fn touch(&self, candidates: &[u32]) {
+        if self.views.is_empty() {
+            return;
+        }
+        let found = |candidate: &u32| (*candidate as usize).saturating_sub(1);
+        let view = |candidate| self.views[found(candidate)] as u64;
+        black_box(candidates.iter().fold(0, |sum, candidate| sum ^ view(candidate)));
+        let first = |candidate| match self.views[found(candidate)] {
+            view if view as u32 <= INLINE_MAX || view == NULL_VIEW => 0,
+            view => self.long_text(view)[0],
+        };
+        black_box(candidates.iter().fold(0, |sum, candidate| sum ^ first(candidate)));
+    }
+
+    /// Whether a text is that of a row.
+    #[inline]
+    fn is_it(&self, number: usize, view: u128, rows: &StringViewArray, row: usize) -> bool {
+        look_alike(view, self.views[number])
+            && (view as u32 <= INLINE_MAX
+                || self.long_text(self.views[number]) == rows.value(row).as_bytes())
+    }
+
+    /// A text that does not stand in its view.
+    #[inline]
+    fn long_text(&self, view: u128) -> &[u8] {
+        let (block, start) = ((view >> 64) as u32 as usize, (view >> 96) as usize);
+        &self.blocks[block][start..start + view as u32 as usize]
+    }
+
+    /// Keeps a long text; returns its view.
+    fn keep(&mut self, text: &str, view: u128) -> u128 {
+        let has_room = |block: &Vec<u8>| block.capacity() - block.len() >= text.len();
+        if !self.blocks.last().is_some_and(has_room) {
+            let len = (BLOCK_LEN_MIN << self.blocks.len().min(16)).min(BLOCK_LEN_MAX);
+            self.blocks.push(Vec::with_capacity(len.max(text.len())));
+        }
+        let block = self.blocks.len() - 1;
+        let start = self.blocks[block].len();
+        self.blocks[block].extend_from_slice(text.as_bytes());
+        // Length and first letters, block, and where it begins there.
+        u128::from(view as u64) | (block as u128) << 64 | (start as u128) << 96
+    }
+
+    fn null(&mut self) -> Result<u32> {
+        if let Some(number) = self.null {
+            return Ok(number);
+        }
+        if self.is_frozen {
+            return Ok(UNKNOWN);
+        }
+        // It has no slot: nothing else must be taken for it.
+        let number = self.views.len() as u32;
+        if number == UNKNOWN {
+            return exec_err!("more than four billion texts in one task");
+        }
+        self.views.push(NULL_VIEW);
+        self.null = Some(number);
+        Ok(number)
+    }
+
+    #[inline(never)]
+    fn find_or_add(&mut self, rows: &StringViewArray, row: usize, hash: u64) -> Result<u32> {
+        let view = rows.views()[row];
+        if let Some(number) = self.slots.find(hash, |number| self.is_it(number, view, rows, row)) {
+            return Ok(number);
+        }
+        if self.is_frozen {
+            return Ok(UNKNOWN);
+        }
+        let number = self.views.len();
+        self.slots.add(hash, number)?;
+        let is_short = view as u32 <= INLINE_MAX;
+        let view = if is_short { view } else { self.keep(rows.value(row), view) };
+        self.views.push(view);
+        Ok(number as u32)
+    }
+
+    /// Ends the growth of the table.
+    pub(super) fn finish(&mut self) -> Result<()> {
+        let mut views = std::mem::take(&mut self.views);
+        let nulls = self.null.map(|null| {
+            views[null as usize] = 0;
+            NullBuffer::new(BooleanBuffer::collect_bool(views.len(), |number| {
+                number != null as usize
+            }))
+        });
+        let blocks = std::mem::take(&mut self.blocks).into_iter().map(Buffer::from_vec);
+        self.finished = StringViewArray::try_new(views.into(), blocks.collect::<Vec<_>>(), nulls)?;
+        Ok(())
+    }
+
+    /// All texts by number, once the table has grown to its end.
+    pub(super) fn finished(&self) -> &StringViewArray {
+        &self.finished
+    }
+}

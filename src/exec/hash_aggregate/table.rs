@@ -1,0 +1,503 @@
+//! Groups with what their aggregates have added up so far.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, RecordBatch, UInt32Array};
+use datafusion::arrow::buffer::BooleanBuffer;
+use datafusion::arrow::compute::{and, cast, concat, prep_null_mask_filter, take};
+use datafusion::arrow::datatypes::{
+    DataType, Float64Type, Int8Type, Int16Type, Int32Type, Int64Type, Schema, SchemaRef, UInt8Type,
+    UInt16Type, UInt32Type,
+};
+use datafusion::common::cast::as_boolean_array;
+use datafusion::common::{Result, internal_err};
+use datafusion::execution::memory_pool::MemoryReservation;
+use datafusion::logical_expr::{ColumnarValue, EmitTo, GroupsAccumulator};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
+use datafusion::physical_expr::expressions::{CastExpr, Literal};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::aggregates::AggregateExec;
+use futures::StreamExt;
+use futures::stream::BoxStream;
+
+use super::group_keys::Keys;
+use super::hash_index::UNKNOWN;
+use super::partitioning::Exchange;
+use crate::exec::expr::memoize::long_parts_once;
+use crate::formats::column_cache::ColumnCache;
+use crate::formats::column_cache::dictionary::Codes;
+
+/// A table that is smaller is not worth a place on disk.
+const SMALL_BYTES: usize = 1 << 18;
+
+/// The buffer of a long text goes with the last of its texts, so that each counts for more than its length.
+const LONG_TEXT_WEIGHT: usize = 4;
+
+/// What an aggregation is: its keys, and for each aggregate its arguments and which rows it takes.
+#[derive(Debug)]
+pub(super) struct GroupingSpec {
+    keys: Vec<Arc<dyn PhysicalExpr>>,
+    aggregates: Vec<Arc<AggregateFunctionExpr>>,
+    arguments: Vec<Vec<Arc<dyn PhysicalExpr>>>,
+    /// What arguments are made of when they are added up: rows that wait are as narrow as they came.
+    widened: Vec<Vec<Option<DataType>>>,
+    filters: Vec<Option<Arc<dyn PhysicalExpr>>>,
+    /// Keys and states.
+    states: SchemaRef,
+    exchange: Exchange,
+    has_texts: bool,
+}
+
+/// Groups of a table that has grown to its end, with the states or the values of their aggregates.
+#[derive(Debug)]
+pub(super) struct Finished {
+    keys: Keys,
+    columns: Vec<ArrayRef>,
+    _held: TableReservation,
+}
+
+/// A batch of rows as an aggregation looks at it.
+#[derive(Debug, Clone)]
+pub(super) struct Rows {
+    keys: Vec<ArrayRef>,
+    /// The codes of keys that have some; empty if none has.
+    codes: Vec<Option<Arc<Codes>>>,
+    /// A constant is none of the columns.
+    arguments: Vec<Vec<ColumnarValue>>,
+    filters: Vec<Option<BooleanArray>>,
+}
+
+/// A hash table of groups.
+pub(super) struct Groups {
+    keys: Keys,
+    accumulators: Vec<Box<dyn GroupsAccumulator>>,
+    widened: Vec<Vec<Option<DataType>>>,
+    /// How many columns the state of each aggregate has.
+    state_widths: Vec<usize>,
+    key_count: usize,
+    row_groups: Vec<usize>,
+}
+
+/// What a cast widens, and to what, if it is always the same number.
+fn narrow<'a>(
+    expr: &'a Arc<dyn PhysicalExpr>,
+    input: &Schema,
+) -> Option<(&'a Arc<dyn PhysicalExpr>, DataType)> {
+    let cast = expr.downcast_ref::<CastExpr>()?;
+    let (from, to) = (cast.expr().data_type(input).ok()?, cast.cast_type());
+    let is_wider = from.is_integer() && to.primitive_width() > from.primitive_width();
+    let is_same = is_wider && (to.is_signed_integer() || *to == DataType::Float64);
+    is_same.then(|| (cast.expr(), to.clone()))
+}
+
+/// What [`narrow`] has found as it was: arrow's cast would ask of each value whether it fits.
+fn widen(column: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
+    macro_rules! each_as {
+        ($to:ty: $($name:ident $from:ty),*) => {
+            match column.data_type() {
+                $(DataType::$name => {
+                    Arc::new(column.as_primitive::<$from>().unary::<_, $to>(Into::into))
+                })*
+                _ => cast(column, to)?,
+            }
+        };
+        ($to:ty) => {
+            each_as!(
+                $to: Int8 Int8Type, Int16 Int16Type, Int32 Int32Type, UInt8 UInt8Type,
+                UInt16 UInt16Type, UInt32 UInt32Type
+            )
+        };
+    }
+    Ok(match to {
+        DataType::Int64 => each_as!(Int64Type),
+        DataType::Float64 => each_as!(Float64Type),
+        _ => cast(column, to)?,
+    })
+}
+
+impl GroupingSpec {
+    /// What a partial aggregate asks, with an exchange by its keys.
+    pub(super) fn new(partial: &AggregateExec, exchange: Exchange) -> Self {
+        let input = partial.input().schema();
+        let once = |expr: &Arc<dyn PhysicalExpr>| {
+            long_parts_once(expr, &input).unwrap_or_else(|_| Arc::clone(expr))
+        };
+        let keys = partial.group_expr().expr().iter().map(|(key, _)| once(key)).collect();
+        let aggregates = partial.aggr_expr().to_vec();
+        let argument = |expr: &Arc<dyn PhysicalExpr>| match narrow(expr, &input) {
+            Some((expr, widened)) => (once(expr), Some(widened)),
+            None => (once(expr), None),
+        };
+        let (arguments, widened): (Vec<Vec<_>>, Vec<Vec<_>>) = aggregates
+            .iter()
+            .map(|aggregate| aggregate.expressions().iter().map(argument).unzip())
+            .unzip();
+        let filters = partial.filter_expr().iter();
+        let filters = filters.map(|filter| filter.as_ref().map(once)).collect();
+        let is_fixed = |expr: &Arc<dyn PhysicalExpr>| {
+            expr.data_type(&input).is_ok_and(|data_type| data_type.is_primitive())
+        };
+        let states = partial.schema();
+        let has_texts = !arguments.iter().flatten().all(is_fixed)
+            || !states.fields().iter().all(|field| field.data_type().is_primitive());
+        GroupingSpec { keys, aggregates, arguments, widened, filters, states, exchange, has_texts }
+    }
+
+    /// Evaluates keys and arguments; columns that stay in memory may have codes.
+    pub(super) fn look_at(&self, batch: &RecordBatch, kept: Option<&ColumnCache>) -> Result<Rows> {
+        let evaluate =
+            |expr: &Arc<dyn PhysicalExpr>| expr.evaluate(batch)?.into_array(batch.num_rows());
+        let argument = |expr: &Arc<dyn PhysicalExpr>| match expr.downcast_ref::<Literal>() {
+            Some(constant) => Ok(ColumnarValue::Scalar(constant.value().clone())),
+            None => evaluate(expr).map(ColumnarValue::Array),
+        };
+        let arguments = |exprs: &Vec<_>| exprs.iter().map(argument).collect();
+        let filters = self.filters.iter().map(|filter| {
+            let Some(filter) = filter else { return Ok(None) };
+            Ok(Some(as_boolean_array(&evaluate(filter)?)?.clone()))
+        });
+        let keys = self.keys.iter().map(evaluate).collect::<Result<Vec<_>>>()?;
+        let codes = kept.into_iter().flat_map(|kept| keys.iter().map(|key| kept.codes_of(key)));
+        Ok(Rows {
+            codes: codes.collect(),
+            keys,
+            filters: filters.collect::<Result<_>>()?,
+            arguments: self.arguments.iter().map(arguments).collect::<Result<_>>()?,
+        })
+    }
+
+    /// Whether there are texts or the like among keys, arguments and states.
+    pub(super) fn has_texts(&self) -> bool {
+        self.has_texts
+    }
+
+    /// The hashes of the keys of rows.
+    pub(super) fn hashes(&self, rows: &Rows) -> Result<Vec<u64>> {
+        self.exchange.hash(&rows.keys)
+    }
+
+    /// An empty table.
+    pub(super) fn groups(&self) -> Result<Groups> {
+        let key_count = self.keys.len();
+        let types = self.states.fields()[..key_count].iter();
+        let types: Vec<_> = types.map(|field| field.data_type().clone()).collect();
+        let widths = self.aggregates.iter().map(|one| Ok(one.state_fields()?.len()));
+        let accumulators = self.aggregates.iter().map(|one| one.create_groups_accumulator());
+        Ok(Groups {
+            keys: Keys::new(&types)?,
+            accumulators: accumulators.collect::<Result<_>>()?,
+            widened: self.widened.clone(),
+            state_widths: widths.collect::<Result<_>>()?,
+            key_count,
+            row_groups: Vec::new(),
+        })
+    }
+
+    /// What states look like: keys, and what there is of each aggregate.
+    pub(super) fn states(&self) -> &SchemaRef {
+        &self.states
+    }
+}
+
+impl Rows {
+    pub(super) fn len(&self) -> usize {
+        self.keys.first().map_or(0, |key| key.len())
+    }
+
+    /// Bytes that the rows keep, about.
+    pub(super) fn size(&self) -> usize {
+        let arguments = self.arguments.iter().flatten().filter_map(|argument| match argument {
+            ColumnarValue::Array(column) => Some(column),
+            ColumnarValue::Scalar(_) => None,
+        });
+        let size = |column: &ArrayRef| {
+            let fixed = column.to_data().get_slice_memory_size().unwrap_or(0);
+            let long =
+                column.as_string_view_opt().map_or(0, |texts| texts.total_buffer_bytes_used());
+            fixed + long * LONG_TEXT_WEIGHT
+        };
+        self.keys.iter().chain(arguments).map(size).sum()
+    }
+
+    /// Many batches as one.
+    pub(super) fn concat(batches: &[Rows]) -> Result<Rows> {
+        let [first, rest @ ..] = batches else { return internal_err!("no rows to add up") };
+        if rest.is_empty() {
+            return Ok(first.clone());
+        }
+        let one = |columns: &mut dyn Iterator<Item = &ArrayRef>| -> Result<ArrayRef> {
+            Ok(concat(&columns.map(|column| column.as_ref()).collect::<Vec<&dyn Array>>())?)
+        };
+        let keys =
+            (0..first.keys.len()).map(|key| one(&mut batches.iter().map(|rows| &rows.keys[key])));
+        let argument = |aggregate: usize, at: usize| {
+            let parts = batches.iter().map(|rows| &rows.arguments[aggregate][at]);
+            let mut columns = parts.filter_map(|part| match part {
+                ColumnarValue::Array(column) => Some(column),
+                ColumnarValue::Scalar(_) => None,
+            });
+            match &first.arguments[aggregate][at] {
+                ColumnarValue::Array(_) => one(&mut columns).map(ColumnarValue::Array),
+                constant => Ok(constant.clone()),
+            }
+        };
+        let arguments = first.arguments.iter().enumerate().map(|(aggregate, arguments)| {
+            (0..arguments.len()).map(|at| argument(aggregate, at)).collect()
+        });
+        let filters = first.filters.iter().enumerate().map(|(aggregate, filter)| {
+            let parts = batches.iter().filter_map(|rows| rows.filters[aggregate].as_ref());
+            let parts: Vec<&dyn Array> = parts.map(|filter| filter as &dyn Array).collect();
+            let Some(_) = filter else { return Ok(None) };
+            Ok(Some(as_boolean_array(&concat(&parts)?)?.clone()))
+        });
+        Ok(Rows {
+            keys: keys.collect::<Result<_>>()?,
+            codes: Vec::new(),
+            arguments: arguments.collect::<Result<_>>()?,
+            filters: filters.collect::<Result<_>>()?,
+        })
+    }
+
+    /// Rows that stand together.
+    pub(super) fn slice(&self, range: &Range<usize>) -> Rows {
+        let slice = |column: &ArrayRef| column.slice(range.start, range.len());
+        let argument = |argument: &ColumnarValue| match argument {
+            ColumnarValue::Array(column) => ColumnarValue::Array(slice(column)),
+            constant => constant.clone(),
+        };
+        let filter = |filter: &BooleanArray| filter.slice(range.start, range.len());
+        Rows {
+            keys: self.keys.iter().map(slice).collect(),
+            codes: Vec::new(),
+            arguments: self
+                .arguments
+                .iter()
+                .map(|all| all.iter().map(argument).collect())
+                .collect(),
+            filters: self.filters.iter().map(|one| one.as_ref().map(filter)).collect(),
+        }
+    }
+
+    /// The rows of these numbers.
+    pub(super) fn pick(&self, numbers: &UInt32Array) -> Result<Rows> {
+        let pick = |column: &ArrayRef| Ok(take(column, numbers, None)?);
+        let argument = |argument: &ColumnarValue| match argument {
+            ColumnarValue::Array(column) => pick(column).map(ColumnarValue::Array),
+            constant => Ok(constant.clone()),
+        };
+        let filters = self.filters.iter().map(|filter| {
+            let Some(filter) = filter else { return Ok(None) };
+            Ok(Some(as_boolean_array(&take(filter, numbers, None)?)?.clone()))
+        });
+        let arguments = self.arguments.iter().map(|all| all.iter().map(argument).collect());
+        Ok(Rows {
+            keys: self.keys.iter().map(pick).collect::<Result<_>>()?,
+            codes: Vec::new(),
+            filters: filters.collect::<Result<_>>()?,
+            arguments: arguments.collect::<Result<_>>()?,
+        })
+    }
+}
+
+impl Finished {
+    /// The hash of each group's key.
+    pub(super) fn hashes(&self, spec: &GroupingSpec) -> Result<Vec<u64>> {
+        self.keys.hashes(&spec.exchange)
+    }
+
+    /// Some groups.
+    pub(super) fn pick(&self, groups: &UInt32Array) -> Result<Vec<ArrayRef>> {
+        let mut picked = self.keys.pick(groups)?;
+        for column in &self.columns {
+            picked.push(take(column, groups, None)?);
+        }
+        Ok(picked)
+    }
+
+    /// All groups in batches of at most so many rows; what is booked is held until the last has gone.
+    pub(super) fn batches(
+        self,
+        schema: SchemaRef,
+        len: usize,
+    ) -> impl Iterator<Item = Result<RecordBatch>> {
+        let count = self.keys.len();
+        (0..count).step_by(len.max(1)).map(move |start| {
+            let Finished { keys, columns, _held } = &self;
+            let end = count.min(start + len);
+            let mut picked = keys.pick(&UInt32Array::from_iter_values(start as u32..end as u32))?;
+            picked.extend(columns.iter().map(|column| column.slice(start, end - start)));
+            Ok(RecordBatch::try_new(Arc::clone(&schema), picked)?)
+        })
+    }
+}
+
+impl Groups {
+    /// How many there are.
+    pub(super) fn len(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// Bytes that are held.
+    pub(super) fn size(&self) -> usize {
+        let accumulators = self.accumulators.iter().map(|one| one.size()).sum::<usize>();
+        self.keys.size() + accumulators + self.row_groups.capacity() * size_of::<usize>()
+    }
+
+    /// Adds rows.
+    pub(super) fn update(&mut self, rows: &Rows) -> Result<()> {
+        self.keys.intern(&rows.keys, &rows.codes, &mut self.row_groups)?;
+        self.add_up(rows, None)
+    }
+
+    /// Makes room for as many entries as another table has had; see [`Groups::lens`].
+    pub(super) fn reserve(&mut self, lens: &[usize]) {
+        self.keys.reserve(lens);
+    }
+
+    /// How many texts there are in each column of texts, and how many groups.
+    pub(super) fn lens(&self) -> Vec<usize> {
+        self.keys.lens()
+    }
+
+    /// From now on no group is added.
+    pub(super) fn freeze(&mut self) {
+        self.keys.freeze();
+    }
+
+    /// Adds the rows whose groups are there, once the table is frozen; returns the others.
+    pub(super) fn update_known(&mut self, rows: Rows) -> Result<Rows> {
+        self.keys.intern(&rows.keys, &rows.codes, &mut self.row_groups)?;
+        let is_known = |group: &usize| *group != UNKNOWN as usize;
+        let known: BooleanBuffer = self.row_groups.iter().map(is_known).collect();
+        let known_count = known.count_set_bits();
+        if known_count == 0 {
+            return Ok(rows);
+        }
+        let others = (0..).zip(&known).filter_map(|(row, is_known)| (!is_known).then_some(row));
+        let others = rows.pick(&UInt32Array::from_iter_values(others))?;
+        // Any group will do for a row that does not count.
+        self.row_groups.iter_mut().filter(|group| !is_known(group)).for_each(|group| *group = 0);
+        let are_some = known_count < rows.len();
+        self.add_up(&rows, are_some.then(|| BooleanArray::from(known)).as_ref())?;
+        Ok(others)
+    }
+
+    /// Adds the rows that `known` lets through to their groups.
+    fn add_up(&mut self, rows: &Rows, known: Option<&BooleanArray>) -> Result<()> {
+        let each = self.accumulators.iter_mut().zip(&rows.arguments).zip(&rows.filters);
+        for (((accumulator, arguments), filter), widened) in each.zip(&self.widened) {
+            let (groups, count) = (&self.row_groups, self.keys.len());
+            let columns = arguments.iter().zip(widened).map(|(argument, widened)| {
+                let column = argument.to_array(groups.len())?;
+                Ok(match widened {
+                    Some(to) => widen(&column, to)?,
+                    None => column,
+                })
+            });
+            let columns = columns.collect::<Result<Vec<_>>>()?;
+            let both = match (filter, known) {
+                (Some(filter), Some(known)) => Some(and(&prep_null_mask_filter(filter), known)?),
+                _ => None,
+            };
+            let filter = both.as_ref().or(known).or(filter.as_ref());
+            accumulator.update_batch(&columns, groups, filter, count)?;
+        }
+        Ok(())
+    }
+
+    /// Adds what other tables have added up.
+    pub(super) fn merge(&mut self, states: &[ArrayRef]) -> Result<()> {
+        let (keys, mut rest) = states.split_at(self.key_count);
+        self.keys.intern(keys, &[], &mut self.row_groups)?;
+        for (accumulator, width) in self.accumulators.iter_mut().zip(&self.state_widths) {
+            let (own, others) = rest.split_at(*width);
+            accumulator.merge_batch(own, &self.row_groups, self.keys.len())?;
+            rest = others;
+        }
+        Ok(())
+    }
+}
+
+/// The memory of one table among those that are booked together.
+#[derive(Debug)]
+pub(super) struct TableReservation {
+    all: Arc<MemoryReservation>,
+    bytes: usize,
+}
+
+impl TableReservation {
+    pub(super) fn new(all: &Arc<MemoryReservation>) -> Self {
+        TableReservation { all: Arc::clone(all), bytes: 0 }
+    }
+
+    /// Books what a table holds now; false if there is too little memory.
+    pub(super) fn set(&mut self, bytes: usize) -> bool {
+        if bytes > self.bytes && self.all.try_grow(bytes - self.bytes).is_err() {
+            return false;
+        }
+        self.all.shrink(self.bytes.saturating_sub(bytes));
+        self.bytes = bytes;
+        true
+    }
+}
+
+impl Drop for TableReservation {
+    fn drop(&mut self) {
+        self.all.shrink(self.bytes);
+    }
+}
+
+/// A table with its memory.
+pub(super) struct Table {
+    pub(super) groups: Groups,
+    held: TableReservation,
+}
+
+impl Table {
+    pub(super) fn new(spec: &GroupingSpec, all: &Arc<MemoryReservation>) -> Result<Self> {
+        Ok(Table { groups: spec.groups()?, held: TableReservation::new(all) })
+    }
+
+    /// Books what it holds now, and as much again, which it takes to grow or to be written; false if there is too
+    /// little memory, and it is worth a word.
+    pub(super) fn book(&mut self) -> bool {
+        let size = 2 * self.groups.size();
+        self.held.set(size) || size < SMALL_BYTES
+    }
+
+    /// Ends the growth of the table, with the states of its aggregates.
+    pub(super) fn into_states(self) -> Result<Finished> {
+        self.finish(|accumulator, columns| {
+            columns.extend(accumulator.state(EmitTo::All)?);
+            Ok(())
+        })
+    }
+
+    /// The groups with the values of their aggregates.
+    pub(super) fn values(
+        self,
+        schema: &SchemaRef,
+        batch_size: usize,
+    ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
+        let groups = self.finish(|accumulator, columns| {
+            columns.push(accumulator.evaluate(EmitTo::All)?);
+            Ok(())
+        })?;
+        Ok(futures::stream::iter(groups.batches(Arc::clone(schema), batch_size)).boxed())
+    }
+
+    fn finish(
+        self,
+        give: impl Fn(&mut dyn GroupsAccumulator, &mut Vec<ArrayRef>) -> Result<()>,
+    ) -> Result<Finished> {
+        let Table { groups: Groups { mut keys, mut accumulators, .. }, held } = self;
+        keys.finish()?;
+        let mut columns = Vec::new();
+        for accumulator in &mut accumulators {
+            give(accumulator.as_mut(), &mut columns)?;
+        }
+        Ok(Finished { keys, columns, _held: held })
+    }
+}

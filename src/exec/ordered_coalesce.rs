@@ -1,0 +1,238 @@
+//! Partitions one after the other, so that rows come in the order in which they lie in files and tables.
+//!
+//! DataFusion merges partitions as they come: each run would give another order, and `LIMIT 1` another row.
+//! Those of a head may be read beside each other all the same: each gives its first rows, and waits for its turn.
+
+use std::fmt;
+use std::sync::Arc;
+
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::{Result, internal_err};
+use datafusion::datasource::source::DataSourceExec;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::{EquivalenceProperties, Partitioning, PhysicalExpr};
+use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
+use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
+use datafusion::physical_plan::common::spawn_buffered;
+use datafusion::physical_plan::joins::HashJoinExec;
+use datafusion::physical_plan::limit::GlobalLimitExec;
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::{
+    DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
+    replace_children_if_necessary,
+};
+use futures::{StreamExt, TryStreamExt, stream};
+
+/// Functions whose values depend on the order of rows.
+pub(crate) const ORDERED: [&str; 10] = [
+    "array_agg",
+    "first_value",
+    "lag",
+    "last_value",
+    "lead",
+    "nth_value",
+    "ntile",
+    "row_number",
+    "string_agg",
+    "any_value",
+];
+
+/// The same plan with all of its partitions read in turn.
+///
+/// # Errors
+/// Those of putting the plan together.
+pub(crate) fn in_turn(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    let plan = plan
+        .transform_up(|node| {
+            let Some(merge) = node.downcast_ref::<CoalescePartitionsExec>() else {
+                return Ok(Transformed::no(node));
+            };
+            let input = Arc::clone(merge.input());
+            let begins_at_once = waits_for_all(&input)?;
+            let rows: Arc<dyn ExecutionPlan> =
+                Arc::new(OrderedCoalesceExec::new(input, begins_at_once));
+            Ok(Transformed::yes(match merge.fetch() {
+                Some(count) => Arc::new(GlobalLimitExec::new(rows, 0, Some(count))),
+                None => rows,
+            }))
+        })
+        .data()?;
+    match plan.output_partitioning().partition_count() {
+        0 | 1 => Ok(plan),
+        _ => {
+            let begins_at_once = waits_for_all(&plan)?;
+            Ok(Arc::new(OrderedCoalesceExec::new(plan, begins_at_once)))
+        }
+    }
+}
+
+/// Whether a partition may wait for the others to begin, as those of a hash join do before they tell scans what they
+/// look for.
+fn waits_for_all(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
+    plan.exists(|node| Ok(node.is::<HashJoinExec>()))
+}
+
+/// The same plan with rows as they lie in files where DataFusion would take whichever come first: in heads, and in
+/// aggregates such as `list` and `first`.
+///
+/// # Errors
+/// Those of putting the plan together.
+pub(crate) fn first_rows(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    let in_order = |node: Arc<dyn ExecutionPlan>| {
+        let is_exchange = node.is::<CoalescePartitionsExec>() || node.is::<RepartitionExec>();
+        let (&[input], true) = (&node.children()[..], is_exchange) else {
+            return Ok(Transformed::no(node));
+        };
+        Ok(match node.fetch() {
+            Some(count) if count <= HEAD_ROWS_MAX && comes_from_files(input) => Transformed::yes(
+                Arc::new(GlobalLimitExec::new(side_by_side(input)?, 0, Some(count))) as _,
+            ),
+            None if input.downcast_ref().is_some_and(has_ordered_states) => {
+                let states = side_by_side(input)?;
+                Transformed::yes(match node.is::<RepartitionExec>() {
+                    true => replace_children_if_necessary(node, vec![states])?,
+                    false => states,
+                })
+            }
+            _ => Transformed::no(node),
+        })
+    };
+    plan.transform_up(in_order).data()
+}
+
+/// Whether an aggregate gives states of files, of which it matters in what order they are put together.
+pub(crate) fn has_ordered_states(partial: &AggregateExec) -> bool {
+    let mut functions = partial.aggr_expr().iter();
+    *partial.mode() == AggregateMode::Partial
+        && partial.properties().output_ordering().is_none()
+        && functions.any(|call| call.order_bys().is_empty() && ORDERED.contains(&call.fun().name()))
+        && comes_from_files(partial.input())
+}
+
+/// Partitions that work beside each other, and are taken in turn.
+fn side_by_side(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    Ok(Arc::new(OrderedCoalesceExec::new(with_own_files(plan)?, true)))
+}
+
+/// The same plan, of which each partition keeps to its own files.
+///
+/// # Errors
+/// Those of putting the plan together.
+pub(crate) fn with_own_files(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    let files_stay = |node: Arc<dyn ExecutionPlan>| {
+        // Else batches are dealt to tasks, or a task that is done takes files from another one.
+        let undealt = node.downcast_ref::<RepartitionExec>().map(|deal| Arc::clone(deal.input()));
+        Ok(match undealt.or_else(|| node.with_preserve_order(true)) {
+            Some(rows) => Transformed::yes(rows),
+            None => Transformed::no(node),
+        })
+    };
+    Arc::clone(plan).transform_up(files_stay).data()
+}
+
+/// The partitions that an operator of ours reads beside each other.
+pub(crate) fn gathered(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<dyn ExecutionPlan>> {
+    let in_turn = plan.downcast_ref::<OrderedCoalesceExec>()?;
+    in_turn.is_side_by_side.then_some(&in_turn.input)
+}
+
+/// Whether each partition has its rows as they lie in its files.
+fn comes_from_files(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    match plan.children()[..] {
+        [] => plan.is::<DataSourceExec>(),
+        [input] => {
+            let keeps_order = match plan.downcast_ref::<RepartitionExec>() {
+                Some(deal) => {
+                    matches!(deal.partitioning(), Partitioning::RoundRobinBatch(_))
+                        && !deal.preserve_order()
+                }
+                None => plan.maintains_input_order() == [true],
+            };
+            keeps_order && comes_from_files(input)
+        }
+        _ => false,
+    }
+}
+
+/// A LIMIT of up to so many rows takes the same ones each time: as many of each partition may have to wait.
+pub(crate) const HEAD_ROWS_MAX: usize = 100_000;
+/// So many batches of each partition wait at most; it goes on when its turn comes.
+const WAITING_BATCHES_MAX: usize = 64;
+
+/// The operator.
+#[derive(Debug)]
+struct OrderedCoalesceExec {
+    input: Arc<dyn ExecutionPlan>,
+    /// Whether all partitions begin at once.
+    is_side_by_side: bool,
+    properties: Arc<PlanProperties>,
+}
+
+impl OrderedCoalesceExec {
+    fn new(input: Arc<dyn ExecutionPlan>, is_side_by_side: bool) -> Self {
+        let properties = PlanProperties::new(
+            EquivalenceProperties::new(input.schema()),
+            Partitioning::UnknownPartitioning(1),
+            input.pipeline_behavior(),
+            input.boundedness(),
+        );
+        OrderedCoalesceExec { input, is_side_by_side, properties: Arc::new(properties) }
+    }
+}
+
+impl DisplayAs for OrderedCoalesceExec {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("One after the other")
+    }
+}
+
+impl ExecutionPlan for OrderedCoalesceExec {
+    fn name(&self) -> &'static str {
+        "OrderedCoalesceExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        &self.properties
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        vec![&self.input]
+    }
+
+    fn apply_expressions(
+        &self,
+        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn with_new_children(
+        self: Arc<Self>,
+        children: Vec<Arc<dyn ExecutionPlan>>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        match <[_; 1]>::try_from(children) {
+            Ok([input]) => Ok(Arc::new(OrderedCoalesceExec::new(input, self.is_side_by_side))),
+            Err(_) => internal_err!("partitions in turn are those of one input"),
+        }
+    }
+
+    fn execute(&self, _: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
+        let input = Arc::clone(&self.input);
+        let partitions = 0..input.output_partitioning().partition_count();
+        if self.is_side_by_side {
+            let begin = |partition| {
+                let rows = input.execute(partition, Arc::clone(&context))?;
+                Ok(spawn_buffered(rows, WAITING_BATCHES_MAX))
+            };
+            let streams: Vec<_> = partitions.map(begin).collect::<Result<_>>()?;
+            let rows = stream::iter(streams).flatten();
+            return Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows)));
+        }
+        // Each begins when the one before it has ended.
+        let rows = stream::iter(partitions)
+            .map(move |partition| input.execute(partition, Arc::clone(&context)))
+            .try_flatten();
+        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows)))
+    }
+}

@@ -1,0 +1,181 @@
+//! An input of a join, a union or an aggregate: what is the same in all of its rows is not the same in all rows
+//! above.
+//!
+//! DataFusion (55) takes a column that a filter holds constant below an outer join, a union or ROLLUP for
+//! constant above it, leaves out sorts by it, and gives groups by it as soon as its value changes. This
+//! operator hands rows on, and does not say what is constant in them, nor how they are ordered.
+//!
+//! Above an OFFSET it asks for the order instead by which rows were left out: a sort further up must not take the
+//! place of that one. Above a filter whose condition DataFusion cannot look into, it says what is constant.
+
+use std::fmt;
+use std::sync::Arc;
+
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::{Result, Statistics, internal_err};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::{
+    EquivalenceProperties, LexOrdering, OrderingRequirements, PhysicalExpr,
+};
+use datafusion::physical_plan::execution_plan::CardinalityEffect;
+use datafusion::physical_plan::filter_pushdown::{
+    ChildPushdownResult, FilterDescription, FilterPushdownPhase, FilterPushdownPropagation,
+};
+use datafusion::physical_plan::statistics::{ChildStats, StatisticsArgs};
+use datafusion::physical_plan::{
+    DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
+};
+
+/// The operator.
+#[derive(Debug)]
+pub(crate) struct PropertyBarrierExec {
+    input: Arc<dyn ExecutionPlan>,
+    properties: Arc<PlanProperties>,
+    says: Says,
+}
+
+/// What it says of its rows.
+#[derive(Debug, Clone)]
+enum Says {
+    Nothing,
+    Order(LexOrdering),
+    All(Arc<PlanProperties>),
+}
+
+impl PropertyBarrierExec {
+    /// Stands above such an input.
+    pub(crate) fn new(input: Arc<dyn ExecutionPlan>) -> Self {
+        let properties = PlanProperties::new(
+            EquivalenceProperties::new(input.schema()),
+            input.output_partitioning().clone(),
+            input.pipeline_behavior(),
+            input.boundedness(),
+        );
+        PropertyBarrierExec { input, properties: Arc::new(properties), says: Says::Nothing }
+    }
+
+    /// Stands above an input that has an order and keeps it.
+    pub(crate) fn in_order(input: Arc<dyn ExecutionPlan>, order: LexOrdering) -> Self {
+        PropertyBarrierExec {
+            properties: Arc::clone(input.properties()),
+            input,
+            says: Says::Order(order),
+        }
+    }
+
+    /// Stands above an input that gives the very rows of another plan, and says what that one said of them.
+    pub(crate) fn like(input: Arc<dyn ExecutionPlan>, other: &Arc<PlanProperties>) -> Self {
+        PropertyBarrierExec {
+            input,
+            properties: Arc::clone(other),
+            says: Says::All(Arc::clone(other)),
+        }
+    }
+}
+
+impl DisplayAs for PropertyBarrierExec {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self.says {
+            Says::All(_) => "Input with its constants",
+            Says::Nothing | Says::Order(_) => "Input without constants",
+        })
+    }
+}
+
+impl ExecutionPlan for PropertyBarrierExec {
+    fn name(&self) -> &'static str {
+        "PropertyBarrierExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        &self.properties
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        vec![&self.input]
+    }
+
+    fn apply_expressions(
+        &self,
+        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn with_new_children(
+        self: Arc<Self>,
+        children: Vec<Arc<dyn ExecutionPlan>>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        match <[_; 1]>::try_from(children) {
+            Ok([input]) => Ok(Arc::new(match &self.says {
+                Says::Nothing => PropertyBarrierExec::new(input),
+                Says::Order(order) => PropertyBarrierExec::in_order(input, order.clone()),
+                Says::All(properties) => PropertyBarrierExec::like(input, properties),
+            })),
+            Err(_) => internal_err!("it has one input"),
+        }
+    }
+
+    fn required_input_ordering(&self) -> Vec<Option<OrderingRequirements>> {
+        let Says::Order(order) = &self.says else { return vec![None] };
+        vec![Some(OrderingRequirements::from(order.clone()))]
+    }
+
+    fn maintains_input_order(&self) -> Vec<bool> {
+        vec![!matches!(self.says, Says::Nothing)]
+    }
+
+    fn benefits_from_input_partitioning(&self) -> Vec<bool> {
+        vec![false]
+    }
+
+    fn execute(
+        &self,
+        partition: usize,
+        context: Arc<TaskContext>,
+    ) -> Result<SendableRecordBatchStream> {
+        self.input.execute(partition, context)
+    }
+
+    fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {
+        vec![ChildStats::At(partition)]
+    }
+
+    fn statistics_from_inputs(
+        &self,
+        inputs: &[Arc<Statistics>],
+        _: &StatisticsArgs,
+    ) -> Result<Arc<Statistics>> {
+        match inputs {
+            [input] => Ok(Arc::clone(input)),
+            _ => internal_err!("it has one input"),
+        }
+    }
+
+    fn supports_limit_pushdown(&self) -> bool {
+        true
+    }
+
+    fn cardinality_effect(&self) -> CardinalityEffect {
+        CardinalityEffect::Equal
+    }
+
+    fn gather_filters_for_pushdown(
+        &self,
+        _phase: FilterPushdownPhase,
+        parent_filters: Vec<Arc<dyn PhysicalExpr>>,
+        _config: &ConfigOptions,
+    ) -> Result<FilterDescription> {
+        FilterDescription::from_children(parent_filters, &self.children())
+    }
+
+    fn handle_child_pushdown_result(
+        &self,
+        _phase: FilterPushdownPhase,
+        child_pushdown_result: ChildPushdownResult,
+        _config: &ConfigOptions,
+    ) -> Result<FilterPushdownPropagation<Arc<dyn ExecutionPlan>>> {
+        Ok(FilterPushdownPropagation::if_all(child_pushdown_result))
+    }
+}

@@ -1,0 +1,261 @@
+//! Limits: how much memory and disk a session may use.
+//!
+//! Invariant: there is always a memory limit. DataFusion's default is none, and a statement that
+//! outgrows the machine then takes everything down with it.
+
+use std::fmt;
+use std::fs::{File, TryLockError};
+use std::io::ErrorKind;
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
+use datafusion::execution::memory_pool::{
+    FairSpillPool, MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation, TrackConsumersPool,
+};
+use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
+use object_store::memory::InMemory;
+
+use super::spill_files::{MERGED_RUNS_MAX, SpillFiles};
+use crate::common::error::{Error, Result};
+use crate::formats::column_cache::ColumnCache;
+
+/// Share of the machine's memory that a session takes unless told otherwise.
+const MEMORY_SHARE: f64 = 0.7;
+/// What is assumed where the system does not say.
+const MEMORY_FALLBACK_BYTES: usize = 4 << 30;
+/// What folders of spilled rows are called, before the number of their process.
+const SPILL_PREFIX: &str = "swath-spill-";
+/// Of the memory, columns that were read more than once take one part in so many at most.
+const COLUMN_CACHE_PART: usize = 4;
+const CONSUMERS_NAMED: NonZeroUsize = NonZeroUsize::new(3).expect("three is not zero");
+
+/// The default memory limit: a share of what the machine or its control group allows.
+pub(crate) fn default_memory_bytes() -> usize {
+    (machine_bytes().unwrap_or(MEMORY_FALLBACK_BYTES) as f64 * MEMORY_SHARE) as usize
+}
+
+/// The memory of the machine or of its control group; None where the system does not tell.
+pub(crate) fn machine_bytes() -> Option<usize> {
+    let machine = std::fs::read_to_string("/proc/meminfo").ok().and_then(|text| {
+        let line = text.lines().find(|line| line.starts_with("MemTotal:"))?.to_string();
+        let kib: usize = line.split_whitespace().nth(1)?.parse().ok()?;
+        Some(kib * 1024)
+    });
+    let group = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"]
+        .iter()
+        .find_map(|path| std::fs::read_to_string(path).ok()?.trim().parse::<usize>().ok());
+    machine.into_iter().chain(group).min()
+}
+
+/// How much memory this process has written to and still holds; None where the system does not tell.
+pub(crate) fn held_bytes() -> Option<usize> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let line = status.lines().find(|line| line.starts_with("RssAnon:"))?;
+    Some(line.split_whitespace().nth(1)?.parse::<usize>().ok()? * 1024)
+}
+
+/// The default number of threads: one for each core that the process may use.
+pub(crate) fn default_threads() -> usize {
+    std::thread::available_parallelism().map_or(1, NonZeroUsize::get)
+}
+
+/// What statements run in.
+pub(crate) struct Limited {
+    /// A bounded memory pool, and a place to spill.
+    pub environment: Arc<RuntimeEnv>,
+    /// What is kept in that memory while no statement needs it.
+    pub column_cache: ColumnCache,
+    /// Where it spills.
+    pub spill_folder: SpillFolder,
+}
+
+/// The runtime of an engine with so much memory.
+///
+/// # Errors
+/// When the folder for spilling cannot be used.
+pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<Limited> {
+    if let Some(dir) = spill_dir {
+        std::fs::create_dir_all(dir).map_err(|error| {
+            Error::usage(format!("cannot use {} to spill: {error}", dir.display()))
+        })?;
+    }
+    let folder = SpillFolder::below(spill_dir.unwrap_or(&std::env::temp_dir()));
+    let mode = DiskManagerMode::Custom(Arc::new(SpillFiles(folder.path.clone())));
+    let disk = DiskManagerBuilder::default().with_max_spill_merge_fan_in(MERGED_RUNS_MAX);
+    let pool = TrackConsumersPool::new(FairSpillPool::new(memory_bytes), CONSUMERS_NAMED);
+    let pool: Arc<dyn MemoryPool> = Arc::new(pool);
+    let column_cache = ColumnCache::new(memory_bytes / COLUMN_CACHE_PART, Arc::clone(&pool));
+    let pool = Yielding { pool, column_cache: column_cache.clone() };
+    let environment = RuntimeEnvBuilder::new()
+        .with_memory_pool(Arc::new(pool))
+        .with_disk_manager_builder(disk.with_mode(mode))
+        .build_arc()?;
+    hide_disk(&environment);
+    Ok(Limited { environment, column_cache, spill_folder: folder })
+}
+
+/// Files are opened by our readers and writers alone, which know the roots: DataFusion's find no disk.
+pub(crate) fn hide_disk(environment: &RuntimeEnv) {
+    environment.register_object_store(
+        ObjectStoreUrl::local_filesystem().as_ref(),
+        Arc::new(InMemory::new()),
+    );
+}
+
+/// A pool that takes back what is only kept before it says that memory is short.
+#[derive(Debug)]
+struct Yielding {
+    pool: Arc<dyn MemoryPool>,
+    column_cache: ColumnCache,
+}
+
+impl fmt::Display for Yielding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.pool.fmt(f)
+    }
+}
+
+impl MemoryPool for Yielding {
+    fn name(&self) -> &str {
+        self.pool.name()
+    }
+
+    fn register(&self, consumer: &MemoryConsumer) {
+        self.pool.register(consumer);
+    }
+
+    fn unregister(&self, consumer: &MemoryConsumer) {
+        self.pool.unregister(consumer);
+    }
+
+    fn grow(&self, reservation: &MemoryReservation, additional: usize) {
+        self.pool.grow(reservation, additional);
+    }
+
+    fn shrink(&self, reservation: &MemoryReservation, shrink: usize) {
+        self.pool.shrink(reservation, shrink);
+    }
+
+    fn try_grow(
+        &self,
+        reservation: &MemoryReservation,
+        additional: usize,
+    ) -> datafusion::error::Result<()> {
+        match self.pool.try_grow(reservation, additional) {
+            Err(_) if self.column_cache.give_back() => self.pool.try_grow(reservation, additional),
+            done => done,
+        }
+    }
+
+    fn reserved(&self) -> usize {
+        self.pool.reserved()
+    }
+
+    fn memory_limit(&self) -> MemoryLimit {
+        self.pool.memory_limit()
+    }
+}
+
+/// The folder that an engine spills into: `swath-spill-PROCESS-NUMBER`, gone with the engine.
+#[derive(Debug)]
+pub(crate) struct SpillFolder {
+    path: PathBuf,
+    /// Held as long as the folder is in use.
+    _lock: Option<File>,
+}
+
+impl SpillFolder {
+    /// The folder below `parent`, from which what dead processes left is swept.
+    pub(crate) fn below(parent: &Path) -> Self {
+        static COUNT: AtomicU64 = AtomicU64::new(0);
+        sweep(parent);
+        loop {
+            let number = COUNT.fetch_add(1, Ordering::Relaxed);
+            // Processes of other containers may have the same number.
+            let path = parent.join(format!("{SPILL_PREFIX}{}-{number}", std::process::id()));
+            match std::fs::create_dir(&path) {
+                Err(error) if error.kind() == ErrorKind::AlreadyExists => continue,
+                // Whoever spills will say so.
+                Err(_) => return SpillFolder { path, _lock: None },
+                Ok(()) => {}
+            }
+            let folder = match File::open(&path) {
+                Ok(folder) => folder,
+                Err(error) if error.kind() == ErrorKind::NotFound => continue,
+                Err(_) => return SpillFolder { path, _lock: None },
+            };
+            match folder.try_lock() {
+                // Someone may have swept it before it was locked.
+                Ok(()) if !path.exists() => {}
+                Err(TryLockError::WouldBlock) => {}
+                Ok(()) => return SpillFolder { path, _lock: Some(folder) },
+                // A file system without locks.
+                Err(TryLockError::Error(_)) => return SpillFolder { path, _lock: None },
+            }
+        }
+    }
+
+    /// Where it is.
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+}
+
+impl Drop for SpillFolder {
+    fn drop(&mut self) {
+        remove_spilled(&self.path);
+    }
+}
+
+/// Deletes a folder into which threads that were given up may still spill.
+pub(crate) fn remove_spilled(folder: &Path) {
+    // Under another name it gets no more files, and is still swept if this process is killed.
+    let aside = folder.with_added_extension("gone");
+    let _ = std::fs::remove_dir_all(if std::fs::rename(folder, &aside).is_ok() {
+        &aside
+    } else {
+        folder
+    });
+}
+
+/// Deletes what processes that are no more have left behind: those that were killed. Who lives holds a lock, which
+/// is seen from other containers and machines too.
+fn sweep(parent: &Path) {
+    let Ok(listing) = std::fs::read_dir(parent) else { return };
+    for entry in listing.flatten() {
+        let name = entry.file_name();
+        let process =
+            name.to_str().and_then(|name| name.strip_prefix(SPILL_PREFIX)?.split('-').next());
+        let is_ours = process.is_some_and(|process| process.parse::<u32>().is_ok());
+        if is_ours && File::open(entry.path()).is_ok_and(|folder| folder.try_lock().is_ok()) {
+            // Another process may be sweeping too.
+            let _ = std::fs::remove_dir_all(entry.path());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_dead_processes_left_is_swept() {
+        let dir = tempfile::tempdir().expect("dir");
+        let own = SpillFolder::below(dir.path());
+        let dead = dir.path().join("swath-spill-999999999-1");
+        let other = dir.path().join("swath-spill-notes");
+        for folder in [&dead, &other] {
+            std::fs::create_dir_all(folder.join("inner")).expect("made");
+        }
+        let next = SpillFolder::below(dir.path());
+        assert!(!dead.exists());
+        assert!(own.path().exists() && next.path().exists() && other.exists());
+        let path = own.path().to_path_buf();
+        drop(own);
+        assert!(!path.exists());
+    }
+}

@@ -1,0 +1,304 @@
+//! Operators, each in a line.
+
+use std::collections::HashSet;
+use std::fmt::Write;
+use std::sync::Arc;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::datasource::memory::MemorySourceConfig;
+use datafusion::datasource::physical_plan::FileScanConfig;
+use datafusion::datasource::source::DataSourceExec;
+use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
+use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
+use datafusion::physical_plan::coop::CooperativeExec;
+use datafusion::physical_plan::display::DisplayableExecutionPlan;
+use datafusion::physical_plan::filter::FilterExec;
+use datafusion::physical_plan::joins::utils::JoinFilter;
+use datafusion::physical_plan::joins::{
+    HashJoinExec, JoinOnRef, NestedLoopJoinExec, SortMergeJoinExec,
+};
+use datafusion::physical_plan::limit::{GlobalLimitExec, LocalLimitExec};
+use datafusion::physical_plan::memory::LazyMemoryExec;
+use datafusion::physical_plan::projection::ProjectionExec;
+use datafusion::physical_plan::recursive_query::RecursiveQueryExec;
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::sorts::partial_sort::PartialSortExec;
+use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
+use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
+use datafusion::physical_plan::work_table::WorkTableExec;
+use datafusion::physical_plan::{ExecutionPlan, Partitioning};
+
+use super::expr;
+use crate::common::units::{format_bytes, format_counted, show_count};
+use crate::exec::aggregate_cache::AggregateCacheExec;
+use crate::exec::external_sort::ExternalSortExec;
+use crate::exec::hash_aggregate::{HashAggregateExec, PartialHashAggregateExec};
+use crate::exec::property_barrier::PropertyBarrierExec;
+use crate::exec::shared_subplan::SharedSubplanExec;
+use crate::exec::stage_graph::Scan;
+use crate::formats::file_source::{FilePlan, SkippedRanges};
+
+/// How DataFusion shows a filter that another operator has not set yet.
+const NO_FILTER_YET: &str = "DynamicFilter [ empty ]";
+/// Lists of keys in filters that joins set may be long.
+const FILTER_CHARS_MAX: usize = 160;
+
+/// An operator in a line.
+pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
+    // What it does, and what it is about.
+    let (what, about) = if let Some(scan) = plan.downcast_ref::<DataSourceExec>() {
+        if let Some(config) = scan.data_source().downcast_ref::<FileScanConfig>() {
+            return describe_scan(config);
+        }
+        let Some(table) = scan.data_source().downcast_ref::<MemorySourceConfig>() else {
+            return other(plan);
+        };
+        let batches = table.partitions().iter().flatten();
+        let row_count: usize = batches.map(RecordBatch::num_rows).sum();
+        let schema = plan.schema();
+        let columns = expr::list(schema.fields().iter().map(|field| field.name()));
+        (
+            "Scan memory".into(),
+            format!("{}; columns {columns}", format_counted(row_count as u64, "row")),
+        )
+    } else if let Some(reuse) = plan.downcast_ref::<AggregateCacheExec>() {
+        return describe_reuse(reuse);
+    } else if let Some(shared) = plan.downcast_ref::<SharedSubplanExec>() {
+        return format!("Shared {}, computed once", shared.id());
+    } else if let Some(aggregate) = plan.downcast_ref::<AggregateExec>() {
+        return describe_aggregate(aggregate, mode_of(aggregate));
+    } else if let Some(groups) = plan.downcast_ref::<HashAggregateExec>() {
+        let mode = if groups.exchange().is_some() { "final" } else { "in one phase" };
+        return describe_aggregate(groups.aggregate(), mode);
+    } else if let Some(groups) = plan.downcast_ref::<PartialHashAggregateExec>() {
+        return describe_aggregate(groups.aggregate(), "partial");
+    } else if let Some(exchange) = plan.downcast_ref::<RepartitionExec>() {
+        return describe_exchange(exchange.partitioning());
+    } else if let Some(filter) = plan.downcast_ref::<FilterExec>() {
+        let first = filter.fetch().map_or_else(String::new, |count| format!(", first {count}"));
+        ("Filter".into(), expr::plain(&filter.predicate().to_string()) + &first)
+    } else if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
+        let columns =
+            projection.expr().iter().map(|item| match item.alias.starts_with("__common") {
+                true => format!("{} AS {}", item.expr, item.alias),
+                false => item.alias.clone(),
+            });
+        ("Project".into(), expr::list(columns))
+    } else if let Some(sort) = plan.downcast_ref::<SortExec>() {
+        let top = sort.fetch().map_or_else(String::new, |count| format!(", top {count}"));
+        ("Sort".into(), expr::order(sort.expr()) + &top)
+    } else if let Some(sort) = plan.downcast_ref::<ExternalSortExec>() {
+        ("Sort on disk".into(), expr::order(sort.order()))
+    } else if let Some(sort) = plan.downcast_ref::<PartialSortExec>() {
+        ("Sort what is sorted in part".into(), expr::order(sort.expr()))
+    } else if let Some(merge) = plan.downcast_ref::<SortPreservingMergeExec>() {
+        ("Merge".into(), expr::order(merge.expr()))
+    } else if let Some(join) = plan.downcast_ref::<HashJoinExec>() {
+        (format!("Hash join ({})", join.join_type()), joined_on(join.on(), join.filter()))
+    } else if let Some(join) = plan.downcast_ref::<SortMergeJoinExec>() {
+        (format!("Merge join ({})", join.join_type()), joined_on(join.on(), join.filter().as_ref()))
+    } else if let Some(join) = plan.downcast_ref::<NestedLoopJoinExec>() {
+        (format!("Join of all pairs ({})", join.join_type()), joined_on(&[], join.filter()))
+    } else if let Some(window) = plan.downcast_ref::<BoundedWindowAggExec>() {
+        ("Window".into(), expr::list(window.window_expr().iter().map(|expr| expr.name())))
+    } else if let Some(window) = plan.downcast_ref::<WindowAggExec>() {
+        ("Window".into(), expr::list(window.window_expr().iter().map(|expr| expr.name())))
+    } else if let Some(limit) = plan.downcast_ref::<GlobalLimitExec>() {
+        let skipped = Some(limit.skip()).filter(|count| *count > 0);
+        let parts = [limit.fetch().map(show_rows), skipped.map(|count| format!("skip {count}"))];
+        ("Limit".into(), parts.into_iter().flatten().collect::<Vec<_>>().join(", "))
+    } else if let Some(limit) = plan.downcast_ref::<LocalLimitExec>() {
+        ("Limit".into(), format!("{} of each task", show_rows(limit.fetch())))
+    } else if let Some(gather) = plan.downcast_ref::<CoalescePartitionsExec>() {
+        ("Gather".into(), gather.fetch().map(show_rows).unwrap_or_default())
+    } else if let Some(series) = plan.downcast_ref::<LazyMemoryExec>() {
+        let generators = series.generators().iter();
+        let texts = generators.map(|generator| generator.read().to_string());
+        let bare = |text: String| text.split(", batch_size").next().unwrap_or_default().to_string();
+        ("Generate".into(), texts.map(bare).collect::<Vec<_>>().join("; "))
+    } else if let Some(repeated) = plan.downcast_ref::<RecursiveQueryExec>() {
+        ("Repeat until nothing is new".into(), repeated.name().to_string())
+    } else if let Some(last) = plan.downcast_ref::<WorkTableExec>() {
+        ("Rows of the round before".into(), last.name().to_string())
+    } else {
+        return other(plan);
+    };
+    if about.is_empty() { what } else { format!("{what}: {about}") }
+}
+
+/// Operators that have nothing to say but their names, and those that came later than this line.
+fn other(plan: &Arc<dyn ExecutionPlan>) -> String {
+    match plan.name() {
+        "UnionExec" | "InterleaveExec" => "Union".into(),
+        "PlaceholderRowExec" => "One row".into(),
+        "EmptyExec" => "No rows".into(),
+        "UnnestExec" => "Unnest".into(),
+        "CrossJoinExec" => "Cross join".into(),
+        "ScalarSubqueryExec" => "With the values of subqueries".into(),
+        _ => {
+            let text = DisplayableExecutionPlan::new(plan.as_ref()).one_line().to_string();
+            expr::plain(text.trim_end()).replacen("Exec", "", 1)
+        }
+    }
+}
+
+/// The operator itself: what stands above it does nothing to its rows.
+pub(crate) fn working(plan: &Arc<dyn ExecutionPlan>) -> &Arc<dyn ExecutionPlan> {
+    let is_idle = plan.is::<PropertyBarrierExec>() || plan.is::<CooperativeExec>();
+    match plan.children()[..] {
+        [input] if is_idle => working(input),
+        _ => plan,
+    }
+}
+
+fn joined_on(on: JoinOnRef<'_>, filter: Option<&JoinFilter>) -> String {
+    let keys = on.iter().map(|(left, right)| format!("{left} = {right}"));
+    let conditions = keys.chain(filter.map(|filter| filter.expression().to_string()));
+    conditions.map(|text| expr::plain(&text)).collect::<Vec<_>>().join(" and ")
+}
+
+fn show_rows(count: usize) -> String {
+    format_counted(count as u64, "row")
+}
+
+/// The partial aggregate of each file, and how many were not read.
+fn describe_reuse(reuse: &AggregateCacheExec) -> String {
+    let aggregate = describe(&reuse.template());
+    let files = show_count(reuse.file_count() as u64);
+    match reuse.reused_count() {
+        0 => format!("Reuse by file: {aggregate} over {files} files"),
+        count => {
+            let count = show_count(count as u64);
+            format!("Reuse by file: {aggregate} over {files} files, {count} of them not read")
+        }
+    }
+}
+
+/// How rows reach other tasks.
+pub(crate) fn describe_exchange(partitioning: &Partitioning) -> String {
+    match partitioning {
+        Partitioning::Hash(keys, count) => {
+            format!("Exchange: hash({}) into {count} tasks", expr::list(keys))
+        }
+        other => format!("Exchange: round robin into {} tasks", other.partition_count()),
+    }
+}
+
+fn mode_of(aggregate: &AggregateExec) -> &'static str {
+    match aggregate.mode() {
+        AggregateMode::Partial => "partial",
+        AggregateMode::Final | AggregateMode::FinalPartitioned => "final",
+        AggregateMode::Single | AggregateMode::SinglePartitioned => "in one phase",
+        AggregateMode::PartialReduce => "partial, reduced",
+    }
+}
+
+fn describe_aggregate(aggregate: &AggregateExec, mode: &str) -> String {
+    let values: Vec<_> =
+        aggregate.aggr_expr().iter().map(|expr| expr::plain(expr.name())).collect();
+    let keys: Vec<_> = aggregate
+        .group_expr()
+        .expr()
+        .iter()
+        .map(|(expr, name)| {
+            let name = expr::plain(name);
+            match expr::plain(&expr.to_string()) {
+                // What is ours is said once, where it is made.
+                expr if name.starts_with('#') && expr != name => format!("{expr} AS {name}"),
+                _ => name,
+            }
+        })
+        .collect();
+    let values = if values.is_empty() { "distinct".to_string() } else { values.join(", ") };
+    if keys.is_empty() {
+        return format!("Aggregate ({mode}): {values}");
+    }
+    format!("Aggregate ({mode}): {values} by {}", keys.join(", "))
+}
+
+/// What a scan reads.
+pub(crate) fn scan_of(config: &FileScanConfig) -> Scan {
+    let files = config.file_groups.iter().flat_map(|group| group.files());
+    let plans = files.clone().filter_map(|file| file.extension::<FilePlan>());
+    let names: HashSet<&str> = plans.clone().map(|plan| plan.file.name.as_str()).collect();
+    let columns = match config.projected_schema() {
+        Ok(schema) => schema.fields().iter().map(|field| field.name().clone()).collect(),
+        Err(_) => Vec::new(),
+    };
+    Scan {
+        format: config.file_source().file_type().to_string(),
+        location: common_folder(&names),
+        file_count: names.len(),
+        file_total: plans.map(|plan| plan.dataset_file_count).max().unwrap_or(0),
+        len_bytes: files.map(|file| file.effective_size()).sum(),
+        columns,
+    }
+}
+
+/// The only file, or the folder that all are in.
+fn common_folder(names: &HashSet<&str>) -> String {
+    let mut names = names.iter();
+    let first = names.next().copied().unwrap_or_default();
+    let shared = names.fold(first, |shared, name| {
+        let same = shared.bytes().zip(name.bytes()).take_while(|(one, other)| one == other);
+        let slash = same.enumerate().filter(|(_, (byte, _))| *byte == b'/').last();
+        slash.map_or("", |(end, _)| &shared[..=end])
+    });
+    shared.to_string()
+}
+
+/// Ranges that are left out because of what was learned of their files, of how many.
+fn skipped_ranges(config: &FileScanConfig) -> SkippedRanges {
+    let mut names = HashSet::new();
+    let mut sum = SkippedRanges::default();
+    for file in config.file_groups.iter().flat_map(|group| group.files()) {
+        if let Some(plan) = file.extension::<FilePlan>()
+            && names.insert(plan.file.name.as_str())
+        {
+            sum.count += plan.skipped_ranges.count;
+            sum.total += plan.skipped_ranges.total;
+        }
+    }
+    sum
+}
+
+fn describe_scan(config: &FileScanConfig) -> String {
+    let scan = scan_of(config);
+    let columns =
+        if scan.columns.is_empty() { "none".to_string() } else { scan.columns.join(", ") };
+    let mut text = format!(
+        "Scan {} {}: {} of {}, {} in {}; columns {columns}",
+        scan.format,
+        scan.location,
+        show_count(scan.file_count as u64),
+        format_counted(scan.file_total as u64, "file"),
+        format_bytes(scan.len_bytes),
+        format_counted(config.file_groups.len() as u64, "task"),
+    );
+    let skipped = skipped_ranges(config);
+    if skipped.count > 0 {
+        let _ = write!(text, "; {} of {} ranges skipped as known", skipped.count, skipped.total);
+    }
+    if let Some(filter) = config.file_source().filter() {
+        let filter = filter.to_string();
+        // What a join or a sort will find out is not known yet.
+        if filter != NO_FILTER_YET {
+            let _ = write!(text, "; filter {}", shorten(&expr::plain(&filter)));
+        }
+    }
+    if let Some(limit) = config.limit {
+        let _ = write!(text, "; limit {limit}");
+    }
+    if let Some(Partitioning::Hash(keys, _)) = &config.output_partitioning {
+        let _ = write!(text, "; dealt by {}", expr::list(keys));
+    }
+    text
+}
+
+fn shorten(text: &str) -> String {
+    match text.char_indices().nth(FILTER_CHARS_MAX) {
+        Some((end, _)) => format!("{} ...", &text[..end]),
+        None => text.to_string(),
+    }
+}

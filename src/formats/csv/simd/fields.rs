@@ -1,0 +1,137 @@
+//! Fields: where those of one column stand in a run of records that the scanner vouches for.
+
+use std::ops::Range;
+
+use super::Structure;
+use crate::formats::csv::tokenizer::{Field, Tokenizer};
+
+/// So many fields are decoded at once: one for each bit of a [`Lanes`].
+pub(crate) const STRIDE: usize = Lanes::BITS as usize;
+
+/// Some fields of a stride, a bit for each, the first lowest.
+pub(crate) type Lanes = u64;
+
+/// The places of the bits that are set, in order.
+#[inline]
+pub(crate) fn each_lane(mut lanes: Lanes) -> impl Iterator<Item = usize> {
+    std::iter::from_fn(move || {
+        let lane = (lanes != 0).then_some(lanes.trailing_zeros() as usize);
+        lanes &= lanes.wrapping_sub(1);
+        lane
+    })
+}
+
+/// Where a field stands in the text, with its quotes.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Span {
+    /// Offset of the byte before it, which wraps around at the front of the text.
+    pub(super) before: u32,
+    /// Offset of the byte behind it.
+    pub(super) end: u32,
+}
+
+impl Span {
+    /// Fields with a comma behind each, and where they stand.
+    #[cfg(test)]
+    pub(super) fn joined(fields: &[impl AsRef<[u8]>]) -> (Vec<u8>, Vec<Span>) {
+        let (mut text, mut spans) = (Vec::new(), Vec::new());
+        for field in fields {
+            let before = (text.len() as u32).wrapping_sub(1);
+            text.extend(field.as_ref());
+            spans.push(Span { before, end: text.len() as u32 });
+            text.push(b',');
+        }
+        (text, spans)
+    }
+
+    #[inline(always)]
+    pub(crate) fn range(self) -> Range<usize> {
+        self.before.wrapping_add(1) as usize..self.end as usize
+    }
+
+    #[inline(always)]
+    pub(super) fn len(self) -> u32 {
+        self.end.wrapping_sub(self.before).wrapping_sub(1)
+    }
+
+    /// So many bytes from its start on, whether they are its own or not; None where the text ends sooner.
+    #[inline(always)]
+    pub(super) fn front<const N: usize>(self, text: &[u8]) -> Option<&[u8; N]> {
+        let start = self.range().start;
+        text.get(start..start.wrapping_add(N))?.first_chunk()
+    }
+
+    /// The field without its quotes.
+    #[inline(always)]
+    pub(crate) fn field(self, text: &[u8], quote: Option<u8>) -> Field {
+        let Range { start, end } = self.range();
+        match &text[start..end] {
+            [first, inner @ .., _] if Some(*first) == quote => Field {
+                start: start + 1,
+                end: end - 1,
+                quoted: true,
+                escaped: inner.iter().fold(false, |found, byte| found | (byte == first)),
+            },
+            _ => Field { start, end, quoted: false, escaped: false },
+        }
+    }
+}
+
+/// The fields of one column in a run of records, each of the right width.
+pub(crate) struct ColumnFields<'a> {
+    /// Where they stand.
+    pub(crate) text: &'a [u8],
+    /// Where all fields end.
+    pub(crate) structure: &'a Structure,
+    /// Which field of the text is that of the column in the first record of the run.
+    pub(crate) first: usize,
+    /// The records of the run.
+    pub(crate) records: Range<usize>,
+    /// Those of them that are asked for, if not all.
+    pub(crate) kept: Option<&'a [usize]>,
+    /// How many fields a record has.
+    pub(crate) width: usize,
+    /// Knows what quotes mean.
+    pub(crate) tokenizer: &'a Tokenizer,
+    /// Whether the column is the last one, behind which a return may stand.
+    pub(crate) is_last: bool,
+}
+
+impl ColumnFields<'_> {
+    /// How many are asked for.
+    pub(crate) fn len(&self) -> usize {
+        self.kept.map_or(self.records.len(), <[_]>::len)
+    }
+
+    /// The record of one of them.
+    pub(crate) fn record(&self, row: usize) -> usize {
+        self.kept.map_or(self.records.start + row, |kept| kept[row])
+    }
+
+    /// Where those stand that begin with a row, as many as there is room for.
+    pub(crate) fn locate(&self, row: usize, spans: &mut [Span]) {
+        // All are counts of what is in memory: no sum of them wraps.
+        let at = |record: usize| {
+            self.structure.span(self.first.wrapping_add(record.wrapping_mul(self.width)))
+        };
+        match self.kept {
+            Some(kept) => {
+                for (span, record) in spans.iter_mut().zip(&kept[row..]) {
+                    *span = at(record.wrapping_sub(self.records.start));
+                }
+            }
+            None => {
+                for (lane, span) in spans.iter_mut().enumerate() {
+                    *span = at(row.wrapping_add(lane));
+                }
+            }
+        }
+        if self.is_last && self.structure.has_returns {
+            for span in spans {
+                while self.text[span.range()].ends_with(b"\r") {
+                    span.end -= 1;
+                }
+            }
+        }
+    }
+}

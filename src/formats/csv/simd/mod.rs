@@ -1,0 +1,517 @@
+//! The structural scanner: delimiters and newlines outside quotes, sixty-four bytes at a time.
+//!
+//! ```text
+//! 64 bytes -> one bit for each delimiter, newline, quote, return -> quotes paired by prefix XOR
+//!          -> positions of delimiters and newlines outside quotes
+//! ```
+//!
+//! Pairing quotes is right only where each stands where RFC 4180 allows it. At the first that does
+//! not the scanner stops, and [`super::tokenizer`], which knows what real files do, takes over for
+//! that record. (Bits and prefix XOR as in Langdale and Lemire, "Parsing Gigabytes of JSON per
+//! Second", VLDB Journal 28, 2019.)
+//!
+//! All `unsafe` of swath is in this folder: three places, each with a twin that does without.
+
+pub(crate) mod digits;
+pub(crate) mod fields;
+pub(crate) mod numbers;
+pub(crate) mod strings;
+
+use wide::{u8x16, u32x8};
+
+use super::dialect::Dialect;
+use fields::Span;
+
+const BLOCK_LEN: usize = 64;
+/// Blocks that are classified before their bits are used: few enough for the first-level cache.
+const BLOCKS_MAX: usize = 32;
+
+/// Which bytes of 64 are what, one bit each, the first byte lowest.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+struct Masks {
+    delimiter: u64,
+    newline: u64,
+    quote: u64,
+    carriage_return: u64,
+}
+
+type Scan = fn(&Scanner, &[u8], bool, &mut Structure);
+
+/// Finds the structure of records in one dialect.
+#[derive(Debug, Clone)]
+pub(crate) struct Scanner {
+    delimiter: u8,
+    quote: Option<u8>,
+    scan: Scan,
+}
+
+/// Where fields and records end in a piece of text that begins with a record.
+#[derive(Debug, Default)]
+pub(crate) struct Structure {
+    /// Offsets of the bytes behind fields, in order, each of which is the one before the next field; so
+    /// the first entry is the one before the text. Longer than it need be: see `field_count`.
+    ends: Vec<u32>,
+    field_count: usize,
+    /// For each complete record: how many fields end up to its end, and the offset behind it.
+    pub(crate) records: Vec<(u32, u32)>,
+    /// Whether the record behind the last complete one must be read with all care.
+    pub(crate) odd: bool,
+    /// False if no return stands in the records, ...
+    has_returns: bool,
+    /// ... and if each of them is one line.
+    pub(crate) has_quoted_newlines: bool,
+}
+
+/// The offset before the first byte.
+const BEFORE_TEXT: u32 = u32::MAX;
+
+impl Structure {
+    /// Where a field begins and ends in the text.
+    #[inline(always)]
+    fn span(&self, field: usize) -> Span {
+        let ends = &self.ends[field..field.wrapping_add(2)];
+        Span { before: ends[0], end: ends[1] }
+    }
+
+    fn clear(&mut self) {
+        self.ends.resize(self.ends.len().max(1), 0);
+        self.ends[0] = BEFORE_TEXT;
+        self.field_count = 0;
+        self.records.clear();
+        (self.odd, self.has_returns, self.has_quoted_newlines) = (false, false, false);
+    }
+
+    /// Adds the records that end in blocks from `offset` on, before which so many fields end; returns how many then do.
+    #[inline(always)]
+    fn push_records(
+        &mut self,
+        ends: &[u64],
+        masks: &[Masks],
+        mut field_count: u32,
+        mut offset: u32,
+    ) -> u32 {
+        let mut records = std::mem::take(&mut self.records);
+        for block in 0..ends.len() {
+            let mut newlines = ends[block] & masks[block].newline;
+            while newlines != 0 {
+                let upto = newlines ^ newlines.wrapping_sub(1);
+                records.push((
+                    field_count.wrapping_add((ends[block] & upto).count_ones()),
+                    offset.wrapping_add(upto.count_ones()),
+                ));
+                newlines &= !upto;
+            }
+            field_count = field_count.wrapping_add(ends[block].count_ones());
+            offset = offset.wrapping_add(BLOCK_LEN as u32);
+        }
+        self.records = records;
+        field_count
+    }
+
+    /// Adds the ends of fields in blocks from `offset` on, given as bits.
+    ///
+    /// Eight are written for each eight bytes, whether there are as many or not: the number of fields in a block
+    /// is nothing that a processor can foresee.
+    #[inline(always)]
+    fn push_ends(&mut self, blocks: &[u64], offset: u32, add: &impl Fn(Eight, Eight) -> Eight) {
+        let mut offsets = [offset; 8];
+        let mut next = self.field_count + 1;
+        let room = next + blocks.len() * BLOCK_LEN;
+        if self.ends.len() < room {
+            self.ends.resize(2 * room, 0);
+        }
+        let ends = &mut self.ends[..];
+        for block in blocks {
+            let Some(room) = ends[next..].first_chunk_mut::<BLOCK_LEN>() else { break };
+            let mut count = 0_usize;
+            for byte in 0..8 {
+                let bits = (block >> (8 * byte)) as u8;
+                let eight = add(SET_BITS[usize::from(bits)], offsets);
+                if let Some(place) = room[count..].first_chunk_mut() {
+                    *place = eight;
+                }
+                count += bits.count_ones() as usize;
+                offsets = add(offsets, [8; 8]);
+            }
+            next = next.wrapping_add(count);
+        }
+        self.field_count = next - 1;
+    }
+}
+
+/// Offsets that are added to at once.
+type Eight = [u32; 8];
+
+/// For each byte the places of its bits that are set.
+static SET_BITS: [Eight; 256] = {
+    let (mut table, mut at) = ([[0; 8]; 256], 0_usize);
+    while at < 256 * 8 {
+        let (byte, bit) = (at / 8, at % 8);
+        if byte >> bit & 1 == 1 {
+            table[byte][(byte & ((1 << bit) - 1)).count_ones() as usize] = bit as u32;
+        }
+        at += 1;
+    }
+    table
+};
+
+impl Scanner {
+    /// A scanner for this dialect, if it is one in which quotes can be paired.
+    pub(crate) fn new(dialect: &Dialect) -> Option<Self> {
+        let delimiter = dialect.delimiter?;
+        let is_plain =
+            dialect.newline == b'\n' && dialect.comment.is_none() && dialect.escape.is_none();
+        let is_plain = is_plain && !dialect.blank_after_delimiter;
+        let ends_lines = |byte| matches!(byte, Some(b'\n' | b'\r'));
+        let is_plain = is_plain && !ends_lines(Some(delimiter)) && !ends_lines(dialect.quote);
+        is_plain.then(|| Scanner { delimiter, quote: dialect.quote, scan: best_scan() })
+    }
+
+    /// Scans `text`, which begins with a record; with `positions` off, fields are only counted.
+    pub(crate) fn scan(&self, text: &[u8], positions: bool, found: &mut Structure) {
+        (self.scan)(self, text, positions, found);
+    }
+
+    /// The scan, to be compiled for the instructions of whoever calls it.
+    #[inline(always)]
+    fn scan_with(
+        &self,
+        text: &[u8],
+        positions: bool,
+        found: &mut Structure,
+        classify: impl Fn(&[[u8; BLOCK_LEN]], &mut [Masks; BLOCKS_MAX]),
+        prefix_xor: impl Fn(u64) -> u64,
+        add: impl Fn(Eight, Eight) -> Eight,
+    ) {
+        found.clear();
+        let mut walk = Walk { may_open: 1, ..Walk::default() };
+        let mut masks = [Masks::default(); BLOCKS_MAX];
+        let (blocks, tail) = text.as_chunks::<BLOCK_LEN>();
+        let (mut offset, mut last) = (0, [[0; BLOCK_LEN]]);
+        last[0][..tail.len()].copy_from_slice(tail);
+        let whole = blocks.chunks(BLOCKS_MAX).map(|some| (some, u64::MAX));
+        for (some, valid) in whole.chain([(&last[..], (1 << tail.len()) - 1)]) {
+            classify(some, &mut masks);
+            let (masks, mut ends) = (&masks[..some.len()], [0; BLOCKS_MAX]);
+            let ends = &mut ends[..some.len()];
+            let (mut quotes, mut returns) = (walk.inside | walk.closed | walk.closed_return, 0);
+            for block in 0..masks.len() {
+                quotes |= masks[block].quote;
+                returns |= masks[block].carriage_return;
+                ends[block] = (masks[block].delimiter | masks[block].newline) & valid;
+            }
+            found.has_returns |= returns != 0;
+            if quotes == 0 {
+                walk.may_open = ends[ends.len() - 1] >> 63;
+            } else {
+                for block in 0..masks.len() {
+                    if !walk.step(&masks[block], valid, &mut ends[block], &prefix_xor) {
+                        ends[block + 1..].fill(0);
+                        found.odd = true;
+                        break;
+                    }
+                }
+                found.has_quoted_newlines = walk.quoted_newlines != 0;
+            }
+            walk.field_count = found.push_records(ends, masks, walk.field_count, offset);
+            if positions {
+                found.push_ends(ends, offset, &add);
+            }
+            if found.odd {
+                return;
+            }
+            offset += (some.len() * BLOCK_LEN) as u32;
+        }
+    }
+}
+
+/// What one block hands to the next.
+#[derive(Debug, Default)]
+struct Walk {
+    /// All ones inside quotes, else 0.
+    inside: u64,
+    /// 1 if a quote may open in the first byte.
+    may_open: u64,
+    /// 1 if the byte before closed a quoted field.
+    closed: u64,
+    /// 1 if the two bytes before were a closing quote and a return.
+    closed_return: u64,
+    quoted_newlines: u64,
+    field_count: u32,
+}
+
+impl Walk {
+    /// Takes those that stand within quotes from the ends of one block; returns false where the scanner must stop.
+    #[inline(always)]
+    fn step(
+        &mut self,
+        masks: &Masks,
+        valid: u64,
+        ends: &mut u64,
+        prefix_xor: &impl Fn(u64) -> u64,
+    ) -> bool {
+        let quote = masks.quote & valid;
+        let inside = prefix_xor(quote) ^ self.inside;
+        let ends_outside = *ends & !inside;
+        self.quoted_newlines |= masks.newline & inside;
+        let (opens, closes) = (quote & inside, quote & !inside);
+        let may_open = ((ends_outside | closes) << 1) | self.may_open;
+        let after_close = (closes << 1) | self.closed;
+        let return_after_close = after_close & masks.carriage_return;
+        let after_return = (return_after_close << 1) | self.closed_return;
+        let allowed = masks.delimiter | masks.newline | masks.quote | masks.carriage_return;
+        let odd =
+            ((opens & !may_open) | (after_close & !allowed) | (after_return & !masks.newline))
+                & valid;
+        if odd != 0 {
+            let before = (1 << odd.trailing_zeros()) - 1;
+            *ends = ends_outside & before;
+            return false;
+        }
+        self.inside = ((inside as i64) >> 63) as u64;
+        self.may_open = (ends_outside | closes) >> 63;
+        self.closed = closes >> 63;
+        self.closed_return = return_after_close >> 63;
+        *ends = ends_outside;
+        true
+    }
+}
+
+/// Bit `i` becomes the XOR of the bits up to and with `i`.
+#[inline(always)]
+fn prefix_xor_by_steps(mut bits: u64) -> u64 {
+    for shift in [1, 2, 4, 8, 16, 32] {
+        bits ^= bits << shift;
+    }
+    bits
+}
+
+/// Does work with the widest vectors that the processor has, as far as it is inlined.
+#[inline(always)]
+fn vectorised<T>(work: impl FnOnce() -> T) -> T {
+    #[cfg(target_arch = "x86_64")]
+    if std::arch::is_x86_feature_detected!("avx2") {
+        #[target_feature(enable = "avx2")]
+        fn with_avx2<T>(work: impl FnOnce() -> T) -> T {
+            work()
+        }
+        #[expect(unsafe_code, reason = "the compiler does not know the processor")]
+        // SAFETY: the processor has just said that it has these instructions.
+        return unsafe { with_avx2(work) };
+    }
+    work()
+}
+
+fn best_scan() -> Scan {
+    #[cfg(target_arch = "x86_64")]
+    if std::arch::is_x86_feature_detected!("avx2")
+        && std::arch::is_x86_feature_detected!("bmi1")
+        && std::arch::is_x86_feature_detected!("popcnt")
+        && std::arch::is_x86_feature_detected!("pclmulqdq")
+    {
+        return avx2::scan;
+    }
+    scan_narrow
+}
+
+/// By sixteen bytes, which SSE2 and NEON have wherever there are 64 bits.
+fn scan_narrow(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Structure) {
+    let [delimiter, newline, carriage_return] = [scanner.delimiter, b'\n', b'\r'].map(u8x16::splat);
+    let quote = scanner.quote.map(u8x16::splat);
+    let classify = |blocks: &[[u8; BLOCK_LEN]], masks: &mut [Masks; BLOCKS_MAX]| {
+        for (block, masks) in blocks.iter().zip(masks) {
+            let (parts, _) = block.as_chunks::<16>();
+            let equal = |wanted: u8x16| {
+                parts.iter().rev().fold(0, |bits, part| {
+                    (bits << 16) | u64::from(u8x16::new(*part).simd_eq(wanted).to_bitmask())
+                })
+            };
+            *masks = Masks {
+                delimiter: equal(delimiter),
+                newline: equal(newline),
+                quote: quote.map_or(0, equal),
+                carriage_return: equal(carriage_return),
+            };
+        }
+    };
+    let add = |one, other| (u32x8::new(one) + u32x8::new(other)).to_array();
+    scanner.scan_with(text, positions, found, classify, prefix_xor_by_steps, add);
+}
+
+/// The twin without vector instructions: the oracle of the others.
+#[cfg(test)]
+fn scan_scalar(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Structure) {
+    let classify = |blocks: &[[u8; BLOCK_LEN]], masks: &mut [Masks; BLOCKS_MAX]| {
+        for (block, masks) in blocks.iter().zip(masks) {
+            let mut found = Masks::default();
+            for (idx, &byte) in block.iter().enumerate() {
+                found.delimiter |= u64::from(byte == scanner.delimiter) << idx;
+                found.newline |= u64::from(byte == b'\n') << idx;
+                found.quote |= u64::from(Some(byte) == scanner.quote) << idx;
+                found.carriage_return |= u64::from(byte == b'\r') << idx;
+            }
+            *masks = found;
+        }
+    };
+    let add = |one: Eight, other: Eight| std::array::from_fn(|idx| one[idx] + other[idx]);
+    scanner.scan_with(text, positions, found, classify, prefix_xor_by_steps, add);
+}
+
+#[cfg(target_arch = "x86_64")]
+mod avx2 {
+    use std::arch::x86_64::{
+        __m256i, _mm_clmulepi64_si128, _mm_cvtsi128_si64, _mm_set_epi64x, _mm_set1_epi8,
+        _mm256_add_epi32, _mm256_cmpeq_epi8, _mm256_movemask_epi8, _mm256_set1_epi8,
+    };
+
+    use wide::bytemuck::cast;
+
+    use super::{BLOCK_LEN, BLOCKS_MAX, Masks, Scanner, Structure};
+
+    pub(crate) fn scan(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Structure) {
+        #[expect(unsafe_code, reason = "the compiler does not know the processor")]
+        // SAFETY: `best_scan` hands this function out only where the processor has all of it.
+        unsafe {
+            scan_blocks(scanner, text, positions, found);
+        }
+    }
+
+    #[target_feature(enable = "avx2,bmi1,popcnt,pclmulqdq")]
+    fn scan_blocks(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Structure) {
+        let classify = |blocks: &[[u8; BLOCK_LEN]], masks: &mut [Masks; BLOCKS_MAX]| {
+            classify(scanner, blocks, masks);
+        };
+        // Multiplied by all ones without carrying, each bit reaches all above it.
+        let prefix_xor = |bits: u64| {
+            let bits = _mm_set_epi64x(0, bits.cast_signed());
+            let product = _mm_clmulepi64_si128::<0>(bits, _mm_set1_epi8(-1));
+            _mm_cvtsi128_si64(product).cast_unsigned()
+        };
+        let add = |one, other| cast(_mm256_add_epi32(cast(one), cast(other)));
+        scanner.scan_with(text, positions, found, classify, prefix_xor, add);
+    }
+
+    #[target_feature(enable = "avx2")]
+    fn classify(scanner: &Scanner, blocks: &[[u8; BLOCK_LEN]], masks: &mut [Masks; BLOCKS_MAX]) {
+        let splat = |byte: u8| _mm256_set1_epi8(byte.cast_signed());
+        let delimiter = splat(scanner.delimiter);
+        let quote = scanner.quote.map(splat);
+        let (newline, carriage_return) = (splat(b'\n'), splat(b'\r'));
+        for (block, masks) in blocks.iter().zip(masks) {
+            let [low, high]: [__m256i; 2] = cast(*block);
+            let equal = |wanted: __m256i| {
+                let low = _mm256_movemask_epi8(_mm256_cmpeq_epi8(low, wanted)).cast_unsigned();
+                let high = _mm256_movemask_epi8(_mm256_cmpeq_epi8(high, wanted)).cast_unsigned();
+                u64::from(low) | (u64::from(high) << 32)
+            };
+            *masks = Masks {
+                delimiter: equal(delimiter),
+                newline: equal(newline),
+                quote: quote.map_or(0, equal),
+                carriage_return: equal(carriage_return),
+            };
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::formats::csv::tokenizer::Tokenizer;
+
+    /// The next of a fixed sequence of pseudo-random numbers (SplitMix64).
+    fn next_random(state: &mut u64) -> u64 {
+        *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mut mixed = *state;
+        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        mixed ^ (mixed >> 31)
+    }
+
+    fn random_text(state: &mut u64, len: usize, quote_share: u64) -> Vec<u8> {
+        (0..len)
+            .map(|_| match next_random(state) % 16 {
+                0..3 => b',',
+                3..5 => b'\n',
+                5 => b'\r',
+                6 | 7 if next_random(state) % 8 < quote_share => b'"',
+                8 => b' ',
+                _ => b'a',
+            })
+            .collect()
+    }
+
+    /// Every record that the scanner vouches for is just what the tokenizer makes of it.
+    fn check(text: &[u8], scanner: &Scanner) {
+        let tokenizer = Tokenizer::new(&Dialect::default());
+        let (mut found, mut counted) = (Structure::default(), Structure::default());
+        scanner.scan(text, true, &mut found);
+        scanner.scan(text, false, &mut counted);
+        assert_eq!((&found.records, found.odd), (&counted.records, counted.odd));
+        let (mut start, mut fields_before, mut fields) = (0, 0, Vec::new());
+        for &(field_count, end) in &found.records {
+            let used = tokenizer.record(&text[start..], true, &mut fields);
+            assert_eq!(used, Ok(Some(end as usize - start)), "{:?}", String::from_utf8_lossy(text));
+            let own = fields_before..field_count as usize;
+            assert_eq!(own.len(), fields.len());
+            for (field, idx) in fields.iter().zip(own) {
+                let std::ops::Range { start: first, end: stop } = found.span(idx).range();
+                assert!(first - start <= field.start && field.start <= first - start + 1);
+                let between = &text[start + field.end..stop];
+                let are_ends = between.iter().all(|byte| matches!(byte, b'"' | b'\r'));
+                assert!(are_ends, "{field:?} ends before {stop}");
+            }
+            (start, fields_before) = (end as usize, field_count as usize);
+        }
+        // What is left out is odd, or does not end in this text.
+        if !found.odd && start < text.len() {
+            let rest = tokenizer.record(&text[start..], false, &mut fields);
+            assert_eq!(rest, Ok(None), "{:?}", String::from_utf8_lossy(&text[start..]));
+        }
+    }
+
+    #[test]
+    fn what_the_scanner_finds_is_what_the_tokenizer_finds() {
+        let best = Scanner::new(&Dialect::default()).expect("plain");
+        let narrow = Scanner { scan: scan_narrow, ..best.clone() };
+        let mut state = 1;
+        for round in 0..20_000 {
+            let len = (next_random(&mut state) % 300) as usize;
+            let text = random_text(&mut state, len, round % 9);
+            check(&text, &best);
+            check(&text, &narrow);
+        }
+        for (text, odd) in [
+            ("a,\"b\"\"c\"\r\n\"\",\"\n\"\n", false),
+            ("5\" pipe,x\n", true),
+            ("\"a\" ,b\n", true),
+            ("\"a\"\rb\n", true),
+        ] {
+            let mut found = Structure::default();
+            best.scan(text.as_bytes(), true, &mut found);
+            assert_eq!(found.odd, odd, "{text:?}");
+            check(text.as_bytes(), &best);
+        }
+    }
+
+    #[test]
+    fn with_and_without_vectors_the_structure_is_the_same() {
+        let best = Scanner::new(&Dialect::default()).expect("plain");
+        let narrow = Scanner { scan: scan_narrow, ..best.clone() };
+        let scalar = Scanner { scan: scan_scalar, ..best.clone() };
+        let mut state = 7;
+        for round in 0..1000 {
+            let text = random_text(&mut state, BLOCK_LEN * 3 + round % BLOCK_LEN, round as u64 % 9);
+            let structure = |scanner: &Scanner| {
+                let mut found = Structure::default();
+                scanner.scan(&text, true, &mut found);
+                let fields: Vec<_> =
+                    (0..found.field_count).map(|idx| found.span(idx).range()).collect();
+                (fields, found.records, found.odd)
+            };
+            let expected = structure(&scalar);
+            assert_eq!(structure(&best), expected);
+            assert_eq!(structure(&narrow), expected);
+        }
+    }
+}

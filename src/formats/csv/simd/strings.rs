@@ -1,0 +1,440 @@
+//! Texts into Arrow's views: short ones stand in their view, long ones in blocks beside them.
+//!
+//! Arrow's own builder copies each text by a call and looks at it again; here sixteen or sixty-four
+//! bytes are taken at once, whatever the length of the text, and cut in the view. While there are few
+//! long texts, each keeps its view from array to array: whoever groups by them need not look at their bytes.
+
+use datafusion::arrow::array::{MAX_INLINE_VIEW_LEN, NullBufferBuilder, StringViewArray};
+use datafusion::arrow::buffer::Buffer;
+
+use super::digits::HIGHEST_BITS;
+use super::fields::{Lanes, STRIDE, Span, each_lane};
+use super::vectorised;
+use crate::formats::csv::tokenizer::Tokenizer;
+
+const VIEW_LEN: usize = size_of::<u128>();
+const INLINE_LEN_MAX: usize = MAX_INLINE_VIEW_LEN as usize;
+/// Where a view says at which offset its text lies.
+const OFFSET_SHIFT: u32 = u64::BITS + u32::BITS;
+/// Texts up to this length are copied as if they had it.
+const COPY_LEN: usize = 4 * VIEW_LEN;
+const BLOCK_LEN_MIN: usize = 8 * 1024;
+const BLOCK_LEN_MAX: usize = 2 * 1024 * 1024;
+
+/// A dictionary has so many slots, most of them empty, ...
+const SLOT_COUNT: usize = 1 << 14;
+/// ... of which so many are tried for a text.
+const PROBES_MAX: usize = 8;
+/// Its texts together are no longer: each array holds on to all of them.
+const DICTIONARY_LEN_MAX: usize = 48 * 1024;
+/// For so many arrays there is no dictionary after one has overflowed.
+const DICTIONARY_PAUSE: usize = 64;
+const HASH_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
+
+/// Collects the texts of one column.
+#[derive(Debug)]
+pub(crate) struct TextBuilder {
+    views: Vec<u128>,
+    nulls: NullBufferBuilder,
+    /// Where long texts go; full ones are in `blocks`.
+    block: Vec<u8>,
+    blocks: Vec<Buffer>,
+    /// What the long texts of the last array took: the next one will need about as much.
+    last_len: usize,
+    /// Its texts are the first block of the array.
+    dictionary: Option<Dictionary>,
+    /// Arrays until a dictionary is tried again.
+    pause: usize,
+}
+
+/// Long texts, each once.
+#[derive(Debug)]
+struct Dictionary {
+    /// Places in `entries`, the first of which is no text.
+    slots: Box<[u16; SLOT_COUNT]>,
+    entries: Vec<Entry>,
+    texts: Vec<u8>,
+    /// The texts as the last array has them.
+    shared: Buffer,
+    has_overflowed: bool,
+}
+
+#[derive(Debug, Default)]
+struct Entry {
+    /// The first and the last eight bytes.
+    ends: [u64; 2],
+    view: u128,
+}
+
+impl Dictionary {
+    fn new() -> Self {
+        Dictionary {
+            slots: Box::new([0; SLOT_COUNT]),
+            entries: vec![Entry::default()],
+            texts: Vec::new(),
+            shared: Buffer::default(),
+            has_overflowed: false,
+        }
+    }
+
+    /// Gives the views of those fields that are here just as they stand, and returns the others.
+    #[inline(never)]
+    fn known_views(
+        &self,
+        text: &[u8],
+        spans: &[Span],
+        quote: Option<u8>,
+        asked: Lanes,
+        views: &mut [u128; STRIDE],
+    ) -> Lanes {
+        let mut others = 0;
+        for lane in each_lane(asked) {
+            let field = &text[spans[lane].range()];
+            if field.len() > INLINE_LEN_MAX
+                && Some(field[0]) != quote
+                && let Ok(view) = self.find(field)
+            {
+                views[lane] = view;
+            } else {
+                others |= 1 << lane;
+            }
+        }
+        others
+    }
+
+    /// The view of a long text, if it is here, or is UTF-8 and finds room.
+    #[inline(always)]
+    fn view(&mut self, text: &[u8]) -> Option<u128> {
+        match self.find(text) {
+            Ok(view) => Some(view),
+            Err(slot) => self.add(text, slot?),
+        }
+    }
+
+    /// The view of a long text, or else a slot that is free for it.
+    #[inline(always)]
+    fn find(&self, text: &[u8]) -> Result<u128, Option<usize>> {
+        let [first, last] = ends_of(text).ok_or(None)?;
+        let are_all = text.len() <= VIEW_LEN;
+        let mut mixed = first;
+        if !are_all {
+            for word in &text.as_chunks().0[1..] {
+                mixed = mixed.wrapping_mul(HASH_FACTOR).rotate_left(32) ^ u64::from_le_bytes(*word);
+            }
+        }
+        let product = u128::from(mixed ^ HASH_FACTOR) * u128::from(last ^ HASH_FACTOR.swap_bytes());
+        let home = (((product >> 64) ^ product) as u64 >> 32) as usize;
+        for probe in 0..PROBES_MAX {
+            let slot = (home ^ probe) % SLOT_COUNT;
+            let Entry { ends, view } = &self.entries[usize::from(self.slots[slot])];
+            if ends[0] == first
+                && ends[1] == last
+                && *view as u32 as usize == text.len()
+                && (are_all || self.texts[(view >> OFFSET_SHIFT) as usize..].starts_with(text))
+            {
+                return Ok(*view);
+            }
+            if self.slots[slot] == 0 {
+                return Err(Some(slot));
+            }
+        }
+        Err(None)
+    }
+
+    #[cold]
+    fn add(&mut self, text: &[u8], slot: usize) -> Option<u128> {
+        self.has_overflowed |= self.texts.len() + text.len() > DICTIONARY_LEN_MAX;
+        if self.has_overflowed || std::str::from_utf8(text).is_err() {
+            return None;
+        }
+        let (ends, view) = (ends_of(text)?, long_view(text, 0, self.texts.len())?);
+        self.slots[slot] = u16::try_from(self.entries.len()).ok()?;
+        self.entries.push(Entry { ends, view });
+        self.texts.extend_from_slice(text);
+        Some(view)
+    }
+
+    /// The block of its texts: the same one until there are more.
+    fn block(&mut self) -> Buffer {
+        if self.shared.len() != self.texts.len() {
+            self.shared = Buffer::from_slice_ref(&self.texts);
+        }
+        self.shared.clone()
+    }
+}
+
+impl TextBuilder {
+    pub(crate) fn new() -> Self {
+        TextBuilder {
+            views: Vec::new(),
+            nulls: NullBufferBuilder::new(0),
+            block: Vec::new(),
+            blocks: Vec::new(),
+            last_len: 0,
+            dictionary: None,
+            pause: 0,
+        }
+    }
+
+    pub(crate) fn append_null(&mut self) {
+        self.views.push(0);
+        self.nulls.append_null();
+    }
+
+    /// Appends a text; returns false, and leaves all as it was, if it is no UTF-8.
+    pub(crate) fn append(&mut self, text: &[u8]) -> bool {
+        let Some(view) = self.view(text, text.len()) else { return false };
+        self.views.push(view);
+        self.nulls.append_non_null();
+        true
+    }
+
+    /// Appends at most a stride of fields, up to the first that is no UTF-8, and says how many. Nothing between two
+    /// delimiters is NULL.
+    pub(crate) fn append_fields(
+        &mut self,
+        text: &[u8],
+        spans: &[Span],
+        tokenizer: &Tokenizer,
+    ) -> usize {
+        let (mut views, quote) = ([0; STRIDE], tokenizer.quote());
+        let mut others = vectorised(
+            #[inline(always)]
+            || plain_views(text, spans, quote, &mut views),
+        );
+        let is_long = |lane: usize| spans[lane].len() > MAX_INLINE_VIEW_LEN;
+        if self.dictionary.is_none()
+            && self.pause == 0
+            && self.views.is_empty()
+            && spans.len() == STRIDE
+            && each_lane(others).any(is_long)
+        {
+            self.dictionary = Some(Dictionary::new());
+        }
+        if let Some(dictionary) = self.dictionary.as_ref().filter(|known| !known.has_overflowed) {
+            others = dictionary.known_views(text, spans, quote, others, &mut views);
+        }
+        let (mut count, mut marked) = (spans.len().min(STRIDE), 0);
+        for lane in each_lane(others) {
+            let field = spans[lane].field(text, quote);
+            let view = if field.escaped {
+                let value = tokenizer.value(text, field);
+                self.view(&value, value.len())
+            } else if field.quoted || field.start < field.end {
+                self.view(&text[field.start..], field.end - field.start)
+            } else {
+                self.nulls.append_n_non_nulls(lane - marked);
+                self.nulls.append_null();
+                marked = lane + 1;
+                Some(0)
+            };
+            let Some(view) = view else {
+                count = lane;
+                break;
+            };
+            views[lane] = view;
+        }
+        self.views.extend_from_slice(&views[..count]);
+        self.nulls.append_n_non_nulls(count - marked);
+        count
+    }
+
+    /// The view of the first `len` of some bytes, if they are UTF-8.
+    #[inline(always)]
+    fn view(&mut self, bytes: &[u8], len: usize) -> Option<u128> {
+        let text = &bytes[..len];
+        let is_utf8 = || std::str::from_utf8(text).is_ok();
+        if len <= INLINE_LEN_MAX {
+            let head =
+                bytes.first_chunk().map_or_else(|| at_end(text), |head| u128::from_le_bytes(*head));
+            let own = head & !(u128::MAX << (len * 8));
+            let is_ascii = (own | own >> 64) as u64 & HIGHEST_BITS == 0;
+            return (is_ascii || is_utf8()).then_some((own << u32::BITS) | len as u128);
+        }
+        if let Some(dictionary) = &mut self.dictionary
+            && !dictionary.has_overflowed
+            && let Some(view) = dictionary.view(text)
+        {
+            return Some(view);
+        }
+        let is_ascii =
+            len <= COPY_LEN && bytes.first_chunk::<COPY_LEN>().is_some_and(|head| head.is_ascii());
+        if !is_ascii && !is_utf8() {
+            return None;
+        }
+        let offset = self.copy(text, bytes);
+        long_view(text, self.blocks.len() + usize::from(self.dictionary.is_some()), offset)
+    }
+
+    /// Copies a long text into the block, and returns where it lies there.
+    #[inline(always)]
+    fn copy(&mut self, part: &[u8], behind: &[u8]) -> usize {
+        if self.block.capacity() - self.block.len() < part.len().max(COPY_LEN) {
+            self.next_block(part.len());
+        }
+        let offset = self.block.len();
+        match behind.first_chunk::<COPY_LEN>() {
+            Some(copied) if part.len() <= COPY_LEN => {
+                self.block.extend_from_slice(copied);
+                self.block.truncate(offset + part.len());
+            }
+            _ => self.block.extend_from_slice(part),
+        }
+        offset
+    }
+
+    #[cold]
+    fn next_block(&mut self, len: usize) {
+        let filled_len = self.flush();
+        let likely_len = self.last_len + self.last_len / 8;
+        let block_len = likely_len.max(2 * filled_len).clamp(BLOCK_LEN_MIN, BLOCK_LEN_MAX);
+        self.block.reserve_exact(block_len.max(len) + COPY_LEN);
+    }
+
+    /// Puts the block to those that are full, and returns how much it holds.
+    fn flush(&mut self) -> usize {
+        let block = std::mem::take(&mut self.block);
+        let len = block.len();
+        if len > 0 {
+            self.blocks.push(Buffer::from_vec(block));
+        }
+        len
+    }
+
+    /// The array of all texts since the last call.
+    pub(crate) fn finish(&mut self) -> StringViewArray {
+        self.flush();
+        let (views, nulls) = (std::mem::take(&mut self.views), self.nulls.finish());
+        let mut blocks = std::mem::take(&mut self.blocks);
+        self.last_len = blocks.iter().map(Buffer::len).sum();
+        self.views.reserve(views.len());
+        self.pause = self.pause.saturating_sub(1);
+        if let Some(dictionary) = &mut self.dictionary {
+            // Arrays of few rows shall not have a long copy each.
+            let len = dictionary.texts.len();
+            let is_wasteful = len != dictionary.shared.len() && len > (views.len() + 16) * COPY_LEN;
+            blocks.insert(0, dictionary.block());
+            if dictionary.has_overflowed || is_wasteful {
+                (self.dictionary, self.pause) = (None, DICTIONARY_PAUSE);
+            }
+        } else if self.pause == 0 && self.last_len > 0 {
+            self.dictionary = Some(Dictionary::new());
+        }
+        if cfg!(any(debug_assertions, fuzzing)) {
+            return StringViewArray::new(views.into(), blocks, nulls);
+        }
+        #[expect(unsafe_code, reason = "each text would be looked at once more")]
+        // SAFETY: each view was made of bytes that were seen to be ASCII (`plain_views`) or UTF-8 (`view`): of
+        // their length, and either of all of them and zeros or of the first four and the place of a copy. Nothing is
+        // changed behind a copy, and a dictionary comes and goes between arrays only. Tests and fuzzing, by the
+        // way above, have Arrow look at every view.
+        unsafe {
+            StringViewArray::new_unchecked(views.into(), blocks, nulls)
+        }
+    }
+}
+
+/// Makes the views of fields that are short, ASCII and not in quotes, without a branch; returns the others.
+#[inline(always)]
+fn plain_views(
+    text: &[u8],
+    spans: &[Span],
+    quote: Option<u8>,
+    views: &mut [u128; STRIDE],
+) -> Lanes {
+    let count = spans.len().min(STRIDE);
+    let halves: &mut [[u64; 2]] = wide::bytemuck::cast_slice_mut(views);
+    for lane in 0..count {
+        // No ASCII: what lies too near the end of the text is left to others.
+        halves[lane] = wide::bytemuck::cast(*spans[lane].front(text).unwrap_or(&[0xff; VIEW_LEN]));
+    }
+    let (quote, mut others) = (quote.map_or(u64::MAX, u64::from), 0);
+    let below = |bits: u64| if bits < 64 { u64::MAX >> bits } else { 0 };
+    for lane in 0..count {
+        let ([first, second], len) = (halves[lane], u64::from(spans[lane].len()));
+        let spare_bits = (INLINE_LEN_MAX as u64).wrapping_sub(len) << 3;
+        let high = ((first >> 32) | (second << 32)) & below(spare_bits);
+        let low = (first & !(u64::MAX << (len.min(4) << 3))) << 32;
+        halves[lane] = [low | len, high];
+        let is_other = (len == 0)
+            | (len > INLINE_LEN_MAX as u64)
+            | ((low | high) & HIGHEST_BITS != 0)
+            | (first & 0xff == quote);
+        others |= Lanes::from(is_other | cfg!(target_endian = "big")) << lane;
+    }
+    others
+}
+
+#[inline(always)]
+fn ends_of(text: &[u8]) -> Option<[u64; 2]> {
+    Some([u64::from_le_bytes(*text.first_chunk()?), u64::from_le_bytes(*text.last_chunk()?)])
+}
+
+/// The view of a long text that lies in a block.
+#[inline(always)]
+fn long_view(text: &[u8], block: usize, offset: usize) -> Option<u128> {
+    let (len, head) = (u32::try_from(text.len()).ok()?, u32::from_le_bytes(*text.first_chunk()?));
+    let place = ((block as u128) << u64::BITS) | ((offset as u128) << OFFSET_SHIFT);
+    Some(u128::from(len) | (u128::from(head) << u32::BITS) | place)
+}
+
+/// The first bytes of a text behind which fewer than sixteen bytes follow.
+#[cold]
+fn at_end(part: &[u8]) -> u128 {
+    let mut head = [0; VIEW_LEN];
+    let len = part.len().min(VIEW_LEN);
+    head[..len].copy_from_slice(&part[..len]);
+    u128::from_le_bytes(head)
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::array::Array;
+
+    use super::*;
+
+    /// Fields as they are written, and what they say.
+    fn fields(round: usize) -> Vec<(String, Option<String>)> {
+        let field = |row: usize| {
+            let letters = [['a', 'b', ' '], ['ä', '€', '7'], ['"', 'x', '\0']][row % 7 % 3];
+            let text = match row % 5 {
+                // Alike at both ends; in one round more than a dictionary holds.
+                0 => format!("the same {:0200} same end", if round == 3 { row } else { row % 3 }),
+                _ => (0..row % 71).map(|at| letters[(at + round / 2) % 3]).collect(),
+            };
+            match text.contains('"') || row.is_multiple_of(4) {
+                true => (format!("\"{}\"", text.replace('"', "\"\"")), Some(text)),
+                false => (text.clone(), Some(text).filter(|text| !text.is_empty())),
+            }
+        };
+        (0..if cfg!(miri) { 100 } else { 1500 }).map(field).collect()
+    }
+
+    #[test]
+    fn fields_are_what_they_were() {
+        let (mut builder, tokenizer) = (TextBuilder::new(), Tokenizer::new(&Default::default()));
+        let mut arrays = Vec::new();
+        for round in 0..6 {
+            let (written, expected): (Vec<_>, Vec<_>) = fields(round).into_iter().unzip();
+            let (text, spans) = Span::joined(&written);
+            for spans in spans.chunks(STRIDE) {
+                assert_eq!(builder.append_fields(&text, spans, &tokenizer), spans.len());
+            }
+            arrays.push((builder.finish(), StringViewArray::from(expected)));
+        }
+        arrays.iter().for_each(|(found, expected)| assert_eq!(found, expected));
+    }
+
+    #[test]
+    fn what_is_no_utf8_gets_no_view() {
+        let (mut builder, tokenizer) = (TextBuilder::new(), Tokenizer::new(&Default::default()));
+        for (len, at) in (1..80).flat_map(|len| [(len, 0), (len, len / 2), (len, len - 1)]) {
+            let mut fields = [vec![b'a'; len], vec![b'a'; len], vec![b'a'; 80]];
+            fields[1][at] = 0xc3;
+            let (text, spans) = Span::joined(&fields);
+            assert_eq!(builder.append_fields(&text, &spans, &tokenizer), 1);
+            assert!(!builder.append(&fields[1]));
+            assert_eq!(builder.finish().len(), 1);
+        }
+    }
+}

@@ -1,0 +1,5 @@
+//! What text formats share: character encodings, value parsing and type inference.
+
+pub(crate) mod encoding;
+pub(crate) mod parse;
+pub(crate) mod type_inference;

@@ -1,0 +1,175 @@
+//! The mean of decimals, a DOUBLE, and of times, a time: their exact total, divided once.
+
+use std::mem::size_of;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, BooleanArray, Decimal128Array, Float64Array, Int64Array, UInt64Array,
+};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, UInt64Type};
+use datafusion::common::{Result, ScalarValue};
+use datafusion::logical_expr::{Accumulator, EmitTo, GroupsAccumulator};
+
+use super::sum::{DistinctTotal, GroupTotals, Total, for_each_value, of_distinct, state_type};
+
+/// Whether means of a type are of this kind.
+pub(crate) fn is_exact(data_type: &DataType) -> bool {
+    matches!(data_type, DataType::Decimal128(..) | DataType::Timestamp(..) | DataType::Duration(_))
+}
+
+/// The mean of all rows, or of those of a window that moves on.
+pub(crate) fn one(given: &DataType) -> Box<dyn Accumulator> {
+    Box::new(One { total: Total::new(given.clone()), given: given.clone() })
+}
+
+/// The mean of distinct values.
+pub(crate) fn distinct(given: &DataType) -> Box<dyn Accumulator> {
+    of_distinct(given.clone(), Box::new(DistinctTotal::new(given.clone())), one)
+}
+
+/// The mean of the rows of each group.
+pub(crate) fn many(given: &DataType) -> Box<dyn GroupsAccumulator> {
+    let totals = GroupTotals::new(given.clone());
+    Box::new(Many { totals, counts: Vec::new(), given: given.clone() })
+}
+
+/// Totals and how many values each is of as means; of no value it is NULL.
+fn means(given: &DataType, totals: impl Iterator<Item = (i128, u64)>) -> Result<ArrayRef> {
+    let totals = totals.map(|(sum, count)| (count > 0).then_some((sum, count)));
+    match given {
+        DataType::Timestamp(..) | DataType::Duration(_) => {
+            // The nearest of its units.
+            let nearest = |(sum, count): (i128, u64)| {
+                (2 * sum + i128::from(count)).div_euclid(2 * i128::from(count)) as i64
+            };
+            let times: Int64Array = totals.map(|total| total.map(nearest)).collect();
+            Ok(cast(&times, given)?)
+        }
+        _ => {
+            let unit = match given {
+                DataType::Decimal128(_, scale) => 10_f64.powi(i32::from(*scale)),
+                _ => 1.0,
+            };
+            let mean = |(sum, count): (i128, u64)| sum as f64 / unit / count as f64;
+            Ok(Arc::new(totals.map(|total| total.map(mean)).collect::<Float64Array>()))
+        }
+    }
+}
+
+fn one_mean(given: &DataType, total: &Total) -> Result<ScalarValue> {
+    ScalarValue::try_from_array(&means(given, std::iter::once((total.sum, total.count)))?, 0)
+}
+
+#[derive(Debug)]
+struct One {
+    total: Total,
+    given: DataType,
+}
+
+impl Accumulator for One {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        self.total.update_batch(values)
+    }
+
+    fn retract_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        self.total.retract_batch(values)
+    }
+
+    fn supports_retract_batch(&self) -> bool {
+        self.total.supports_retract_batch()
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
+        self.total.merge_batch(states)
+    }
+
+    fn state(&mut self) -> Result<Vec<ScalarValue>> {
+        self.total.state()
+    }
+
+    fn evaluate(&mut self) -> Result<ScalarValue> {
+        one_mean(&self.given, &self.total)
+    }
+
+    fn size(&self) -> usize {
+        size_of::<Self>()
+    }
+}
+
+#[derive(Debug)]
+struct Many {
+    totals: GroupTotals,
+    counts: Vec<u64>,
+    given: DataType,
+}
+
+impl Many {
+    fn resize(&mut self, group_count: usize) {
+        // Which groups have a value is told by their counts.
+        self.totals.resize(group_count, true);
+        self.counts.resize(group_count, 0);
+    }
+
+    fn take(&mut self, emit_to: EmitTo) -> Result<(Vec<i128>, Vec<u64>)> {
+        let (sums, _) = self.totals.take(emit_to)?;
+        Ok((sums, emit_to.take_needed(&mut self.counts)))
+    }
+}
+
+impl GroupsAccumulator for Many {
+    fn update_batch(
+        &mut self,
+        values: &[ArrayRef],
+        group_indices: &[usize],
+        filter: Option<&BooleanArray>,
+        group_count: usize,
+    ) -> Result<()> {
+        self.resize(group_count);
+        for_each_value(&values[0], filter, |row, value| {
+            self.counts[group_indices[row]] += 1;
+            self.totals.add(group_indices[row], value)
+        })
+    }
+
+    fn merge_batch(
+        &mut self,
+        states: &[ArrayRef],
+        group_indices: &[usize],
+        group_count: usize,
+    ) -> Result<()> {
+        self.resize(group_count);
+        let counts = states[1].as_primitive::<UInt64Type>();
+        for_each_value(&states[0], None, |row, sum| {
+            self.counts[group_indices[row]] += counts.value(row);
+            self.totals.add(group_indices[row], sum)
+        })
+    }
+
+    fn evaluate(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
+        let (sums, counts) = self.take(emit_to)?;
+        means(&self.given, sums.into_iter().zip(counts))
+    }
+
+    fn state(&mut self, emit_to: EmitTo) -> Result<Vec<ArrayRef>> {
+        let (sums, counts) = self.take(emit_to)?;
+        let sums = Decimal128Array::from(sums).with_data_type(state_type(&self.given));
+        Ok(vec![Arc::new(sums), Arc::new(UInt64Array::from(counts))])
+    }
+
+    fn convert_to_state(
+        &self,
+        values: &[ArrayRef],
+        filter: Option<&BooleanArray>,
+    ) -> Result<Vec<ArrayRef>> {
+        let totals = GroupTotals::new(self.given.clone());
+        let mut means = Many { totals, counts: Vec::new(), given: self.given.clone() };
+        let groups: Vec<usize> = (0..values[0].len()).collect();
+        means.update_batch(values, &groups, filter, groups.len())?;
+        means.state(EmitTo::All)
+    }
+
+    fn size(&self) -> usize {
+        self.totals.size() + self.counts.capacity() * size_of::<u64>()
+    }
+}

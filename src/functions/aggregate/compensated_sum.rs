@@ -1,0 +1,489 @@
+//! `sum` and `avg` of DOUBLE with the rounding errors added up beside the total.
+//!
+//! A plain sum depends on the order of its rows, and so on the number of tasks. Here each addition
+//! keeps what it rounded away (TwoSum: Knuth, The Art of Computer Programming 2, 4.2.2, theorem B), as
+//! Neumaier's summation does, in partial totals too. The error left is about 2^-100 of the sum of all
+//! magnitudes: whatever the order, the same DOUBLE comes out but for one case in many millions.
+
+use std::mem::size_of;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Float64Array, UInt64Array};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Float64Type, TimeUnit, UInt64Type};
+use datafusion::common::{Result, ScalarValue, internal_err};
+use datafusion::functions_aggregate::average::Avg;
+use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
+use datafusion::logical_expr::utils::format_state_name;
+use datafusion::logical_expr::{
+    Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, ReversedUDAF,
+    Signature, Volatility,
+};
+
+use super::{avg, sum};
+use crate::common::error::Error;
+
+/// `avg`, also called `mean`, under the name of the one it replaces.
+pub(crate) fn avg() -> AggregateUDF {
+    // `with_aliases` would hide what windows ask for.
+    let signature = Signature::user_defined(Volatility::Immutable);
+    let aliases = vec!["mean".to_string()];
+    AggregateUDF::new_from_impl(Mean { inner: Avg::new(), aliases, signature })
+}
+
+/// What becomes of a total.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Statistic {
+    Sum,
+    Mean,
+}
+
+/// The parts of a state: the total, what was rounded away, and how many values there were.
+pub(crate) fn state_fields(name: &str) -> Vec<FieldRef> {
+    let name = |part| format_state_name(name, part);
+    vec![
+        Arc::new(Field::new(name("sum"), DataType::Float64, false)),
+        Arc::new(Field::new(name("rest"), DataType::Float64, false)),
+        Arc::new(Field::new(name("count"), DataType::UInt64, false)),
+    ]
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Mean {
+    inner: Avg,
+    aliases: Vec<String>,
+    signature: Signature,
+}
+
+/// Whether an aggregate is over DOUBLE, and each value counts.
+fn is_ours(args: &AccumulatorArgs) -> bool {
+    !args.is_distinct
+        && *args.return_field.data_type() == DataType::Float64
+        && args.expr_fields.first().is_some_and(|field| *field.data_type() == DataType::Float64)
+}
+
+impl AggregateUDFImpl for Mean {
+    fn name(&self) -> &str {
+        "avg"
+    }
+
+    fn aliases(&self) -> &[String] {
+        &self.aliases
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn coerce_types(&self, arg_types: &[DataType]) -> Result<Vec<DataType>> {
+        match arg_types {
+            [DataType::Duration(_) | DataType::Decimal128(..)] => Ok(arg_types.to_vec()),
+            [DataType::Timestamp(_, zone)] => {
+                Ok(vec![DataType::Timestamp(TimeUnit::Microsecond, zone.clone())])
+            }
+            [DataType::Date32 | DataType::Date64] => {
+                Ok(vec![DataType::Timestamp(TimeUnit::Microsecond, None)])
+            }
+            // Of conditions it is the share that holds.
+            [DataType::Boolean | DataType::Null] => Ok(vec![DataType::Float64]),
+            [data_type] if data_type.is_numeric() => Ok(vec![DataType::Float64]),
+            [data_type] => {
+                let name = crate::common::sql_type::sql_type_name(data_type);
+                let error =
+                    Error::sql(format!("avg takes numbers, dates and timestamps, not {name}"));
+                Err(error.hint("x::DOUBLE reads a text").into())
+            }
+            _ => {
+                let error = Error::sql(format!("avg takes 1 argument, not {}", arg_types.len()));
+                Err(error.hint("avg(a), avg(b) or avg((a + b) / 2)").into())
+            }
+        }
+    }
+
+    fn return_type(&self, arg_types: &[DataType]) -> Result<DataType> {
+        match arg_types {
+            [time @ (DataType::Timestamp(..) | DataType::Duration(_))] => Ok(time.clone()),
+            // A decimal would be cut four digits behind the last one of its values.
+            [data_type] if avg::is_exact(data_type) => Ok(DataType::Float64),
+            _ => self.inner.return_type(arg_types),
+        }
+    }
+
+    fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
+        let given = args.expr_fields[0].data_type();
+        match (avg::is_exact(given), args.is_distinct) {
+            (true, true) => Ok(avg::distinct(given)),
+            (true, false) => Ok(avg::one(given)),
+            _ if is_ours(&args) => Ok(one(Statistic::Mean)),
+            (_, true) if *given == DataType::Float64 => {
+                Ok(sum::of_distinct(given.clone(), self.inner.accumulator(args)?, |_| {
+                    one(Statistic::Mean)
+                }))
+            }
+            _ => self.inner.accumulator(args),
+        }
+    }
+
+    fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
+        if is_ours(&args) { Ok(sliding(Statistic::Mean)) } else { self.accumulator(args) }
+    }
+
+    fn state_fields(&self, args: StateFieldsArgs) -> Result<Vec<FieldRef>> {
+        let given = args.input_fields[0].data_type();
+        if avg::is_exact(given) {
+            return Ok(sum::state_fields(args.name, given, args.is_distinct));
+        }
+        let is_double = |field: &FieldRef| *field.data_type() == DataType::Float64;
+        if !args.is_distinct && args.input_fields.first().is_some_and(is_double) {
+            return Ok(state_fields(args.name));
+        }
+        self.inner.state_fields(args)
+    }
+
+    fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool {
+        let is_time = matches!(args.return_field.data_type(), DataType::Timestamp(..));
+        is_time && !args.is_distinct || self.inner.groups_accumulator_supported(args)
+    }
+
+    fn create_groups_accumulator(
+        &self,
+        args: AccumulatorArgs,
+    ) -> Result<Box<dyn GroupsAccumulator>> {
+        let given = args.expr_fields[0].data_type();
+        if avg::is_exact(given) {
+            return Ok(avg::many(given));
+        }
+        if is_ours(&args) {
+            Ok(many(Statistic::Mean))
+        } else {
+            self.inner.create_groups_accumulator(args)
+        }
+    }
+
+    fn reverse_expr(&self) -> ReversedUDAF {
+        ReversedUDAF::Identical
+    }
+}
+
+/// Adds up all rows.
+pub(crate) fn one(statistic: Statistic) -> Box<dyn Accumulator> {
+    Box::new(One { statistic, total: Total::default() })
+}
+
+/// Adds up the rows of a window that moves on.
+pub(crate) fn sliding(statistic: Statistic) -> Box<dyn Accumulator> {
+    Box::new(Sliding { statistic, old: Vec::new(), new: Vec::new(), total: Total::default() })
+}
+
+/// Adds up the rows of each group.
+pub(crate) fn many(statistic: Statistic) -> Box<dyn GroupsAccumulator> {
+    Box::new(Many { statistic, totals: Vec::new() })
+}
+
+/// A sum, and what its additions have rounded away.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Sum {
+    pub(crate) total: f64,
+    pub(crate) rest: f64,
+}
+
+impl Sum {
+    #[inline]
+    pub(crate) fn add(&mut self, value: f64) {
+        let total = self.total + value;
+        let added = total - self.total;
+        self.rest += (self.total - (total - added)) + (value - added);
+        self.total = total;
+    }
+
+    #[inline]
+    pub(crate) fn merge(&mut self, other: Sum) {
+        self.add(other.total);
+        self.rest += other.rest;
+    }
+
+    /// The same with as much of it in the total as fits there.
+    pub(crate) fn rounded(self) -> Sum {
+        let mut sum = Sum { total: self.total, rest: 0.0 };
+        if self.total.is_finite() {
+            sum.add(self.rest);
+        }
+        sum
+    }
+
+    pub(crate) fn value(self) -> f64 {
+        // Past the largest DOUBLE, and with NaN, there is no rest.
+        match self.total {
+            total if total.is_finite() => total + self.rest,
+            total if total.is_nan() => f64::NAN,
+            total => total,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Total {
+    sum: Sum,
+    count: u64,
+}
+
+impl Total {
+    #[inline]
+    fn add(&mut self, value: f64) {
+        self.sum.add(value);
+        self.count += 1;
+    }
+
+    fn merge(&mut self, other: Total) {
+        self.sum.merge(other.sum);
+        self.count += other.count;
+    }
+
+    fn value(&self, statistic: Statistic) -> Option<f64> {
+        let sum = self.sum.value();
+        (self.count > 0).then_some(match statistic {
+            Statistic::Sum => sum,
+            Statistic::Mean => sum / self.count as f64,
+        })
+    }
+}
+
+/// Calls `take` with each valid value that the filter lets through and its row.
+#[inline]
+pub(crate) fn for_each(
+    values: &Float64Array,
+    filter: Option<&BooleanArray>,
+    mut take: impl FnMut(usize, f64),
+) {
+    if values.null_count() == 0 && filter.is_none() {
+        for (row, value) in values.values().iter().enumerate() {
+            take(row, *value);
+        }
+        return;
+    }
+    let passes = |row: usize| filter.is_none_or(|filter| filter.is_valid(row) && filter.value(row));
+    for row in (0..values.len()).filter(|row| values.is_valid(*row) && passes(*row)) {
+        take(row, values.value(row));
+    }
+}
+
+/// The totals in an array of states.
+fn totals_in(states: &[ArrayRef]) -> impl Iterator<Item = Total> {
+    let sums = states[0].as_primitive::<Float64Type>().values().iter();
+    let rests = states[1].as_primitive::<Float64Type>().values().iter();
+    let counts = states[2].as_primitive::<UInt64Type>().values().iter();
+    sums.zip(rests).zip(counts).map(|((total, rest), count)| Total {
+        sum: Sum { total: *total, rest: *rest },
+        count: *count,
+    })
+}
+
+#[derive(Debug)]
+struct One {
+    statistic: Statistic,
+    total: Total,
+}
+
+impl Accumulator for One {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        let mut total = self.total;
+        for_each(values[0].as_primitive(), None, |_, value| total.add(value));
+        self.total = total;
+        Ok(())
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
+        totals_in(states).filter(|total| total.count > 0).for_each(|total| self.total.merge(total));
+        Ok(())
+    }
+
+    fn state(&mut self) -> Result<Vec<ScalarValue>> {
+        let Total { sum, count } = self.total;
+        Ok(vec![sum.total.into(), sum.rest.into(), count.into()])
+    }
+
+    fn evaluate(&mut self) -> Result<ScalarValue> {
+        Ok(ScalarValue::Float64(self.total.value(self.statistic)))
+    }
+
+    fn size(&self) -> usize {
+        size_of::<Self>()
+    }
+}
+
+/// A window as two stacks: nothing is ever taken off a total, so that a value which has left it, be it
+/// infinite, NaN or 1e300, has left no trace. Each value is added twice, however long the window is.
+#[derive(Debug)]
+struct Sliding {
+    statistic: Statistic,
+    /// The oldest value is on top: the total of each with those below it.
+    old: Vec<Total>,
+    /// What came since, and its total.
+    new: Vec<Option<f64>>,
+    total: Total,
+}
+
+impl Accumulator for Sliding {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        for value in values[0].as_primitive::<Float64Type>() {
+            self.new.push(value);
+            value.into_iter().for_each(|value| self.total.add(value));
+        }
+        Ok(())
+    }
+
+    fn retract_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        for _ in 0..values[0].len() {
+            if self.old.is_empty() {
+                let mut total = Total::default();
+                for value in self.new.drain(..).rev() {
+                    value.into_iter().for_each(|value| total.add(value));
+                    self.old.push(total);
+                }
+                self.total = Total::default();
+            }
+            self.old.pop();
+        }
+        Ok(())
+    }
+
+    fn supports_retract_batch(&self) -> bool {
+        true
+    }
+
+    fn evaluate(&mut self) -> Result<ScalarValue> {
+        let mut total = self.total;
+        self.old.last().filter(|old| old.count > 0).into_iter().for_each(|old| total.merge(*old));
+        Ok(ScalarValue::Float64(total.value(self.statistic)))
+    }
+
+    fn merge_batch(&mut self, _states: &[ArrayRef]) -> Result<()> {
+        internal_err!("a window has no partial totals")
+    }
+
+    fn state(&mut self) -> Result<Vec<ScalarValue>> {
+        internal_err!("a window has no partial totals")
+    }
+
+    fn size(&self) -> usize {
+        size_of::<Self>()
+            + self.old.capacity() * size_of::<Total>()
+            + self.new.capacity() * size_of::<Option<f64>>()
+    }
+}
+
+#[derive(Debug)]
+struct Many {
+    statistic: Statistic,
+    totals: Vec<Total>,
+}
+
+impl GroupsAccumulator for Many {
+    fn update_batch(
+        &mut self,
+        values: &[ArrayRef],
+        group_indices: &[usize],
+        filter: Option<&BooleanArray>,
+        group_count: usize,
+    ) -> Result<()> {
+        self.totals.resize(group_count, Total::default());
+        for_each(values[0].as_primitive(), filter, |row, value| {
+            self.totals[group_indices[row]].add(value);
+        });
+        Ok(())
+    }
+
+    fn merge_batch(
+        &mut self,
+        states: &[ArrayRef],
+        group_indices: &[usize],
+        group_count: usize,
+    ) -> Result<()> {
+        self.totals.resize(group_count, Total::default());
+        for (total, group) in totals_in(states).zip(group_indices) {
+            if total.count > 0 {
+                self.totals[*group].merge(total);
+            }
+        }
+        Ok(())
+    }
+
+    fn evaluate(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
+        let totals = emit_to.take_needed(&mut self.totals);
+        Ok(Arc::new(
+            totals.iter().map(|total| total.value(self.statistic)).collect::<Float64Array>(),
+        ))
+    }
+
+    fn state(&mut self, emit_to: EmitTo) -> Result<Vec<ArrayRef>> {
+        let totals = emit_to.take_needed(&mut self.totals);
+        let doubles = |part: fn(&Total) -> f64| -> ArrayRef {
+            Arc::new(Float64Array::from_iter_values(totals.iter().map(part)))
+        };
+        let counts = UInt64Array::from_iter_values(totals.iter().map(|total| total.count));
+        let sums = doubles(|total| total.sum.total);
+        Ok(vec![sums, doubles(|total| total.sum.rest), Arc::new(counts)])
+    }
+
+    fn convert_to_state(
+        &self,
+        values: &[ArrayRef],
+        filter: Option<&BooleanArray>,
+    ) -> Result<Vec<ArrayRef>> {
+        let mut totals = vec![Total::default(); values[0].len()];
+        for_each(values[0].as_primitive(), filter, |row, value| totals[row].add(value));
+        Many { statistic: self.statistic, totals }.state(EmitTo::All)
+    }
+
+    fn size(&self) -> usize {
+        self.totals.capacity() * size_of::<Total>()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_order_and_the_parts_do_not_matter() {
+        // Numbers of very different sizes, from a generator that everyone can repeat.
+        let mut state = 1_u64;
+        let mut values: Vec<f64> = (0..10_000)
+            .map(|_| {
+                state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+                let number = (state >> 11) as f64 / (1_u64 << 53) as f64 - 0.3;
+                number * f64::powi(10.0, (state % 12) as i32)
+            })
+            .collect();
+        let total = |values: &[f64], part_len: usize| {
+            let mut all = Total::default();
+            for part in values.chunks(part_len) {
+                let mut total = Total::default();
+                part.iter().for_each(|value| total.add(*value));
+                all.merge(total);
+            }
+            all.value(Statistic::Sum)
+        };
+        let expected = total(&values, 10_000);
+        for part_len in [1, 7, 333] {
+            assert_eq!(total(&values, part_len), expected);
+        }
+        values.sort_by(f64::total_cmp);
+        assert_eq!(total(&values, 100), expected);
+        values.reverse();
+        assert_eq!(total(&values, 10_000), expected);
+    }
+
+    #[test]
+    fn infinities_and_nan_are_as_in_a_plain_sum() {
+        let sum = |values: &[f64]| {
+            let mut total = Total::default();
+            values.iter().for_each(|value| total.add(*value));
+            total.value(Statistic::Sum).expect("values")
+        };
+        assert_eq!(sum(&[1.0, f64::INFINITY, 2.0]), f64::INFINITY);
+        assert!(sum(&[f64::INFINITY, f64::NEG_INFINITY]).is_nan());
+        assert!(sum(&[1.0, f64::NAN]).is_nan());
+        assert_eq!(sum(&[1e100, 1.0, -1e100]), 1.0);
+        assert_eq!(Total::default().value(Statistic::Sum), None);
+    }
+}

@@ -1,0 +1,13 @@
+//! Aggregate functions.
+
+pub(crate) mod avg;
+pub(crate) mod compensated_sum;
+pub(crate) mod distribution;
+pub(crate) mod min_max;
+pub(crate) mod mode_histogram;
+pub(crate) mod percentile;
+pub(crate) mod percentile_external;
+pub(crate) mod statistical;
+pub(crate) mod string_agg;
+pub(crate) mod sum;
+pub(crate) mod sum_wide;

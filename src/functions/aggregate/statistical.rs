@@ -1,0 +1,735 @@
+//! Variances, covariances, correlation and regression, from sums of which next to nothing is lost.
+//!
+//! DataFusion (55) corrects a mean with each row, so that the last digits depend on the order of rows and the number of
+//! tasks; and `corr` of groups is made of plain sums of squares, which cancel where values are large beside their
+//! differences, as times since 1970 are. Here what is added up is how far values are off the first one (Chan, Golub and
+//! LeVeque, "Algorithms for Computing the Sample Variance", 1983), with what each addition and each multiplication rounds
+//! away (Dekker, "A Floating-Point Technique for Extending the Available Precision", 1971).
+
+use std::collections::HashSet;
+use std::fmt;
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Float64Array, UInt64Array};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Float64Type, UInt64Type};
+use datafusion::common::utils::SingleRowListArrayBuilder;
+use datafusion::common::{Result, ScalarValue};
+use datafusion::execution::FunctionRegistry;
+use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
+use datafusion::logical_expr::utils::format_state_name;
+use datafusion::logical_expr::{
+    Accumulator, AggregateUDF, AggregateUDFImpl, Documentation, EmitTo, GroupsAccumulator,
+    Signature,
+};
+use datafusion::prelude::SessionContext;
+
+use super::compensated_sum::Sum;
+use crate::common::error::Error;
+
+/// What a variance is divided by: the number of values, or one less.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Of {
+    Population,
+    Sample,
+}
+
+/// What is made of the sums.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Statistic {
+    Variance(Of),
+    Deviation(Of),
+    Covariance(Of),
+    Correlation,
+    MeanOfX,
+    MeanOfY,
+    SquaresOfX,
+    SquaresOfY,
+    Products,
+    Slope,
+    Intercept,
+    Determination,
+}
+
+/// By the names of the functions that they replace; those of two arguments take y first, as SQL has it.
+const STATISTICS: [(&str, Statistic); 15] = [
+    ("corr", Statistic::Correlation),
+    ("covar_pop", Statistic::Covariance(Of::Population)),
+    ("covar_samp", Statistic::Covariance(Of::Sample)),
+    ("regr_avgx", Statistic::MeanOfX),
+    ("regr_avgy", Statistic::MeanOfY),
+    ("regr_intercept", Statistic::Intercept),
+    ("regr_r2", Statistic::Determination),
+    ("regr_slope", Statistic::Slope),
+    ("regr_sxx", Statistic::SquaresOfX),
+    ("regr_sxy", Statistic::Products),
+    ("regr_syy", Statistic::SquaresOfY),
+    ("stddev", Statistic::Deviation(Of::Sample)),
+    ("stddev_pop", Statistic::Deviation(Of::Population)),
+    ("var", Statistic::Variance(Of::Sample)),
+    ("var_pop", Statistic::Variance(Of::Population)),
+];
+
+/// Replaces the functions of a context.
+pub(crate) fn register(context: &mut SessionContext) {
+    for (name, statistic) in STATISTICS {
+        if let Ok(inner) = context.udaf(name) {
+            let inner = inner.as_ref().clone();
+            let moments = AggregateUDF::new_from_impl(Moments { inner, statistic });
+            SessionContext::register_udaf(context, moments);
+        }
+    }
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Moments {
+    inner: AggregateUDF,
+    statistic: Statistic,
+}
+
+impl Moments {
+    fn is_of_one(&self) -> bool {
+        matches!(self.statistic, Statistic::Variance(_) | Statistic::Deviation(_))
+    }
+}
+
+impl AggregateUDFImpl for Moments {
+    as_inner! {
+        fn name(&self) -> &str;
+        fn aliases(&self) -> &[String];
+        fn signature(&self) -> &Signature;
+        fn return_type(&self, arg_types: &[DataType]) -> Result<DataType>;
+        fn documentation(&self) -> Option<&Documentation>;
+    }
+
+    fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
+        let statistic = self.statistic;
+        Ok(match (self.is_of_one(), args.is_distinct) {
+            (true, false) => Box::new(One { statistic, sums: OfOne::default() }),
+            (false, false) => Box::new(One { statistic, sums: OfTwo::default() }),
+            (true, true) => Box::new(Distinct::<OfOne>::new(statistic)),
+            (false, true) => Box::new(Distinct::<OfTwo>::new(statistic)),
+        })
+    }
+
+    fn state_fields(&self, args: StateFieldsArgs) -> Result<Vec<FieldRef>> {
+        if args.is_distinct {
+            let column = |part| {
+                let item = Field::new_list_field(DataType::Float64, true);
+                Arc::new(Field::new_list(format_state_name(args.name, part), item, false))
+            };
+            return Ok(vec![column("distinct y"), column("distinct x")]);
+        }
+        let parts = if self.is_of_one() { OfOne::PARTS } else { OfTwo::PARTS };
+        let field = |part: &str, data_type| {
+            Arc::new(Field::new(format_state_name(args.name, part), data_type, false))
+        };
+        let parts = parts.iter().map(|part| field(part, DataType::Float64));
+        Ok(std::iter::once(field("count", DataType::UInt64)).chain(parts).collect())
+    }
+
+    fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool {
+        !args.is_distinct
+    }
+
+    fn create_groups_accumulator(
+        &self,
+        _args: AccumulatorArgs,
+    ) -> Result<Box<dyn GroupsAccumulator>> {
+        let statistic = self.statistic;
+        Ok(match self.is_of_one() {
+            true => Box::new(Many::<OfOne>::new(statistic)),
+            false => Box::new(Many::<OfTwo>::new(statistic)),
+        })
+    }
+}
+
+/// What a product has rounded away, from the halves of its factors.
+#[inline]
+fn rest_of_product(a: f64, b: f64, product: f64) -> f64 {
+    let halves = |value: f64| {
+        let high = f64::from_bits(value.to_bits() & !0x07ff_ffff);
+        (high, value - high)
+    };
+    let ((a, a_low), (b, b_low)) = (halves(a), halves(b));
+    (((a * b - product) + a * b_low) + a_low * b) + a_low * b_low
+}
+
+fn exactly(total: f64) -> Sum {
+    Sum { total, rest: 0.0 }
+}
+
+#[inline]
+fn difference(a: f64, b: f64) -> Sum {
+    let mut difference = exactly(a);
+    difference.add(-b);
+    difference
+}
+
+#[inline]
+fn product(a: Sum, b: Sum) -> Sum {
+    let total = a.total * b.total;
+    let rest = rest_of_product(a.total, b.total, total);
+    Sum { total, rest: rest + (a.total * b.rest + a.rest * b.total) }
+}
+
+/// Adds a value; `WHOLE` says that nothing is rounded away, here or before.
+#[inline]
+fn add<const WHOLE: bool>(sum: &mut Sum, value: Sum) {
+    if WHOLE { sum.total += value.total } else { sum.merge(value) }
+}
+
+/// The sum of (a - mean of a) * (b - mean of b), from those of a * b, a and b.
+fn centred(count: u64, products: Sum, a: Sum, b: Sum) -> f64 {
+    // Divided last: of whole numbers all before it is exact.
+    let mut all = product(products.rounded(), exactly(count as f64));
+    let Sum { total, rest } = product(a.rounded(), b.rounded());
+    all.merge(Sum { total: -total, rest: -rest });
+    all.value() / count as f64
+}
+
+/// A sum of values that are counted from another origin from now on.
+#[derive(Clone, Copy)]
+struct Shift {
+    /// What each value gains.
+    by: Sum,
+    before: Sum,
+    after: Sum,
+}
+
+/// The sum of a * b, when both are shifted.
+fn shifted(mut products: Sum, a: Shift, b: Shift) -> Sum {
+    products.merge(product(a.before, b.by));
+    products.merge(product(a.by, b.after));
+    products
+}
+
+/// Sums over how far the values of one column are off an origin.
+#[derive(Debug, Clone, Copy, Default)]
+struct Values {
+    /// The first value, if that is a number.
+    origin: f64,
+    sum: Sum,
+    squares: Sum,
+}
+
+impl Values {
+    /// Adds a value, and says how far off it is.
+    #[inline]
+    fn add<const WHOLE: bool>(&mut self, value: f64, is_first: bool) -> Sum {
+        if is_first && value.is_finite() {
+            self.origin = value;
+        }
+        let off = difference(value, self.origin);
+        add::<WHOLE>(&mut self.sum, off);
+        add::<WHOLE>(&mut self.squares, product(off, off));
+        off
+    }
+
+    /// The sum of so many values, counted from another origin.
+    fn shift(&self, origin: f64, count: u64) -> Shift {
+        let by = difference(self.origin, origin);
+        let mut after = product(by, exactly(count as f64));
+        after.merge(self.sum);
+        Shift { by, before: self.sum.rounded(), after: after.rounded() }
+    }
+
+    /// Adds the sums of so many other values.
+    fn merge(&mut self, other: &Values, count: u64, is_first: bool) -> Shift {
+        if is_first {
+            self.origin = other.origin;
+        }
+        let shift = other.shift(self.origin, count);
+        self.sum.merge(shift.after);
+        self.squares.merge(shifted(other.squares, shift, shift));
+        shift
+    }
+
+    fn mean(&self, count: u64) -> f64 {
+        self.shift(0.0, count).after.value() / count as f64
+    }
+
+    /// The sum of the squares of what each value is off their mean.
+    fn spread(&self, count: u64) -> f64 {
+        match centred(count, self.squares, self.sum, self.sum) {
+            spread if spread < 0.0 => 0.0,
+            spread => spread,
+        }
+    }
+
+    /// Whether the squares outgrow a DOUBLE, though the values do not.
+    fn overflow(&self, count: u64) -> bool {
+        self.sum.total.is_finite() && !(self.squares.total * count as f64).is_finite()
+    }
+
+    fn parts(&self) -> [f64; 5] {
+        [self.sum.total, self.sum.rest, self.squares.total, self.squares.rest, self.origin]
+    }
+
+    fn of_parts(parts: &[f64]) -> Self {
+        let sum = |at: usize| Sum { total: parts[at], rest: parts[at + 1] };
+        Values { sum: sum(0), squares: sum(2), origin: parts[4] }
+    }
+}
+
+const PARTS_MAX: usize = 12;
+
+/// Sums over rows of one or two columns.
+trait Sums: fmt::Debug + Clone + Copy + Default + Send + Sync + 'static {
+    /// What their states are made of beside the count of rows.
+    const PARTS: &'static [&'static str];
+
+    fn add<const WHOLE: bool>(&mut self, y: f64, x: f64);
+    fn merge(&mut self, other: &Self);
+    fn count(&self) -> u64;
+    fn parts(&self) -> [f64; PARTS_MAX];
+    fn of_parts(count: u64, parts: &[f64; PARTS_MAX]) -> Self;
+    fn overflow(&self) -> bool;
+    fn value(&self, statistic: Statistic) -> Option<f64>;
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct OfOne {
+    count: u64,
+    y: Values,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct OfTwo {
+    count: u64,
+    y: Values,
+    x: Values,
+    products: Sum,
+}
+
+fn divided(sum: f64, count: u64, of: Of) -> Option<f64> {
+    let count = match of {
+        Of::Population => count,
+        Of::Sample => count.saturating_sub(1),
+    };
+    (count > 0).then(|| sum / count as f64)
+}
+
+impl Sums for OfOne {
+    const PARTS: &'static [&'static str] = &["sum", "rest", "squares", "squares rest", "origin"];
+
+    #[inline]
+    fn add<const WHOLE: bool>(&mut self, y: f64, _x: f64) {
+        self.y.add::<WHOLE>(y, self.count == 0);
+        self.count += 1;
+    }
+
+    fn merge(&mut self, other: &Self) {
+        self.y.merge(&other.y, other.count, self.count == 0);
+        self.count += other.count;
+    }
+
+    fn count(&self) -> u64 {
+        self.count
+    }
+
+    fn parts(&self) -> [f64; PARTS_MAX] {
+        let mut parts = [0.0; PARTS_MAX];
+        parts[..5].copy_from_slice(&self.y.parts());
+        parts
+    }
+
+    fn of_parts(count: u64, parts: &[f64; PARTS_MAX]) -> Self {
+        OfOne { count, y: Values::of_parts(parts) }
+    }
+
+    fn overflow(&self) -> bool {
+        self.y.overflow(self.count)
+    }
+
+    fn value(&self, statistic: Statistic) -> Option<f64> {
+        let spread = self.y.spread(self.count);
+        match statistic {
+            Statistic::Variance(of) => divided(spread, self.count, of),
+            Statistic::Deviation(of) => divided(spread, self.count, of).map(f64::sqrt),
+            _ => None,
+        }
+    }
+}
+
+impl Sums for OfTwo {
+    const PARTS: &'static [&'static str] = &[
+        "y sum",
+        "y rest",
+        "y squares",
+        "y squares rest",
+        "y origin",
+        "x sum",
+        "x rest",
+        "x squares",
+        "x squares rest",
+        "x origin",
+        "products",
+        "products rest",
+    ];
+
+    #[inline]
+    fn add<const WHOLE: bool>(&mut self, y: f64, x: f64) {
+        let is_first = self.count == 0;
+        let (y, x) = (self.y.add::<WHOLE>(y, is_first), self.x.add::<WHOLE>(x, is_first));
+        add::<WHOLE>(&mut self.products, product(y, x));
+        self.count += 1;
+    }
+
+    fn merge(&mut self, other: &Self) {
+        let is_first = self.count == 0;
+        let y = self.y.merge(&other.y, other.count, is_first);
+        let x = self.x.merge(&other.x, other.count, is_first);
+        self.products.merge(shifted(other.products, y, x));
+        self.count += other.count;
+    }
+
+    fn count(&self) -> u64 {
+        self.count
+    }
+
+    fn parts(&self) -> [f64; PARTS_MAX] {
+        let mut parts = [0.0; PARTS_MAX];
+        parts[..5].copy_from_slice(&self.y.parts());
+        parts[5..10].copy_from_slice(&self.x.parts());
+        parts[10..].copy_from_slice(&[self.products.total, self.products.rest]);
+        parts
+    }
+
+    fn of_parts(count: u64, parts: &[f64; PARTS_MAX]) -> Self {
+        let products = Sum { total: parts[10], rest: parts[11] };
+        OfTwo { count, y: Values::of_parts(parts), x: Values::of_parts(&parts[5..]), products }
+    }
+
+    fn overflow(&self) -> bool {
+        self.y.overflow(self.count) || self.x.overflow(self.count)
+    }
+
+    fn value(&self, statistic: Statistic) -> Option<f64> {
+        let (count, x, y) = (self.count, &self.x, &self.y);
+        if count == 0 {
+            return None;
+        }
+        let together = || centred(count, self.products, x.sum, y.sum);
+        // Of one point, or of points above each other, there is no line.
+        let slope = || match x.spread(count) {
+            0.0 => None,
+            spread => Some(together() / spread),
+        };
+        match statistic {
+            Statistic::Variance(_) | Statistic::Deviation(_) => None,
+            Statistic::Covariance(of) => divided(together(), count, of),
+            Statistic::Correlation => match (x.spread(count), y.spread(count)) {
+                (0.0, _) | (_, 0.0) => None,
+                (x, y) => Some((together() / x.sqrt() / y.sqrt()).clamp(-1.0, 1.0)),
+            },
+            Statistic::MeanOfX => Some(x.mean(count)),
+            Statistic::MeanOfY => Some(y.mean(count)),
+            Statistic::SquaresOfX => Some(x.spread(count)),
+            Statistic::SquaresOfY => Some(y.spread(count)),
+            Statistic::Products => Some(together()),
+            Statistic::Slope => slope(),
+            Statistic::Intercept => slope().map(|slope| y.mean(count) - slope * x.mean(count)),
+            Statistic::Determination => match (x.spread(count), y.spread(count)) {
+                (0.0, _) | (_, 0.0) => None,
+                (x, y) => Some((together() / x * together() / y).min(1.0)),
+            },
+        }
+    }
+}
+
+/// The statistic of some sums; NULL where there are too few rows for it.
+fn value_of<S: Sums>(sums: &S, statistic: Statistic) -> Result<Option<f64>> {
+    if sums.overflow() {
+        return Err(Error::data("the squares of these numbers are out of range for DOUBLE")
+            .hint("divide the numbers first: stddev(x / 1e100) * 1e100")
+            .into());
+    }
+    Ok(sums.value(statistic))
+}
+
+/// Calls `take` with the values of each row that has all of them and that the filter lets through.
+fn for_each_row(
+    values: &[ArrayRef],
+    filter: Option<&BooleanArray>,
+    mut take: impl FnMut(usize, f64, f64),
+) {
+    let [y, x] = [values.first(), values.last()]
+        .map(|column| column.map(|column| column.as_primitive::<Float64Type>()));
+    let (Some(y), Some(x)) = (y, x) else { return };
+    if y.null_count() + x.null_count() == 0 && filter.is_none() {
+        for (row, (y, x)) in y.values().iter().zip(x.values()).enumerate() {
+            take(row, *y, *x);
+        }
+        return;
+    }
+    let passes = |row: usize| filter.is_none_or(|filter| filter.is_valid(row) && filter.value(row));
+    for row in (0..y.len()).filter(|row| y.is_valid(*row) && x.is_valid(*row) && passes(*row)) {
+        take(row, y.value(row), x.value(row));
+    }
+}
+
+/// Calls `take` with the sums of each row of states that has any.
+fn for_each_state<S: Sums>(states: &[ArrayRef], mut take: impl FnMut(usize, S)) {
+    let counts = states[0].as_primitive::<UInt64Type>();
+    let columns: Vec<&Float64Array> =
+        states[1..].iter().map(|column| column.as_primitive::<Float64Type>()).collect();
+    for (row, count) in counts.values().iter().enumerate().filter(|(_, count)| **count > 0) {
+        let mut parts = [0.0; PARTS_MAX];
+        parts.iter_mut().zip(&columns).for_each(|(part, column)| *part = column.value(row));
+        take(row, S::of_parts(*count, &parts));
+    }
+}
+
+/// The sums of all rows.
+#[derive(Debug)]
+struct One<S> {
+    statistic: Statistic,
+    sums: S,
+}
+
+impl<S: Sums> Accumulator for One<S> {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        for_each_row(values, None, |_, y, x| self.sums.add::<false>(y, x));
+        Ok(())
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
+        for_each_state(states, |_, sums| self.sums.merge(&sums));
+        Ok(())
+    }
+
+    fn state(&mut self) -> Result<Vec<ScalarValue>> {
+        let parts = self.sums.parts();
+        let parts = parts[..S::PARTS.len()].iter().map(|part| ScalarValue::from(*part));
+        Ok(std::iter::once(ScalarValue::from(self.sums.count())).chain(parts).collect())
+    }
+
+    fn evaluate(&mut self) -> Result<ScalarValue> {
+        Ok(ScalarValue::Float64(value_of(&self.sums, self.statistic)?))
+    }
+
+    fn size(&self) -> usize {
+        size_of::<Self>()
+    }
+}
+
+/// The rows that differ, by the bits of their values.
+#[derive(Debug)]
+struct Distinct<S> {
+    statistic: Statistic,
+    rows: HashSet<[u64; 2]>,
+    sums: PhantomData<S>,
+}
+
+impl<S: Sums> Distinct<S> {
+    fn new(statistic: Statistic) -> Self {
+        Distinct { statistic, rows: HashSet::new(), sums: PhantomData }
+    }
+}
+
+impl<S: Sums> Accumulator for Distinct<S> {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        // There is one zero.
+        for_each_row(values, None, |_, y, x| {
+            self.rows.insert([y + 0.0, x + 0.0].map(f64::to_bits));
+        });
+        Ok(())
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
+        let [y, x] = [0, 1].map(|column| states[column].as_list::<i32>());
+        (0..y.len()).try_for_each(|row| self.update_batch(&[y.value(row), x.value(row)]))
+    }
+
+    fn state(&mut self) -> Result<Vec<ScalarValue>> {
+        let column = |idx: usize| {
+            let values = self.rows.iter().map(|row| f64::from_bits(row[idx]));
+            let values: ArrayRef = Arc::new(Float64Array::from_iter_values(values));
+            ScalarValue::List(Arc::new(SingleRowListArrayBuilder::new(values).build_list_array()))
+        };
+        Ok(vec![column(0), column(1)])
+    }
+
+    fn evaluate(&mut self) -> Result<ScalarValue> {
+        let mut sums = S::default();
+        for [y, x] in &self.rows {
+            sums.add::<false>(f64::from_bits(*y), f64::from_bits(*x));
+        }
+        Ok(ScalarValue::Float64(value_of(&sums, self.statistic)?))
+    }
+
+    fn size(&self) -> usize {
+        size_of::<Self>() + self.rows.capacity() * size_of::<[u64; 2]>() * 2
+    }
+}
+
+/// The sums of the rows of each group.
+#[derive(Debug)]
+struct Many<S> {
+    statistic: Statistic,
+    sums: Vec<S>,
+    /// The greatest magnitude so far and the number of rows, as long as all values are whole.
+    whole: Option<(f64, usize)>,
+}
+
+impl<S: Sums> Many<S> {
+    fn new(statistic: Statistic) -> Self {
+        Many { statistic, sums: Vec::new(), whole: Some((0.0, 0)) }
+    }
+
+    /// Whether all sums remain whole numbers that a DOUBLE holds: nothing is rounded away then.
+    fn remain_whole(&mut self, values: &[ArrayRef]) -> bool {
+        const HELD_MAX: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
+        // Added to a smaller number, it leaves no room for a fraction.
+        const NO_FRACTION: f64 = HELD_MAX * 0.75;
+        let Some((mut greatest, row_count)) = self.whole else { return false };
+        let mut are_whole = true;
+        for column in values {
+            for value in column.as_primitive::<Float64Type>().values() {
+                are_whole &= (value + NO_FRACTION) - NO_FRACTION == *value;
+                greatest = if value.abs() > greatest { value.abs() } else { greatest };
+            }
+        }
+        let row_count = row_count + values.first().map_or(0, |column| column.len());
+        // Two values are twice that apart at most.
+        are_whole &= (2.0 * greatest).powi(2) * (row_count as f64) < HELD_MAX;
+        self.whole = are_whole.then_some((greatest, row_count));
+        are_whole
+    }
+}
+
+impl<S: Sums> GroupsAccumulator for Many<S> {
+    fn update_batch(
+        &mut self,
+        values: &[ArrayRef],
+        group_indices: &[usize],
+        filter: Option<&BooleanArray>,
+        group_count: usize,
+    ) -> Result<()> {
+        let remain_whole = self.remain_whole(values);
+        self.sums.resize(group_count, S::default());
+        let sums = &mut self.sums;
+        if remain_whole {
+            for_each_row(values, filter, |row, y, x| sums[group_indices[row]].add::<true>(y, x));
+        } else {
+            for_each_row(values, filter, |row, y, x| sums[group_indices[row]].add::<false>(y, x));
+        }
+        Ok(())
+    }
+
+    fn merge_batch(
+        &mut self,
+        states: &[ArrayRef],
+        group_indices: &[usize],
+        group_count: usize,
+    ) -> Result<()> {
+        self.whole = None;
+        self.sums.resize(group_count, S::default());
+        for_each_state(states, |row, sums| self.sums[group_indices[row]].merge(&sums));
+        Ok(())
+    }
+
+    fn evaluate(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
+        let sums = emit_to.take_needed(&mut self.sums);
+        let values = sums.iter().map(|sums| value_of(sums, self.statistic));
+        Ok(Arc::new(values.collect::<Result<Float64Array>>()?))
+    }
+
+    fn state(&mut self, emit_to: EmitTo) -> Result<Vec<ArrayRef>> {
+        let sums = emit_to.take_needed(&mut self.sums);
+        let counts = UInt64Array::from_iter_values(sums.iter().map(Sums::count));
+        let part = |idx: usize| -> ArrayRef {
+            Arc::new(Float64Array::from_iter_values(sums.iter().map(|sums| sums.parts()[idx])))
+        };
+        let parts = (0..S::PARTS.len()).map(part);
+        Ok(std::iter::once(Arc::new(counts) as ArrayRef).chain(parts).collect())
+    }
+
+    fn convert_to_state(
+        &self,
+        values: &[ArrayRef],
+        filter: Option<&BooleanArray>,
+    ) -> Result<Vec<ArrayRef>> {
+        let mut rows = Many::<S>::new(self.statistic);
+        let each: Vec<usize> = (0..values[0].len()).collect();
+        rows.update_batch(values, &each, filter, each.len())?;
+        rows.state(EmitTo::All)
+    }
+
+    fn size(&self) -> usize {
+        self.sums.capacity() * size_of::<S>()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of(pairs: &[(f64, f64)], part_len: usize, statistic: Statistic) -> Option<f64> {
+        let mut all = OfTwo::default();
+        for part in pairs.chunks(part_len) {
+            let mut sums = OfTwo::default();
+            part.iter().for_each(|(y, x)| sums.add::<false>(*y, *x));
+            all.merge(&sums);
+        }
+        all.value(statistic)
+    }
+
+    #[test]
+    fn large_values_that_differ_by_little() {
+        // Each number, its difference to the mean and its square are exact in these.
+        let pairs: Vec<_> =
+            (0..1001).map(|x| (f64::from(x) * 2.0, 1.7e12 + f64::from(x))).collect();
+        let (squares, count) = (83_583_500.0, 1001.0);
+        for part_len in [1, 7, 1001] {
+            let of = |statistic| of(&pairs, part_len, statistic).expect("a value");
+            assert_eq!(of(Statistic::SquaresOfX), squares);
+            assert_eq!(of(Statistic::Covariance(Of::Population)), 2.0 * squares / count);
+            assert_eq!(of(Statistic::Correlation), 1.0);
+            assert_eq!(of(Statistic::Slope), 2.0);
+            assert_eq!(of(Statistic::MeanOfX), 1.7e12 + 500.0);
+        }
+    }
+
+    #[test]
+    fn many_values_that_differ_in_their_last_bit() {
+        let pairs: Vec<_> = (0..100_000).map(|x| (0.0, 1e15 + f64::from(x % 2) / 8.0)).collect();
+        for part_len in [1, 777, pairs.len()] {
+            assert_eq!(of(&pairs, part_len, Statistic::SquaresOfX), Some(100_000.0 / 256.0));
+        }
+    }
+
+    #[test]
+    fn the_order_and_the_parts_do_not_matter() {
+        let mut pairs: Vec<_> = (1..5000)
+            .map(|x| (f64::from(x).sqrt() + 1e6, f64::from(x * 7919 % 4999).ln_1p()))
+            .collect();
+        let statistics = STATISTICS.map(|(_, statistic)| statistic);
+        let all = |pairs: &[_], len| statistics.map(|statistic| of(pairs, len, statistic));
+        let expected = all(&pairs, pairs.len());
+        assert_eq!(all(&pairs, 3), expected);
+        pairs.sort_by(|a, b| a.1.total_cmp(&b.1));
+        assert_eq!(all(&pairs, 100), expected);
+    }
+
+    #[test]
+    fn values_that_are_all_the_same_vary_by_nothing() {
+        let pairs = [(0.1, 1.0 / 3.0); 1000];
+        assert_eq!(of(&pairs, 10, Statistic::SquaresOfY), Some(0.0));
+        assert_eq!(of(&pairs, 10, Statistic::Correlation), None);
+        assert_eq!(of(&[(f64::NAN, 1.0)], 1, Statistic::SquaresOfY).map(f64::is_nan), Some(true));
+        assert_eq!(of(&[], 1, Statistic::Slope), None);
+    }
+
+    #[test]
+    fn whole_numbers_take_the_short_way() {
+        let column = |values: Vec<f64>| Arc::new(Float64Array::from(values)) as ArrayRef;
+        let mut many = Many::<OfOne>::new(Statistic::Variance(Of::Population));
+        assert!(many.remain_whole(&[column(vec![1.0, -2.0, 3e6])]));
+        assert!(!many.remain_whole(&[column(vec![1.5])]));
+        assert!(!many.remain_whole(&[column(vec![1.0])]), "what is there has a fraction");
+        let mut many = Many::<OfOne>::new(Statistic::Variance(Of::Population));
+        assert!(!many.remain_whole(&[column(vec![1e8])]), "its square is too long");
+    }
+}

@@ -1,0 +1,627 @@
+//! `sum` that is exact or an error.
+//!
+//! DataFusion's own `sum` wraps around at 64 (or 128) bits without a word. Here whole numbers and
+//! decimals are added up in 128 bits, so that the order in which tasks finish cannot matter, and a
+//! total that does not fit the result's type is an error. DOUBLE goes to [`super::compensated_sum`], what is wider
+//! to [`super::sum_wide`].
+
+use std::collections::hash_map::{Entry, HashMap};
+use std::mem::size_of;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, BooleanArray, Decimal128Array, Int64Array, ListArray, UInt64Array,
+};
+use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{
+    DataType, Decimal32Type, Decimal64Type, Decimal128Type, Field, FieldRef, Int64Type,
+    IntervalUnit, TimeUnit, TimestampMicrosecondType, UInt64Type,
+};
+use datafusion::common::types::{NativeType, logical_boolean, logical_int64};
+use datafusion::common::{Result, ScalarValue, exec_err, internal_err};
+use datafusion::functions_aggregate::count::count;
+use datafusion::functions_aggregate::sum::Sum;
+use datafusion::logical_expr::expr::AggregateFunction;
+use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
+use datafusion::logical_expr::utils::format_state_name;
+use datafusion::logical_expr::{
+    Accumulator, AggregateUDF, AggregateUDFImpl, Coercion, EmitTo, Expr, GroupsAccumulator,
+    Operator, ReversedUDAF, Signature, TypeSignature, TypeSignatureClass,
+};
+
+use super::compensated_sum::{self, Statistic};
+use super::sum_wide;
+use crate::functions::math::checked_arithmetic::checked;
+
+/// The precision of states: any sum of 2^63 numbers of 64 bits fits.
+const STATE_PRECISION: u8 = 38;
+
+/// The exact `sum`, under the name of the one it replaces.
+pub(crate) fn sum() -> AggregateUDF {
+    let inner = Sum::new();
+    let mut signature = inner.signature().clone();
+    // `sum(x > 3)` counts, as in DuckDB and MySQL.
+    let counted = vec![TypeSignatureClass::Native(logical_boolean())];
+    let number = TypeSignatureClass::Native(logical_int64());
+    let counted = Coercion::new_implicit(number, counted, NativeType::Int64);
+    if let TypeSignature::OneOf(known) = &mut signature.type_signature {
+        known.push(TypeSignature::Coercible(vec![counted]));
+    }
+    AggregateUDF::new_from_impl(ExactSum { inner, signature })
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct ExactSum {
+    inner: Sum,
+    signature: Signature,
+}
+
+/// Whether a result type is added up in 128 bits.
+fn is_exact(data_type: &DataType) -> bool {
+    matches!(
+        data_type,
+        DataType::Int64 | DataType::UInt64 | DataType::Decimal128(..) | DataType::Duration(_)
+    )
+}
+
+pub(crate) fn state_type(result: &DataType) -> DataType {
+    let scale = match result {
+        DataType::Decimal128(_, scale) => *scale,
+        _ => 0,
+    };
+    DataType::Decimal128(STATE_PRECISION, scale)
+}
+
+impl AggregateUDFImpl for ExactSum {
+    fn name(&self) -> &str {
+        "sum"
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, arg_types: &[DataType]) -> Result<DataType> {
+        match arg_types {
+            [DataType::Interval(_)] => Ok(DataType::Interval(IntervalUnit::MonthDayNano)),
+            [DataType::Decimal32(_, scale) | DataType::Decimal64(_, scale)] => {
+                Ok(DataType::Decimal128(STATE_PRECISION, *scale))
+            }
+            _ => self.inner.return_type(arg_types),
+        }
+    }
+
+    fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
+        Ok(match (args.return_field.data_type(), args.is_distinct) {
+            (DataType::Float64, false) => compensated_sum::one(Statistic::Sum),
+            (result @ DataType::Float64, true) => {
+                of_distinct(result.clone(), self.inner.accumulator(args)?, |_| {
+                    compensated_sum::one(Statistic::Sum)
+                })
+            }
+            (result, false) if !is_exact(result) => sum_wide::one(result),
+            (result, true) if !is_exact(result) => {
+                of_distinct(result.clone(), self.inner.accumulator(args)?, sum_wide::one)
+            }
+            (result, false) => Box::new(Total::new(result.clone())),
+            (result, true) => Box::new(DistinctTotal::new(result.clone())),
+        })
+    }
+
+    fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
+        match args.return_field.data_type() {
+            DataType::Float64 if !args.is_distinct => Ok(compensated_sum::sliding(Statistic::Sum)),
+            _ => self.accumulator(args),
+        }
+    }
+
+    fn state_fields(&self, args: StateFieldsArgs) -> Result<Vec<FieldRef>> {
+        match args.return_type() {
+            result if args.is_distinct && !is_exact(result) => self.inner.state_fields(args),
+            DataType::Float64 => Ok(compensated_sum::state_fields(args.name)),
+            result if is_exact(result) => Ok(state_fields(args.name, result, args.is_distinct)),
+            result => Ok(sum_wide::state_fields(args.name, result)),
+        }
+    }
+
+    fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool {
+        let result = args.return_field.data_type();
+        !args.is_distinct && (is_exact(result) || *result == DataType::Float64)
+    }
+
+    fn create_groups_accumulator(
+        &self,
+        args: AccumulatorArgs,
+    ) -> Result<Box<dyn GroupsAccumulator>> {
+        Ok(match args.return_field.data_type() {
+            DataType::Float64 => compensated_sum::many(Statistic::Sum),
+            result => Box::new(GroupTotals::new(result.clone())),
+        })
+    }
+
+    fn reverse_expr(&self) -> ReversedUDAF {
+        ReversedUDAF::Identical
+    }
+
+    /// Many sums of `x + literal` are one sum and one count. An operator on whole numbers has been
+    /// left unchecked only where nothing can overflow, so these are the same.
+    fn simplify_expr_op_literal(
+        &self,
+        agg_function: &AggregateFunction,
+        arg: &Expr,
+        op: Operator,
+        lit: &Expr,
+        arg_is_left: bool,
+    ) -> Result<Option<Expr>> {
+        let is_shift = op == Operator::Plus || (op == Operator::Minus && arg_is_left);
+        if !is_shift || !matches!(lit, Expr::Literal(ScalarValue::Int64(Some(_)), _)) {
+            return Ok(None);
+        }
+        let mut sum = agg_function.clone();
+        sum.params.args = vec![arg.clone()];
+        let shifts = checked(lit, Operator::Multiply, &count(arg.clone()));
+        let sum = Expr::AggregateFunction(sum);
+        Ok(shifts.and_then(|shifts| checked(&sum, op, &shifts)))
+    }
+}
+
+/// The parts of a state: the distinct values, or the total and how many values there were.
+pub(crate) fn state_fields(name: &str, result: &DataType, is_distinct: bool) -> Vec<FieldRef> {
+    let state = state_type(result);
+    let part = |part| format_state_name(name, part);
+    if is_distinct {
+        let item = Field::new_list_field(state, true);
+        return vec![Arc::new(Field::new_list(part("sum distinct"), item, false))];
+    }
+    vec![
+        Arc::new(Field::new(part("sum"), state, true)),
+        Arc::new(Field::new(part("count"), DataType::UInt64, false)),
+    ]
+}
+
+pub(crate) fn overflow<T>(result: &DataType) -> Result<T> {
+    let hint = match result.is_numeric() {
+        true => "cast to something wider: sum(x::DECIMAL(38,0)) or sum(x::DOUBLE)",
+        false => "add up seconds: sum(epoch(x))",
+    };
+    let name = crate::common::sql_type::sql_type_name(result);
+    Err(crate::common::error::Error::data(format!("sum is out of range for {name}"))
+        .hint(hint)
+        .into())
+}
+
+/// Calls `take` with each valid value that the filter lets through and its row.
+pub(crate) fn for_each_value(
+    values: &ArrayRef,
+    filter: Option<&BooleanArray>,
+    mut take: impl FnMut(usize, i128) -> Result<()>,
+) -> Result<()> {
+    let passes = |row: usize| filter.is_none_or(|filter| filter.is_valid(row) && filter.value(row));
+    macro_rules! each {
+        ($array:expr) => {{
+            let array = $array;
+            match (array.null_count(), filter) {
+                (0, None) => {
+                    for (row, value) in array.values().iter().enumerate() {
+                        take(row, i128::from(*value))?;
+                    }
+                }
+                _ => {
+                    for row in 0..array.len() {
+                        if array.is_valid(row) && passes(row) {
+                            take(row, i128::from(array.value(row)))?;
+                        }
+                    }
+                }
+            }
+        }};
+    }
+    match values.data_type() {
+        DataType::Int64 => each!(values.as_primitive::<Int64Type>()),
+        DataType::UInt64 => each!(values.as_primitive::<UInt64Type>()),
+        DataType::Decimal32(..) => each!(values.as_primitive::<Decimal32Type>()),
+        DataType::Decimal64(..) => each!(values.as_primitive::<Decimal64Type>()),
+        DataType::Decimal128(..) => each!(values.as_primitive::<Decimal128Type>()),
+        DataType::Timestamp(TimeUnit::Microsecond, _) => {
+            each!(values.as_primitive::<TimestampMicrosecondType>());
+        }
+        DataType::Duration(_) => {
+            let numbers = cast(values, &DataType::Int64)?;
+            each!(numbers.as_primitive::<Int64Type>());
+        }
+        other => return internal_err!("sum over {other}"),
+    }
+    Ok(())
+}
+
+/// Totals as an array of the result's type.
+fn to_result(
+    result: &DataType,
+    sums: impl ExactSizeIterator<Item = Option<i128>>,
+) -> Result<ArrayRef> {
+    match result {
+        DataType::Int64 | DataType::Duration(_) => {
+            let values = sums.map(|sum| sum.map(i64::try_from).transpose());
+            match values.collect::<Result<Int64Array, _>>() {
+                Ok(array) => Ok(cast(&array, result)?),
+                Err(_) => overflow(result),
+            }
+        }
+        DataType::UInt64 => {
+            let values = sums.map(|sum| sum.map(u64::try_from).transpose());
+            match values.collect::<Result<UInt64Array, _>>() {
+                Ok(array) => Ok(Arc::new(array)),
+                Err(_) => overflow(result),
+            }
+        }
+        DataType::Decimal128(precision, scale) => {
+            let array: Decimal128Array = sums.collect();
+            if array.validate_decimal_precision(*precision).is_err() {
+                return overflow(result);
+            }
+            Ok(Arc::new(array.with_precision_and_scale(*precision, *scale)?))
+        }
+        other => exec_err!("sum has no result type {other}"),
+    }
+}
+
+/// One total.
+#[derive(Debug)]
+pub(crate) struct Total {
+    result: DataType,
+    pub(crate) sum: i128,
+    pub(crate) count: u64,
+}
+
+impl Total {
+    pub(crate) fn new(result: DataType) -> Self {
+        Total { result, sum: 0, count: 0 }
+    }
+
+    fn add(&mut self, value: i128) -> Result<()> {
+        match self.sum.checked_add(value) {
+            Some(sum) => {
+                self.sum = sum;
+                self.count += 1;
+                Ok(())
+            }
+            None => overflow(&self.result),
+        }
+    }
+}
+
+impl Accumulator for Total {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        for_each_value(&values[0], None, |_, value| self.add(value))
+    }
+
+    fn retract_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        for_each_value(&values[0], None, |_, value| match self.sum.checked_sub(value) {
+            Some(sum) => {
+                self.sum = sum;
+                self.count -= 1;
+                Ok(())
+            }
+            None => overflow(&self.result),
+        })
+    }
+
+    fn supports_retract_batch(&self) -> bool {
+        true
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
+        let counts = states[1].as_primitive::<UInt64Type>();
+        for_each_value(&states[0], None, |row, sum| {
+            self.add(sum)?;
+            self.count += counts.value(row);
+            self.count -= 1;
+            Ok(())
+        })
+    }
+
+    fn state(&mut self) -> Result<Vec<ScalarValue>> {
+        let DataType::Decimal128(precision, scale) = state_type(&self.result) else {
+            return internal_err!("the state of sum is a decimal");
+        };
+        let sum = (self.count > 0).then_some(self.sum);
+        Ok(vec![ScalarValue::Decimal128(sum, precision, scale), ScalarValue::from(self.count)])
+    }
+
+    fn evaluate(&mut self) -> Result<ScalarValue> {
+        let sum = (self.count > 0).then_some(self.sum);
+        ScalarValue::try_from_array(&to_result(&self.result, std::iter::once(sum))?, 0)
+    }
+
+    fn size(&self) -> usize {
+        size_of::<Self>()
+    }
+}
+
+/// Makes what adds up values of a type.
+type Adder = fn(&DataType) -> Box<dyn Accumulator>;
+
+/// Has one accumulator collect distinct values of a type, which are its state, and another add them up.
+pub(crate) fn of_distinct(
+    given: DataType,
+    values: Box<dyn Accumulator>,
+    adder: Adder,
+) -> Box<dyn Accumulator> {
+    Box::new(OfDistinct { given, values, adder })
+}
+
+#[derive(Debug)]
+struct OfDistinct {
+    given: DataType,
+    values: Box<dyn Accumulator>,
+    adder: Adder,
+}
+
+impl Accumulator for OfDistinct {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        self.values.update_batch(values)
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
+        self.values.merge_batch(states)
+    }
+
+    fn state(&mut self) -> Result<Vec<ScalarValue>> {
+        self.values.state()
+    }
+
+    fn evaluate(&mut self) -> Result<ScalarValue> {
+        let Some(ScalarValue::List(values)) = self.state()?.pop() else {
+            return internal_err!("distinct values are a list");
+        };
+        let mut total = (self.adder)(&self.given);
+        total.update_batch(&[values.value(0)])?;
+        total.evaluate()
+    }
+
+    fn size(&self) -> usize {
+        self.values.size()
+    }
+}
+
+/// The total of distinct values.
+#[derive(Debug)]
+pub(crate) struct DistinctTotal {
+    result: DataType,
+    /// How often each has come, and not yet left its window.
+    values: HashMap<i128, u64>,
+}
+
+impl DistinctTotal {
+    pub(crate) fn new(result: DataType) -> Self {
+        DistinctTotal { result, values: HashMap::new() }
+    }
+
+    fn total(&self) -> Result<Total> {
+        let mut total = Total::new(self.result.clone());
+        self.values.keys().try_for_each(|value| total.add(*value))?;
+        Ok(total)
+    }
+}
+
+impl Accumulator for DistinctTotal {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        for_each_value(&values[0], None, |_, value| {
+            *self.values.entry(value).or_default() += 1;
+            Ok(())
+        })
+    }
+
+    fn retract_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        for_each_value(&values[0], None, |_, value| {
+            if let Entry::Occupied(count) = self.values.entry(value).and_modify(|count| *count -= 1)
+                && *count.get() == 0
+            {
+                count.remove();
+            }
+            Ok(())
+        })
+    }
+
+    fn supports_retract_batch(&self) -> bool {
+        true
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
+        let lists = states[0].as_list::<i32>();
+        for row in 0..lists.len() {
+            self.update_batch(&[lists.value(row)])?;
+        }
+        Ok(())
+    }
+
+    fn state(&mut self) -> Result<Vec<ScalarValue>> {
+        let DataType::Decimal128(precision, scale) = state_type(&self.result) else {
+            return internal_err!("the state of sum is a decimal");
+        };
+        let values = Decimal128Array::from_iter_values(self.values.keys().copied())
+            .with_precision_and_scale(precision, scale)?;
+        let offsets = OffsetBuffer::from_lengths([values.len()]);
+        let item = Arc::new(Field::new_list_field(values.data_type().clone(), true));
+        let list = ListArray::try_new(item, offsets, Arc::new(values), None)?;
+        Ok(vec![ScalarValue::List(Arc::new(list))])
+    }
+
+    fn evaluate(&mut self) -> Result<ScalarValue> {
+        self.total()?.evaluate()
+    }
+
+    fn size(&self) -> usize {
+        size_of::<Self>() + self.values.capacity() * size_of::<(i128, u64)>() * 2
+    }
+}
+
+/// One total for each group, of 128 bits in two halves: the upper ones are only there once a sum
+/// has outgrown the lower one, so that most sums take eight bytes and one addition.
+#[derive(Debug)]
+pub(crate) struct GroupTotals {
+    result: DataType,
+    lows: Vec<i64>,
+    /// What to add to the lower halves, in 2^64; empty while all of it is zero.
+    highs: Vec<i64>,
+    /// Which groups have a value, as one without any is NULL; empty while all have one.
+    has_value: Vec<bool>,
+}
+
+impl GroupTotals {
+    pub(crate) fn new(result: DataType) -> Self {
+        GroupTotals { result, lows: Vec::new(), highs: Vec::new(), has_value: Vec::new() }
+    }
+
+    /// Makes room for groups; each new one has a value, unless some rows may bring none.
+    pub(crate) fn resize(&mut self, group_count: usize, all_have_values: bool) {
+        if !all_have_values && self.has_value.is_empty() {
+            self.has_value.resize(self.lows.len(), true);
+        }
+        if !all_have_values || !self.has_value.is_empty() {
+            self.has_value.resize(group_count, false);
+        }
+        if !self.highs.is_empty() {
+            self.highs.resize(group_count, 0);
+        }
+        self.lows.resize(group_count, 0);
+    }
+
+    #[inline]
+    pub(crate) fn add(&mut self, group: usize, value: i128) -> Result<()> {
+        let low = value as i64;
+        let (sum, carries) = self.lows[group].overflowing_add(low);
+        self.lows[group] = sum;
+        if carries || value != i128::from(low) {
+            self.add_high(group, value, carries)?;
+        }
+        if !self.has_value.is_empty() {
+            self.has_value[group] = true;
+        }
+        Ok(())
+    }
+
+    /// Adds what does not fit into the lower half.
+    #[inline(never)]
+    fn add_high(&mut self, group: usize, value: i128, carries: bool) -> Result<()> {
+        if self.highs.is_empty() {
+            self.highs.resize(self.lows.len(), 0);
+        }
+        let low = value as i64;
+        // A lower half below zero has borrowed from the upper one.
+        let high = ((value >> 64) as i64).checked_add(i64::from(low < 0));
+        let carry = match (carries, low < 0) {
+            (false, _) => 0,
+            (true, true) => -1,
+            (true, false) => 1,
+        };
+        let sum = high
+            .and_then(|high| high.checked_add(carry))
+            .and_then(|high| self.highs[group].checked_add(high));
+        match sum {
+            Some(sum) => {
+                self.highs[group] = sum;
+                Ok(())
+            }
+            None => overflow(&self.result),
+        }
+    }
+
+    /// The totals and which of them are of any value; empty if all are.
+    pub(crate) fn take(&mut self, emit_to: EmitTo) -> Result<(Vec<i128>, Vec<bool>)> {
+        let mut sums: Vec<i128> =
+            emit_to.take_needed(&mut self.lows).into_iter().map(i128::from).collect();
+        if !self.highs.is_empty() {
+            for (sum, high) in sums.iter_mut().zip(emit_to.take_needed(&mut self.highs)) {
+                match (i128::from(high) << 64).checked_add(*sum) {
+                    Some(total) => *sum = total,
+                    None => return overflow(&self.result),
+                }
+            }
+        }
+        let has_value = match self.has_value.is_empty() {
+            true => Vec::new(),
+            false => emit_to.take_needed(&mut self.has_value),
+        };
+        Ok((sums, has_value))
+    }
+}
+
+fn validity(has_value: Vec<bool>) -> Option<NullBuffer> {
+    (!has_value.is_empty()).then(|| NullBuffer::from(has_value))
+}
+
+impl GroupsAccumulator for GroupTotals {
+    fn update_batch(
+        &mut self,
+        values: &[ArrayRef],
+        group_indices: &[usize],
+        filter: Option<&BooleanArray>,
+        group_count: usize,
+    ) -> Result<()> {
+        let are_all = filter.is_none() && values[0].null_count() == 0;
+        self.resize(group_count, are_all);
+        if let Some(numbers) = values[0].as_primitive_opt::<Int64Type>()
+            && are_all
+            && self.has_value.is_empty()
+        {
+            // The same in 64 bits, for nearly all sums that there are.
+            for (number, group) in numbers.values().iter().zip(group_indices) {
+                let low = &mut self.lows[*group];
+                let (sum, carries) = low.overflowing_add(*number);
+                *low = sum;
+                if carries {
+                    self.add_high(*group, i128::from(*number), true)?;
+                }
+            }
+            return Ok(());
+        }
+        for_each_value(&values[0], filter, |row, value| self.add(group_indices[row], value))
+    }
+
+    fn merge_batch(
+        &mut self,
+        states: &[ArrayRef],
+        group_indices: &[usize],
+        group_count: usize,
+    ) -> Result<()> {
+        self.update_batch(&states[..1], group_indices, None, group_count)
+    }
+
+    fn evaluate(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
+        let (sums, has_value) = self.take(emit_to)?;
+        let valid = validity(has_value);
+        let is_valid = |group: usize| valid.as_ref().is_none_or(|valid| valid.is_valid(group));
+        let sums = sums.into_iter().enumerate();
+        to_result(&self.result, sums.map(|(group, sum)| is_valid(group).then_some(sum)))
+    }
+
+    fn state(&mut self, emit_to: EmitTo) -> Result<Vec<ArrayRef>> {
+        let (sums, has_value) = self.take(emit_to)?;
+        // Whoever adds them up again only asks whether there was a value.
+        let counts: UInt64Array = match has_value.is_empty() {
+            true => vec![1; sums.len()].into(),
+            false => has_value.iter().map(|has_value| u64::from(*has_value)).collect(),
+        };
+        let sums = Decimal128Array::new(sums.into(), validity(has_value))
+            .with_data_type(state_type(&self.result));
+        Ok(vec![Arc::new(sums), Arc::new(counts)])
+    }
+
+    fn convert_to_state(
+        &self,
+        values: &[ArrayRef],
+        filter: Option<&BooleanArray>,
+    ) -> Result<Vec<ArrayRef>> {
+        let mut totals = GroupTotals::new(self.result.clone());
+        let groups: Vec<usize> = (0..values[0].len()).collect();
+        totals.update_batch(values, &groups, filter, groups.len())?;
+        totals.state(EmitTo::All)
+    }
+
+    fn size(&self) -> usize {
+        (self.lows.capacity() + self.highs.capacity()) * size_of::<i64>()
+            + self.has_value.capacity()
+    }
+}

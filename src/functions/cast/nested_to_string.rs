@@ -1,0 +1,114 @@
+//! Values as texts: lists and structs as tables show them, and anything as JSON.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, StringViewBuilder};
+use datafusion::arrow::datatypes::{DataType, Field};
+use datafusion::arrow::json::writer::{EncoderOptions, make_encoder};
+use datafusion::common::Result;
+use datafusion::logical_expr::{
+    ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
+
+use crate::common::error::Error;
+use crate::output::OwnTexts;
+use crate::output::value::Values;
+
+/// `to_json(x)`: a value as JSON.
+pub(crate) fn to_json() -> ScalarUDF {
+    AsText::function(Form::Json)
+}
+
+/// The name of [`json_of`].
+pub(crate) const JSON_OF: &str = "swath_json_of";
+
+/// What the functions of JSON look into: lists and structs as JSON, anything else as it is.
+pub(crate) fn json_of() -> ScalarUDF {
+    AsText::function(Form::JsonOf)
+}
+
+/// The name of [`shown`]; no statement calls it.
+pub(crate) const SHOWN: &str = "swath_shown";
+
+/// What a cast of a list to a text means: as tables show it, with NULL told from an empty text.
+pub(crate) fn shown() -> ScalarUDF {
+    AsText::function(Form::Shown)
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Form {
+    Json,
+    JsonOf,
+    Shown,
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct AsText {
+    form: Form,
+    signature: Signature,
+}
+
+impl AsText {
+    fn function(form: Form) -> ScalarUDF {
+        let signature = Signature::any(1, Volatility::Immutable);
+        ScalarUDF::new_from_impl(AsText { form, signature })
+    }
+}
+
+impl ScalarUDFImpl for AsText {
+    fn name(&self) -> &str {
+        match self.form {
+            Form::Json => "to_json",
+            Form::JsonOf => JSON_OF,
+            Form::Shown => SHOWN,
+        }
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        let stays = self.form == Form::JsonOf && !types[0].is_nested();
+        Ok(if stays { types[0].clone() } else { DataType::Utf8View })
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if self.form == Form::JsonOf && !args.args[0].data_type().is_nested() {
+            return Ok(args.args[0].clone());
+        }
+        let array = args.args[0].to_array(args.number_rows)?;
+        let texts = if self.form == Form::Shown { text(&array)? } else { json(&array)? };
+        Ok(ColumnarValue::Array(texts))
+    }
+}
+
+fn text(array: &ArrayRef) -> Result<ArrayRef> {
+    let values = Values::new(array)?;
+    let mut texts = StringViewBuilder::with_capacity(array.len());
+    for row in 0..array.len() {
+        texts.append_option(values.get(row)?);
+    }
+    Ok(Arc::new(texts.finish()))
+}
+
+fn json(array: &ArrayRef) -> Result<ArrayRef> {
+    let field = Arc::new(Field::new("", array.data_type().clone(), true));
+    let options = EncoderOptions::default()
+        .with_explicit_nulls(true)
+        .with_encoder_factory(Arc::new(OwnTexts));
+    let nulls = array.logical_nulls();
+    let mut encoder = make_encoder(&field, array, &options)?;
+    let (mut texts, mut text) = (StringViewBuilder::with_capacity(array.len()), Vec::new());
+    for row in 0..array.len() {
+        if nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {
+            texts.append_null();
+            continue;
+        }
+        text.clear();
+        encoder.encode(row, &mut text);
+        let text = std::str::from_utf8(&text).map_err(|error| Error::data(error.to_string()))?;
+        texts.append_value(text);
+    }
+    Ok(Arc::new(texts.finish()))
+}

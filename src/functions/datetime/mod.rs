@@ -1,0 +1,4 @@
+//! Date and time functions.
+
+pub(crate) mod temporal;
+pub(crate) mod to_timestamp;

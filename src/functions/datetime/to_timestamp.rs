@@ -1,0 +1,58 @@
+//! `to_timestamp(seconds)` of a DOUBLE, or an error: DataFusion (55) makes the year 2262 of all that are too large, and 1970 of NaN.
+
+use datafusion::arrow::array::AsArray;
+use datafusion::arrow::datatypes::{DataType, Float64Type};
+use datafusion::common::Result;
+use datafusion::common::config::ConfigOptions;
+use datafusion::execution::FunctionRegistry;
+use datafusion::logical_expr::{
+    ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+};
+use datafusion::prelude::SessionContext;
+
+use crate::common::error::Error;
+
+/// As many as a BIGINT of nanoseconds holds.
+const SECONDS_MAX: f64 = 9_223_372_036.0;
+
+/// Puts it in the place of the one that a context has.
+pub(crate) fn register(context: &SessionContext) {
+    if let Ok(inner) = context.udf("to_timestamp") {
+        context.register_udf(ToTimestamp { inner: inner.as_ref().clone() }.into());
+    }
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct ToTimestamp {
+    inner: ScalarUDF,
+}
+
+impl ScalarUDFImpl for ToTimestamp {
+    as_inner! {
+        fn name(&self) -> &str;
+        fn signature(&self) -> &Signature;
+        fn return_type(&self, types: &[DataType]) -> Result<DataType>;
+        fn documentation(&self) -> Option<&Documentation>;
+    }
+
+    fn with_updated_config(&self, config: &ConfigOptions) -> Option<ScalarUDF> {
+        self.inner.inner().with_updated_config(config).map(|inner| ToTimestamp { inner }.into())
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if let Some(given) = args.args.first().filter(|given| given.data_type().is_floating()) {
+            let given = given.cast_to(&DataType::Float64, None)?.into_array(1)?;
+            let mut seconds = given.as_primitive::<Float64Type>().iter().flatten();
+            if let Some(far) =
+                seconds.find(|seconds| !(-SECONDS_MAX..=SECONDS_MAX).contains(seconds))
+            {
+                return Err(Error::data(format!(
+                    "{far:?} seconds from 1970 are not within the years 1678 to 2262"
+                ))
+                .hint("if they are milliseconds: to_timestamp_millis(x)")
+                .into());
+            }
+        }
+        self.inner.invoke_with_args(args)
+    }
+}

@@ -1,0 +1,4 @@
+//! JSON functions.
+
+pub(crate) mod contains;
+pub(crate) mod strict;

@@ -1,0 +1,84 @@
+//! What asks a text for a part of its JSON fails where the text is none.
+//!
+//! The functions of `datafusion-functions-json` give NULL there, as for a key that is missing. So only texts whose answer
+//! is NULL are looked at once more.
+
+use datafusion::arrow::array::{Array, AsArray};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::Result;
+use datafusion::execution::FunctionRegistry;
+use datafusion::logical_expr::{
+    ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+};
+use datafusion::prelude::SessionContext;
+use serde::de::IgnoredAny;
+
+use crate::common::error::Error;
+
+/// So many characters of a text are shown.
+const SHOWN_LEN_MAX: usize = 60;
+const NAMES: [&str; 8] = [
+    "json_as_text",
+    "json_get_bool",
+    "json_get_float",
+    "json_get_int",
+    "json_get_json",
+    "json_get_str",
+    "json_length",
+    "json_object_keys",
+];
+
+/// Puts them in the place of those that a context has.
+pub(crate) fn register(context: &mut SessionContext) {
+    for name in NAMES {
+        if let Ok(inner) = context.udf(name) {
+            let strict = ScalarUDF::new_from_impl(Strict { inner: inner.as_ref().clone() });
+            SessionContext::register_udf(context, strict);
+        }
+    }
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Strict {
+    inner: ScalarUDF,
+}
+
+impl ScalarUDFImpl for Strict {
+    as_inner! {
+        fn name(&self) -> &str;
+        fn aliases(&self) -> &[String];
+        fn signature(&self) -> &Signature;
+        fn return_type(&self, types: &[DataType]) -> Result<DataType>;
+        fn documentation(&self) -> Option<&Documentation>;
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let text = args.args.first().cloned();
+        let found = self.inner.invoke_with_args(args)?;
+        let (Some(text), Some(missing)) = (text, missing(&found)?) else { return Ok(found) };
+        let text = cast(&text.to_array(missing.len())?, &DataType::Utf8View)?;
+        let text = text.as_string_view();
+        for row in (0..text.len()).filter(|row| missing[*row] && text.is_valid(*row)) {
+            let value = text.value(row);
+            if let Err(error) = serde_json::from_str::<IgnoredAny>(value) {
+                let start: String = value.chars().take(SHOWN_LEN_MAX).collect();
+                return Err(Error::data(format!("not JSON: {start:?}: {error}"))
+                    .hint("CASE WHEN json_valid(x) THEN x -> 'a' END is NULL there")
+                    .into());
+            }
+        }
+        Ok(found)
+    }
+}
+
+/// For which rows nothing was found; None if there is something for each.
+fn missing(found: &ColumnarValue) -> Result<Option<Vec<bool>>> {
+    Ok(match found {
+        ColumnarValue::Scalar(value) => value.is_null().then(|| vec![true]),
+        ColumnarValue::Array(found) => {
+            let nulls = found.logical_nulls().filter(|nulls| nulls.null_count() > 0);
+            nulls.map(|nulls| nulls.iter().map(|is_valid| !is_valid).collect())
+        }
+    })
+}

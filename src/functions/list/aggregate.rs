@@ -1,0 +1,117 @@
+//! Aggregates of the values in a list: `list_sum(x)`, `list_aggregate(x, 'median')`.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, AsArray, new_empty_array};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, Field, Schema};
+use datafusion::common::{Result, ScalarValue};
+use datafusion::execution::FunctionRegistry;
+use datafusion::logical_expr::type_coercion::functions::fields_with_udf;
+use datafusion::logical_expr::{
+    AggregateUDF, ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    Volatility,
+};
+use datafusion::physical_expr::aggregate::AggregateExprBuilder;
+use datafusion::physical_expr::expressions::Column;
+use datafusion::prelude::SessionContext;
+
+use crate::common::error::Error;
+
+/// The aggregates that lists have too.
+pub(crate) const AGGREGATES: [&str; 8] =
+    ["avg", "median", "mode", "stddev", "stddev_pop", "sum", "var_pop", "var_samp"];
+
+/// Adds them to a context that knows the aggregates.
+pub(crate) fn register(context: &SessionContext) {
+    for name in AGGREGATES {
+        if let Ok(aggregate) = context.udaf(name) {
+            let aliases = vec![format!("list_{name}")];
+            let (name, signature) =
+                (format!("array_{name}"), Signature::any(1, Volatility::Immutable));
+            context.register_udf(ScalarUDF::new_from_impl(OfList {
+                name,
+                aliases,
+                aggregate,
+                signature,
+            }));
+        }
+    }
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct OfList {
+    name: String,
+    aliases: Vec<String>,
+    aggregate: Arc<AggregateUDF>,
+    signature: Signature,
+}
+
+impl OfList {
+    /// The type that the aggregate takes the items of a list as.
+    fn taken(&self, list: &DataType) -> Result<DataType> {
+        let item = match list {
+            DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
+                item
+            }
+            DataType::Null => return Ok(DataType::Null),
+            other => {
+                let name = crate::common::sql_type::sql_type_name(other);
+                let (own, aggregate) = (&self.aliases[0], self.aggregate.name());
+                return Err(Error::sql(format!("{own} takes a list, not {name}"))
+                    .hint(format!("{aggregate}(x) is the aggregate of rows"))
+                    .into());
+            }
+        };
+        let taken = fields_with_udf(&[Arc::clone(item)], self.aggregate.as_ref())?;
+        Ok(taken[0].data_type().clone())
+    }
+}
+
+impl ScalarUDFImpl for OfList {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn aliases(&self) -> &[String] {
+        &self.aliases
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        match self.taken(&types[0])? {
+            DataType::Null => Ok(DataType::Null),
+            taken => self.aggregate.return_type(&[taken]),
+        }
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let taken = self.taken(&args.args[0].data_type())?;
+        if taken.is_null() {
+            return Ok(ColumnarValue::Scalar(ScalarValue::Null));
+        }
+        let item = Arc::new(Field::new_list_field(taken, true));
+        let lists = args.args[0].to_array(args.number_rows)?;
+        let lists = cast(&lists, &DataType::List(Arc::clone(&item)))?;
+        let column = Arc::new(Column::new(item.name(), 0));
+        let aggregate = AggregateExprBuilder::new(Arc::clone(&self.aggregate), vec![column])
+            .schema(Arc::new(Schema::new(vec![item])))
+            .alias(&self.name)
+            .build()?;
+        let one = |items: Option<ArrayRef>| {
+            let Some(items) = items else { return ScalarValue::try_from(args.return_type()) };
+            let mut accumulator = aggregate.create_accumulator()?;
+            accumulator.update_batch(&[items])?;
+            accumulator.evaluate()
+        };
+        let totals: Vec<ScalarValue> =
+            lists.as_list::<i32>().iter().map(one).collect::<Result<_>>()?;
+        match totals.is_empty() {
+            true => Ok(ColumnarValue::Array(new_empty_array(args.return_type()))),
+            false => Ok(ColumnarValue::Array(ScalarValue::iter_to_array(totals)?)),
+        }
+    }
+}

@@ -1,0 +1,413 @@
+//! Functions that take lambdas: what stands for `TRY(x)`, `list_reduce(l, (total, x) -> total + x)`, and names for
+//! values.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, BooleanArray, Int64Array, ListArray, StructArray, UInt32Array,
+    new_null_array,
+};
+use datafusion::arrow::compute::{
+    CastOptions, cast, cast_with_options, concat, interleave, take, take_arrays,
+};
+use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Field, FieldRef, Fields};
+use datafusion::common::utils::{adjust_offsets_for_slice, list_values};
+use datafusion::common::{DataFusionError, Result, exec_err, plan_err};
+use datafusion::logical_expr::{
+    ColumnarValue, HigherOrderFunctionArgs, HigherOrderReturnFieldArgs, HigherOrderSignature,
+    HigherOrderUDF, HigherOrderUDFImpl, LambdaArgument, LambdaParametersProgress,
+    ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, ValueOrLambda, Volatility,
+};
+
+use crate::common::error::{Error, ErrorKind};
+
+/// `swath_caught(given -> x)`: x, and NULL for rows of which it cannot be computed. What is given is true.
+pub(crate) const CAUGHT: &str = "swath_caught";
+/// What it is given.
+pub(crate) const GIVEN: &str = "swath_given";
+/// `swath_named(1, 2, (a, b) -> a + b)`: a lambda of values.
+const NAMED: &str = "swath_named";
+/// The function that makes the items of a list structs of a `value` and its `number`, from 1.
+pub(crate) const NUMBERED: &str = "swath_numbered";
+/// What stands before a lambda of an item and its number, and a bracket behind it, to make it one for such a list.
+pub(crate) const OF_NUMBERED: &str = "swath_item -> swath_named(get_field(swath_item, 'value'), \
+                                      get_field(swath_item, 'number'), ";
+/// The lambda that makes an item of such a list what it was.
+pub(crate) const VALUE_ONLY: &str = "swath_item -> get_field(swath_item, 'value')";
+
+/// All that take lambdas.
+pub(crate) fn functions() -> [HigherOrderUDF; 3] {
+    let function = |work: Work, name, aliases: &[&str]| {
+        HigherOrderUDF::new_from_impl(OfLambda {
+            work,
+            name,
+            aliases: aliases.iter().map(ToString::to_string).collect(),
+            signature: HigherOrderSignature::user_defined(Volatility::Immutable),
+        })
+    };
+    [
+        function(Work::Catch, CAUGHT, &[]),
+        function(Work::Name, NAMED, &[]),
+        function(Work::Reduce, "list_reduce", &["array_reduce", "reduce"]),
+    ]
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Work {
+    Catch,
+    Name,
+    Reduce,
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct OfLambda {
+    work: Work,
+    name: &'static str,
+    aliases: Vec<String>,
+    signature: HigherOrderSignature,
+}
+
+impl OfLambda {
+    fn misused(&self) -> DataFusionError {
+        Error::sql(format!("{} takes a list and a lambda", self.name))
+            .hint("as in list_reduce([1, 2], (total, x) -> total + x, 0)")
+            .into()
+    }
+}
+
+impl HigherOrderUDFImpl for OfLambda {
+    fn name(&self) -> &str {
+        self.name
+    }
+
+    fn aliases(&self) -> &[String] {
+        &self.aliases
+    }
+
+    fn signature(&self) -> &HigherOrderSignature {
+        &self.signature
+    }
+
+    fn coerce_value_types(&self, types: &[DataType]) -> Result<Vec<DataType>> {
+        let mut types = types.to_vec();
+        if self.work == Work::Reduce {
+            match types.first_mut() {
+                Some(DataType::List(_)) => {}
+                Some(
+                    list @ (DataType::LargeList(_)
+                    | DataType::FixedSizeList(..)
+                    | DataType::ListView(_)
+                    | DataType::LargeListView(_)),
+                ) => *list = DataType::List(item_of(list)?),
+                Some(list @ DataType::Null) => *list = DataType::new_list(DataType::Null, true),
+                _ => return Err(self.misused()),
+            }
+        }
+        Ok(types)
+    }
+
+    fn coerce_values_for_lambdas(
+        &self,
+        fields: &[ValueOrLambda<DataType, DataType>],
+    ) -> Result<Option<Vec<DataType>>> {
+        let [
+            ValueOrLambda::Value(list),
+            ValueOrLambda::Lambda(result),
+            ValueOrLambda::Value(first),
+        ] = fields
+        else {
+            return Ok(None);
+        };
+        Ok(Some(vec![list.clone(), total_type(list, Some(first), Some(result))?]))
+    }
+
+    fn lambda_parameters(
+        &self,
+        _step: usize,
+        fields: &[ValueOrLambda<FieldRef, Option<FieldRef>>],
+    ) -> Result<LambdaParametersProgress> {
+        let field = |data_type| Arc::new(Field::new("", data_type, true));
+        let parameters = match self.work {
+            Work::Catch => vec![field(DataType::Boolean)],
+            Work::Name => fields
+                .iter()
+                .filter_map(|value| match value {
+                    ValueOrLambda::Value(value) => Some(Arc::clone(value)),
+                    ValueOrLambda::Lambda(_) => None,
+                })
+                .collect(),
+            Work::Reduce => {
+                let (list, result, first) = match fields {
+                    [ValueOrLambda::Value(list), ValueOrLambda::Lambda(result)] => {
+                        (list, result, None)
+                    }
+                    [
+                        ValueOrLambda::Value(list),
+                        ValueOrLambda::Lambda(result),
+                        ValueOrLambda::Value(first),
+                    ] => (list, result, Some(first.data_type())),
+                    _ => return Err(self.misused()),
+                };
+                let result = result.as_ref().map(|result| result.data_type());
+                let total = total_type(list.data_type(), first, result)?;
+                let item = item_of(list.data_type())?.data_type().clone();
+                let parameters = vec![field(total), field(item), field(DataType::Int64)];
+                if result.is_none() {
+                    return Ok(LambdaParametersProgress::Partial(vec![Some(parameters)]));
+                }
+                parameters
+            }
+        };
+        Ok(LambdaParametersProgress::Complete(vec![parameters]))
+    }
+
+    fn return_field_from_args(&self, args: HigherOrderReturnFieldArgs<'_>) -> Result<FieldRef> {
+        let result = args.arg_fields.iter().find_map(|field| match field {
+            ValueOrLambda::Lambda(result) => Some(result.data_type()),
+            ValueOrLambda::Value(_) => None,
+        });
+        let Some(result) = result else { return plan_err!("{} takes a lambda", self.name) };
+        let data_type = match (self.work, args.arg_fields) {
+            (Work::Reduce, [ValueOrLambda::Value(list), _, rest @ ..]) => {
+                let first = match rest {
+                    [ValueOrLambda::Value(first)] => Some(first.data_type()),
+                    _ => None,
+                };
+                total_type(list.data_type(), first, Some(result))?
+            }
+            _ => result.clone(),
+        };
+        Ok(Arc::new(Field::new("", data_type, true)))
+    }
+
+    fn invoke_with_args(&self, args: HigherOrderFunctionArgs) -> Result<ColumnarValue> {
+        let row_count = args.number_rows;
+        match (self.work, &args.args[..]) {
+            (Work::Catch, [ValueOrLambda::Lambda(lambda)]) => {
+                caught(lambda, 0, row_count, args.return_type()).map(ColumnarValue::Array)
+            }
+            (Work::Name, [values @ .., ValueOrLambda::Lambda(lambda)]) => {
+                let values = values.iter().map(|value| match value {
+                    ValueOrLambda::Value(value) => value.to_array(row_count),
+                    ValueOrLambda::Lambda(_) => exec_err!("a lambda in the place of a value"),
+                });
+                let values = values.collect::<Result<Vec<_>>>()?;
+                evaluated(lambda, &values, |columns| Ok(columns.to_vec())).map(ColumnarValue::Array)
+            }
+            (
+                Work::Reduce,
+                [ValueOrLambda::Value(lists), ValueOrLambda::Lambda(lambda), rest @ ..],
+            ) => {
+                let first = match rest {
+                    [ValueOrLambda::Value(first)] => Some(first.to_array(row_count)?),
+                    _ => None,
+                };
+                let lists = lists.to_array(row_count)?;
+                reduced(lists.as_list(), lambda, first, args.return_type())
+                    .map(ColumnarValue::Array)
+            }
+            _ => exec_err!("{} takes a lambda", self.name),
+        }
+    }
+}
+
+/// What a lambda gives for values of its parameters; `spread` gives the columns that it names besides as many rows.
+fn evaluated(
+    lambda: &LambdaArgument,
+    values: &[ArrayRef],
+    spread: impl FnOnce(&[ArrayRef]) -> Result<Vec<ArrayRef>>,
+) -> Result<ArrayRef> {
+    let row_count = values.first().map_or(0, |value| value.len());
+    let given: Vec<_> = values.iter().map(|value| || Ok(Arc::clone(value))).collect();
+    let given: Vec<&dyn Fn() -> Result<ArrayRef>> =
+        given.iter().map(|value| value as &dyn Fn() -> Result<ArrayRef>).collect();
+    lambda.evaluate(&given, spread)?.into_array(row_count)
+}
+
+/// An error says nothing of its row, so rows that fail together are halved until single ones do: of n rows with k that
+/// fail, the lambda is computed about k log n times.
+fn caught(
+    lambda: &LambdaArgument,
+    start: usize,
+    row_count: usize,
+    data_type: &DataType,
+) -> Result<ArrayRef> {
+    let given: ArrayRef = Arc::new(BooleanArray::from(vec![true; row_count]));
+    let values = evaluated(lambda, &[given], |columns| {
+        Ok(columns.iter().map(|column| column.slice(start, row_count)).collect())
+    });
+    match values {
+        Err(error) if is_of_rows(&error) => {}
+        other => return other,
+    }
+    if row_count < 2 {
+        return Ok(new_null_array(data_type, row_count));
+    }
+    let half = row_count / 2;
+    let first = caught(lambda, start, half, data_type)?;
+    let second = caught(lambda, start + half, row_count - half, data_type)?;
+    Ok(concat(&[&first, &second])?)
+}
+
+/// Whether an error comes from values, and not from memory that is short or a statement that has to stop.
+fn is_of_rows(error: &DataFusionError) -> bool {
+    match error.find_root() {
+        DataFusionError::ArrowError(..) | DataFusionError::Execution(_) => true,
+        DataFusionError::External(own) => own
+            .downcast_ref::<Error>()
+            .is_some_and(|own| matches!(own.kind(), ErrorKind::Data | ErrorKind::Sql)),
+        _ => false,
+    }
+}
+
+fn item_of(list: &DataType) -> Result<FieldRef> {
+    match list {
+        DataType::List(item)
+        | DataType::LargeList(item)
+        | DataType::FixedSizeList(item, _)
+        | DataType::ListView(item)
+        | DataType::LargeListView(item) => Ok(Arc::clone(item)),
+        other => plan_err!("{} is no list", crate::common::sql_type::sql_type_name(other)),
+    }
+}
+
+/// The type of what a list is reduced to: that of the first value, or what the lambda makes of it.
+fn total_type(
+    list: &DataType,
+    first: Option<&DataType>,
+    result: Option<&DataType>,
+) -> Result<DataType> {
+    let item = item_of(list)?;
+    let (item, first) = (item.data_type(), first.unwrap_or(item.data_type()));
+    // Sums of decimals keep their scale; products would get a longer one with each item.
+    let start = match (scale(first), scale(item)) {
+        (Some(first), Some(item)) if first.max(item) > 0 => {
+            DataType::Decimal128(DECIMAL128_MAX_PRECISION, first.max(item))
+        }
+        _ => first.clone(),
+    };
+    Ok(match result {
+        None | Some(DataType::Null) => start,
+        Some(result) if *result == start => start,
+        Some(DataType::Decimal128(..) | DataType::Decimal256(..)) => DataType::Float64,
+        Some(result) => result.clone(),
+    })
+}
+
+/// The digits behind the point of an exact number.
+fn scale(number: &DataType) -> Option<i8> {
+    match number {
+        DataType::Decimal128(_, scale) => Some(*scale),
+        whole if whole.is_integer() => Some(0),
+        _ => None,
+    }
+}
+
+/// All lists go on by one item at a time; those that have ended are put aside.
+fn reduced(
+    lists: &ListArray,
+    lambda: &LambdaArgument,
+    first: Option<ArrayRef>,
+    data_type: &DataType,
+) -> Result<ArrayRef> {
+    let strict = CastOptions { safe: false, ..CastOptions::default() };
+    let as_total = |values: &ArrayRef| cast_with_options(values, data_type, &strict);
+    let items = lists.values();
+    let starts = lists.value_offsets();
+    let len_of = |row: u32| lists.value_length(row as usize) as usize;
+    let item_at = |rows: &[u32], number: usize| {
+        let places = rows.iter().map(|row| starts[*row as usize] as u32 + number as u32);
+        take(items, &UInt32Array::from_iter_values(places), None)
+    };
+
+    let mut rows: Vec<u32> =
+        (0..lists.len() as u32).filter(|row| lists.is_valid(*row as usize)).collect();
+    let mut number = 0;
+    let mut totals = match first {
+        Some(first) => take(&as_total(&first)?, &UInt32Array::from(rows.clone()), None)?,
+        None if rows.iter().any(|row| len_of(*row) == 0) => {
+            return Err(Error::data("an empty list has no first item to begin with")
+                .hint("give a first value: list_reduce(l, (total, x) -> total + x, 0)")
+                .into());
+        }
+        None => {
+            number = 1;
+            as_total(&item_at(&rows, 0)?)?
+        }
+    };
+    // Where the total of each row is: in which part, and at what place. The first part is a NULL.
+    let mut parts = vec![new_null_array(data_type, 1)];
+    let mut places = vec![(0, 0); lists.len()];
+    while !rows.is_empty() {
+        if rows.iter().any(|row| len_of(*row) <= number) {
+            let mut going = Vec::new();
+            for (place, row) in rows.iter().enumerate() {
+                match len_of(*row) <= number {
+                    true => places[*row as usize] = (parts.len(), place),
+                    false => going.push(place as u32),
+                }
+            }
+            rows = going.iter().map(|place| rows[*place as usize]).collect();
+            let rest = take(&totals, &UInt32Array::from(going), None)?;
+            parts.push(std::mem::replace(&mut totals, rest));
+            continue;
+        }
+        let numbers = Int64Array::from(vec![number as i64 + 1; rows.len()]);
+        let values = [totals, item_at(&rows, number)?, Arc::new(numbers)];
+        let own = UInt32Array::from(rows.clone());
+        let results = evaluated(lambda, &values, |columns| Ok(take_arrays(columns, &own, None)?))?;
+        totals = as_total(&results)?;
+        number += 1;
+    }
+    let parts: Vec<&dyn Array> = parts.iter().map(AsRef::as_ref).collect();
+    Ok(interleave(&parts, &places)?)
+}
+
+/// The function that numbers items.
+pub(crate) fn numbered() -> ScalarUDF {
+    ScalarUDF::new_from_impl(Numbered { signature: Signature::any(1, Volatility::Immutable) })
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Numbered {
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for Numbered {
+    fn name(&self) -> &str {
+        NUMBERED
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        let item = DataType::Struct(numbered_fields(&types[0])?);
+        Ok(DataType::new_list(item, true))
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let lists = args.args[0].to_array(args.number_rows)?;
+        let lists = cast(&lists, &DataType::List(item_of(lists.data_type())?))?;
+        let lists = lists.as_list::<i32>();
+        let offsets = adjust_offsets_for_slice(lists);
+        let numbers = offsets.lengths().flat_map(|len| 1..=len as i64);
+        let numbers: Int64Array = numbers.collect::<Vec<_>>().into();
+        let columns = vec![list_values(lists)?, Arc::new(numbers)];
+        let items = StructArray::try_new(numbered_fields(lists.data_type())?, columns, None)?;
+        let field = Arc::new(Field::new_list_field(items.data_type().clone(), true));
+        let nulls = lists.nulls().cloned();
+        Ok(ColumnarValue::Array(Arc::new(ListArray::try_new(
+            field,
+            offsets,
+            Arc::new(items),
+            nulls,
+        )?)))
+    }
+}
+
+fn numbered_fields(list: &DataType) -> Result<Fields> {
+    let value = Field::new("value", item_of(list)?.data_type().clone(), true);
+    Ok(vec![value, Field::new("number", DataType::Int64, true)].into())
+}

@@ -1,0 +1,8 @@
+//! Math functions.
+
+pub(crate) mod bit_count;
+pub(crate) mod checked_arithmetic;
+pub(crate) mod range_check;
+pub(crate) mod round;
+pub(crate) mod seeded_random;
+pub(crate) mod shift_right;

@@ -1,0 +1,130 @@
+//! Numbers within their types, or an error.
+//!
+//! Sums of decimals may have 39 digits, and would print as another one; a DOUBLE beyond the largest REAL would
+//! become infinite.
+
+use datafusion::arrow::array::{AsArray, Float32Array, Float64Array};
+use datafusion::arrow::datatypes::{
+    DECIMAL128_MAX_PRECISION, DataType, Decimal128Type, Float64Type,
+};
+use datafusion::common::Result;
+use datafusion::logical_expr::{
+    ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
+use std::sync::Arc;
+
+use crate::common::error::Error;
+
+/// A decimal of 38 digits.
+pub(crate) fn decimal() -> ScalarUDF {
+    Bound::Decimal.function()
+}
+
+/// A DOUBLE as REAL.
+pub(crate) fn real() -> ScalarUDF {
+    Bound::Real.function()
+}
+
+/// A DOUBLE without a fraction: the nearest whole number, of two the even one, as in IEEE 754.
+pub(crate) fn whole() -> ScalarUDF {
+    Bound::Whole.function()
+}
+
+/// Any value as it is: the cast in it is hidden from those who would take it away.
+pub(crate) fn kept() -> ScalarUDF {
+    Bound::Kept.function()
+}
+
+/// The function of a name that this module gives; no statement calls it.
+pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
+    let all = [Bound::Decimal, Bound::Kept, Bound::Real, Bound::Whole];
+    all.into_iter().find(|bound| bound.name() == name).map(Bound::function)
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Bound {
+    Decimal,
+    Kept,
+    Real,
+    Whole,
+}
+
+impl Bound {
+    fn name(self) -> &'static str {
+        match self {
+            Bound::Decimal => "swath_decimal_38",
+            Bound::Kept => "swath_kept",
+            Bound::Real => "swath_real",
+            Bound::Whole => "swath_whole",
+        }
+    }
+
+    fn function(self) -> ScalarUDF {
+        let signature = Signature::any(1, Volatility::Immutable);
+        ScalarUDF::new_from_impl(Bounded { bound: self, signature })
+    }
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Bounded {
+    bound: Bound,
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for Bounded {
+    fn name(&self) -> &str {
+        self.bound.name()
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, arguments: &[DataType]) -> Result<DataType> {
+        Ok(match self.bound {
+            Bound::Decimal | Bound::Kept => arguments[0].clone(),
+            Bound::Real => DataType::Float32,
+            Bound::Whole => DataType::Float64,
+        })
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let value = &args.args[0];
+        let array = || value.to_array(args.number_rows);
+        match self.bound {
+            Bound::Kept => Ok(value.clone()),
+            Bound::Decimal => {
+                let array = array()?;
+                let limit = 10_i128.pow(u32::from(DECIMAL128_MAX_PRECISION)).unsigned_abs();
+                let values = array.as_primitive::<Decimal128Type>();
+                if values.iter().flatten().any(|value| value.unsigned_abs() >= limit) {
+                    return Err(Error::data(
+                        "a sum or product of decimals has more than 38 digits",
+                    )
+                    .hint("cast to a smaller DECIMAL, or to DOUBLE, first")
+                    .into());
+                }
+                Ok(value.clone())
+            }
+            Bound::Whole => {
+                let wholes: Float64Array =
+                    array()?.as_primitive::<Float64Type>().unary(f64::round_ties_even);
+                Ok(ColumnarValue::Array(Arc::new(wholes)))
+            }
+            Bound::Real => {
+                let reals: Float32Array =
+                    array()?.as_primitive::<Float64Type>().try_unary(|value: f64| {
+                        let real = value as f32;
+                        match real.is_infinite() && value.is_finite() {
+                            true => Err(Error::data(format!(
+                                "{value:e} is beyond the largest REAL, 3.4e38"
+                            ))
+                            .hint("DOUBLE reaches further")),
+                            false => Ok(real),
+                        }
+                    })?;
+                Ok(ColumnarValue::Array(Arc::new(reals)))
+            }
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! `seeded_random(seed, n)`: the n-th number of a sequence that a seed begins, for samples that can be taken again.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, AsArray, Float64Array};
+use datafusion::arrow::compute::binary;
+use datafusion::arrow::datatypes::{DataType, Int64Type};
+use datafusion::logical_expr::ScalarUDF;
+
+use crate::functions::of_arrays;
+
+/// The function: two BIGINT to a DOUBLE from 0 to below 1.
+pub(crate) fn seeded_random() -> ScalarUDF {
+    of_arrays(
+        "seeded_random",
+        vec![DataType::Int64, DataType::Int64],
+        DataType::Float64,
+        |columns| {
+            let [seeds, numbers] = [0, 1].map(|idx| columns[idx].as_primitive::<Int64Type>());
+            let drawn: Float64Array = binary(seeds, numbers, draw)?;
+            Ok(Arc::new(drawn) as ArrayRef)
+        },
+    )
+}
+
+/// SplitMix64 (Steele, Lea and Flood, "Fast Splittable Pseudorandom Number Generators", 2014), whose states are
+/// multiples of one number: any of them can be had without those before it.
+fn draw(seed: i64, number: i64) -> f64 {
+    const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
+    let mixed = |state: u64| {
+        let state = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let state = (state ^ (state >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        state ^ (state >> 31)
+    };
+    // Seeds that follow each other begin sequences that have nothing in common.
+    let begin = mixed((seed as u64).wrapping_add(STEP));
+    let drawn = mixed(begin.wrapping_add((number as u64).wrapping_mul(STEP)));
+    (drawn >> 11) as f64 / (1_u64 << f64::MANTISSA_DIGITS) as f64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn draws_are_spread_evenly() {
+        for seed in [0, 1, -7] {
+            let draws: Vec<f64> = (0..10_000).map(|number| draw(seed, number)).collect();
+            let below = |limit| draws.iter().filter(|draw| **draw < limit).count();
+            assert!(draws.iter().all(|draw| (0.0..1.0).contains(draw)));
+            assert!((900..1100).contains(&below(0.1)), "{}", below(0.1));
+            assert!((4800..5200).contains(&below(0.5)), "{}", below(0.5));
+        }
+        assert_ne!(draw(1, 0), draw(0, 1));
+    }
+}

@@ -1,0 +1,551 @@
+//! Operators and functions whose meaning depends on what they are given.
+//!
+//! ```text
+//! 5 / 2, 1.0 / 3000000      a DOUBLE: nobody who divides means to lose what is behind the point
+//! 5 // 2                    a whole number
+//! interval * 2              months, days and hours, each multiplied
+//! interval > interval       by their length
+//! date + 1 hour             a timestamp
+//! ceil(9.5), floor(9.5)     decimals of a digit more; whole numbers as they are
+//! len(x), length(x)         the characters of a text, the items of a list
+//! epoch_ms(x)               the milliseconds of a timestamp, the timestamp of milliseconds
+//! ```
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, Decimal128Array, Float64Array, IntervalMonthDayNanoArray, make_array,
+    new_empty_array,
+};
+use datafusion::arrow::datatypes::{
+    DECIMAL128_MAX_PRECISION, DataType, DurationNanosecondType, FieldRef, Float64Type,
+    IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit, TimeUnit,
+};
+use datafusion::common::{DFSchema, Result, ScalarValue, internal_err};
+use datafusion::functions::math::{ceil, floor};
+use datafusion::functions::unicode::character_length;
+use datafusion::functions_nested::length::array_length;
+use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
+use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, ExprSchemable, Operator, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl,
+    Signature, Volatility, binary_expr, cast, lit,
+};
+use datafusion::sql::sqlparser::ast::BinaryOperator;
+
+use super::of_arrays;
+use crate::common::error::Error;
+
+/// Plans operators that DataFusion has not, or has with another meaning.
+#[derive(Debug)]
+pub(crate) struct OperatorPlanner;
+
+impl ExprPlanner for OperatorPlanner {
+    fn plan_binary_op(
+        &self,
+        expr: RawBinaryExpr,
+        schema: &DFSchema,
+    ) -> Result<PlannerResult<RawBinaryExpr>> {
+        if compares(&expr.op) {
+            return compared(expr, schema);
+        }
+        if matches!(expr.op, BinaryOperator::And | BinaryOperator::Or) {
+            let (left, right) = (condition(expr.left, schema), condition(expr.right, schema));
+            return Ok(PlannerResult::Original(RawBinaryExpr { left, right, ..expr }));
+        }
+        if expr.op == BinaryOperator::PGBitwiseShiftLeft {
+            let args = vec![expr.left, expr.right];
+            return Ok(PlannerResult::Planned(super::string::misc::shift_left().call(args)));
+        }
+        if expr.op == BinaryOperator::PGBitwiseShiftRight {
+            let args = vec![expr.left, expr.right];
+            return Ok(PlannerResult::Planned(super::math::shift_right::function().call(args)));
+        }
+        if expr.op == BinaryOperator::DuckIntegerDivide {
+            return whole_quotient(expr, schema).map(PlannerResult::Planned);
+        }
+        let is_divided = expr.op == BinaryOperator::Divide;
+        let is_shifted = matches!(expr.op, BinaryOperator::Plus | BinaryOperator::Minus);
+        if !is_divided && !is_shifted && expr.op != BinaryOperator::Multiply {
+            return Ok(PlannerResult::Original(expr));
+        }
+        // The type of a long sum takes long to find, and is wanted for few: its end is short.
+        let Ok(right) = expr.right.get_type(schema) else {
+            return Ok(PlannerResult::Original(expr));
+        };
+        if expr.op == BinaryOperator::Minus
+            && right == DataType::UInt64
+            && expr.left.get_type(schema).is_ok_and(|left| left == DataType::UInt64)
+        {
+            // Positions of rows are unsigned, and what lies between two of them is not.
+            let signed = |expr| cast(expr, DataType::Decimal128(20, 0));
+            let (left, right) = (signed(expr.left), signed(expr.right));
+            return Ok(PlannerResult::Planned(binary_expr(left, Operator::Minus, right)));
+        }
+        if is_shifted && right != DataType::Date32 && !is_interval(&right) {
+            return Ok(PlannerResult::Original(expr));
+        }
+        let Ok(left) = expr.left.get_type(schema) else {
+            return Ok(PlannerResult::Original(expr));
+        };
+        if expr.op == BinaryOperator::Minus && left == DataType::Date32 && right == DataType::Date32
+        {
+            // As numbers of days: by the bounds of a file DataFusion would compare a duration with a number.
+            let days = |expr| cast(cast(expr, DataType::Int32), DataType::Int64);
+            let (left, right) = (days(expr.left), days(expr.right));
+            return Ok(PlannerResult::Planned(binary_expr(left, Operator::Minus, right)));
+        }
+        if is_shifted {
+            // Of a DATE, DataFusion would drop the hours.
+            let instant = |expr| cast(expr, DataType::Timestamp(TimeUnit::Microsecond, None));
+            let mut expr = expr;
+            if left == DataType::Date32 && is_interval(&right) && has_hours(&expr.right) {
+                expr.left = instant(expr.left);
+            } else if is_interval(&left) && right == DataType::Date32 && has_hours(&expr.left) {
+                expr.right = instant(expr.right);
+            }
+            return Ok(PlannerResult::Original(expr));
+        }
+        if is_span(&left) && right.is_numeric() {
+            let factor = cast(expr.right, DataType::Float64);
+            let factor = if is_divided { lit(1_f64) / factor } else { factor };
+            let interval = as_interval(expr.left, &left);
+            return Ok(PlannerResult::Planned(interval_times().call(vec![interval, factor])));
+        }
+        if !is_divided && left.is_numeric() && is_span(&right) {
+            let factor = cast(expr.left, DataType::Float64);
+            let interval = as_interval(expr.right, &right);
+            return Ok(PlannerResult::Planned(interval_times().call(vec![interval, factor])));
+        }
+        if is_divided
+            && left.is_numeric()
+            && right.is_numeric()
+            && !(left.is_floating() && right.is_floating())
+        {
+            let double = |expr| cast(expr, DataType::Float64);
+            let quotient = double(expr.left) / double(expr.right);
+            return Ok(PlannerResult::Planned(quotient));
+        }
+        Ok(PlannerResult::Original(expr))
+    }
+}
+
+/// A column of whole numbers beside AND or OR is a condition: whether it is not 0.
+fn condition(expr: Expr, schema: &DFSchema) -> Expr {
+    match expr {
+        Expr::Not(inner) => Expr::Not(Box::new(condition(*inner, schema))),
+        Expr::Column(_) if expr.get_type(schema).is_ok_and(|given| given.is_integer()) => {
+            expr.not_eq(lit(0_i64))
+        }
+        other => other,
+    }
+}
+
+/// `x // y`: of whole numbers their own division, of others the same as `/`, as in DuckDB.
+fn whole_quotient(expr: RawBinaryExpr, schema: &DFSchema) -> Result<Expr> {
+    let (left, right) = (expr.left.get_type(schema)?, expr.right.get_type(schema)?);
+    if left.is_integer() && right.is_integer() {
+        // DataFusion takes UBIGINT and a signed type for decimals.
+        let is_mixed = (left == DataType::UInt64) != (right == DataType::UInt64)
+            && (left.is_signed_integer() || right.is_signed_integer());
+        let is_positive = |expr: &Expr| matches!(expr, Expr::Literal(ScalarValue::Int64(Some(number)), _) if *number >= 0);
+        if is_mixed {
+            let both = if is_positive(&expr.left) || is_positive(&expr.right) {
+                DataType::UInt64
+            } else {
+                DataType::Int64
+            };
+            let (left, right) = (cast(expr.left, both.clone()), cast(expr.right, both));
+            return Ok(binary_expr(left, Operator::Divide, right));
+        }
+        return Ok(binary_expr(expr.left, Operator::Divide, expr.right));
+    }
+    let is_whole =
+        |given: &DataType| given.is_integer() || matches!(given, DataType::Decimal128(_, 0));
+    if is_whole(&left) && is_whole(&right) {
+        // What is left divides without a rest.
+        let rest = binary_expr(expr.left.clone(), Operator::Modulo, expr.right.clone());
+        let even = binary_expr(expr.left, Operator::Minus, rest);
+        let whole = DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0);
+        return Ok(cast(binary_expr(even, Operator::Divide, expr.right), whole));
+    }
+    Ok(cast(expr.left, DataType::Float64) / cast(expr.right, DataType::Float64))
+}
+
+/// Whether an operator compares two values and gives a boolean.
+pub(crate) fn compares(op: &BinaryOperator) -> bool {
+    matches!(
+        op,
+        BinaryOperator::Eq
+            | BinaryOperator::NotEq
+            | BinaryOperator::Lt
+            | BinaryOperator::LtEq
+            | BinaryOperator::Gt
+            | BinaryOperator::GtEq
+    )
+}
+
+/// A literal as a value of the type that it is compared with, where DataFusion has no such comparison, or one of other
+/// types: a REAL is the nearest to 0.7, and no other number is.
+pub(crate) fn as_met(expr: &Expr, met: &DataType) -> Option<Expr> {
+    let Expr::Literal(value, _) = expr else { return None };
+    let given = value.data_type();
+    let wanted = match met {
+        DataType::Boolean if given.is_string() => DataType::Boolean,
+        DataType::Boolean if matches!(value, ScalarValue::Int64(Some(0 | 1))) => DataType::Boolean,
+        DataType::Float32 if given.is_decimal() => DataType::Float32,
+        // `n > '7.5'`
+        met if met.is_integer() && given.is_string() => {
+            let text = value.try_as_str().flatten()?.trim();
+            let is_broken =
+                text.parse::<i128>().is_err() && text.parse::<f64>().is_ok_and(f64::is_finite);
+            is_broken.then_some(DataType::Float64)?
+        }
+        _ => return None,
+    };
+    value.cast_to(&wanted).ok().filter(|value| !value.is_null()).map(lit)
+}
+
+/// Compares intervals by their length, and literals as what they are compared with.
+fn compared(mut expr: RawBinaryExpr, schema: &DFSchema) -> Result<PlannerResult<RawBinaryExpr>> {
+    let (Ok(left), Ok(right)) = (expr.left.get_type(schema), expr.right.get_type(schema)) else {
+        return Ok(PlannerResult::Original(expr));
+    };
+    if let Some(literal) = as_met(&expr.right, &left) {
+        return Ok(PlannerResult::Original(RawBinaryExpr { right: literal, ..expr }));
+    }
+    if let Some(literal) = as_met(&expr.left, &right) {
+        return Ok(PlannerResult::Original(RawBinaryExpr { left: literal, ..expr }));
+    }
+    let may_be = |given: &DataType| is_span(given) || given.is_string() || given.is_null();
+    if !(is_interval(&left) && may_be(&right) || may_be(&left) && is_interval(&right)) {
+        return Ok(PlannerResult::Original(expr));
+    }
+    let long = |side: Expr, given: &DataType| {
+        let interval = DataType::Interval(IntervalUnit::MonthDayNano);
+        let side = match given {
+            DataType::Duration(_) => cast(side, DataType::Duration(TimeUnit::Nanosecond)),
+            given if *given == interval => side,
+            _ => cast(side, interval),
+        };
+        length_of_interval().call(vec![side])
+    };
+    (expr.left, expr.right) = (long(expr.left, &left), long(expr.right, &right));
+    Ok(PlannerResult::Original(expr))
+}
+
+/// The length of an interval in nanoseconds: a day has 24 hours and a month 30 days, as where PostgreSQL and
+/// DuckDB compare intervals.
+pub(crate) fn length_of_interval() -> ScalarUDF {
+    ScalarUDF::new_from_impl(Length { signature: Signature::any(1, Volatility::Immutable) })
+}
+
+/// The name of [`length_of_interval`]; no statement calls it.
+const LENGTH: &str = "swath_length_of_interval";
+
+/// The function of a name that this module puts into plans.
+pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
+    match name {
+        LENGTH => Some(length_of_interval()),
+        DAYS_AND_REST => Some(days_and_rest()),
+        SECONDS => Some(seconds_of_interval()),
+        "interval_times" => Some(interval_times()),
+        _ => None,
+    }
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Length {
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for Length {
+    fn name(&self) -> &str {
+        LENGTH
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        Ok(lengths(new_empty_array(&types[0]))?.data_type().clone())
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        lengths(args.args[0].to_array(args.number_rows)?).map(ColumnarValue::Array)
+    }
+}
+
+/// Lengths in the place of intervals, also within lists and structs.
+fn lengths(array: ArrayRef) -> Result<ArrayRef> {
+    if matches!(array.data_type(), DataType::Interval(_) | DataType::Duration(_)) {
+        let interval = DataType::Interval(IntervalUnit::MonthDayNano);
+        let array = ColumnarValue::Array(array).cast_to(&interval, None)?.into_array(0)?;
+        let lengths: Decimal128Array =
+            array.as_primitive::<IntervalMonthDayNanoType>().unary(length);
+        return Ok(Arc::new(lengths.with_precision_and_scale(DECIMAL128_MAX_PRECISION, 0)?));
+    }
+    let data = array.to_data();
+    let parts =
+        data.child_data().iter().map(|part| Ok(lengths(make_array(part.clone()))?.to_data()));
+    let parts = parts.collect::<Result<Vec<_>>>()?;
+    let field = |(idx, field): (usize, &FieldRef)| {
+        Arc::new(field.as_ref().clone().with_data_type(parts[idx].data_type().clone()))
+    };
+    let data_type = match array.data_type() {
+        DataType::List(item) => DataType::List(field((0, item))),
+        DataType::LargeList(item) => DataType::LargeList(field((0, item))),
+        DataType::FixedSizeList(item, len) => DataType::FixedSizeList(field((0, item)), *len),
+        DataType::Struct(fields) => {
+            DataType::Struct(fields.iter().enumerate().map(field).collect())
+        }
+        _ => return Ok(array),
+    };
+    Ok(make_array(data.into_builder().data_type(data_type).child_data(parts).build()?))
+}
+
+fn length(interval: IntervalMonthDayNano) -> i128 {
+    let days = i128::from(interval.months) * 30 + i128::from(interval.days);
+    days * i128::from(NANOS_PER_DAY) + i128::from(interval.nanoseconds)
+}
+
+/// Whether an interval may have parts that are less than days.
+fn has_hours(interval: &Expr) -> bool {
+    !matches!(interval, Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(interval)), _)
+        if interval.nanoseconds == 0)
+}
+
+const NANOS_PER_DAY: i64 = 86_400_000_000_000;
+
+fn is_interval(data_type: &DataType) -> bool {
+    matches!(data_type, DataType::Interval(_))
+}
+
+/// An interval, or what lies between two times.
+fn is_span(data_type: &DataType) -> bool {
+    is_interval(data_type) || matches!(data_type, DataType::Duration(_))
+}
+
+fn as_interval(span: Expr, given: &DataType) -> Expr {
+    let interval = DataType::Interval(IntervalUnit::MonthDayNano);
+    if is_interval(given) { span } else { cast(span, interval) }
+}
+
+/// What lies between two times as an interval: whole days, and the rest. A cast makes all of it hours.
+pub(crate) fn days_and_rest() -> ScalarUDF {
+    let (given, interval) =
+        (DataType::Duration(TimeUnit::Nanosecond), DataType::Interval(IntervalUnit::MonthDayNano));
+    of_arrays(DAYS_AND_REST, vec![given], interval, |arrays| {
+        let spans = arrays[0].as_primitive::<DurationNanosecondType>();
+        let intervals: IntervalMonthDayNanoArray = spans.unary(|nanos| {
+            // No such span has more days than that.
+            let days = (nanos / NANOS_PER_DAY) as i32;
+            IntervalMonthDayNano::new(0, days, nanos % NANOS_PER_DAY)
+        });
+        Ok(Arc::new(intervals))
+    })
+}
+
+/// The name of [`days_and_rest`]; no statement calls it.
+const DAYS_AND_REST: &str = "swath_days_and_rest";
+
+/// The seconds of an interval: a year has 365.25 days and a month 30, as in PostgreSQL and DuckDB.
+pub(crate) fn seconds_of_interval() -> ScalarUDF {
+    let interval = DataType::Interval(IntervalUnit::MonthDayNano);
+    of_arrays(SECONDS, vec![interval], DataType::Float64, |arrays| {
+        let seconds: Float64Array =
+            arrays[0].as_primitive::<IntervalMonthDayNanoType>().unary(|given| {
+                let (years, months) = (given.months / 12, given.months % 12);
+                let days =
+                    f64::from(years) * 365.25 + f64::from(months) * 30.0 + f64::from(given.days);
+                days * 86_400.0 + given.nanoseconds as f64 / 1e9
+            });
+        Ok(Arc::new(seconds))
+    })
+}
+
+/// The name of [`seconds_of_interval`]; no statement calls it.
+const SECONDS: &str = "swath_seconds_of_interval";
+
+/// An interval, so many times. Parts of months become days of 30, parts of days become hours.
+fn interval_times() -> ScalarUDF {
+    let interval = DataType::Interval(IntervalUnit::MonthDayNano);
+    let arguments = vec![interval.clone(), DataType::Float64];
+    of_arrays("interval_times", arguments, interval, |arrays| {
+        let intervals = arrays[0].as_primitive::<IntervalMonthDayNanoType>();
+        let factors = arrays[1].as_primitive::<Float64Type>();
+        let products: IntervalMonthDayNanoArray = intervals
+            .iter()
+            .zip(factors.iter())
+            .map(|(interval, factor)| match (interval, factor) {
+                (Some(interval), Some(factor)) => times(interval, factor).map(Some),
+                _ => Ok(None),
+            })
+            .collect::<Result<_>>()?;
+        Ok(Arc::new(products))
+    })
+}
+
+fn times(interval: IntervalMonthDayNano, factor: f64) -> Result<IntervalMonthDayNano> {
+    const DAYS_PER_MONTH: f64 = 30.0;
+    const NANOS_PER_DAY: f64 = 86_400e9;
+    let months = f64::from(interval.months) * factor;
+    let days = f64::from(interval.days) * factor + months.fract() * DAYS_PER_MONTH;
+    // What is less than a microsecond is of the arithmetic.
+    let nanos = interval.nanoseconds as f64 * factor;
+    let nanos = ((nanos + days.fract() * NANOS_PER_DAY) / 1e3).round() * 1e3;
+    let is_in = |value: f64, max: f64| value.abs() <= max;
+    let max = f64::from(i32::MAX);
+    if !(is_in(months, max) && is_in(days, max) && is_in(nanos, i64::MAX as f64)) {
+        return Err(Error::data(format!("an interval times {factor} is beyond all intervals"))
+            .hint("an interval has up to 2147483647 months, and as many days")
+            .into());
+    }
+    Ok(IntervalMonthDayNano::new(months as i32, days as i32, nanos as i64))
+}
+
+/// The functions of this module.
+pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
+    let all = [
+        ("len", Meaning::Length),
+        ("length", Meaning::Length),
+        ("ceil", Meaning::Ceil),
+        ("ceiling", Meaning::Ceil),
+        ("floor", Meaning::Floor),
+        ("epoch_ms", Meaning::SinceEpoch(TimeUnit::Millisecond)),
+        ("epoch_us", Meaning::SinceEpoch(TimeUnit::Microsecond)),
+        ("epoch_ns", Meaning::SinceEpoch(TimeUnit::Nanosecond)),
+    ];
+    all.into_iter().map(|(name, meaning)| {
+        let signature = Signature::any(1, Volatility::Immutable);
+        ScalarUDF::new_from_impl(ByType { name, meaning, signature })
+    })
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Meaning {
+    Length,
+    Ceil,
+    Floor,
+    SinceEpoch(TimeUnit),
+}
+
+/// A decimal with a digit more: the one above 9.5 is 10.
+fn with_digit(given: &DataType) -> DataType {
+    match given {
+        DataType::Decimal32(precision, scale)
+        | DataType::Decimal64(precision, scale)
+        | DataType::Decimal128(precision, scale) => {
+            DataType::Decimal128((precision + 1).min(DECIMAL128_MAX_PRECISION), *scale)
+        }
+        DataType::Null => DataType::Float64,
+        other => other.clone(),
+    }
+}
+
+impl Meaning {
+    fn returned(self, given: &DataType) -> DataType {
+        match self {
+            Meaning::Ceil | Meaning::Floor if given.is_integer() => given.clone(),
+            Meaning::Ceil => ceil().return_type(&[with_digit(given)]).unwrap_or(DataType::Float64),
+            Meaning::Floor => {
+                floor().return_type(&[with_digit(given)]).unwrap_or(DataType::Float64)
+            }
+            Meaning::SinceEpoch(TimeUnit::Nanosecond) if given.is_integer() => {
+                DataType::Timestamp(TimeUnit::Nanosecond, None)
+            }
+            Meaning::SinceEpoch(_) if given.is_integer() => {
+                DataType::Timestamp(TimeUnit::Microsecond, None)
+            }
+            _ => DataType::Int64,
+        }
+    }
+
+    fn written(self, arg: Expr, given: &DataType) -> Expr {
+        let value = match self {
+            Meaning::Length if given.is_list() => array_length(arg),
+            Meaning::Length if given.is_null() => lit(ScalarValue::Int64(None)),
+            Meaning::Length => character_length().call(vec![arg]),
+            Meaning::Ceil | Meaning::Floor if given.is_integer() => return arg,
+            Meaning::Ceil => return ceil().call(vec![cast(arg, with_digit(given))]),
+            Meaning::Floor => return floor().call(vec![cast(arg, with_digit(given))]),
+            Meaning::SinceEpoch(unit) => {
+                let arg = if given.is_integer() { cast(arg, DataType::Int64) } else { arg };
+                cast(arg, DataType::Timestamp(unit, None))
+            }
+        };
+        cast(value, self.returned(given))
+    }
+}
+
+/// A function that is written in others when the type of its argument is known.
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct ByType {
+    name: &'static str,
+    meaning: Meaning,
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for ByType {
+    fn name(&self) -> &str {
+        self.name
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, arguments: &[DataType]) -> Result<DataType> {
+        let given = &arguments[0];
+        let is_known = match self.meaning {
+            Meaning::Length => given.is_list() || given.is_null() || given.is_string(),
+            Meaning::Ceil | Meaning::Floor => given.is_numeric() || given.is_null(),
+            Meaning::SinceEpoch(_) => given.is_temporal() || given.is_integer() || given.is_null(),
+        };
+        if is_known {
+            return Ok(self.meaning.returned(given));
+        }
+        let name = crate::common::sql_type::sql_type_name(given);
+        let (takes, hint) = match self.meaning {
+            Meaning::Length => ("a text or a list", "x::VARCHAR makes it a text"),
+            Meaning::Ceil | Meaning::Floor => ("a number", "x::DOUBLE reads a text"),
+            Meaning::SinceEpoch(_) => {
+                ("a timestamp or a whole number", "x::TIMESTAMP reads a text")
+            }
+        };
+        let error = Error::sql(format!("{} takes {takes}, not a {name}", self.name));
+        Err(error.hint(hint).into())
+    }
+
+    fn simplify(&self, mut args: Vec<Expr>, info: &SimplifyContext) -> Result<ExprSimplifyResult> {
+        let Some(arg) = args.pop() else { return Ok(ExprSimplifyResult::Original(args)) };
+        let given = info.get_data_type(&arg)?;
+        Ok(ExprSimplifyResult::Simplified(self.meaning.written(arg, &given)))
+    }
+
+    fn invoke_with_args(&self, _: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        internal_err!("{} is written in other functions by the optimiser", self.name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn intervals_keep_what_they_are_made_of() {
+        let check = |(months, days, nanos), factor, expected: Option<(i32, i32, i64)>| {
+            let found = times(IntervalMonthDayNano::new(months, days, nanos), factor).ok();
+            let expected = expected
+                .map(|(months, days, nanos)| IntervalMonthDayNano::new(months, days, nanos));
+            assert_eq!(found, expected, "{months} {days} {nanos} * {factor}");
+        };
+        check((1, 2, 3_000), 2.0, Some((2, 4, 6_000)));
+        check((1, 1, 0), 0.5, Some((0, 15, 43_200_000_000_000)));
+        check((0, 1, 0), 1.0 / 3.0, Some((0, 0, 28_800_000_000_000)));
+        check((0, 1, 0), -1.0, Some((0, -1, 0)));
+        check((1, 0, 0), 3e9, None);
+        check((0, 0, 1), f64::NAN, None);
+    }
+}

@@ -1,0 +1,7 @@
+//! String functions.
+
+pub(crate) mod format;
+pub(crate) mod misc;
+pub(crate) mod regexp;
+pub(crate) mod regexp_fast_path;
+pub(crate) mod slice;

@@ -1,0 +1,172 @@
+//! `regexp_extract_all` and `regexp_split_to_array`: all that a pattern finds, and what lies between; and a faster
+//! `regexp_replace`.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, ListBuilder, StringViewBuilder};
+use datafusion::arrow::datatypes::{DataType, Field};
+use datafusion::common::cast::{as_int64_array, as_string_view_array};
+use datafusion::common::{Result, ScalarValue};
+use datafusion::functions::regex::regexpreplace::RegexpReplaceFunc;
+use datafusion::logical_expr::{
+    ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    TypeSignature, Volatility,
+};
+use regex::Regex;
+use regex_syntax::ast::Ast;
+use regex_syntax::ast::parse::Parser;
+
+use super::regexp_fast_path::Steps;
+use crate::common::error::Error;
+
+/// `regexp_extract_all(text, pattern [, group])`: each match, or a group of each.
+pub(crate) fn extract_all() -> ScalarUDF {
+    let texts = vec![DataType::Utf8View; 2];
+    let with_group = [&texts[..], &[DataType::Int64]].concat();
+    let signatures = vec![TypeSignature::Exact(texts), TypeSignature::Exact(with_group)];
+    let signature = Signature::one_of(signatures, Volatility::Immutable);
+    ScalarUDF::new_from_impl(Pieces { are_between: false, signature })
+}
+
+/// `regexp_split_to_array(text, pattern)`: what lies between the matches.
+pub(crate) fn split() -> ScalarUDF {
+    let signature = Signature::exact(vec![DataType::Utf8View; 2], Volatility::Immutable);
+    ScalarUDF::new_from_impl(Pieces { are_between: true, signature })
+}
+
+/// `regexp_replace(text, pattern, replacement [, flags])`: DataFusion's, but for whole texts that a group of them stands
+/// for, such as the host of an address.
+pub(crate) fn replace() -> ScalarUDF {
+    ScalarUDF::new_from_impl(Replace { inner: RegexpReplaceFunc::new() })
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Replace {
+    inner: RegexpReplaceFunc,
+}
+
+impl ScalarUDFImpl for Replace {
+    as_inner! {
+        fn name(&self) -> &str;
+        fn signature(&self) -> &Signature;
+        fn return_type(&self, types: &[DataType]) -> Result<DataType>;
+        fn documentation(&self) -> Option<&Documentation>;
+    }
+
+    fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if let Some(texts) = by_steps(&args.args) {
+            return Ok(ColumnarValue::Array(texts));
+        }
+        // `^(a)|b.*$` would be taken for `^((a)|b).*$`; patterns are only looked at that begin with ^.
+        if let [_, ColumnarValue::Scalar(pattern), _] = args.args.as_mut_slice()
+            && let Some(Some(text)) = pattern.try_as_str()
+            && text.starts_with('^')
+            && matches!(Parser::new().parse(text), Ok(Ast::Alternation(_)))
+        {
+            let same = ScalarValue::from(format!("(?:){text}"));
+            *pattern = same.cast_to(&pattern.data_type())?;
+        }
+        self.inner.invoke_with_args(args)
+    }
+}
+
+/// The group of each text that fits the pattern, and the other texts as they are; None if it takes more than steps.
+fn by_steps(args: &[ColumnarValue]) -> Option<ArrayRef> {
+    let [
+        ColumnarValue::Array(texts),
+        ColumnarValue::Scalar(pattern),
+        ColumnarValue::Scalar(replacement),
+    ] = args
+    else {
+        return None;
+    };
+    let texts = texts.as_string_view_opt()?;
+    let group = replacement.try_as_str()??.strip_prefix('\\')?;
+    let is_number = group.bytes().all(|byte| byte.is_ascii_digit());
+    let steps = Steps::new(pattern.try_as_str()??, group.parse().ok().filter(|_| is_number)?)?;
+    let mut found = StringViewBuilder::with_capacity(texts.len());
+    for text in texts {
+        found.append_option(text.map(|text| steps.group(text).map_or(text, |group| &text[group])));
+    }
+    Some(Arc::new(found.finish()))
+}
+
+/// What lies between the matches. As in PostgreSQL, an empty one parts letters, but nothing at the ends or right behind
+/// another match.
+fn between<'t>(regex: &Regex, text: &'t str) -> Vec<&'t str> {
+    let (mut pieces, mut start) = (Vec::new(), 0);
+    for found in regex.find_iter(text) {
+        if !found.is_empty() || start < found.start() && found.end() < text.len() {
+            pieces.push(&text[start..found.start()]);
+            start = found.end();
+        }
+    }
+    pieces.push(&text[start..]);
+    pieces
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Pieces {
+    are_between: bool,
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for Pieces {
+    fn name(&self) -> &str {
+        if self.are_between { "regexp_split_to_array" } else { "regexp_extract_all" }
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, _: &[DataType]) -> Result<DataType> {
+        Ok(DataType::List(Arc::new(Field::new_list_field(DataType::Utf8View, true))))
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let arrays = ColumnarValue::values_to_arrays(&args.args)?;
+        let (texts, patterns) =
+            (as_string_view_array(&arrays[0])?, as_string_view_array(&arrays[1])?);
+        let groups = arrays.get(2).map(|groups| as_int64_array(groups)).transpose()?;
+        let mut compiled: HashMap<&str, Regex> = HashMap::new();
+        let mut lists = ListBuilder::new(StringViewBuilder::new());
+        for row in 0..texts.len() {
+            let group =
+                groups.map_or(Some(0), |groups| groups.is_valid(row).then(|| groups.value(row)));
+            let (true, true, Some(group)) = (texts.is_valid(row), patterns.is_valid(row), group)
+            else {
+                lists.append_null();
+                continue;
+            };
+            let pattern = patterns.value(row);
+            if !compiled.contains_key(pattern) {
+                let regex = Regex::new(pattern).map_err(|error| {
+                    Error::sql(format!("{}: {pattern:?} is no pattern: {error}", self.name())).hint(
+                        "a backslash makes a sign of the pattern a letter: '\\(' is a bracket",
+                    )
+                })?;
+                compiled.insert(pattern, regex);
+            }
+            let regex = &compiled[pattern];
+            let group = usize::try_from(group).ok().filter(|group| *group < regex.captures_len());
+            let group = group.ok_or_else(|| {
+                let count = regex.captures_len() - 1;
+                Error::sql(format!("{}: {pattern:?} has {count} groups", self.name()))
+                    .hint("0 is the whole match, 1 what the first brackets hold")
+            })?;
+            let text = texts.value(row);
+            if self.are_between {
+                let pieces = between(regex, text).into_iter();
+                pieces.for_each(|piece| lists.values().append_value(piece));
+            } else {
+                for found in regex.captures_iter(text) {
+                    lists.values().append_option(found.get(group).map(|piece| piece.as_str()));
+                }
+            }
+            lists.append(true);
+        }
+        Ok(ColumnarValue::Array(Arc::new(lists.finish())))
+    }
+}

@@ -1,0 +1,252 @@
+//! Patterns that can be followed step by step from the start of a text to its end.
+//!
+//! `^https?://(?:www\.)?([^/]+)/.*$` is a sequence of texts, of texts that may be missing, and of runs of characters that
+//! end at whatever may come next. No step leaves a choice but that of a missing text, so a group is found at the speed of a search
+//! for one character; an engine for all patterns looks at every byte, for some of them twice.
+
+use std::ops::Range;
+
+use regex_syntax::hir::{Class, Hir, HirKind, Look, Repetition};
+
+/// Each text that may be missing doubles what may have to be tried.
+const OPTIONAL_MAX: usize = 4;
+
+/// A pattern as steps, with one group.
+#[derive(Debug)]
+pub(crate) struct Steps(Vec<Step>);
+
+#[derive(Debug)]
+enum Step {
+    Text(Box<[u8]>),
+    /// It is there if what follows fits behind it.
+    OptionalText(Box<[u8]>),
+    /// All characters of a set that come.
+    Run {
+        set: Set,
+        may_be_empty: bool,
+    },
+    GroupStart,
+    GroupEnd,
+}
+
+/// Characters by their bytes: those beyond ASCII are all in it, or none.
+#[derive(Debug)]
+enum Set {
+    AllBut(u8),
+    Bytes(Box<[bool; 256]>),
+}
+
+impl Set {
+    fn new(class: &Class) -> Option<Set> {
+        let Class::Unicode(class) = class else { return None };
+        let mut bytes = [false; 256];
+        for range in class.ranges() {
+            let (start, end) = (range.start() as usize, range.end() as usize);
+            let has_others = end >= 0x80;
+            if has_others && (start > 0x80 || end != char::MAX as usize) {
+                return None;
+            }
+            bytes[start..=end.min(0xff)].fill(true);
+        }
+        let mut others = (0..=u8::MAX).filter(|byte| !bytes[usize::from(*byte)]);
+        Some(match (others.next(), others.next()) {
+            (Some(byte), None) => Set::AllBut(byte),
+            _ => Set::Bytes(Box::new(bytes)),
+        })
+    }
+
+    fn of_byte(byte: u8) -> Set {
+        let mut bytes = [false; 256];
+        bytes[usize::from(byte)] = true;
+        Set::Bytes(Box::new(bytes))
+    }
+
+    fn contains(&self, byte: u8) -> bool {
+        match self {
+            Set::AllBut(other) => byte != *other,
+            Set::Bytes(bytes) => bytes[usize::from(byte)],
+        }
+    }
+
+    fn overlaps(&self, other: &Set) -> bool {
+        (0..=u8::MAX).any(|byte| self.contains(byte) && other.contains(byte))
+    }
+
+    /// How many bytes at the start of a text belong to it.
+    fn run_len(&self, text: &[u8]) -> usize {
+        let end = match self {
+            Set::AllBut(other) => memchr::memchr(*other, text),
+            Set::Bytes(bytes) => text.iter().position(|byte| !bytes[usize::from(*byte)]),
+        };
+        end.unwrap_or(text.len())
+    }
+}
+
+impl Steps {
+    /// The steps of a pattern for a whole text, with a group that is always there; None if it is another kind of pattern.
+    pub(crate) fn new(pattern: &str, group: u32) -> Option<Steps> {
+        let parsed = regex_syntax::parse(pattern).ok()?;
+        let HirKind::Concat(parts) = parsed.kind() else { return None };
+        let [start, parts @ .., end] = parts.as_slice() else { return None };
+        let is_whole =
+            *start.kind() == HirKind::Look(Look::Start) && *end.kind() == HirKind::Look(Look::End);
+        let mut steps = Vec::new();
+        for part in parts {
+            add(&mut steps, part, group)?;
+        }
+        let optional_count =
+            steps.iter().filter(|step| matches!(step, Step::OptionalText(_))).count();
+        let has_group = steps.iter().any(|step| matches!(step, Step::GroupStart));
+        let is_decided = (0..steps.len()).all(|idx| ends_where_next_starts(&steps[idx..]));
+        let can_follow = is_whole && has_group && is_decided && optional_count <= OPTIONAL_MAX;
+        can_follow.then_some(Steps(steps))
+    }
+
+    /// Where the group is in a text that fits.
+    pub(crate) fn group(&self, text: &str) -> Option<Range<usize>> {
+        let mut group = 0..0;
+        follow(&self.0, text.as_bytes(), 0, &mut group).then_some(group)
+    }
+}
+
+fn add(steps: &mut Vec<Step>, part: &Hir, group: u32) -> Option<()> {
+    let step = match part.kind() {
+        HirKind::Literal(text) => Step::Text(text.0.clone()),
+        HirKind::Concat(parts) => {
+            return parts.iter().try_for_each(|part| add(steps, part, group));
+        }
+        HirKind::Capture(capture) if capture.index == group => {
+            steps.push(Step::GroupStart);
+            add(steps, &capture.sub, group)?;
+            Step::GroupEnd
+        }
+        HirKind::Capture(capture) => return add(steps, &capture.sub, group),
+        HirKind::Repetition(Repetition { min, max, greedy: true, sub }) => {
+            let may_be_empty = *min == 0;
+            match (sub.kind(), min, max) {
+                (HirKind::Literal(text), 0, Some(1)) => Step::OptionalText(text.0.clone()),
+                (HirKind::Literal(text), 0 | 1, None) if text.0.len() == 1 => {
+                    Step::Run { set: Set::of_byte(text.0[0]), may_be_empty }
+                }
+                (HirKind::Class(class), 0 | 1, None) => {
+                    Step::Run { set: Set::new(class)?, may_be_empty }
+                }
+                _ => return None,
+            }
+        }
+        _ => return None,
+    };
+    steps.push(step);
+    Some(())
+}
+
+/// Whether nothing that may follow the first step, if that is a run, could belong to the run.
+fn ends_where_next_starts(steps: &[Step]) -> bool {
+    let [Step::Run { set, .. }, rest @ ..] = steps else { return true };
+    for step in rest {
+        let (overlaps, may_be_missing) = match step {
+            Step::Text(text) => (set.contains(text[0]), false),
+            Step::OptionalText(text) => (set.contains(text[0]), true),
+            Step::Run { set: other, may_be_empty } => (set.overlaps(other), *may_be_empty),
+            Step::GroupStart | Step::GroupEnd => (false, true),
+        };
+        if overlaps || !may_be_missing {
+            return !overlaps;
+        }
+    }
+    true
+}
+
+/// Whether steps lead from here to the end of a text.
+fn follow(steps: &[Step], text: &[u8], mut at: usize, group: &mut Range<usize>) -> bool {
+    for (idx, step) in steps.iter().enumerate() {
+        let rest = &text[at..];
+        match step {
+            Step::Text(part) if rest.starts_with(part) => at += part.len(),
+            Step::Text(_) => return false,
+            Step::OptionalText(part) => {
+                let behind = at + part.len();
+                if rest.starts_with(part) && follow(&steps[idx + 1..], text, behind, group) {
+                    return true;
+                }
+            }
+            Step::Run { set, may_be_empty } => {
+                let len = set.run_len(rest);
+                if len == 0 && !may_be_empty {
+                    return false;
+                }
+                at += len;
+            }
+            Step::GroupStart => group.start = at,
+            Step::GroupEnd => group.end = at,
+        }
+    }
+    at == text.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use regex::Regex;
+
+    use super::*;
+
+    #[test]
+    fn groups_are_where_the_engine_for_all_patterns_finds_them() {
+        let patterns = [
+            r"^https?://(?:www\.)?([^/]+)/.*$",
+            r"^(a?)(?:ab)?([^c]*)c(b*)$",
+            r"^(?:a)?(?:ab)?(?:b)?([a-b]*)$",
+            r"^([ab]+)c?.*$",
+            r"^b?([^b]*)(?:bc)?b?$",
+            r"^(?:ü)?([^a]*)a([^\n]*)$",
+        ];
+        // All texts of up to five of these letters.
+        let letters = ["a", "b", "c", "\n", "ü", "/"];
+        let mut texts = vec![String::new()];
+        for start in 0..6_usize.pow(5) / 5 {
+            let longer: Vec<String> =
+                letters.iter().map(|letter| texts[start].clone() + letter).collect();
+            texts.extend(longer);
+        }
+        let hosts =
+            ["http://www.a/", "https://www./x", "http://wwwa/\n", "http:///", "http://www.a"];
+        texts.extend(hosts.map(String::from));
+        let mut found = 0;
+        for pattern in patterns {
+            let regex = Regex::new(pattern).expect("a pattern");
+            for group in 1..regex.captures_len() {
+                let Some(steps) = Steps::new(pattern, group as u32) else { continue };
+                found += 1;
+                for text in &texts {
+                    let expected = regex.captures(text).map(|groups| groups.get(group));
+                    let expected = expected.map(|group| group.expect("always there").range());
+                    assert_eq!(steps.group(text), expected, "{pattern} in {text:?}");
+                }
+            }
+        }
+        assert_eq!(found, 8);
+    }
+
+    #[test]
+    fn other_patterns_are_left_to_others() {
+        let others = [
+            "(a)",
+            "^(a)",
+            "(a)$",
+            "^a$",
+            "^(a)|b$",
+            "^(a)?b$",
+            "^(a*)ab$",
+            "^(a+?)b$",
+            r"^(\w+) $",
+            "^([à-ü]+)a$",
+            "(?m)^(a)$",
+            "^(a{2,3})b$",
+            "^(a",
+            r"^a\b(b)$",
+        ];
+        for pattern in others {
+            assert!(Steps::new(pattern, 1).is_none(), "{pattern}");
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Numbers beyond their type are errors, and those between whole ones are rounded: DataFusion keeps decimals of
+//! 39 digits, makes infinity of a DOUBLE that REAL does not reach, and casts 3.7 to 3.
+
+use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
+use datafusion::common::tree_node::Transformed;
+use datafusion::common::{DFSchema, Result};
+use datafusion::logical_expr::expr::{Cast, TryCast};
+use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast};
+
+use crate::functions::math::range_check;
+use crate::optimizer::Rewriting;
+
+/// The rule.
+pub(crate) const RULE: Rewriting =
+    Rewriting { name: "number_bounds", is_wanted: may_leave, change: bounded };
+
+fn may_leave(expr: &Expr) -> bool {
+    match expr {
+        Expr::BinaryExpr(both) => {
+            matches!(both.op, Operator::Plus | Operator::Minus | Operator::Multiply)
+        }
+        Expr::Cast(Cast { field, .. }) | Expr::TryCast(TryCast { field, .. }) => {
+            let into = field.data_type();
+            into.is_integer()
+                || *into == DataType::Float32
+                || is_list_of(into, DataType::is_integer)
+        }
+        _ => false,
+    }
+}
+
+fn is_list_of(list: &DataType, is_it: fn(&DataType) -> bool) -> bool {
+    matches!(list, DataType::List(item) if is_it(item.data_type()))
+}
+
+fn bounded(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    if let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr)
+        && is_list_of(into, DataType::is_integer)
+    {
+        let given = inner.get_type(schema)?;
+        if !is_list_of(&given, |item| item.is_floating() || item.is_decimal()) {
+            return Ok(Transformed::no(expr));
+        }
+        let whole = DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0);
+        *inner = cast(std::mem::take(inner), DataType::new_list(whole, true));
+        return Ok(Transformed::yes(expr));
+    }
+    if let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr)
+        && into.is_integer()
+    {
+        let rounded: fn(Expr) -> Expr = match inner.get_type(schema)? {
+            DataType::Float32 | DataType::Float64 => {
+                |inner| range_check::whole().call(vec![cast(inner, DataType::Float64)])
+            }
+            DataType::Decimal32(_, 1..)
+            | DataType::Decimal64(_, 1..)
+            | DataType::Decimal128(_, 1..) => {
+                |inner| cast(inner, DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0))
+            }
+            _ => return Ok(Transformed::no(expr)),
+        };
+        *inner = rounded(std::mem::take(inner));
+        return Ok(Transformed::yes(expr));
+    }
+    match expr {
+        Expr::Cast(Cast { expr: inner, field })
+            if *field.data_type() == DataType::Float32
+                && matches!(inner.get_type(schema), Ok(DataType::Float64)) =>
+        {
+            Ok(Transformed::yes(range_check::real().call(vec![*inner])))
+        }
+        expr if matches!(expr, Expr::BinaryExpr(_))
+            && may_leave(&expr)
+            && matches!(
+                expr.get_type(schema),
+                Ok(DataType::Decimal128(DECIMAL128_MAX_PRECISION, _))
+            ) =>
+        {
+            Ok(Transformed::yes(range_check::decimal().call(vec![expr])))
+        }
+        other => Ok(Transformed::no(other)),
+    }
+}

@@ -1,0 +1,160 @@
+//! What subqueries take from outside, and whether DataFusion (55) joins them rightly by itself.
+
+use std::sync::Arc;
+
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::{Column, Result, TableReference};
+use datafusion::logical_expr::expr::{Exists, InSubquery};
+use datafusion::logical_expr::logical_plan::Subquery;
+use datafusion::logical_expr::utils::split_conjunction;
+use datafusion::logical_expr::{Expr, JoinType, LogicalPlan, Operator};
+
+use crate::optimizer::{any_expr, schema_within};
+
+/// A LATERAL query in a FROM, and its name.
+pub(super) fn lateral_of(table: &LogicalPlan) -> Option<(&LogicalPlan, Option<&TableReference>)> {
+    match table {
+        LogicalPlan::Subquery(lateral) => Some((&lateral.subquery, None)),
+        LogicalPlan::SubqueryAlias(named) => match named.input.as_ref() {
+            LogicalPlan::Subquery(lateral) => Some((&lateral.subquery, Some(&named.alias))),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// The columns from outside that a plan names.
+pub(super) fn outside(plan: &LogicalPlan) -> Result<Vec<Column>> {
+    let mut found: Vec<Column> = Vec::new();
+    let mut add = |given: Column| {
+        if !found.contains(&given) {
+            found.push(given);
+        }
+    };
+    for input in plan.inputs() {
+        outside(input)?.into_iter().for_each(&mut add);
+    }
+    if let LogicalPlan::Join(join) = plan
+        && lateral_of(&join.right).is_some()
+    {
+        // What stands before a LATERAL query is within the plan.
+        let left = outside(&join.left)?;
+        found.retain(|given| left.contains(given) || !join.left.schema().has_column(given));
+    }
+    let within = schema_within(plan)?;
+    plan.apply_expressions(|expr| {
+        expr.apply(|part| {
+            if let Expr::OuterReferenceColumn(_, given) = part {
+                found.extend((!found.contains(given)).then(|| given.clone()));
+            } else if let Some(subquery) = subquery_of(part) {
+                for given in outside(&subquery.subquery)? {
+                    if !within.has_column(&given) && !found.contains(&given) {
+                        found.push(given);
+                    }
+                }
+            }
+            Ok(TreeNodeRecursion::Continue)
+        })
+    })?;
+    Ok(found)
+}
+
+/// Whether only filters above inner joins name columns from outside, in conditions of a kind.
+pub(super) fn has_plain_filters(
+    plan: &LogicalPlan,
+    is_plain: &dyn Fn(&Expr) -> bool,
+) -> Result<bool> {
+    if outside(plan)?.is_empty() {
+        return Ok(true);
+    }
+    Ok(match plan {
+        LogicalPlan::Projection(projection) => {
+            !names_outside(plan)? && has_plain_filters(&projection.input, is_plain)?
+        }
+        LogicalPlan::Filter(filter) => {
+            let within = filter.input.schema();
+            let is_nested = any_expr(plan, |part| {
+                let Some(subquery) = subquery_of(part) else { return Ok(false) };
+                Ok(outside(&subquery.subquery)?.iter().any(|given| !within.has_column(given)))
+            })?;
+            let conditions = split_conjunction(&filter.predicate);
+            !is_nested
+                && conditions.into_iter().all(|part| !part.contains_outer() || is_plain(part))
+                && has_plain_filters(&filter.input, is_plain)?
+        }
+        LogicalPlan::Join(join) => {
+            join.join_type == JoinType::Inner
+                && !names_outside(plan)?
+                && lateral_of(&join.right).is_none()
+                && has_plain_filters(&join.left, is_plain)?
+                && has_plain_filters(&join.right, is_plain)?
+        }
+        _ => false,
+    })
+}
+
+/// Whether expressions of a node itself name columns from outside it, those of subqueries included.
+pub(super) fn names_outside(node: &LogicalPlan) -> Result<bool> {
+    let within = schema_within(node)?;
+    any_expr(node, |part| {
+        Ok(match subquery_of(part) {
+            Some(subquery) => {
+                outside(&subquery.subquery)?.iter().any(|given| !within.has_column(given))
+            }
+            None => matches!(part, Expr::OuterReferenceColumn(..)),
+        })
+    })
+}
+
+/// Whether DataFusion joins a subquery of one row rightly: an aggregate of all rows for which columns are equal to those outside.
+pub(super) fn is_plain_value(plan: &LogicalPlan) -> Result<bool> {
+    let is_equality = |condition: &Expr| {
+        let Expr::BinaryExpr(both) = condition else { return false };
+        let is_column = |expr: &Expr| match expr {
+            Expr::Cast(cast) => matches!(*cast.expr, Expr::Column(_)),
+            other => matches!(other, Expr::Column(_)),
+        };
+        let (left, right) = (&both.left, &both.right);
+        both.op == Operator::Eq
+            && (is_column(left) && !right.any_column_refs()
+                || is_column(right) && !left.any_column_refs())
+    };
+    match plan {
+        LogicalPlan::Projection(projection) => {
+            // Of what a value is without rows it knows too little.
+            let is_tested = |part: &Expr| Ok(matches!(part, Expr::IsNull(_) | Expr::IsNotNull(_)));
+            Ok(!names_outside(plan)?
+                && !any_expr(plan, is_tested)?
+                && is_plain_value(&projection.input)?)
+        }
+        LogicalPlan::Aggregate(aggregate) => Ok(aggregate.group_expr.is_empty()
+            && !names_outside(plan)?
+            && has_plain_filters(&aggregate.input, &is_equality)?),
+        _ => Ok(false),
+    }
+}
+
+pub(super) fn subquery_of(expr: &Expr) -> Option<&Subquery> {
+    match expr {
+        Expr::Exists(exists) => Some(&exists.subquery),
+        Expr::InSubquery(within) => Some(&within.subquery),
+        Expr::ScalarSubquery(subquery) => Some(subquery),
+        _ => None,
+    }
+}
+
+pub(super) fn with_subquery(expr: Expr, plan: LogicalPlan) -> Expr {
+    let subquery = subquery_from(plan);
+    match expr {
+        Expr::Exists(Exists { negated, .. }) => Expr::Exists(Exists { subquery, negated }),
+        Expr::InSubquery(InSubquery { expr, negated, .. }) => {
+            Expr::InSubquery(InSubquery { expr, subquery, negated })
+        }
+        _ => Expr::ScalarSubquery(subquery),
+    }
+}
+
+pub(super) fn subquery_from(plan: LogicalPlan) -> Subquery {
+    let outer_ref_columns = plan.all_out_ref_exprs();
+    Subquery { subquery: Arc::new(plan), outer_ref_columns, spans: Default::default() }
+}

@@ -1,0 +1,80 @@
+//! A whole number beside a DECIMAL has the digits that it is written with.
+//!
+//! DataFusion takes DECIMAL(20,0) for every BIGINT. With that, `price * (1 - discount)` could have more than 38 digits, and each
+//! row would have to be looked at. Runs before type coercion.
+
+use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
+use datafusion::common::tree_node::Transformed;
+use datafusion::common::{DFSchema, ScalarValue};
+use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator, lit};
+
+use crate::optimizer::Rewriting;
+
+/// The rule.
+pub(crate) const RULE: Rewriting = Rewriting {
+    name: "short_literals",
+    is_wanted: is_sum_with_literal,
+    change: |expr, schema| Ok(shortened(expr, schema)),
+};
+
+fn is_sum_with_literal(expr: &Expr) -> bool {
+    let is_literal = |expr: &Expr| matches!(expr, Expr::Literal(ScalarValue::Int64(Some(_)), _));
+    matches!(expr, Expr::BinaryExpr(BinaryExpr { left, right, op })
+        if matches!(op, Operator::Plus | Operator::Minus | Operator::Multiply)
+            && (is_literal(left) || is_literal(right)))
+}
+
+fn shortened(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
+    if let Expr::BinaryExpr(BinaryExpr { left, op, right }) = &mut expr {
+        let other = match (left.as_ref(), right.as_ref()) {
+            (Expr::Literal(ScalarValue::Int64(Some(value)), _), other) => {
+                Some((true, *value, other))
+            }
+            (other, Expr::Literal(ScalarValue::Int64(Some(value)), _)) => {
+                Some((false, *value, other))
+            }
+            _ => None,
+        };
+        let decimal = other.and_then(|(is_left, value, other)| {
+            Some((is_left, decimal(value, *op, &other.get_type(schema).ok()?)?))
+        });
+        if let Some((is_left, decimal)) = decimal {
+            **(if is_left { left } else { right }) = lit(decimal);
+            return Transformed::yes(expr);
+        }
+    }
+    Transformed::no(expr)
+}
+
+/// The number as a decimal that fits beside another one. Sums want the same scale: then nothing is multiplied first.
+fn decimal(value: i64, op: Operator, beside: &DataType) -> Option<ScalarValue> {
+    let DataType::Decimal128(_, scale) = beside else { return None };
+    let scale = match op {
+        Operator::Plus | Operator::Minus => u8::try_from(*scale).ok()?,
+        Operator::Multiply => 0,
+        _ => return None,
+    };
+    let digits = value.unsigned_abs().checked_ilog10().unwrap_or(0) + 1;
+    let precision = u8::try_from(digits).ok()? + scale;
+    let value = i128::from(value).checked_mul(10_i128.checked_pow(scale.into())?)?;
+    let fits = precision <= DECIMAL128_MAX_PRECISION;
+    fits.then(|| ScalarValue::Decimal128(Some(value), precision, scale.cast_signed()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn literals_take_the_scale_that_sums_want() {
+        let beside = DataType::Decimal128(15, 2);
+        let decimal = |value, op| decimal(value, op, &beside);
+        let expected =
+            |value, precision, scale| Some(ScalarValue::Decimal128(Some(value), precision, scale));
+        assert_eq!(decimal(1, Operator::Minus), expected(100, 3, 2));
+        assert_eq!(decimal(-120, Operator::Plus), expected(-12_000, 5, 2));
+        assert_eq!(decimal(0, Operator::Multiply), expected(0, 1, 0));
+        assert_eq!(decimal(i64::MIN, Operator::Multiply), expected(i64::MIN.into(), 19, 0));
+        assert_eq!(decimal(2, Operator::Divide), None);
+    }
+}

@@ -1,0 +1,163 @@
+//! Times with a zone other than UTC, from and to times without one.
+//!
+//! DataFusion compares `CAST(x AS TIMESTAMPTZ) = literal` as `x = literal`, which forgets the zone's offset,
+//! and casts an instant to what clocks show in UTC, while its date and its hour are those of its zone. Here
+//! such casts are calls of [`temporal::at_time_zone`]. Runs behind type coercion, which makes most of them.
+//!
+//! An instant is shown in the zone of the session, whichever zone it was written in, and its seconds since 1970 are the
+//! same in all. DataFusion counts them by the clocks of its zone, as it does those between it and a time without one.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::Transformed;
+use datafusion::common::{DFSchema, Result};
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Operator, cast, lit};
+use datafusion::optimizer::AnalyzerRule;
+
+use crate::functions::datetime::temporal;
+use crate::optimizer::Rewriting;
+
+/// The rule.
+pub(crate) const RULE: Rewriting =
+    Rewriting { name: "zones", is_wanted: is_about_zones, change: with_zones };
+
+/// Puts instants that a statement makes into the zone of the session. Runs before type coercion, which looks at their types.
+#[derive(Debug, Default)]
+pub(crate) struct SessionZone;
+
+impl AnalyzerRule for SessionZone {
+    fn name(&self) -> &str {
+        "session_zone"
+    }
+
+    fn analyze(&self, plan: LogicalPlan, config: &ConfigOptions) -> Result<LogicalPlan> {
+        let zone = config.execution.time_zone.as_deref().unwrap_or("+00:00");
+        crate::optimizer::rewritten(plan, makes_instants, |expr, schema| {
+            Ok(match makes_instants(&expr) {
+                true => in_session(expr, schema, zone),
+                false => Transformed::no(expr),
+            })
+        })
+    }
+}
+
+fn makes_instants(expr: &Expr) -> bool {
+    matches!(expr, Expr::ScalarFunction(call) if call.name() == "at_time_zone")
+}
+
+fn is_about_zones(expr: &Expr) -> bool {
+    match expr {
+        Expr::ScalarFunction(call) => ["date_part", "age"].contains(&call.name()),
+        Expr::BinaryExpr(both) => matches!(both.op, Operator::Plus | Operator::Minus),
+        other => crate::optimizer::is_cast(other),
+    }
+}
+
+fn with_zones(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    Ok(match &expr {
+        Expr::ScalarFunction(call) if call.name() == "age" => by_clocks(expr, schema),
+        Expr::ScalarFunction(_) => epoch(expr, schema),
+        Expr::BinaryExpr(both) => match (both.left.get_type(schema), both.right.get_type(schema)) {
+            (Ok(DataType::Interval(_)), _) | (_, Ok(DataType::Interval(_))) => later(expr, schema),
+            _ => between(expr, schema),
+        },
+        _ => called(expr, schema),
+    })
+}
+
+/// The zone of an expression that has one other than UTC.
+fn zone_of(expr: &Expr, schema: &DFSchema) -> Option<Arc<str>> {
+    match expr.get_type(schema) {
+        Ok(DataType::Timestamp(_, Some(zone))) if !is_utc(&zone) => Some(zone),
+        _ => None,
+    }
+}
+
+/// `TIMESTAMP '2024-07-01 12:00' AT TIME ZONE 'Europe/Berlin'`
+fn in_session(expr: Expr, schema: &DFSchema, zone: &str) -> Transformed<Expr> {
+    match zone_of(&expr, schema) {
+        Some(own) if *own != *zone => {
+            let wanted = DataType::Timestamp(TimeUnit::Nanosecond, Some(zone.into()));
+            Transformed::yes(cast(expr, wanted))
+        }
+        _ => Transformed::no(expr),
+    }
+}
+
+/// `date_part('epoch', t)`
+fn epoch(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
+    if let Expr::ScalarFunction(call) = &mut expr
+        && let [Expr::Literal(part, _), time] = &mut call.args[..]
+        && part.try_as_str().flatten().is_some_and(|part| part.eq_ignore_ascii_case("epoch"))
+        && zone_of(time, schema).is_some()
+    {
+        let utc = DataType::Timestamp(TimeUnit::Nanosecond, Some("+00:00".into()));
+        *time = cast(std::mem::take(time), utc);
+        return Transformed::yes(expr);
+    }
+    Transformed::no(expr)
+}
+
+/// `age(a, b)`: what clocks show at both times decides.
+fn by_clocks(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
+    let Expr::ScalarFunction(call) = &mut expr else { return Transformed::no(expr) };
+    let mut is_changed = false;
+    for time in &mut call.args {
+        if let Some(zone) = zone_of(time, schema) {
+            *time =
+                temporal::at_time_zone().call(vec![std::mem::take(time), lit(zone.to_string())]);
+            is_changed = true;
+        }
+    }
+    Transformed::new_transformed(expr, is_changed)
+}
+
+/// An instant and an interval. DataFusion knows none a day later if clocks are moved then.
+fn later(expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
+    let Expr::BinaryExpr(both) = &expr else { return Transformed::no(expr) };
+    let (left, right) = (both.left.as_ref().clone(), both.right.as_ref().clone());
+    let args = match (zone_of(&left, schema), zone_of(&right, schema), both.op) {
+        (Some(_), None, Operator::Plus) => vec![left, right],
+        (Some(_), None, Operator::Minus) => vec![left, Expr::Negative(Box::new(right))],
+        (None, Some(_), Operator::Plus) => vec![right, left],
+        _ => return Transformed::no(expr),
+    };
+    Transformed::yes(temporal::later().call(args))
+}
+
+/// An instant less a time without a zone, or the other way round.
+fn between(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
+    let Expr::BinaryExpr(both) = &mut expr else { return Transformed::no(expr) };
+    let (left, right) = (both.left.as_mut(), both.right.as_mut());
+    let (zone, clock) = match (zone_of(left, schema), zone_of(right, schema)) {
+        (Some(zone), None) => (zone, right),
+        (None, Some(zone)) => (zone, left),
+        _ => return Transformed::no(expr),
+    };
+    if !matches!(clock.get_type(schema), Ok(DataType::Timestamp(_, None))) {
+        return Transformed::no(expr);
+    }
+    *clock = temporal::at_time_zone().call(vec![std::mem::take(clock), lit(zone.to_string())]);
+    Transformed::yes(expr)
+}
+
+fn called(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
+    let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr) else {
+        return Transformed::no(expr);
+    };
+    let DataType::Timestamp(_, wanted) = into else { return Transformed::no(expr) };
+    let zone = match (inner.get_type(schema), wanted) {
+        (Ok(DataType::Timestamp(_, None)), Some(zone)) if !is_utc(zone) => zone.to_string(),
+        (Ok(DataType::Timestamp(_, Some(zone))), None) if !is_utc(&zone) => zone.to_string(),
+        _ => return Transformed::no(expr),
+    };
+    let time = std::mem::take(inner);
+    *inner = temporal::at_time_zone().call(vec![time, lit(zone)]);
+    Transformed::yes(expr)
+}
+
+fn is_utc(zone: &str) -> bool {
+    ["+00:00", "00:00", "utc", "etc/utc", "z", "gmt"].contains(&zone.to_lowercase().as_str())
+}

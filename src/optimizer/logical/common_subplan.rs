@@ -1,0 +1,100 @@
+//! Aggregates that are computed apart from the rest of a statement: found here, computed once by `exec::shared`.
+//!
+//! They are those that it uses more than once, as a CTE that is named twice, and those of very many values: each is
+//! constant without keys, and DataFusion (55) would look for each within all that stands above, which for SUMMARIZE
+//! over 70 columns takes ten seconds.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
+use datafusion::common::{Column, Result};
+use datafusion::datasource::provider_as_source;
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
+
+use crate::exec::shared_subplan::SharedTable;
+use crate::optimizer::{any_expr, any_node};
+
+/// More constants than this are kept from what stands above them.
+const CONSTANTS_MAX: usize = 64;
+
+/// Whether an aggregate gives so many constants that planning with them would take long.
+pub(crate) fn is_wide(plan: &LogicalPlan) -> bool {
+    matches!(plan, LogicalPlan::Aggregate(aggregate)
+        if aggregate.group_expr.is_empty() && aggregate.aggr_expr.len() > CONSTANTS_MAX)
+}
+
+/// The largest aggregates of an optimised plan that stand in it more than once, or are wide.
+///
+/// # Errors
+/// Those of walking a plan.
+pub(crate) fn apart(plan: &LogicalPlan) -> Result<Vec<LogicalPlan>> {
+    let mut counts: HashMap<LogicalPlan, usize> = HashMap::new();
+    let mut is_recursive = false;
+    plan.apply_with_subqueries(|node| {
+        is_recursive |= matches!(node, LogicalPlan::RecursiveQuery(_));
+        if matches!(node, LogicalPlan::Aggregate(_)) && !depends_on_its_place(node)? {
+            *counts.entry(node.clone()).or_default() += 1;
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    let mut found = Vec::new();
+    counts.retain(|node, count| *count > 1 || is_wide(node));
+    // What a recursion reads is another table each time.
+    if is_recursive || counts.is_empty() {
+        return Ok(found);
+    }
+    plan.apply_with_subqueries(|node| {
+        let is_aggregate = matches!(node, LogicalPlan::Aggregate(_));
+        if is_aggregate && counts.contains_key(node) {
+            if !found.contains(node) {
+                found.push(node.clone());
+            }
+            return Ok(TreeNodeRecursion::Jump);
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(found)
+}
+
+/// Whether a plan gives other rows when it is asked again, or elsewhere.
+fn depends_on_its_place(plan: &LogicalPlan) -> Result<bool> {
+    any_node(plan, |node| {
+        // Calls of one table function have one name, whatever their arguments: `range()`.
+        let is_call =
+            matches!(node, LogicalPlan::TableScan(scan) if scan.table_name.table().contains('('));
+        Ok(is_call
+            || node.contains_outer_reference()
+            || any_expr(node, |expr| Ok(expr.is_volatile_node()))?)
+    })
+}
+
+/// A plan that reads a table wherever `aggregate` stood.
+///
+/// # Errors
+/// Those of building a plan.
+pub(crate) fn replaced(
+    plan: LogicalPlan,
+    aggregate: &LogicalPlan,
+    table: Arc<SharedTable>,
+) -> Result<LogicalPlan> {
+    let id = table.id();
+    let source = provider_as_source(table);
+    let mut use_count = 0;
+    let plan = plan.transform_down_with_subqueries(|node| {
+        if node != *aggregate {
+            return Ok(Transformed::no(node));
+        }
+        use_count += 1;
+        // A table's columns have its name; those that stood here get theirs back.
+        let name = format!("shared_{id}_{use_count}");
+        let columns = node.schema().iter().enumerate().map(|(idx, (qualifier, field))| {
+            Expr::Column(Column::new(Some(name.clone()), format!("c{idx}")))
+                .alias_qualified(qualifier.cloned(), field.name())
+        });
+        let scan = LogicalPlanBuilder::scan(name.clone(), Arc::clone(&source), None)?;
+        let read = scan.project(columns.collect::<Vec<_>>())?.build()?;
+        Ok(Transformed::new(read, true, TreeNodeRecursion::Jump))
+    })?;
+    Ok(plan.data)
+}

@@ -1,0 +1,173 @@
+//! What is counted once is a key first: `count(DISTINCT x)` beside other aggregates, without a set of values for each group.
+//!
+//! ```text
+//! GROUP BY k: count(DISTINCT x), count(*), avg(y)
+//! GROUP BY k, x: count(*) AS n, sum(y) AS s, count(y) AS m  ->  GROUP BY k: count(x), sum(n), sum(s) / sum(m)
+//! ```
+//!
+//! DataFusion does so only beside sums, minima and maxima.
+
+use std::sync::{Arc, LazyLock};
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::{Column, DFSchema, Result};
+use datafusion::functions::core::expr_fn::coalesce;
+use datafusion::functions_aggregate::count::count;
+use datafusion::logical_expr::expr::AggregateFunction;
+use datafusion::logical_expr::{
+    Aggregate, AggregateUDF, Expr, ExprSchemable, LogicalPlan, Projection, cast, lit,
+};
+
+use crate::functions::aggregate::sum;
+use crate::optimizer::Regrouping;
+
+/// The rule.
+pub(crate) const RULE: Regrouping = Regrouping { name: "distinct_keys", replacement: in_two_steps };
+
+/// The value that is counted once, as a key.
+const VALUE: &str = "distinct value";
+
+fn in_two_steps(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
+    let calls = aggregate.aggr_expr.iter().map(|expr| match expr {
+        Expr::AggregateFunction(call) => {
+            let params = &call.params;
+            (params.filter.is_none() && params.order_by.is_empty() && params.args.len() == 1)
+                .then_some(call)
+        }
+        _ => None,
+    });
+    let Some(calls) = calls.collect::<Option<Vec<_>>>() else { return Ok(None) };
+    let mut distinct = calls.iter().filter(|call| call.params.distinct);
+    let Some(value) = distinct.next().map(|call| &call.params.args[0]) else { return Ok(None) };
+    let has_sets = matches!(aggregate.group_expr.first(), Some(Expr::GroupingSet(_)));
+    if has_sets || distinct.any(|call| call.params.args[0] != *value) {
+        return Ok(None);
+    }
+    let mut steps = Steps::default();
+    let mut results = Vec::with_capacity(calls.len());
+    for call in calls {
+        let result = match call.params.distinct {
+            true => steps.of_value(call),
+            false => steps.of_parts(call, aggregate.input.schema())?,
+        };
+        let Some(result) = result else { return Ok(None) };
+        results.push(result);
+    }
+    let (mut keys, mut groups) = (Vec::new(), Vec::new());
+    for (idx, key) in aggregate.group_expr.iter().enumerate() {
+        match key {
+            Expr::Column(_) => {
+                keys.push(key.clone());
+                groups.push(key.clone());
+            }
+            _ => {
+                let name = format!("key {idx}");
+                keys.push(key.clone().alias(&name));
+                groups.push(column(name));
+            }
+        }
+    }
+    keys.push(value.clone().alias(VALUE));
+    let parts = steps.parts.into_iter().enumerate().map(|(idx, part)| part.alias(part_name(idx)));
+    let inner = Aggregate::try_new(Arc::clone(&aggregate.input), keys, parts.collect())?;
+    let inner = Arc::new(LogicalPlan::Aggregate(inner));
+    let outer = Aggregate::try_new(inner, groups.clone(), steps.totals)?;
+    let given = groups.into_iter().chain(results).zip(aggregate.schema.iter());
+    let given = given.map(|(expr, (relation, field))| {
+        expr.alias_qualified(relation.cloned(), field.name().as_str())
+    });
+    let outer = Arc::new(LogicalPlan::Aggregate(outer));
+    Ok(Some(LogicalPlan::Projection(Projection::try_new(given.collect(), outer)?)))
+}
+
+fn column(name: impl Into<String>) -> Expr {
+    Expr::Column(Column::from_name(name))
+}
+
+fn part_name(idx: usize) -> String {
+    format!("part {idx}")
+}
+
+/// Aggregates of the groups of both steps.
+#[derive(Default)]
+struct Steps {
+    /// Of the keys and the value.
+    parts: Vec<Expr>,
+    /// Of the keys.
+    totals: Vec<Expr>,
+}
+
+impl Steps {
+    /// The aggregate of the value, of which each comes once now.
+    fn of_value(&mut self, call: &AggregateFunction) -> Option<Expr> {
+        let mut call = call.clone();
+        call.params.distinct = false;
+        call.params.args = vec![column(VALUE)];
+        Some(self.total(Expr::AggregateFunction(call)))
+    }
+
+    /// An aggregate from those of parts of its rows; None if it is not that of its parts.
+    fn of_parts(&mut self, call: &AggregateFunction, input: &DFSchema) -> Result<Option<Expr>> {
+        let given = &call.params.args[0];
+        let part = || Expr::AggregateFunction(call.clone());
+        Ok(Some(match call.func.name() {
+            "min" | "max" => {
+                let mut total = call.clone();
+                total.params.args = vec![self.part(part())];
+                self.total(Expr::AggregateFunction(total))
+            }
+            "count" => self.count(part()),
+            // The parts of a DOUBLE would be rounded.
+            "sum" if !given.get_type(input)?.is_floating() => self.sum(part()),
+            "avg" => {
+                let Expr::Cast(number) = given else { return Ok(None) };
+                let wide = match number.expr.get_type(input)? {
+                    DataType::Int64 => DataType::Decimal128(19, 0),
+                    DataType::UInt64 => DataType::Decimal128(20, 0),
+                    found if found.is_integer() => DataType::Int64,
+                    _ => return Ok(None),
+                };
+                let number = number.expr.as_ref();
+                let total = self.sum(sum_of(cast(number.clone(), wide)));
+                let count = self.count(count(number.clone()));
+                cast(total, DataType::Float64) / cast(count, DataType::Float64)
+            }
+            _ => return Ok(None),
+        }))
+    }
+
+    fn count(&mut self, part: Expr) -> Expr {
+        // Without keys there is a group without parts.
+        coalesce(vec![self.sum(part), lit(0_i64)])
+    }
+
+    fn sum(&mut self, part: Expr) -> Expr {
+        let part = self.part(part);
+        self.total(sum_of(part))
+    }
+
+    /// The column of an aggregate of the first step.
+    fn part(&mut self, part: Expr) -> Expr {
+        column(part_name(position_of(&mut self.parts, part)))
+    }
+
+    /// The column of an aggregate of the second step.
+    fn total(&mut self, total: Expr) -> Expr {
+        let name = total.schema_name().to_string();
+        position_of(&mut self.totals, total);
+        column(name)
+    }
+}
+
+/// Where an expression is among others; it is added if it is not there.
+fn position_of(exprs: &mut Vec<Expr>, expr: Expr) -> usize {
+    exprs.iter().position(|known| *known == expr).unwrap_or_else(|| {
+        exprs.push(expr);
+        exprs.len() - 1
+    })
+}
+
+fn sum_of(expr: Expr) -> Expr {
+    static SUM: LazyLock<Arc<AggregateUDF>> = LazyLock::new(|| Arc::new(sum::sum()));
+    SUM.call(vec![expr])
+}

@@ -1,0 +1,102 @@
+//! What is the same in all rows of one input is not the same in all rows of what is made of them.
+//!
+//! ```text
+//! LEFT JOIN t ON ... AND t.c = 'x'       t.c is NULL where there is no partner
+//! SELECT 'a' AS l ... UNION ALL SELECT 'b'  l has two values
+//! GROUP BY ROLLUP (y) over y = 1         y is NULL in the total, and so is a literal
+//! ```
+//!
+//! [`crate::exec::property_barrier`] says what went wrong. An OFFSET without LIMIT is seen to as well: DataFusion (55) puts a sort
+//! from above it in the place of the one below it, and other rows are left out. So is a merge join that does not keep
+//! its order. Runs before all rules that look at orders.
+
+use std::sync::Arc;
+
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::{JoinType, Result};
+use datafusion::physical_plan::aggregates::AggregateExec;
+use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
+use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, SortMergeJoinExec};
+use datafusion::physical_plan::limit::GlobalLimitExec;
+use datafusion::physical_plan::projection::ProjectionExec;
+use datafusion::physical_plan::union::{InterleaveExec, UnionExec};
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
+
+use crate::exec::property_barrier::PropertyBarrierExec;
+use crate::optimizer::Replacing;
+
+/// The rule.
+pub(crate) const RULE: Replacing = Replacing { name: "constants", replacement };
+
+fn replacement(
+    plan: &Arc<dyn ExecutionPlan>,
+    _: &ConfigOptions,
+) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+    if let Some(limit) = plan.downcast_ref::<GlobalLimitExec>() {
+        return if limit.fetch().is_none() { in_order(limit) } else { Ok(None) };
+    }
+    let has_constants =
+        |side: &Arc<dyn ExecutionPlan>| !side.equivalence_properties().constants().is_empty();
+    let mut changed = false;
+    let inputs: Vec<Arc<dyn ExecutionPlan>> = plan
+        .children()
+        .into_iter()
+        .enumerate()
+        .map(|(idx, input)| match is_mixed(plan, idx) && has_constants(input) {
+            true => {
+                changed = true;
+                Arc::new(PropertyBarrierExec::new(Arc::clone(input)))
+            }
+            false => Arc::clone(input),
+        })
+        .collect();
+    let new = match changed {
+        true => replace_children_if_necessary(Arc::clone(plan), inputs)?,
+        false => Arc::clone(plan),
+    };
+    if plan.is::<AggregateExec>() && is_mixed(plan, 0) && has_constants(&new) || loses_order(plan) {
+        return Ok(Some(Arc::new(PropertyBarrierExec::new(new))));
+    }
+    Ok(changed.then_some(new))
+}
+
+/// An outer merge join with a condition says that it keeps the order of its keys, and gives its last rows before others.
+fn loses_order(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    plan.downcast_ref::<SortMergeJoinExec>()
+        .is_some_and(|join| join.join_type().is_outer() && join.filter().is_some())
+}
+
+/// An OFFSET that holds on to the order below it. Columns are computed above it: they may lack those of the order.
+fn in_order(limit: &GlobalLimitExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+    let (mut input, mut projections) = (Arc::clone(limit.input()), Vec::new());
+    while let Some(projection) = input.downcast_ref::<ProjectionExec>() {
+        let below = Arc::clone(projection.input());
+        projections.push(std::mem::replace(&mut input, below));
+    }
+    let Some(order) = input.output_ordering().cloned() else { return Ok(None) };
+    let limit = Arc::new(GlobalLimitExec::new(input, limit.skip(), None));
+    let mut plan: Arc<dyn ExecutionPlan> = Arc::new(PropertyBarrierExec::in_order(limit, order));
+    for projection in projections.into_iter().rev() {
+        plan = replace_children_if_necessary(projection, vec![plan])?;
+    }
+    Ok(Some(plan))
+}
+
+/// Whether columns of an input have other values as well in the rows of an operator.
+fn is_mixed(plan: &Arc<dyn ExecutionPlan>, input: usize) -> bool {
+    if plan.is::<UnionExec>() || plan.is::<InterleaveExec>() {
+        return true;
+    }
+    if let Some(aggregate) = plan.downcast_ref::<AggregateExec>() {
+        return !aggregate.group_expr().is_single();
+    }
+    let hash = plan.downcast_ref::<HashJoinExec>().map(|join| *join.join_type());
+    let merge = || plan.downcast_ref::<SortMergeJoinExec>().map(|join| join.join_type());
+    let loops = || plan.downcast_ref::<NestedLoopJoinExec>().map(|join| *join.join_type());
+    match hash.or_else(merge).or_else(loops) {
+        Some(JoinType::Left) => input == 1,
+        Some(JoinType::Right) => input == 0,
+        Some(JoinType::Full) => true,
+        _ => false,
+    }
+}

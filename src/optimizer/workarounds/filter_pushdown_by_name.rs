@@ -1,0 +1,104 @@
+//! Filters stay above columns of one name.
+//!
+//! DataFusion's `FilterPushdown` looks columns up by name on their way down. Where a plan has two
+//! columns of one name, as behind a join of tables that share one, a filter on one of them became a
+//! filter on the other (55.2: `ProjectionExec::collect_reverse_alias`, `FilterRemapper`), and rows were
+//! lost. Here no filter passes such a plan.
+
+use std::collections::HashSet;
+use std::fmt;
+use std::sync::Arc;
+
+use datafusion::common::Result;
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
+
+/// DataFusion's rule, kept from plans whose columns share a name.
+#[derive(Debug)]
+pub(crate) struct FilterPushdownByName(pub Arc<dyn PhysicalOptimizerRule + Send + Sync>);
+
+impl PhysicalOptimizerRule for FilterPushdownByName {
+    fn name(&self) -> &str {
+        self.0.name()
+    }
+
+    fn schema_check(&self) -> bool {
+        self.0.schema_check()
+    }
+
+    fn optimize(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        config: &ConfigOptions,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let plan = plan.transform_up(|plan| {
+            Ok(if shares_a_name(&plan) {
+                Transformed::yes(Arc::new(Barrier(plan)) as Arc<dyn ExecutionPlan>)
+            } else {
+                Transformed::no(plan)
+            })
+        })?;
+        if !plan.transformed {
+            return self.0.optimize(plan.data, config);
+        }
+        crate::optimizer::replaced(self.0.optimize(plan.data, config)?, |plan| {
+            Ok(plan.downcast_ref::<Barrier>().map(|Barrier(inner)| Arc::clone(inner)))
+        })
+    }
+}
+
+fn shares_a_name(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    let schema = plan.schema();
+    let mut names = HashSet::with_capacity(schema.fields().len());
+    !schema.fields().iter().all(|field| names.insert(field.name().as_str()))
+}
+
+/// Stands above a plan while filters are pushed down: by default, none passes.
+#[derive(Debug)]
+struct Barrier(Arc<dyn ExecutionPlan>);
+
+impl DisplayAs for Barrier {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Barrier")
+    }
+}
+
+impl ExecutionPlan for Barrier {
+    fn name(&self) -> &'static str {
+        "Barrier"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.0.properties()
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        vec![&self.0]
+    }
+
+    fn apply_expressions(
+        &self,
+        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn with_new_children(
+        self: Arc<Self>,
+        mut children: Vec<Arc<dyn ExecutionPlan>>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        Ok(children.pop().map_or(self as Arc<dyn ExecutionPlan>, |child| Arc::new(Barrier(child))))
+    }
+
+    fn execute(
+        &self,
+        partition: usize,
+        context: Arc<TaskContext>,
+    ) -> Result<SendableRecordBatchStream> {
+        self.0.execute(partition, context)
+    }
+}

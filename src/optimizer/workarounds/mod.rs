@@ -1,0 +1,16 @@
+//! Rules that avoid defects of DataFusion.
+
+pub(crate) mod aggregate_dynamic_filter;
+pub(crate) mod constant_equivalence;
+pub(crate) mod disabled_rules;
+pub(crate) mod dynamic_filter_deadlock;
+pub(crate) mod filter_below_global_aggregate;
+pub(crate) mod filter_pushdown_by_name;
+pub(crate) mod functional_dependencies;
+pub(crate) mod in_list_simplify;
+pub(crate) mod join_literal_order;
+pub(crate) mod null_equality;
+pub(crate) mod range_ordering;
+pub(crate) mod unwrap_lossy_cast;
+pub(crate) mod window_string_view;
+pub(crate) mod zero_column_sort;

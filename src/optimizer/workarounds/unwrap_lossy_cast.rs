@@ -1,0 +1,131 @@
+//! Casts that lose something are kept: DataFusion (55) takes `CAST(price AS INT) = 2` for `price = 2.00`, also where
+//! price is 2.40, and leaves out rows by `CAST(t AS TIME)` of the first and the last t. A function around the cast hides it.
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::{DFSchema, Result};
+use datafusion::logical_expr::{Expr, ExprSchemable, Operator};
+
+use crate::functions::math::range_check;
+use crate::optimizer::Rewriting;
+
+/// The rule.
+pub(crate) const RULE: Rewriting =
+    Rewriting { name: "kept_casts", is_wanted: crate::optimizer::is_cast, change: kept };
+
+fn kept(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    if let Expr::AggregateFunction(call) = &mut expr {
+        // What is aggregated is no condition. Sums of `x + 1` and `x + 2` are to be known as such.
+        let amounts = std::mem::take(&mut call.params.args).into_iter();
+        let bare = amounts.map(|amount| amount.transform_down(bare).data());
+        call.params.args = bare.collect::<Result<_>>()?;
+        return Ok(Transformed::yes(expr));
+    }
+    let loses = match crate::optimizer::cast_parts(&mut expr) {
+        Some((inner, into)) => loses(&inner.get_type(schema)?, into),
+        None => false,
+    };
+    Ok(match loses {
+        true => Transformed::yes(range_check::kept().call(vec![expr])),
+        false => Transformed::no(expr),
+    })
+}
+
+/// An amount without the functions around its casts.
+fn bare(expr: Expr) -> Result<Transformed<Expr>> {
+    let is_amount = match &expr {
+        Expr::Cast(_) => true,
+        Expr::BinaryExpr(both) => {
+            matches!(both.op, Operator::Plus | Operator::Minus | Operator::Multiply)
+        }
+        _ => false,
+    };
+    Ok(match expr {
+        Expr::ScalarFunction(mut call) if call.name() == range_check::kept().name() => {
+            Transformed::yes(call.args.remove(0))
+        }
+        expr if is_amount => Transformed::no(expr),
+        expr => Transformed::new(expr, false, TreeNodeRecursion::Jump),
+    })
+}
+
+/// Whether several values become one, or lose their order, or some have no counterpart.
+fn loses(from: &DataType, into: &DataType) -> bool {
+    match into {
+        DataType::Time32(_) | DataType::Time64(_) => matches!(from, DataType::Timestamp(..)),
+        DataType::Boolean => from.is_numeric(),
+        _ => match (reach(from), reach(into)) {
+            (Some(from), Some(into)) => {
+                from.scale > into.scale || from.least < into.least || from.greatest > into.greatest
+            }
+            _ => false,
+        },
+    }
+}
+
+/// What numbers a type has.
+struct Reach {
+    least: i128,
+    /// The greatest whole number.
+    greatest: i128,
+    /// Digits behind the point.
+    scale: i8,
+}
+
+fn reach(data_type: &DataType) -> Option<Reach> {
+    let whole = |least, greatest| Some(Reach { least, greatest, scale: 0 });
+    match data_type {
+        DataType::Int8 => whole(i8::MIN.into(), i8::MAX.into()),
+        DataType::Int16 => whole(i16::MIN.into(), i16::MAX.into()),
+        DataType::Int32 => whole(i32::MIN.into(), i32::MAX.into()),
+        DataType::Int64 => whole(i64::MIN.into(), i64::MAX.into()),
+        DataType::UInt8 => whole(0, u8::MAX.into()),
+        DataType::UInt16 => whole(0, u16::MAX.into()),
+        DataType::UInt32 => whole(0, u32::MAX.into()),
+        DataType::UInt64 => whole(0, u64::MAX.into()),
+        DataType::Decimal32(precision, scale)
+        | DataType::Decimal64(precision, scale)
+        | DataType::Decimal128(precision, scale) => {
+            let digits = i32::from(*precision) - i32::from(*scale);
+            let greatest = 10_i128.checked_pow(u32::try_from(digits).unwrap_or(0))? - 1;
+            Some(Reach { least: -greatest, greatest, scale: *scale })
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::datatypes::TimeUnit;
+
+    use super::*;
+
+    #[test]
+    fn casts_that_keep_all_values_apart_lose_nothing() {
+        use DataType::{
+            Boolean, Decimal128, Float64, Int16, Int32, Int64, Time64, Timestamp, UInt8, Utf8,
+        };
+        let timestamp = Timestamp(TimeUnit::Microsecond, None);
+        for (from, into, expected) in [
+            (Int32, Int64, false),
+            (Int64, Int32, true),
+            (UInt8, Int16, false),
+            (Int16, UInt8, true),
+            (Decimal128(5, 2), Int64, true),
+            (Decimal128(18, 0), Int64, false),
+            (Decimal128(19, 0), Int64, true),
+            (Int64, Decimal128(20, 0), false),
+            (Int64, Decimal128(18, 0), true),
+            (Decimal128(5, 2), Decimal128(6, 3), false),
+            (Decimal128(5, 2), Decimal128(6, 1), true),
+            (Decimal128(5, 2), Decimal128(5, 3), true),
+            (Int32, Boolean, true),
+            (timestamp.clone(), Time64(TimeUnit::Microsecond), true),
+            (timestamp, Int64, false),
+            (Int64, Float64, false),
+            (Int64, Utf8, false),
+        ] {
+            assert_eq!(loses(&from, &into), expected, "{from} to {into}");
+        }
+    }
+}

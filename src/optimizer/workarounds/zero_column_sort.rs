@@ -1,0 +1,27 @@
+//! Rows without columns are not sorted: DataFusion (55) fails at it, as in `count(*)` over `ORDER BY random() LIMIT 3`.
+
+use datafusion::common::Result;
+use datafusion::common::tree_node::Transformed;
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
+use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+
+/// Rewrites by the rule that leaves columns out, and takes away the sorts that are left with none.
+pub(crate) fn rewrite(
+    rule: &dyn OptimizerRule,
+    plan: LogicalPlan,
+    config: &dyn OptimizerConfig,
+) -> Result<Transformed<LogicalPlan>> {
+    let rewritten = rule.rewrite(plan, config)?;
+    let is_empty = |node: &LogicalPlan| {
+        matches!(node, LogicalPlan::Sort(_)) && node.schema().fields().is_empty()
+    };
+    if !crate::optimizer::any_node(&rewritten.data, |node| Ok(is_empty(node)))? {
+        return Ok(rewritten);
+    }
+    rewritten.data.transform_up_with_subqueries(|node| match (is_empty(&node), node) {
+        (true, LogicalPlan::Sort(sort)) => {
+            LogicalPlanBuilder::from(sort.input).limit(0, sort.fetch)?.build().map(Transformed::yes)
+        }
+        (_, node) => Ok(Transformed::no(node)),
+    })
+}

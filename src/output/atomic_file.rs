@@ -1,0 +1,392 @@
+//! Files: an output file appears under its name when it is whole, or not at all.
+//!
+//! The bytes go to a temporary file beside the target; `check` syncs it and `publish` renames it over
+//! the target. A statement that fails or is stopped leaves the old file as it was. What becomes an
+//! object in a store is written on this machine first, and sent when it is checked.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use flate2::write::GzEncoder;
+use parking_lot::Mutex;
+use tempfile::NamedTempFile;
+
+use super::format::OutputFormat;
+use super::fs_ops::{Disk, claim};
+use crate::common::commit_gate::CommitGate;
+use crate::common::error::{Error, Result};
+use crate::storage::object_store::{self, Objects};
+use crate::storage::sandbox::{Pinned, Sandbox};
+
+/// How the names of files begin that are not published.
+const STAGE_PREFIX: &str = ".swath-";
+
+/// A file that is being written.
+#[derive(Debug)]
+pub(crate) struct OutputFile {
+    target: PathBuf,
+    stage: Stage,
+    packer: Arc<Mutex<Packer>>,
+}
+
+/// What packs the bytes, by the target's extension.
+enum Packer {
+    Plain(File),
+    Gzip(GzEncoder<File>),
+    Zstd(zstd::Encoder<'static, File>),
+    Finished,
+}
+
+impl std::fmt::Debug for Packer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Packer")
+    }
+}
+
+impl Packer {
+    fn new(file: File, target: &Path) -> io::Result<Self> {
+        Ok(match target.extension().and_then(|extension| extension.to_str()) {
+            Some("gz") => Packer::Gzip(GzEncoder::new(file, flate2::Compression::default())),
+            Some("zst") => Packer::Zstd(zstd::Encoder::new(file, 0)?),
+            _ => Packer::Plain(file),
+        })
+    }
+
+    /// Writes what is still held back.
+    fn finish(&mut self) -> io::Result<()> {
+        match std::mem::replace(self, Packer::Finished) {
+            Packer::Plain(mut file) => file.flush(),
+            Packer::Gzip(encoder) => encoder.finish().map(drop),
+            Packer::Zstd(encoder) => encoder.finish().map(drop),
+            Packer::Finished => Ok(()),
+        }
+    }
+}
+
+/// Writes into an [`OutputFile`] that is not yet published.
+#[derive(Debug)]
+pub(crate) struct Handle {
+    packer: Arc<Mutex<Packer>>,
+    len_bytes: Arc<AtomicU64>,
+}
+
+impl Handle {
+    /// How many bytes have been written, before they are packed.
+    pub(crate) fn len_bytes(&self) -> Arc<AtomicU64> {
+        Arc::clone(&self.len_bytes)
+    }
+}
+
+impl Write for Handle {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let count = match &mut *self.packer.lock() {
+            Packer::Plain(file) => file.write(bytes),
+            Packer::Gzip(encoder) => encoder.write(bytes),
+            Packer::Zstd(encoder) => encoder.write(bytes),
+            Packer::Finished => Err(io::Error::other("the file is already published")),
+        }?;
+        self.len_bytes.fetch_add(count as u64, Ordering::Relaxed);
+        Ok(count)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[derive(Debug)]
+enum Stage {
+    /// Takes a name in its folder.
+    Beside(NamedTempFile, Pinned),
+    /// The same, for a name that must be free.
+    New(NamedTempFile, Pinned),
+    /// Becomes an object.
+    Here(NamedTempFile, Objects),
+    /// Pipes and devices cannot be replaced: they are written to as they are.
+    Direct(File),
+    /// A folder that is published as a whole.
+    Folder(File),
+}
+
+impl OutputFile {
+    /// Starts a file that will be published as `target`, a path or a URL.
+    ///
+    /// # Errors
+    /// When the folder cannot be written to, or lies outside the roots.
+    pub(crate) fn create(target: &Path, objects: &Objects, roots: &Sandbox) -> Result<Self> {
+        roots.check_target(target)?;
+        let fail = |error: io::Error| Error::cannot_write(target, &error);
+        if target.to_str().is_some_and(object_store::is_url) {
+            Objects::check_writable(&target.to_string_lossy())?;
+            let stage = NamedTempFile::new().map_err(fail)?;
+            let file = stage.as_file().try_clone().map_err(fail)?;
+            let packer = Arc::new(Mutex::new(Packer::new(file, target).map_err(fail)?));
+            let stage = Stage::Here(stage, objects.clone());
+            return Ok(OutputFile { target: target.to_path_buf(), stage, packer });
+        }
+        if let Some(stdout) = stdout_of(target) {
+            return OutputFile::direct(target, stdout);
+        }
+        if is_open_here(target) {
+            let error = format!("{} is a file that is open already", target.display());
+            return Err(Error::usage(error).hint("name the file, or leave the rows to stdout"));
+        }
+        // Through a link the file it points to is replaced, not the link.
+        let target = fs::canonicalize(target).unwrap_or_else(|_| target.to_path_buf());
+        let existing = fs::metadata(&target).ok();
+        if existing.as_ref().is_some_and(fs::Metadata::is_dir) {
+            return Err(Error::usage(format!("{} is a folder", target.display()))
+                .hint("name a file, for example result.parquet"));
+        }
+        if existing.as_ref().is_some_and(|metadata| !metadata.is_file()) {
+            return OutputFile::direct(
+                &target,
+                roots.open_with(&target, File::options().write(true)),
+            );
+        }
+        let folder = folder_of(&target);
+        if !folder.is_dir() {
+            let (target, folder) = (target.display(), folder.display());
+            return Err(Error::data(format!("cannot write {target}: there is no folder {folder}"))
+                .hint(format!("mkdir -p {folder}")));
+        }
+        Disk(roots.clone()).sweep(folder, STAGE_PREFIX);
+        let place = roots.pin(&target).map_err(fail)?;
+        let mut builder = tempfile::Builder::new();
+        builder.prefix(STAGE_PREFIX).suffix(".tmp");
+        let permissions = existing.map(|metadata| metadata.permissions()).or_else(new_permissions);
+        if let Some(permissions) = permissions {
+            builder.permissions(permissions);
+        }
+        let stage = loop {
+            let stage = builder.tempfile_in(folder_of(place.as_ref())).map_err(fail)?;
+            // Held as long as this process lives; where there are no locks, nothing is swept.
+            if claim(stage.as_file(), stage.path()).unwrap_or(true) {
+                break stage;
+            }
+        };
+        let file = stage.as_file().try_clone().map_err(fail)?;
+        let packer = Arc::new(Mutex::new(Packer::new(file, &target).map_err(fail)?));
+        Ok(OutputFile { target, stage: Stage::Beside(stage, place), packer })
+    }
+
+    /// Says whether it may take the place of a file that is there when it is published, as it does by default.
+    pub(crate) fn replacing(self, may_replace: bool) -> Self {
+        match self.stage {
+            Stage::Beside(stage, place) if !may_replace => {
+                OutputFile { stage: Stage::New(stage, place), ..self }
+            }
+            _ => self,
+        }
+    }
+
+    /// Writes behind what a file holds, at once.
+    ///
+    /// # Errors
+    /// When it cannot be opened.
+    pub(crate) fn behind(target: &Path, roots: &Sandbox) -> Result<Self> {
+        roots.check_target(target)?;
+        OutputFile::direct(
+            target,
+            roots.open_with(target, File::options().append(true).create(true)),
+        )
+    }
+
+    fn direct(target: &Path, file: io::Result<File>) -> Result<Self> {
+        let packed = file.and_then(|file| Ok((Packer::new(file.try_clone()?, target)?, file)));
+        let (packer, file) = packed.map_err(|error| Error::cannot_write(target, &error))?;
+        let packer = Arc::new(Mutex::new(packer));
+        Ok(OutputFile { target: target.to_path_buf(), stage: Stage::Direct(file), packer })
+    }
+
+    /// Starts a file in a folder that is published as a whole; it is packed as the extension of `name` says.
+    ///
+    /// # Errors
+    /// When it exists, or cannot be created.
+    pub(crate) fn staged(target: &Path, name: &str, roots: &Sandbox) -> Result<Self> {
+        let create = || {
+            let file =
+                roots.open_with(target, File::options().read(true).write(true).create_new(true))?;
+            Ok((Packer::new(file.try_clone()?, Path::new(name))?, file))
+        };
+        let (packer, file) =
+            create().map_err(|error: io::Error| Error::cannot_write(target, &error))?;
+        let packer = Arc::new(Mutex::new(packer));
+        Ok(OutputFile { target: target.to_path_buf(), stage: Stage::Folder(file), packer })
+    }
+
+    /// The name that it will have.
+    pub(crate) fn target(&self) -> &Path {
+        &self.target
+    }
+
+    /// Writes what is held back, syncs it and looks whether it can be read; returns the length.
+    ///
+    /// # Errors
+    /// When the disk is full, or the file does not hold what was written.
+    pub(crate) fn check(&self, format: OutputFormat, row_count: u64) -> Result<u64> {
+        let check = || {
+            self.packer.lock().finish()?;
+            let file = match &self.stage {
+                Stage::Direct(_) => return Ok(0),
+                Stage::Beside(staged, _) | Stage::New(staged, _) | Stage::Here(staged, _) => {
+                    staged.as_file()
+                }
+                Stage::Folder(file) => file,
+            };
+            file.sync_all()?;
+            format.check(file, row_count)?;
+            Ok(file.metadata()?.len())
+        };
+        check().map_err(|error| Error::cannot_write(&self.target, &error))
+    }
+
+    /// Gives the bytes, which [`OutputFile::check`] has synced, the target's name.
+    ///
+    /// # Errors
+    /// When the disk is full or the rename fails; the target is then as it was.
+    pub(crate) fn publish(self) -> Result<()> {
+        self.publish_through(&CommitGate::default())
+    }
+
+    /// The same, unless the statement is stopped first.
+    pub(crate) fn publish_through(self, gate: &CommitGate) -> Result<()> {
+        let fail = |error: &io::Error| Error::cannot_write(&self.target, error);
+        let finished = self.packer.lock().finish();
+        finished.map_err(|error| fail(&error))?;
+        let is_new = matches!(self.stage, Stage::New(..));
+        match self.stage {
+            Stage::Direct(mut file) => file.flush().map_err(|error| fail(&error)),
+            Stage::Folder(_) => Ok(()),
+            Stage::Here(stage, objects) => {
+                let file = stage.reopen().map_err(|error| fail(&error))?;
+                objects.upload(&self.target.to_string_lossy(), file, gate)
+            }
+            Stage::Beside(stage, place) | Stage::New(stage, place) => {
+                let persist =
+                    if is_new { NamedTempFile::persist_noclobber } else { NamedTempFile::persist };
+                // If it fails, the stage is deleted here: its path holds only while the place is pinned.
+                gate.pass()
+                    .and_then(|()| persist(stage, &place).map_err(|error| fail(&error.error)))?;
+                // Best effort: some systems cannot sync folders.
+                let _ = File::open(folder_of(place.as_ref())).and_then(|folder| folder.sync_all());
+                Ok(())
+            }
+        }
+    }
+
+    /// Writes all that it is to hold, and publishes it.
+    #[cfg(feature = "shell")]
+    pub(crate) fn publish_bytes(self, bytes: &[u8]) -> Result<()> {
+        self.handle()
+            .write_all(bytes)
+            .map_err(|error| Error::cannot_write(&self.target, &error))?;
+        self.publish()
+    }
+
+    /// Something to write the bytes into.
+    pub(crate) fn handle(&self) -> Handle {
+        Handle { packer: Arc::clone(&self.packer), len_bytes: Arc::default() }
+    }
+}
+
+fn folder_of(file: &Path) -> &Path {
+    file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// What stdout goes to, if a path says that: behind what is there, be it a pipe or a file.
+#[cfg(unix)]
+fn stdout_of(path: &Path) -> Option<io::Result<File>> {
+    use std::os::fd::AsFd;
+    let is_it = ["/dev/stdout", "/dev/fd/1"].iter().any(|own| path == Path::new(own));
+    is_it.then(|| {
+        io::stdout().flush()?;
+        io::stdout().as_fd().try_clone_to_owned().map(File::from)
+    })
+}
+
+#[cfg(not(unix))]
+fn stdout_of(_: &Path) -> Option<io::Result<File>> {
+    None
+}
+
+/// Whether a path is that of a file which this process has open, as `/dev/stdout` may be, also through links. Put anew
+/// in its place, it would lose what others have written there.
+fn is_open_here(path: &Path) -> bool {
+    const LINKS_MAX: usize = 40;
+    const FOLDERS: [&str; 3] = ["/proc/self/fd", "/proc/thread-self/fd", "/dev/fd"];
+    let mut path = path.to_path_buf();
+    for _ in 0..LINKS_MAX {
+        let Some(folder) = path.parent().map(Path::to_path_buf) else { return false };
+        if FOLDERS.iter().any(|known| folder == Path::new(known)) {
+            // A pipe or a terminal is written to as it is.
+            return fs::metadata(&path).is_ok_and(|metadata| metadata.is_file());
+        }
+        let Ok(next) = fs::read_link(&path) else { return false };
+        path = folder.join(next);
+    }
+    false
+}
+
+#[cfg(unix)]
+fn new_permissions() -> Option<fs::Permissions> {
+    use std::os::unix::fs::PermissionsExt;
+    // The umask takes its share, as for any new file.
+    Some(fs::Permissions::from_mode(0o666))
+}
+
+#[cfg(not(unix))]
+fn new_permissions() -> Option<fs::Permissions> {
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_not_published_never_was() {
+        let dir = tempfile::tempdir().expect("dir");
+        let target = dir.path().join("out.csv");
+        fs::write(&target, "old").expect("write");
+        // A process that was killed an hour ago.
+        let litter = dir.path().join(".swath-abc.tmp");
+        fs::write(&litter, "half").expect("write");
+        let hour = std::time::Duration::from_secs(3600);
+        let open = File::options().write(true).open(&litter).expect("opens");
+        open.set_modified(std::time::SystemTime::now() - hour).expect("dated");
+        let file =
+            OutputFile::create(&target, &Objects::default(), &Sandbox::default()).expect("create");
+        file.handle().write_all(b"new").expect("write");
+        drop(file);
+        assert_eq!(fs::read_to_string(&target).expect("read"), "old");
+        assert_eq!(fs::read_dir(dir.path()).expect("list").count(), 1);
+        let file =
+            OutputFile::create(&target, &Objects::default(), &Sandbox::default()).expect("create");
+        file.handle().write_all(b"new").expect("write");
+        file.publish().expect("publish");
+        assert_eq!(fs::read_to_string(&target).expect("read"), "new");
+    }
+
+    /// A link to an open file stays one, and so does the file.
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn open_files_are_written_to_and_not_replaced() {
+        use std::os::fd::AsRawFd;
+        let dir = tempfile::tempdir().expect("dir");
+        let log = dir.path().join("log.csv");
+        fs::write(&log, "before\n").expect("write");
+        let open = File::options().append(true).open(&log).expect("opens");
+        let link = dir.path().join("out.csv");
+        std::os::unix::fs::symlink(format!("/proc/self/fd/{}", open.as_raw_fd()), &link)
+            .expect("a link");
+        let error = OutputFile::create(&link, &Objects::default(), &Sandbox::default())
+            .expect_err("refused");
+        assert!(error.to_string().contains("open already"), "{error}");
+        assert_eq!(fs::read_to_string(&log).expect("read"), "before\n");
+        assert!(fs::symlink_metadata(&link).expect("there").is_symlink());
+    }
+}

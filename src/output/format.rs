@@ -1,0 +1,421 @@
+//! The formats by name, and the writer for each.
+
+use std::io::{self, BufWriter, Write};
+use std::path::Path;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, RecordBatch, RecordBatchOptions, RecordBatchWriter,
+};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
+use datafusion::arrow::ipc::writer::{FileWriter, StreamWriter};
+use parquet::arrow::ArrowSchemaConverter;
+use parquet::basic::Compression as ParquetCompression;
+use parquet::file::metadata::ParquetMetaDataReader;
+use parquet::file::properties::{EnabledStatistics, WriterProperties};
+
+use super::csv::Delimited;
+use super::html::Html;
+use super::inserts::Inserts;
+use super::json::{Json, with_unique_names};
+use super::line::Lines;
+use super::markdown::Markdown;
+use super::parquet::Parquet;
+use super::table::{TableOptions, TableStyle, TableWriter};
+use super::value::is_finite;
+use crate::common::error::{Error, Result};
+
+/// How rows are written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OutputFormat {
+    /// A table for people: fitted to the terminal, long results cut in the middle.
+    Table,
+    /// The same with a border around it.
+    Box,
+    /// Comma-separated values with a header.
+    Csv,
+    /// Tab-separated values with a header.
+    Tsv,
+    /// One JSON array of objects.
+    Json,
+    /// One JSON object a line.
+    Jsonl,
+    /// A Markdown table.
+    Markdown,
+    /// Arrow IPC: the stream format to a pipe, the file format to a file.
+    Arrow,
+    /// Apache Parquet.
+    Parquet,
+    /// One value a line under its name.
+    Line,
+    /// The table of a page.
+    Html,
+    /// One INSERT statement a row.
+    Insert,
+}
+
+/// How a file is written; what is `None` is the format's own choice.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct FileOptions {
+    /// What packs the pages of Parquet, or the whole of a text file.
+    pub compression: Option<Compression>,
+    /// Rows of a Parquet row group at most.
+    pub row_group_rows: Option<usize>,
+    /// Bytes of a Parquet row group, about, at most.
+    pub row_group_len_bytes: Option<usize>,
+    /// Columns that get a bloom filter.
+    pub bloom_filters: Vec<String>,
+    /// Whether Parquet tells no bounds of its columns.
+    pub no_statistics: bool,
+    /// The byte between two fields of CSV.
+    pub delimiter: Option<u8>,
+    /// Whether CSV has no header.
+    pub no_header: bool,
+    /// What CSV writes for NULL.
+    pub null_text: String,
+}
+
+/// What packs bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Compression {
+    /// Nothing.
+    None,
+    /// Snappy, in Parquet only.
+    Snappy,
+    /// LZ4 without a frame, in Parquet only.
+    Lz4,
+    /// Brotli, in Parquet only.
+    Brotli,
+    /// gzip.
+    Gzip,
+    /// Zstandard.
+    Zstd,
+}
+
+impl Compression {
+    /// The names to choose from.
+    pub(crate) const NAMES: [&str; 6] = ["none", "snappy", "lz4", "brotli", "gzip", "zstd"];
+
+    /// What a name stands for.
+    pub(crate) fn parse(name: &str) -> Option<Self> {
+        Some(match name.to_lowercase().as_str() {
+            "none" | "uncompressed" => Compression::None,
+            "snappy" => Compression::Snappy,
+            "lz4" | "lz4_raw" => Compression::Lz4,
+            "brotli" => Compression::Brotli,
+            "gzip" | "gz" => Compression::Gzip,
+            "zstd" | "zst" => Compression::Zstd,
+            _ => return None,
+        })
+    }
+
+    fn of_pages(self) -> ParquetCompression {
+        match self {
+            Compression::None => ParquetCompression::UNCOMPRESSED,
+            Compression::Snappy => ParquetCompression::SNAPPY,
+            Compression::Lz4 => ParquetCompression::LZ4_RAW,
+            Compression::Brotli => ParquetCompression::BROTLI(Default::default()),
+            Compression::Gzip => ParquetCompression::GZIP(Default::default()),
+            Compression::Zstd => ParquetCompression::ZSTD(Default::default()),
+        }
+    }
+}
+
+/// Writes batches in one format.
+pub(crate) trait RowWriter: Send {
+    /// Writes the rows of a batch.
+    ///
+    /// # Errors
+    /// When the output cannot be written to.
+    fn write(&mut self, batch: &RecordBatch) -> io::Result<()>;
+
+    /// Writes what comes after the last row.
+    ///
+    /// # Errors
+    /// When the output cannot be written to.
+    fn finish(self: Box<Self>) -> io::Result<()>;
+}
+
+impl OutputFormat {
+    /// All formats with their names.
+    pub(crate) const ALL: [(&'static str, OutputFormat); 12] = [
+        ("table", OutputFormat::Table),
+        ("box", OutputFormat::Box),
+        ("csv", OutputFormat::Csv),
+        ("tsv", OutputFormat::Tsv),
+        ("json", OutputFormat::Json),
+        ("jsonl", OutputFormat::Jsonl),
+        ("markdown", OutputFormat::Markdown),
+        ("arrow", OutputFormat::Arrow),
+        ("parquet", OutputFormat::Parquet),
+        ("line", OutputFormat::Line),
+        ("html", OutputFormat::Html),
+        ("insert", OutputFormat::Insert),
+    ];
+
+    /// The format of a name.
+    ///
+    /// # Errors
+    /// When there is none of that name.
+    pub(crate) fn parse(name: &str) -> Result<Self> {
+        let lower = name.to_lowercase();
+        let found = Self::ALL.into_iter().find(|(known, _)| *known == lower);
+        found.map(|(_, format)| format).ok_or_else(|| {
+            let names: Vec<_> = Self::ALL.iter().map(|(name, _)| *name).collect();
+            Error::usage(format!("no format named {name}"))
+                .hint(format!("there are {}", names.join(", ")))
+        })
+    }
+
+    /// The name of the format.
+    pub(crate) fn name(self) -> &'static str {
+        Self::ALL.iter().find(|(_, format)| *format == self).map_or("table", |(name, _)| name)
+    }
+
+    /// The format that a file's extension asks for; `.gz` and `.zst` behind it are allowed.
+    ///
+    /// # Errors
+    /// When the extension is unknown.
+    pub(crate) fn of_path(path: &Path) -> Result<Self> {
+        let name = path.file_name().map(|name| name.to_string_lossy().to_lowercase());
+        let name = name.unwrap_or_default();
+        let plain = name.trim_end_matches(".gz").trim_end_matches(".zst");
+        if plain != name && [".parquet", ".parq"].iter().any(|end| plain.ends_with(end)) {
+            return Err(Error::usage("Parquet is packed within, not around")
+                .hint("x.parquet, or COPY .. TO 'x.parquet' (COMPRESSION zstd)"));
+        }
+        match plain.rsplit_once('.').map_or("", |(_, extension)| extension) {
+            "csv" => Ok(OutputFormat::Csv),
+            "tsv" => Ok(OutputFormat::Tsv),
+            "json" => Ok(OutputFormat::Json),
+            "jsonl" | "ndjson" => Ok(OutputFormat::Jsonl),
+            "md" | "markdown" => Ok(OutputFormat::Markdown),
+            "html" => Ok(OutputFormat::Html),
+            "sql" => Ok(OutputFormat::Insert),
+            "arrow" | "ipc" | "feather" => Ok(OutputFormat::Arrow),
+            "parquet" | "parq" => Ok(OutputFormat::Parquet),
+            "txt" => Ok(OutputFormat::Table),
+            packed @ ("bz2" | "xz" | "lz4" | "br" | "zip") => {
+                Err(Error::usage(format!("files are read, but not written as .{packed}"))
+                    .hint("x.csv.gz and x.csv.zst are"))
+            }
+            _ => Err(Error::usage(format!("cannot tell a format from {}", path.display()))
+                .hint("use .csv, .parquet, .jsonl, .arrow or .md, or name it: COPY .. (FORMAT csv), -o .. --format csv")),
+        }
+    }
+
+    /// Whether a terminal would show it as noise.
+    pub(crate) fn is_binary(self) -> bool {
+        matches!(self, OutputFormat::Arrow | OutputFormat::Parquet)
+    }
+
+    /// Whether it is read by programs, and not by people.
+    pub(crate) fn is_data(self) -> bool {
+        !matches!(
+            self,
+            OutputFormat::Table
+                | OutputFormat::Box
+                | OutputFormat::Markdown
+                | OutputFormat::Line
+                | OutputFormat::Html
+        )
+    }
+
+    /// What is lost of a batch that is written in this format.
+    pub(crate) fn loss(self, batch: &RecordBatch) -> Option<&'static str> {
+        let is_json = matches!(self, OutputFormat::Json | OutputFormat::Jsonl);
+        if is_json && !is_finite(batch) {
+            return Some("NaN and infinity are null in JSON");
+        }
+        // An empty line would be no row there.
+        let is_null_text =
+            |column: &ArrayRef| column.null_count() > 0 && column.data_type().is_string();
+        let is_alone =
+            matches!(self, OutputFormat::Csv | OutputFormat::Tsv) && batch.num_columns() == 1;
+        (is_alone && batch.columns().iter().any(is_null_text))
+            .then_some("NULL is an empty text in a file of one column of texts")
+    }
+
+    /// Whether a file holds one answer of this format and no other behind it.
+    pub(crate) fn fills_file(self) -> bool {
+        self.is_binary() || self == OutputFormat::Json
+    }
+
+    /// The extension of a file of this format, with that of its packing.
+    pub(crate) fn extension(self, options: &FileOptions) -> String {
+        let plain = match self {
+            OutputFormat::Table | OutputFormat::Box | OutputFormat::Line => "txt",
+            OutputFormat::Markdown => "md",
+            OutputFormat::Insert => "sql",
+            other => other.name(),
+        };
+        match options.compression {
+            Some(Compression::Gzip) if !self.is_binary() => format!("{plain}.gz"),
+            Some(Compression::Zstd) if !self.is_binary() => format!("{plain}.zst"),
+            _ => plain.to_string(),
+        }
+    }
+
+    /// Looks at a file that was written: whether it can be read, as far as that is cheap to tell.
+    ///
+    /// # Errors
+    /// When it cannot.
+    pub(crate) fn check(self, file: &std::fs::File, row_count: u64) -> io::Result<()> {
+        if self != OutputFormat::Parquet {
+            return Ok(());
+        }
+        let footer =
+            ParquetMetaDataReader::new().parse_and_finish(file).map_err(io::Error::other)?;
+        let found = footer.file_metadata().num_rows();
+        if u64::try_from(found) == Ok(row_count) {
+            return Ok(());
+        }
+        Err(io::Error::other(format!("{row_count} rows were written, the file says {found}")))
+    }
+
+    /// A writer of this format into a file.
+    ///
+    /// # Errors
+    /// When the header cannot be written, or the schema has types that the format lacks.
+    pub(crate) fn file_writer<'a>(
+        self,
+        out: Box<dyn Write + Send + 'a>,
+        schema: &SchemaRef,
+        options: &FileOptions,
+    ) -> io::Result<Box<dyn RowWriter + 'a>> {
+        match self {
+            OutputFormat::Csv | OutputFormat::Tsv => {
+                let out = BufWriter::with_capacity(1 << 16, out);
+                let delimiter = if self == OutputFormat::Tsv { b'\t' } else { b',' };
+                let delimiter = options.delimiter.unwrap_or(delimiter);
+                let written =
+                    Delimited::new(out, delimiter, schema, !options.no_header, &options.null_text)?;
+                Ok(Box::new(written))
+            }
+            OutputFormat::Parquet => {
+                let out = BufWriter::with_capacity(1 << 16, out);
+                // No reader could tell two columns of one name apart.
+                let schema = with_unique_names(schema);
+                Ok(Box::new(Parquet::new(out, &schema, properties(options, &schema)?)?))
+            }
+            _ => {
+                let table = TableOptions { rows_max: usize::MAX, ..TableOptions::default() };
+                self.writer(out, schema, &table, true)
+            }
+        }
+    }
+
+    /// A writer of this format. `seekable` is true for files: Arrow then gets its file format.
+    ///
+    /// # Errors
+    /// When the header cannot be written, or the schema has types that the format lacks.
+    pub(crate) fn writer<'a>(
+        self,
+        out: Box<dyn Write + Send + 'a>,
+        schema: &SchemaRef,
+        table: &TableOptions,
+        seekable: bool,
+    ) -> io::Result<Box<dyn RowWriter + 'a>> {
+        let out = BufWriter::with_capacity(1 << 16, out);
+        Ok(match self {
+            OutputFormat::Table | OutputFormat::Box => {
+                let style =
+                    if self == OutputFormat::Box { TableStyle::Box } else { TableStyle::Light };
+                Box::new(TableWriter::new(out, schema, TableOptions { style, ..table.clone() }))
+            }
+            OutputFormat::Csv | OutputFormat::Tsv => {
+                let delimiter = if self == OutputFormat::Tsv { b'\t' } else { b',' };
+                let null = table.null.as_deref().unwrap_or_default();
+                Box::new(Delimited::new(out, delimiter, schema, table.header, null)?)
+            }
+            OutputFormat::Json => Box::new(Json::array(out)),
+            OutputFormat::Jsonl => Box::new(Json::lines(out)),
+            OutputFormat::Markdown => Box::new(Markdown::new(out, schema, table.null())?),
+            OutputFormat::Line => Box::new(Lines::new(out, schema, table.null())),
+            OutputFormat::Html => Box::new(Html::new(out, schema, table.null())?),
+            OutputFormat::Insert => Box::new(Inserts::new(out, schema)),
+            OutputFormat::Arrow => {
+                let schema = with_unique_names(schema);
+                match seekable {
+                    true => {
+                        let schema = without_dictionaries(&schema);
+                        Box::new(Arrow(
+                            FileWriter::try_new(out, &schema).map_err(io::Error::other)?,
+                            schema,
+                        ))
+                    }
+                    false => Box::new(Arrow(
+                        StreamWriter::try_new(out, &schema).map_err(io::Error::other)?,
+                        schema,
+                    )),
+                }
+            }
+            OutputFormat::Parquet => {
+                let options = properties(&FileOptions::default(), schema)?;
+                Box::new(Parquet::new(out, &with_unique_names(schema), options)?)
+            }
+        })
+    }
+}
+
+/// How Parquet is written: Zstandard pages unless told otherwise.
+fn properties(options: &FileOptions, schema: &SchemaRef) -> io::Result<WriterProperties> {
+    let compression = options.compression.unwrap_or(Compression::Zstd);
+    let mut builder = WriterProperties::builder()
+        .set_compression(compression.of_pages())
+        .set_created_by(concat!("swath ", env!("CARGO_PKG_VERSION")).to_string());
+    if let Some(rows) = options.row_group_rows {
+        builder = builder.set_max_row_group_row_count(Some(rows));
+    }
+    if let Some(len) = options.row_group_len_bytes {
+        builder = builder.set_max_row_group_bytes(Some(len));
+    }
+    if options.no_statistics {
+        builder = builder.set_statistics_enabled(EnabledStatistics::None);
+    }
+    for name in &options.bloom_filters {
+        let mut leaves = ArrowSchemaConverter::new().convert(schema)?.columns().to_vec();
+        leaves.retain(|leaf| leaf.path().parts()[0].eq_ignore_ascii_case(name));
+        if leaves.is_empty() {
+            let names: Vec<_> = schema.fields().iter().map(|field| field.name().as_str()).collect();
+            return Err(Error::sql(format!("there is no column {name} for a bloom filter"))
+                .hint(format!("the file has {}", names.join(", ")))
+                .into());
+        }
+        for leaf in leaves {
+            builder = builder.set_column_bloom_filter_enabled(leaf.path().clone(), true);
+        }
+    }
+    Ok(builder.build())
+}
+
+/// An Arrow file has one dictionary for a column, and each batch may come with its own.
+fn without_dictionaries(schema: &Schema) -> SchemaRef {
+    let fields = schema.fields().iter().map(|field| match field.data_type() {
+        DataType::Dictionary(_, values) => field.as_ref().clone().with_data_type(*values.clone()),
+        _ => field.as_ref().clone(),
+    });
+    Schema::new_with_metadata(fields.collect::<Vec<_>>(), schema.metadata.clone()).into()
+}
+
+/// A writer, and the types that it takes.
+struct Arrow<W>(W, SchemaRef);
+
+impl<W: RecordBatchWriter + Send> RowWriter for Arrow<W> {
+    fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
+        let columns = batch.columns().iter().zip(self.1.fields());
+        let columns = columns.map(|(column, field)| cast(column, field.data_type()));
+        let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
+        columns
+            .collect::<Result<_, _>>()
+            .and_then(|columns| {
+                RecordBatch::try_new_with_options(self.1.clone(), columns, &options)
+            })
+            .and_then(|batch| self.0.write(&batch))
+            .map_err(io::Error::other)
+    }
+
+    fn finish(self: Box<Self>) -> io::Result<()> {
+        self.0.close().map_err(io::Error::other)
+    }
+}

@@ -1,0 +1,135 @@
+//! The disk: each step by which a write changes it.
+//!
+//! Invariant: no step leaves the roots. In tests each of them can fail.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::Path;
+
+use crate::storage::sandbox::Sandbox;
+
+/// The disk, as far as it lies in some roots.
+#[derive(Debug, Clone)]
+pub(super) struct Disk(pub(super) Sandbox);
+
+impl Disk {
+    pub(super) fn create_dir(&self, path: &Path) -> io::Result<()> {
+        step()?;
+        fs::create_dir(self.0.pin(path)?)
+    }
+
+    pub(super) fn create_dir_all(&self, path: &Path) -> io::Result<()> {
+        let missing: Vec<_> = path.ancestors().take_while(|folder| !folder.is_dir()).collect();
+        missing.into_iter().rev().try_for_each(|folder| match self.create_dir(folder) {
+            // Another writer has been quicker.
+            Err(_) if folder.is_dir() => Ok(()),
+            made => made,
+        })
+    }
+
+    pub(super) fn write(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
+        step()?;
+        let mut file =
+            self.0.open_with(path, File::options().write(true).create(true).truncate(true))?;
+        file.write_all(bytes)?;
+        step()?;
+        file.sync_all()
+    }
+
+    pub(super) fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        step()?;
+        fs::rename(self.0.pin(from)?, self.0.pin(to)?)
+    }
+
+    /// Gives two folders each other's name: in one step where the system can, else in three.
+    pub(super) fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
+        step()?;
+        let pinned = (self.0.pin(one)?, self.0.pin(other)?);
+        let (one, other) = (pinned.0.as_ref(), pinned.1.as_ref());
+        #[cfg(target_os = "linux")]
+        {
+            use rustix::fs::{CWD, RenameFlags, renameat_with};
+            match renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE) {
+                Err(rustix::io::Errno::INVAL | rustix::io::Errno::NOSYS) => {}
+                result => return Ok(result?),
+            }
+        }
+        let mut aside = one.as_os_str().to_os_string();
+        aside.push("-old");
+        fs::rename(other, &aside)?;
+        if let Err(error) = fs::rename(one, other) {
+            fs::rename(&aside, other)?;
+            return Err(error);
+        }
+        fs::rename(&aside, one)
+    }
+
+    /// Deletes a file, if it is there.
+    pub(super) fn remove_file(&self, path: &Path) -> io::Result<()> {
+        step()?;
+        match self.0.pin(path).and_then(fs::remove_file) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            result => result,
+        }
+    }
+
+    /// Deletes a file or folder that was staged; what stays is swept by the next writer.
+    pub(super) fn discard(&self, path: &Path) {
+        let remove = if path.is_dir() { fs::remove_dir_all } else { fs::remove_file };
+        let _ = self.0.pin(path).and_then(remove);
+    }
+
+    /// Deletes what dead writers left: the lock of a file or folder that they staged is free.
+    pub(super) fn sweep(&self, folder: &Path, prefix: &str) {
+        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            // Where folders cannot be exchanged in one step, that may be all that is left of the old one.
+            if name.starts_with(prefix)
+                && !name.ends_with("-old")
+                && entry.file_type().is_ok_and(|kind| kind.is_file() || kind.is_dir())
+                && let Ok(stage) = self.0.open(&entry.path())
+                && stage.try_lock().is_ok()
+            {
+                self.discard(&entry.path());
+            }
+        }
+    }
+
+    /// Makes the names in a folder survive a power cut.
+    pub(super) fn sync_folder(&self, path: &Path) -> io::Result<()> {
+        step()?;
+        match self.0.open(path)?.sync_all() {
+            // Some file systems cannot.
+            Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
+            result => result,
+        }
+    }
+}
+
+/// Locks what has just been made; false if another writer has taken it for that of a dead one meanwhile.
+pub(super) fn claim(stage: &File, path: &Path) -> io::Result<bool> {
+    match stage.try_lock() {
+        Err(fs::TryLockError::WouldBlock) => Ok(false),
+        locked => locked.map_err(io::Error::from).and_then(|()| path.try_exists()),
+    }
+}
+
+fn step() -> io::Result<()> {
+    #[cfg(test)]
+    match STEPS_LEFT.get().checked_sub(1) {
+        Some(left) => STEPS_LEFT.set(left),
+        None => {
+            STEPS_LEFT.set(if DIES.get() { 0 } else { usize::MAX });
+            return Err(io::Error::other("injected"));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+thread_local! {
+    /// How many more steps succeed.
+    pub(super) static STEPS_LEFT: std::cell::Cell<usize> = const { std::cell::Cell::new(usize::MAX) };
+    /// Whether all steps behind the one that fails do so too.
+    pub(super) static DIES: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+}

@@ -1,0 +1,63 @@
+//! Lines: one value a line under its name, for rows too wide for a table; and plain text.
+
+use std::borrow::Cow;
+use std::io::{self, Write};
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::SchemaRef;
+
+use super::format::RowWriter;
+use super::value::{Values, harmless, names};
+
+pub(super) struct Lines<W> {
+    out: W,
+    names: Vec<String>,
+    null: String,
+    row_count: u64,
+}
+
+impl<W: Write> Lines<W> {
+    pub(super) fn new(out: W, schema: &SchemaRef, null: &str) -> Self {
+        let names = names(schema);
+        let width = names.iter().map(|name| name.chars().count()).max().unwrap_or(0);
+        let names = names.into_iter().map(|name| format!("{name:>width$}")).collect();
+        Lines { out, names, null: null.to_string(), row_count: 0 }
+    }
+}
+
+impl<W: Write + Send> RowWriter for Lines<W> {
+    fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
+        let columns = Values::of(batch)?;
+        for row in 0..batch.num_rows() {
+            if self.row_count > 0 {
+                writeln!(self.out)?;
+            }
+            self.row_count += 1;
+            for (name, column) in self.names.iter().zip(&columns) {
+                let text = column.get(row)?;
+                let text = text
+                    .as_deref()
+                    .map_or(Cow::Borrowed(&*self.null), |text| harmless(text, &['\n', '\t']));
+                writeln!(self.out, "{name} = {text}")?;
+            }
+        }
+        Ok(())
+    }
+
+    fn finish(mut self: Box<Self>) -> io::Result<()> {
+        self.out.flush()
+    }
+}
+
+/// The first column of each row as a line of plain text, for plans.
+pub(crate) fn text_lines(batches: &[RecordBatch]) -> String {
+    let mut text = String::new();
+    for batch in batches {
+        let Some(Ok(column)) = batch.columns().first().map(Values::new) else { continue };
+        for row in 0..batch.num_rows() {
+            text.push_str(&column.get(row).ok().flatten().unwrap_or_default());
+            text.push('\n');
+        }
+    }
+    text
+}

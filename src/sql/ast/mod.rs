@@ -1,0 +1,4 @@
+//! Building and traversing syntax trees.
+
+pub(crate) mod build;
+pub(crate) mod visit;

@@ -1,0 +1,179 @@
+//! Traversal of syntax trees.
+//!
+//! sqlparser's traversal is generic over the visitor, and each instantiation covers several hundred
+//! node types. Every traversal in swath goes through [`walk`] or [`walk_mut`], which erase the
+//! visitor's type, so that this code is compiled twice and not once per visitor.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{
+    Expr, ObjectName, Query, Select, Statement, TableFactor, ValueWithSpan, Visit, VisitMut,
+    Visitor, VisitorMut,
+};
+
+/// Keeps the value that a visitor breaks with, so that all visitors break with `()`.
+struct Capture<'a, V, B> {
+    visitor: &'a mut V,
+    result: ControlFlow<B>,
+}
+
+/// A visitor whose type is erased.
+struct Erased<'a, V: ?Sized>(&'a mut V);
+
+macro_rules! forward_visitor {
+    ($trait:ident, $($mutable:ident)?) => {
+        forward_visitor!($trait,
+            pre_visit_query post_visit_query: &$($mutable)? Query,
+            pre_visit_select post_visit_select: &$($mutable)? Select,
+            pre_visit_relation post_visit_relation: &$($mutable)? ObjectName,
+            pre_visit_table_factor post_visit_table_factor: &$($mutable)? TableFactor,
+            pre_visit_expr post_visit_expr: &$($mutable)? Expr,
+            pre_visit_statement post_visit_statement: &$($mutable)? Statement,
+            pre_visit_value post_visit_value: &$($mutable)? ValueWithSpan,
+        );
+    };
+    ($trait:ident, $($($method:ident)+: $node:ty,)+) => {
+        impl<V: $trait> $trait for Capture<'_, V, V::Break> {
+            type Break = ();
+            $($(fn $method(&mut self, node: $node) -> ControlFlow<()> {
+                self.visitor.$method(node).map_break(|value| self.result = ControlFlow::Break(value))
+            })+)+
+        }
+
+        impl $trait for Erased<'_, dyn $trait<Break = ()> + '_> {
+            type Break = ();
+            $($(fn $method(&mut self, node: $node) -> ControlFlow<()> {
+                self.0.$method(node)
+            })+)+
+        }
+    };
+}
+
+forward_visitor!(Visitor,);
+forward_visitor!(VisitorMut, mut);
+
+/// Runs a visitor over a node and everything below it.
+pub(crate) fn walk<V: Visitor>(node: &impl Visit, visitor: &mut V) -> ControlFlow<V::Break> {
+    let mut capture = Capture { visitor, result: ControlFlow::Continue(()) };
+    let _ = node.visit(&mut Erased::<dyn Visitor<Break = ()>>(&mut capture));
+    capture.result
+}
+
+/// [`walk`] for a visitor that changes nodes.
+pub(crate) fn walk_mut<V: VisitorMut>(
+    node: &mut impl VisitMut,
+    visitor: &mut V,
+) -> ControlFlow<V::Break> {
+    let mut capture = Capture { visitor, result: ControlFlow::Continue(()) };
+    let _ = node.visit(&mut Erased::<dyn VisitorMut<Break = ()>>(&mut capture));
+    capture.result
+}
+
+macro_rules! visit_with_closure {
+    ($(#[$doc:meta])* $name:ident: $walk:ident, $trait:ident::$method:ident, $tree:ty, $node:ty) => {
+        $(#[$doc])*
+        pub(crate) fn $name<B>(
+            tree: $tree,
+            visit: impl FnMut($node) -> ControlFlow<B>,
+        ) -> ControlFlow<B> {
+            struct Closure<F>(F);
+            impl<B, F: FnMut($node) -> ControlFlow<B>> $trait for Closure<F> {
+                type Break = B;
+                fn $method(&mut self, node: $node) -> ControlFlow<B> {
+                    (self.0)(node)
+                }
+            }
+            $walk(tree, &mut Closure(visit))
+        }
+    };
+}
+
+visit_with_closure! {
+    /// Calls a closure on each expression, parents first.
+    visit_expressions: walk, Visitor::pre_visit_expr, &impl Visit, &Expr
+}
+visit_with_closure! {
+    /// Calls a closure on each expression, children first.
+    visit_expressions_mut: walk_mut, VisitorMut::post_visit_expr, &mut impl VisitMut, &mut Expr
+}
+visit_with_closure! {
+    /// Calls a closure on each table name.
+    visit_relations: walk, Visitor::pre_visit_relation, &impl Visit, &ObjectName
+}
+visit_with_closure! {
+    /// Calls a closure that may change it on each table name.
+    visit_relations_mut: walk_mut, VisitorMut::post_visit_relation, &mut impl VisitMut, &mut ObjectName
+}
+
+/// Converts a result to control flow: an error ends the traversal.
+pub(crate) fn flow<T, E>(result: Result<T, E>) -> ControlFlow<E, T> {
+    match result {
+        Ok(value) => ControlFlow::Continue(value),
+        Err(error) => ControlFlow::Break(error),
+    }
+}
+
+/// The error that ended a traversal, if one did.
+pub(crate) fn result<T, E>(flow: ControlFlow<E, T>) -> Result<T, E> {
+    match flow {
+        ControlFlow::Continue(value) => Ok(value),
+        ControlFlow::Break(error) => Err(error),
+    }
+}
+
+/// Whether any expression satisfies `is_wanted`, including those of subqueries.
+pub(crate) fn has(part: &impl Visit, mut is_wanted: impl FnMut(&Expr) -> bool) -> bool {
+    let found = visit_expressions(part, |expr| match is_wanted(expr) {
+        true => ControlFlow::Break(()),
+        false => ControlFlow::Continue(()),
+    });
+    found.is_break()
+}
+
+/// Whether any expression outside subqueries satisfies `is_wanted`. A subquery has its own tables,
+/// windows and groups.
+pub(crate) fn has_own(part: &impl Visit, is_wanted: impl FnMut(&Expr) -> bool) -> bool {
+    struct Finder<F>(F, usize);
+    impl<F: FnMut(&Expr) -> bool> Visitor for Finder<F> {
+        type Break = ();
+        fn pre_visit_query(&mut self, _: &Query) -> ControlFlow<()> {
+            self.1 += 1;
+            ControlFlow::Continue(())
+        }
+        fn post_visit_query(&mut self, _: &Query) -> ControlFlow<()> {
+            self.1 -= 1;
+            ControlFlow::Continue(())
+        }
+        fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+            if self.1 == 0 && (self.0)(expr) {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        }
+    }
+    walk(part, &mut Finder(is_wanted, 0)).is_break()
+}
+
+/// Changes each expression outside subqueries, children first, up to the first error.
+pub(crate) fn change_own<E>(
+    part: &mut impl VisitMut,
+    change: impl FnMut(&mut Expr) -> Result<(), E>,
+) -> Result<(), E> {
+    struct Changer<F, E>(F, usize, std::marker::PhantomData<E>);
+    impl<E, F: FnMut(&mut Expr) -> Result<(), E>> VisitorMut for Changer<F, E> {
+        type Break = E;
+        fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<E> {
+            self.1 += 1;
+            ControlFlow::Continue(())
+        }
+        fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<E> {
+            self.1 -= 1;
+            ControlFlow::Continue(())
+        }
+        fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<E> {
+            flow(if self.1 == 0 { (self.0)(expr) } else { Ok(()) })
+        }
+    }
+    result(walk_mut(part, &mut Changer(change, 0, std::marker::PhantomData)))
+}

@@ -1,0 +1,329 @@
+//! Size: statements that would exhaust the stack, the memory or anyone's patience are errors before they can.
+//!
+//! ```text
+//! text    check_len      more words than can be planned in time
+//! tokens  check_chains   a tree too deep to walk
+//! parser  Retries        two ways tried at each of many levels
+//! tree    check_copies   parts that planning would double again and again
+//! ```
+//!
+//! The clock of planning answers for all else; but a thread that it gives up goes on to the end of its rule.
+
+use std::collections::HashMap;
+use std::ops::ControlFlow;
+use std::time::{Duration, Instant};
+
+use datafusion::sql::sqlparser::ast::{
+    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, ObjectName, Query, Statement,
+    Visitor,
+};
+use datafusion::sql::sqlparser::keywords::Keyword;
+use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Word};
+
+use super::parser::dialect::is_null_test;
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::units::show_count;
+use crate::sql::ast::visit::walk;
+
+/// Expressions nested deeper than this are refused before they can exhaust the stack.
+pub(crate) const DEPTH_MAX: usize = 200;
+/// Operators in one chain (`a + b + ...`, `x OR y OR ...`) and set operations in one statement: each
+/// nests one deeper in the syntax tree.
+const CHAIN_LEN_MAX: usize = 1500;
+
+const MORE_TIME: &str =
+    "or allow more, in the shell or by an earlier call: SET swath.planning_limit = '1min'";
+
+fn words_max(planning_limit: Duration) -> usize {
+    const WORDS_PER_SECOND: f64 = 200_000.0;
+    (planning_limit.as_secs_f64().max(1.0) * WORDS_PER_SECOND) as usize
+}
+
+/// Refuses a statement that could not be planned in so much time, before its tokens take a thousand times its memory.
+///
+/// # Errors
+/// When there are too many words and signs between two semicolons; a text in quotes is one.
+pub(crate) fn check_len(sql: &str, planning_limit: Duration) -> Result<()> {
+    /// What only parts words makes no node of a tree, and counts so much less.
+    const WORD_WEIGHT: usize = 4;
+    let words_max = words_max(planning_limit);
+    let (mut rest, mut weight) = (sql.as_bytes(), 0);
+    while let Some(first) = rest.first() {
+        weight = match first {
+            b';' => 0,
+            b' ' | b'\t' | b'\r' | b'\n' | b',' | b')' => weight + 1,
+            _ => weight + WORD_WEIGHT,
+        };
+        if weight / WORD_WEIGHT > words_max {
+            let most = show_count(words_max as u64);
+            let message = format!("a statement has more than {most} words and signs");
+            return Err(Error::new(ErrorKind::Limit, message)
+                .hint("put its values into a file: FROM 'values.csv'")
+                .hint(MORE_TIME));
+        }
+        rest = &rest[token_len(rest)..];
+    }
+    Ok(())
+}
+
+/// About how long the first token of a text is, without the memory that the tokenizer takes.
+fn token_len(text: &[u8]) -> usize {
+    let up_to = |start: usize, end: &[u8]| {
+        memchr::memmem::find(&text[start..], end).map_or(text.len(), |at| start + at + end.len())
+    };
+    let is_letter =
+        |byte: &&u8| byte.is_ascii_alphanumeric() || b"_.".contains(byte) || !byte.is_ascii();
+    match text {
+        [b'\'' | b'"' | b'`', ..] => up_to(1, &text[..1]),
+        [b'-', b'-', ..] => up_to(2, b"\n"),
+        [b'/', b'*', ..] => up_to(2, b"*/"),
+        [b'$', b'$', ..] => up_to(2, b"$$"),
+        _ => text.iter().take_while(is_letter).count().max(1),
+    }
+}
+
+pub(crate) fn too_deep() -> Error {
+    Error::sql(format!("the statement nests deeper than {DEPTH_MAX} levels"))
+        .hint("give parts of it names: WITH a AS (SELECT ...) SELECT ...")
+}
+
+/// Refuses chains of operators, brackets and names so long that their tree would exhaust the stack.
+pub(crate) fn check_chains(tokens: &[TokenWithSpan]) -> Result<()> {
+    // One count for each open parenthesis or CASE, and the sum of all; a comma starts a new chain.
+    let mut open: Vec<usize> = vec![0];
+    let (mut sum, mut whole_steps, mut name_parts) = (0, 0, 0);
+    let mut before = &Token::EOF;
+    let tokens = tokens.iter().map(|found| &found.token);
+    for token in tokens.filter(|token| !matches!(token, Token::Whitespace(_))) {
+        let is_whole_step = takes_whole_query(token);
+        whole_steps += usize::from(is_whole_step);
+        let keyword =
+            if let Token::Word(Word { keyword, .. }) = token { Some(keyword) } else { None };
+        // The branches of a CASE stand beside each other, as the items of a list do.
+        let is_branch = matches!(keyword, Some(Keyword::WHEN | Keyword::THEN | Keyword::ELSE));
+        let chain = open.last_mut().expect("the first one is never taken off");
+        if *token == Token::Comma || is_branch || is_whole_step {
+            sum -= std::mem::take(chain);
+        } else if is_operator(token, before) {
+            *chain += 1;
+            sum += 1;
+        }
+        match (token, keyword) {
+            (Token::LParen | Token::LBracket, _) | (_, Some(Keyword::CASE)) => open.push(0),
+            (Token::RParen | Token::RBracket, _) | (_, Some(Keyword::END)) if open.len() > 1 => {
+                sum -= open.pop().unwrap_or_default();
+            }
+            (Token::SemiColon, _) => (open, sum, whole_steps) = (vec![0], 0, 0),
+            _ => {}
+        }
+        name_parts = if [token, before].contains(&&Token::Period) { name_parts + 1 } else { 0 };
+        if open.len() > CHAIN_LEN_MAX || name_parts > CHAIN_LEN_MAX {
+            return Err(too_deep());
+        }
+        if sum + whole_steps > CHAIN_LEN_MAX {
+            let message =
+                format!("a chain of more than {CHAIN_LEN_MAX} operators in one statement");
+            return Err(Error::sql(message)
+                .hint("use x IN (...) for many values, and a file or VALUES for many rows"));
+        }
+        before = token;
+    }
+    Ok(())
+}
+
+/// Whether a token puts a query or a statement into another one.
+fn takes_whole_query(token: &Token) -> bool {
+    use Keyword::{EXCEPT, EXPLAIN, INTERSECT, MINUS, PIVOT, UNION, UNPIVOT};
+    let words = [EXCEPT, EXPLAIN, INTERSECT, MINUS, PIVOT, UNION, UNPIVOT];
+    *token == Token::VerticalBarRightAngleBracket
+        || matches!(token, Token::Word(word) if words.contains(&word.keyword))
+}
+
+/// Whether a token may put an expression into another one; `-`, `*` and `[` do so only after a value.
+fn is_operator(token: &Token, before: &Token) -> bool {
+    use Keyword::{
+        AND, AT, COLLATE, DIV, ILIKE, IN, INTERVAL, IS, LIKE, MATCH, MEMBER, NOT, OPERATOR, OR,
+        OVERLAPS, REGEXP, RLIKE, SIMILAR, XOR,
+    };
+    let words = [
+        AND, AT, COLLATE, DIV, ILIKE, IN, INTERVAL, IS, LIKE, MATCH, MEMBER, NOT, OPERATOR, OR,
+        OVERLAPS, REGEXP, RLIKE, SIMILAR, XOR,
+    ];
+    match token {
+        Token::Minus | Token::Mul | Token::LBracket => {
+            !matches!(before, Token::Comma | Token::LParen | Token::LBracket | Token::Eq)
+        }
+        Token::Word(word) => words.contains(&word.keyword) || is_null_test(word),
+        Token::Number(..) | Token::SingleQuotedString(_) | Token::Placeholder(_) => false,
+        Token::LParen | Token::RParen | Token::RBracket | Token::LBrace | Token::RBrace => false,
+        Token::Period | Token::SemiColon => false,
+        _ => true,
+    }
+}
+
+/// How often the parser has begun anew at the tokens of a statement.
+///
+/// Where `CAST(` or `CASE` does not work out it tries a function or a column of that name: a mistake within thirty of
+/// them is met 2^30 times.
+#[derive(Debug, Default)]
+pub(crate) struct Retries {
+    began: Option<Instant>,
+    furthest_idx: usize,
+    counts: HashMap<usize, u32>,
+    given_up_at: Option<Location>,
+}
+
+impl Retries {
+    /// Sound statements are tried again here and there, and long ones take long: only both together are too much.
+    const COUNT_MAX: u32 = 8;
+    const PATIENCE: Duration = Duration::from_millis(500);
+
+    pub(crate) fn next_statement(&mut self) {
+        self.began = Some(Instant::now());
+    }
+
+    /// Counts an expression that begins; false once it has been too much.
+    pub(crate) fn may_go_on(&mut self, parser: &Parser<'_>) -> bool {
+        if parser.index() > self.furthest_idx {
+            self.furthest_idx = parser.index();
+        } else if self.given_up_at.is_none() {
+            let count = self.counts.entry(parser.index()).or_default();
+            *count = count.saturating_add(1);
+            let is_late = || self.began.is_some_and(|began| began.elapsed() > Self::PATIENCE);
+            if *count > Self::COUNT_MAX && is_late() {
+                self.given_up_at = Some(parser.peek_token_ref().span.start);
+            }
+        }
+        self.given_up_at.is_none()
+    }
+
+    pub(crate) fn given_up_at(&self) -> Option<Location> {
+        self.given_up_at
+    }
+}
+
+/// Refuses a statement of whose parts planning would make more copies than it has time for.
+///
+/// # Errors
+/// When tables of WITH use each other twice, or `coalesce`, BETWEEN and the like stand within their own operands, some
+/// twenty times over.
+pub(crate) fn check_copies(statement: &Statement, planning_limit: Duration) -> Result<()> {
+    let mut copies = Copies { open: vec![0], ..Copies::default() };
+    let _ = walk(statement, &mut copies);
+    if copies.open[0].saturating_sub(copies.written_count) <= words_max(planning_limit) {
+        return Ok(());
+    }
+    Err(Error::new(ErrorKind::Limit, "the statement is too large to plan it once its parts are written out")
+        .hint("each use of a WITH table is a copy of it, and coalesce and BETWEEN copy their operand: keep a step by CREATE TABLE t AS ...")
+        .hint(MORE_TIME))
+}
+
+/// Counts the nodes of a tree, as they are written and as they will be.
+#[derive(Default)]
+struct Copies {
+    written_count: usize,
+    /// Of each node that has begun, how many there will be within it.
+    open: Vec<usize>,
+    /// How many times these operands will be there.
+    operands: HashMap<*const Expr, usize>,
+    names: HashMap<*const Query, String>,
+    tables: HashMap<String, usize>,
+}
+
+impl Copies {
+    fn begin(&mut self, weight: usize) -> ControlFlow<()> {
+        self.written_count += weight;
+        self.open.push(weight);
+        ControlFlow::Continue(())
+    }
+
+    fn add(&mut self, count: usize) -> ControlFlow<()> {
+        if let Some(outer) = self.open.last_mut() {
+            *outer = outer.saturating_add(count);
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+impl Visitor for Copies {
+    type Break = ();
+
+    fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
+        /// Its operators take as much as so many expressions.
+        const QUERY_WEIGHT: usize = 10;
+        for table in query.with.iter().flat_map(|with| &with.cte_tables) {
+            self.names.insert(&raw const *table.query, table.alias.name.value.to_lowercase());
+        }
+        self.begin(QUERY_WEIGHT)
+    }
+
+    fn post_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
+        let count = self.open.pop().unwrap_or_default();
+        let Some(name) = self.names.remove(&std::ptr::from_ref(query)) else {
+            return self.add(count);
+        };
+        self.tables.insert(name, count);
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_relation(&mut self, name: &ObjectName) -> ControlFlow<()> {
+        self.add(self.tables.get(&name_of(name)).copied().unwrap_or(0))
+    }
+
+    fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+        let (operands, times) = copied(expr);
+        self.operands
+            .extend(operands.into_iter().map(|operand| (std::ptr::from_ref(operand), times)));
+        self.add(pattern_len(expr))?;
+        self.begin(1)
+    }
+
+    fn post_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+        let count = self.open.pop().unwrap_or_default();
+        let times = self.operands.remove(&std::ptr::from_ref(expr)).unwrap_or(1);
+        self.add(count.saturating_mul(times))
+    }
+}
+
+/// How many signs the pattern of a call has: each becomes a node of its tree.
+fn pattern_len(expr: &Expr) -> usize {
+    let Expr::Function(call) = expr else { return 0 };
+    match arguments(call).get(1) {
+        Some(Expr::Value(pattern)) if name_of(&call.name).starts_with("regexp_") => {
+            pattern.to_string().len()
+        }
+        _ => 0,
+    }
+}
+
+fn name_of(name: &ObjectName) -> String {
+    let last = name.0.last().and_then(|part| part.as_ident());
+    last.map(|name| name.value.to_lowercase()).unwrap_or_default()
+}
+
+fn arguments(call: &Function) -> Vec<&Expr> {
+    let FunctionArguments::List(list) = &call.args else { return Vec::new() };
+    let plain = list.args.iter().filter_map(|arg| match arg {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr),
+        _ => None,
+    });
+    plain.collect()
+}
+
+/// The operands that an expression has several times when it is simplified, and how often.
+fn copied(expr: &Expr) -> (Vec<&Expr>, usize) {
+    match expr {
+        Expr::Between { expr, .. } | Expr::InSubquery { expr, .. } => (vec![expr], 2),
+        Expr::InList { expr, list, .. } => (vec![expr], list.len().clamp(1, 3)),
+        Expr::AnyOp { left, .. } | Expr::AllOp { left, .. } => (vec![left], 3),
+        Expr::Function(call)
+            if matches!(name_of(&call.name).as_str(), "coalesce" | "ifnull" | "nvl") =>
+        {
+            let mut tried = arguments(call);
+            tried.pop();
+            (tried, 2)
+        }
+        _ => (Vec::new(), 1),
+    }
+}

@@ -1,0 +1,238 @@
+//! JSON by its operators and by the names that other tools have for them.
+//!
+//! ```text
+//! j -> 'a', json_extract(j, 'a')             json_get_json(j, 'a'): JSON as text, `"x"` or `{"b":1}`
+//! j ->> 'a', json_extract_string(j, 'a')     json_as_text(j, 'a'): `x`
+//! j -> '$.a.b[0]'                            json_get_json(j, 'a', 'b', 0)
+//! ```
+//!
+//! The parser takes `j -> 'a' > 1` for a function of j, `j -> ('a' > 1)`, so the arrows that are none are
+//! marked before it runs. What DataFusion's planner makes of `->` is a value of many types,
+//! which nothing can be done with: `'n: ' || (j -> 'n')` was NULL.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, VisitMut,
+};
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
+
+use super::expr::text_in;
+use super::{call, parsed};
+use crate::common::error::{Error, Result};
+use crate::functions::cast::nested_to_string::JSON_OF;
+use crate::sql::ast::build;
+use crate::sql::ast::visit::visit_expressions_mut;
+use crate::sql::parser::dialect::ARROW;
+
+/// Functions that take functions.
+const HIGHER: [&str; 18] = [
+    "any_match",
+    "apply",
+    "array_any_match",
+    "array_apply",
+    "array_filter",
+    "array_first",
+    "array_reduce",
+    "array_transform",
+    "columns",
+    "filter",
+    "list_any_match",
+    "list_apply",
+    "list_filter",
+    "list_first",
+    "list_reduce",
+    "list_transform",
+    "reduce",
+    "transform",
+];
+/// What gives JSON, and what gives text, under the names of other tools.
+const GETTERS: [(&str, &str); 4] = [
+    ("json_extract", AS_JSON),
+    ("json_extract_path", AS_JSON),
+    ("json_extract_path_text", AS_TEXT),
+    ("json_extract_string", AS_TEXT),
+];
+const AS_JSON: &str = "json_get_json";
+const AS_TEXT: &str = "json_as_text";
+
+/// Tells the parser which arrows are operators: all but those between the parameters and the body of a
+/// function that is an argument.
+pub(crate) fn mark_operators(tokens: &mut [TokenWithSpan]) {
+    // For each bracket that is open, where it stands, and whether functions may be given in it.
+    let mut open: Vec<(usize, bool)> = Vec::new();
+    let is_blank = |token: &Token| matches!(token, Token::Whitespace(_));
+    let mut said: Vec<usize> = Vec::new();
+    let mut closed = None;
+    for idx in 0..tokens.len() {
+        let before = |back: usize| said.len().checked_sub(back).map(|at| &tokens[said[at]].token);
+        match &tokens[idx].token {
+            token if is_blank(token) => continue,
+            Token::LParen => {
+                let is_higher = matches!(before(1), Some(Token::Word(word))
+                    if HIGHER.contains(&word.value.to_lowercase().as_str()));
+                open.push((said.len(), is_higher));
+            }
+            Token::RParen => closed = open.pop().map(|(at, _)| at),
+            Token::Arrow => {
+                // `x -> ..` and `(x, y) -> ..`, behind a bracket or a comma.
+                let start = match before(1) {
+                    Some(Token::Word(_)) => said.len().checked_sub(1),
+                    Some(Token::RParen) => closed,
+                    _ => None,
+                };
+                let begins = start.and_then(|start| start.checked_sub(1)).is_some_and(|at| {
+                    matches!(tokens[said[at]].token, Token::LParen | Token::Comma)
+                });
+                let is_function = begins && open.last().is_some_and(|(_, is_higher)| *is_higher);
+                if !is_function {
+                    tokens[idx].token = Token::CustomBinaryOperator(ARROW.to_string());
+                }
+            }
+            _ => {}
+        }
+        said.push(idx);
+    }
+}
+
+/// Gives the operators that were marked their own kind.
+pub(crate) fn unmark_operators(statement: &mut impl VisitMut) {
+    let _ = visit_expressions_mut(statement, |expr| {
+        if let Expr::BinaryOp { op, .. } = expr
+            && matches!(op, BinaryOperator::Custom(custom) if custom == ARROW)
+        {
+            *op = BinaryOperator::Arrow;
+        }
+        ControlFlow::<()>::Continue(())
+    });
+}
+
+/// The call of a function of ours for an operator or another tool's function.
+///
+/// # Errors
+/// When a path has steps that are not supported.
+pub(crate) fn getter(expr: &Expr) -> Result<Option<Expr>> {
+    let (name, args) = match expr {
+        Expr::BinaryOp { left, op: BinaryOperator::Arrow, right } => {
+            (AS_JSON, vec![left.as_ref(), right.as_ref()])
+        }
+        Expr::BinaryOp { left, op: BinaryOperator::LongArrow, right } => {
+            (AS_TEXT, vec![left.as_ref(), right.as_ref()])
+        }
+        Expr::BinaryOp {
+            left,
+            op: op @ (BinaryOperator::HashArrow | BinaryOperator::HashLongArrow),
+            right,
+        } => {
+            let name = if *op == BinaryOperator::HashArrow { AS_JSON } else { AS_TEXT };
+            let Some(steps) = path_of_braces(right) else { return Ok(None) };
+            let args: Vec<&Expr> = std::iter::once(left.as_ref()).chain(&steps).collect();
+            return Ok(call(name, &args));
+        }
+        Expr::Function(call) => {
+            let own = call.name.to_string().to_lowercase();
+            let own = GETTERS.iter().find(|(elsewhere, _)| *elsewhere == own);
+            let (Some((_, name)), FunctionArguments::List(list)) = (own, &call.args) else {
+                return Ok(None);
+            };
+            let args = list.args.iter().map(|arg| match arg {
+                FunctionArg::Unnamed(FunctionArgExpr::Expr(arg)) => Some(arg),
+                _ => None,
+            });
+            let Some(args) = args.collect::<Option<Vec<_>>>() else { return Ok(None) };
+            (*name, args)
+        }
+        _ => return Ok(None),
+    };
+    let Some((json, keys)) = args.split_first() else { return Ok(None) };
+    if let [Expr::Array(paths)] = keys {
+        // Several paths: a list of what is there.
+        let each = paths.elem.iter().map(|path| {
+            let one = got(name, json, &[path])?;
+            Ok(one.map_or_else(String::new, |one| one.to_string()))
+        });
+        let each = each.collect::<Result<Vec<_>>>()?.join(", ");
+        return parsed(&format!("CASE WHEN {json} IS NOT NULL THEN [{each}] END")).map(Some);
+    }
+    got(name, json, keys)
+}
+
+/// What a function of ours gets by keys, positions and paths.
+fn got(name: &str, json: &Expr, keys: &[&Expr]) -> Result<Option<Expr>> {
+    // A column may be a struct, as those of JSON files are; `user` is a function to the parser.
+    let is_column = match json {
+        Expr::Function(function) => matches!(function.args, FunctionArguments::None),
+        json => matches!(json, Expr::Identifier(_) | Expr::CompoundIdentifier(_)),
+    };
+    let json = if is_column { call(JSON_OF, &[json]) } else { Some(json.clone()) };
+    let mut steps: Vec<Expr> = json.into_iter().collect();
+    for key in keys {
+        match (path_in(key), text_in(key).and_then(|text| text.strip_prefix('/'))) {
+            (Some(path), _) => steps.extend(steps_of(path)?),
+            (_, Some(pointer)) => steps.extend(pointer.split('/').map(step_of_pointer)),
+            _ => steps.push((*key).clone()),
+        }
+    }
+    Ok(call(name, &steps.iter().collect::<Vec<_>>()))
+}
+
+/// The steps of PostgreSQL's `'{a,0,b}'`.
+fn path_of_braces(path: &Expr) -> Option<Vec<Expr>> {
+    let text = text_in(path)?;
+    let steps = text.trim().strip_prefix('{')?.strip_suffix('}')?.split(',').map(|step| {
+        let step = step.trim();
+        match step.parse::<u32>() {
+            Ok(place) => build::number(place),
+            Err(_) => build::text(step),
+        }
+    });
+    Some(steps.collect())
+}
+
+/// A step of a JSON Pointer (RFC 6901), such as `/a/0`.
+fn step_of_pointer(step: &str) -> Expr {
+    match step.parse::<u32>() {
+        Ok(place) => build::number(place),
+        Err(_) => build::text(step.replace("~1", "/").replace("~0", "~")),
+    }
+}
+
+/// The path from the root that a literal is: `$.a.b`.
+fn path_in(key: &Expr) -> Option<&str> {
+    let text = text_in(key)?;
+    // Keys such as `$oid` are keys.
+    (text == "$" || text.starts_with("$.") || text.starts_with("$[")).then_some(text)
+}
+
+/// The keys and positions of a path such as `$.a."b c"[0]`.
+fn steps_of(path: &str) -> Result<Vec<Expr>> {
+    let wrong = || {
+        Error::sql(format!("`{path}` is no path of keys and positions"))
+            .hint("such as '$.items[0].name' or '$.\"a key\"'; other steps are not supported")
+    };
+    let (mut steps, mut rest) = (Vec::new(), path.strip_prefix('$').unwrap_or_default());
+    while !rest.is_empty() {
+        if let Some(quoted) = rest.strip_prefix(".\"") {
+            let (key, behind) = quoted.split_once('"').ok_or_else(wrong)?;
+            steps.push(build::text(key));
+            rest = behind;
+        } else if let Some(named) = rest.strip_prefix('.') {
+            let end = named.find(['.', '[']).unwrap_or(named.len());
+            let (key, behind) = named.split_at(end);
+            if key.is_empty() || key.contains(['*', '"', '?', '(']) {
+                return Err(wrong());
+            }
+            steps.push(build::text(key));
+            rest = behind;
+        } else {
+            let (position, behind) =
+                rest.strip_prefix('[').and_then(|rest| rest.split_once(']')).ok_or_else(wrong)?;
+            if position.is_empty() || !position.bytes().all(|byte| byte.is_ascii_digit()) {
+                return Err(wrong());
+            }
+            steps.push(build::number(position));
+            rest = behind;
+        }
+    }
+    Ok(steps)
+}

@@ -1,0 +1,543 @@
+//! Items that stand for columns in ways that the planner does not know: `* ILIKE`, `* RENAME`, COLUMNS.
+
+use std::collections::HashSet;
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{
+    ExcludeSelectItem, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr, Ident,
+    JoinConstraint, JoinOperator, ObjectName, RenameSelectItem, Select, SelectItem,
+    SelectItemQualifiedWildcardKind, SetExpr, VisitMut, VisitorMut, WildcardAdditionalOptions,
+};
+
+use super::aliases::source_names;
+use super::expr::{is_called, text_in};
+use super::{
+    Rewriter, bare_query, expr_of, factors, flow, has, joins, named, only_arg, parsed, query,
+    result,
+};
+use crate::common::error::{Error, Result};
+use crate::common::units::quote_literal;
+use crate::sql::ast::build;
+use crate::sql::ast::visit::change_own;
+use crate::sql::ast::visit::walk_mut;
+
+/// Whether an item stands for columns in a way that the planner does not know.
+pub(crate) fn names_columns(item: &SelectItem) -> bool {
+    match item {
+        SelectItem::Wildcard(options) => {
+            options.opt_ilike.is_some() || options.opt_rename.is_some()
+        }
+        SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => has_columns(expr),
+        _ => false,
+    }
+}
+
+/// Whether COLUMNS(...) stands in an expression.
+pub(crate) fn has_columns(expr: &Expr) -> bool {
+    has(expr, is_columns)
+}
+
+fn is_columns(expr: &Expr) -> bool {
+    matches!(expr, Expr::Function(function)
+        if function.name.to_string().eq_ignore_ascii_case("columns"))
+}
+
+/// `* EXCLUDE (t.id)` of one table as `* EXCLUDE (id)`.
+pub(crate) fn unqualified(select: &mut Select) {
+    if factors(&select.from).nth(1).is_some() {
+        return;
+    }
+    let own = |name: &mut ObjectName| {
+        if let Some(last) = name.0.pop() {
+            name.0 = vec![last];
+        }
+    };
+    for item in &mut select.projection {
+        let (SelectItem::Wildcard(options) | SelectItem::QualifiedWildcard(_, options)) = item
+        else {
+            continue;
+        };
+        match &mut options.opt_exclude {
+            Some(ExcludeSelectItem::Single(name)) => own(name),
+            Some(ExcludeSelectItem::Multiple(names)) => names.iter_mut().for_each(own),
+            None => {}
+        }
+    }
+}
+
+/// `SELECT unnest(range(n))` takes its rows from the table `range(n)`, and makes no list of them first.
+pub(crate) fn unnested_series(select: &mut Select) -> Result<()> {
+    let ([item], []) = (&select.projection[..], &select.from[..]) else { return Ok(()) };
+    let Some(Expr::Function(call)) = expr_of(item) else { return Ok(()) };
+    let Some(Expr::Function(series)) = only_arg(&call.args) else { return Ok(()) };
+    let bounds = series.args.to_string();
+    let bounds: Vec<&str> = bounds.trim_matches(['(', ')']).split(", ").collect();
+    let is_series = is_called(series, "range") || is_called(series, "generate_series");
+    let are_numbers = bounds.len() <= 2 && bounds.iter().all(|bound| bound.parse::<i64>().is_ok());
+    if !is_called(call, "unnest") || !is_series || !are_numbers {
+        return Ok(());
+    }
+    let alias = match item {
+        SelectItem::ExprWithAlias { alias, .. } => alias.clone(),
+        _ => build::name(call.to_string()),
+    };
+    let table = series.to_string().to_lowercase();
+    let rows = super::query(&format!(
+        "SELECT swath_item AS {alias} FROM {table} AS swath_series(swath_item)"
+    ))?;
+    if let SetExpr::Select(rows) = *rows.body {
+        (select.projection, select.from) = (rows.projection, rows.from);
+    }
+    Ok(())
+}
+
+impl Rewriter<'_> {
+    /// Puts the fields of a struct in the place of `s.*` and `unnest(s)`.
+    pub(crate) fn fields(&self, select: &mut Select) -> Result<()> {
+        let Some(sources) = source_names(select) else { return Ok(()) };
+        let mut items = Vec::with_capacity(select.projection.len());
+        for item in std::mem::take(&mut select.projection) {
+            let value = match &item {
+                SelectItem::QualifiedWildcard(
+                    SelectItemQualifiedWildcardKind::ObjectName(name),
+                    options,
+                ) if *options == WildcardAdditionalOptions::default() => {
+                    parsed(&name.to_string()).ok()
+                }
+                _ => match expr_of(&item) {
+                    Some(Expr::Function(call)) if is_called(call, "unnest") => {
+                        only_arg(&call.args).cloned()
+                    }
+                    _ => None,
+                },
+            };
+            let is_table = |name: &Ident| sources.contains(&name.value.to_lowercase());
+            // The planner calls fields by all that they are part of.
+            let above: Vec<String> = match &value {
+                Some(Expr::Identifier(name)) if !is_table(name) => {
+                    let of_tables = sources.iter().map(|table| format!("{table}.{}.", name.value));
+                    of_tables.chain([format!("{}.", name.value)]).collect()
+                }
+                Some(Expr::CompoundIdentifier(names)) if is_table(&names[0]) => {
+                    let names: Vec<&str> = names.iter().map(|name| name.value.as_str()).collect();
+                    vec![format!("{}.", names.join("."))]
+                }
+                _ => Vec::new(),
+            };
+            let fields = match &value {
+                Some(Expr::Dictionary(fields)) => (fields.iter())
+                    .map(|field| SelectItem::ExprWithAlias {
+                        expr: *field.value.clone(),
+                        alias: build::name(&field.key.value),
+                    })
+                    .collect(),
+                Some(value) if !above.is_empty() => self.fields_of(select, value, &above)?,
+                _ => Vec::new(),
+            };
+            // What else is wrong with it is for the planner to say.
+            if fields.is_empty() { items.push(item) } else { items.extend(fields) }
+        }
+        select.projection = items;
+        Ok(())
+    }
+
+    /// The fields of a struct as items, by the names that the planner gives them; none if it is no struct.
+    fn fields_of(
+        &self,
+        select: &Select,
+        value: &Expr,
+        above: &[String],
+    ) -> Result<Vec<SelectItem>> {
+        let mut unnested = select.clone();
+        unnested.projection = vec![SelectItem::UnnamedExpr(parsed(&format!("unnest({value})"))?)];
+        (unnested.selection, unnested.having, unnested.qualify) = (None, None, None);
+        unnested.group_by = GroupByExpr::Expressions(Vec::new(), Vec::new());
+        let query = bare_query(SetExpr::Select(Box::new(unnested)));
+        let Ok(names) = self.columns_of_query(query) else { return Ok(Vec::new()) };
+        let field = |name: &String| {
+            let is_it = |above: &&String| {
+                name.get(..above.len()).is_some_and(|start| start.eq_ignore_ascii_case(above))
+            };
+            let field = &name[above.iter().find(is_it)?.len()..];
+            let alias = build::name(field);
+            let expr = parsed(&format!("get_field({value}, {})", quote_literal(field))).ok()?;
+            Some(SelectItem::ExprWithAlias { expr, alias })
+        };
+        Ok(names.iter().map(field).collect::<Option<_>>().unwrap_or_default())
+    }
+}
+
+/// A column that `*` stands for.
+pub(crate) struct ExpandedColumn {
+    /// The table that it comes from, where that is known.
+    table: Option<Ident>,
+    name: String,
+    expr: Expr,
+}
+
+impl ExpandedColumn {
+    /// A column of a table, or one that stands for those of several.
+    pub(crate) fn new(table: Option<&Ident>, name: String, expr: Expr) -> Self {
+        ExpandedColumn { table: table.cloned(), name, expr }
+    }
+
+    /// The column as an item of its name.
+    fn item(&self) -> SelectItem {
+        let expr = self.expr.clone();
+        match expr {
+            Expr::Identifier(_) | Expr::CompoundIdentifier(_) => SelectItem::UnnamedExpr(expr),
+            _ => SelectItem::ExprWithAlias { expr, alias: build::name(&self.name) },
+        }
+    }
+
+    /// Whether a name, with its table or without, is this column's.
+    fn is(&self, name: &ObjectName) -> bool {
+        let mut parts = name.0.iter().rev().filter_map(|part| part.as_ident());
+        let is_named = |part: &Ident, own: &str| part.value.eq_ignore_ascii_case(own);
+        parts.next().is_some_and(|column| is_named(column, &self.name))
+            && parts.next().is_none_or(|table| {
+                self.table.as_ref().is_some_and(|own| is_named(table, &own.value))
+            })
+    }
+}
+
+/// Whether a wildcard leaves columns out, or puts something in their place.
+fn is_changed(options: &WildcardAdditionalOptions) -> bool {
+    options.opt_exclude.is_some() || options.opt_except.is_some() || options.opt_replace.is_some()
+}
+
+impl Rewriter<'_> {
+    /// Puts columns in the place of items that name them in ways of their own; returns the names of all columns
+    /// if they were looked up.
+    pub(crate) fn expanded(&self, select: &mut Select) -> Result<Option<Vec<String>>> {
+        let is_single = factors(&select.from).nth(1).is_none();
+        let is_wanted = |item: &SelectItem| match item {
+            // The planner takes no name that two tables have, and no notice of one that none has.
+            SelectItem::Wildcard(options)
+                if is_changed(options) && (!is_single || options.opt_replace.is_some()) =>
+            {
+                true
+            }
+            SelectItem::QualifiedWildcard(_, options) => {
+                is_changed(options) || options.opt_rename.is_some() || options.opt_ilike.is_some()
+            }
+            item => names_columns(item),
+        };
+        let in_where = select.selection.as_ref().is_some_and(has_columns);
+        if !select.projection.iter().any(is_wanted) && !in_where {
+            return Ok(None);
+        }
+        let columns = self.columns_of(select)?;
+        self.chosen(&mut select.projection, &columns)?;
+        self.chosen(&mut select.selection, &columns)?;
+        let meant = self.meant(select, &columns);
+        let is_told = meant.is_some();
+        let plain =
+            |name: &String| ExpandedColumn { table: None, name: name.clone(), expr: named(name) };
+        let all: Vec<ExpandedColumn> = match meant {
+            Some(meant) => meant,
+            None => columns.iter().map(plain).collect(),
+        };
+        if let Some(condition) = select.selection.take_if(|_| in_where) {
+            select.selection = Some(for_all(&condition, &all)?);
+        }
+        let mut items = Vec::with_capacity(select.projection.len());
+        for item in std::mem::take(&mut select.projection) {
+            match item {
+                item if !is_wanted(&item) => items.push(item),
+                // The planner knows what is merged or hidden by a join.
+                item @ SelectItem::Wildcard(_) if !is_told && !names_columns(&item) => {
+                    items.push(item)
+                }
+                SelectItem::QualifiedWildcard(of, options) => {
+                    let name = of.to_string().replace('"', "");
+                    let name = name.trim_end_matches(".*");
+                    let table = factors(&select.from).find(|table| {
+                        joins::name_of(table)
+                            .is_some_and(|own| own.value.eq_ignore_ascii_case(name))
+                    });
+                    let table = table
+                        .ok_or_else(|| Error::sql(format!("no table is called {name} here")))?;
+                    let own = self.columns_of_table(table)?;
+                    let table = joins::name_of(table).unwrap_or_else(|| Ident::new(name));
+                    let own =
+                        own.into_iter().map(|column| qualified(&table, column)).collect::<Vec<_>>();
+                    items.extend(expanded(SelectItem::Wildcard(options), &own)?);
+                }
+                item => items.extend(expanded(item, &all)?),
+            }
+        }
+        select.projection = items;
+        Ok(Some(columns))
+    }
+
+    /// Puts names in the place of a function that chooses them: `COLUMNS(c -> c LIKE 'price%')`.
+    fn chosen(&self, part: &mut impl VisitMut, columns: &[String]) -> Result<()> {
+        change_own(part, |expr| {
+            if !is_columns(expr) {
+                return Ok(());
+            }
+            let Expr::Function(function) = &*expr else { return Ok(()) };
+            let Some(Expr::Lambda(lambda)) = only_arg(&function.args) else { return Ok(()) };
+            let Some(parameter) = lambda.params.iter().next() else { return Ok(()) };
+            let names = columns.iter().map(|name| format!("({})", quote_literal(name)));
+            let names = names.collect::<Vec<_>>().join(", ");
+            let (name, condition) = (&parameter.name, &lambda.body);
+            let chosen =
+                format!("SELECT {name} FROM (VALUES {names}) AS names ({name}) WHERE {condition}");
+            let chosen = (self.lookups.values)(query(&chosen)?)?;
+            if chosen.is_empty() {
+                let error = format!("no column is one for which {condition}");
+                return Err(
+                    Error::sql(error).hint(format!("the columns are {}", columns.join(", ")))
+                );
+            }
+            let chosen = chosen.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+            *expr = parsed(&format!("COLUMNS([{chosen}])"))?;
+            Ok(())
+        })
+    }
+
+    /// What `*` stands for; where tables share names, each column with its table. None if that cannot be told.
+    fn meant(&self, select: &Select, columns: &[String]) -> Option<Vec<ExpandedColumn>> {
+        let mut all = Vec::new();
+        for table in &select.from {
+            let joined = table.joins.iter().map(|join| (&join.relation, Some(&join.join_operator)));
+            for (factor, join) in std::iter::once((&table.relation, None)).chain(joined) {
+                match join {
+                    Some(JoinOperator::LeftSemi(_) | JoinOperator::LeftAnti(_)) => continue,
+                    Some(JoinOperator::RightSemi(_) | JoinOperator::RightAnti(_)) => return None,
+                    // Their merged columns are those of neither side.
+                    Some(
+                        JoinOperator::Right(by)
+                        | JoinOperator::RightOuter(by)
+                        | JoinOperator::FullOuter(by),
+                    ) if matches!(by, JoinConstraint::Using(_) | JoinConstraint::Natural) => {
+                        return None;
+                    }
+                    _ => {}
+                }
+                let name = joins::name_of(factor)?;
+                let own = self.columns_of_table(factor).ok()?;
+                all.extend(own.into_iter().map(|column| qualified(&name, column)));
+            }
+        }
+        // USING leaves out the second of two columns.
+        let mut rest = all.into_iter();
+        let meant = columns.iter().map(|name| rest.find(|column| column.name == *name));
+        let mut meant: Vec<ExpandedColumn> = meant.collect::<Option<_>>()?;
+        let mut seen = HashSet::new();
+        if columns.iter().all(|name| seen.insert(name.to_lowercase())) {
+            meant.iter_mut().for_each(|column| column.expr = named(&column.name));
+        }
+        Some(meant)
+    }
+}
+
+fn qualified(table: &Ident, name: String) -> ExpandedColumn {
+    let parts = vec![table.clone(), build::name(&name)];
+    ExpandedColumn { table: Some(table.clone()), name, expr: Expr::CompoundIdentifier(parts) }
+}
+
+/// The items that one stands for.
+pub(crate) fn expanded(item: SelectItem, columns: &[ExpandedColumn]) -> Result<Vec<SelectItem>> {
+    let none = |what: &str| {
+        let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();
+        Error::sql(format!("no column matches {what}"))
+            .hint(format!("the columns are {}", names.join(", ")))
+    };
+    match item {
+        SelectItem::Wildcard(options) if options.opt_ilike.is_some() => {
+            let pattern = options.opt_ilike.map(|ilike| ilike.pattern).unwrap_or_default();
+            let found = columns.iter().filter(|column| is_like(&column.name, &pattern));
+            let items: Vec<_> = found.map(ExpandedColumn::item).collect();
+            if items.is_empty() { Err(none(&format!("ILIKE '{pattern}'"))) } else { Ok(items) }
+        }
+        SelectItem::Wildcard(options) => {
+            let renames = match options.opt_rename {
+                Some(RenameSelectItem::Multiple(renames)) => renames,
+                Some(RenameSelectItem::Single(rename)) => vec![rename],
+                None => Vec::new(),
+            };
+            let mut left_out = match options.opt_exclude {
+                Some(ExcludeSelectItem::Single(name)) => vec![name],
+                Some(ExcludeSelectItem::Multiple(names)) => names,
+                None => Vec::new(),
+            };
+            if let Some(except) = options.opt_except {
+                let names = std::iter::once(except.first_element).chain(except.additional_elements);
+                left_out.extend(names.map(|name| ObjectName::from(vec![name])));
+            }
+            let replaced = options.opt_replace.map(|replace| replace.items).unwrap_or_default();
+            let is_it = |ident: &Ident, column: &ExpandedColumn| {
+                ident.value.eq_ignore_ascii_case(&column.name)
+            };
+            let idents = renames.iter().map(|rename| &rename.ident);
+            for ident in idents.chain(replaced.iter().map(|item| &item.column_name)) {
+                if !columns.iter().any(|column| is_it(ident, column)) {
+                    return Err(none(&ident.value));
+                }
+            }
+            for name in &left_out {
+                let bare = name.to_string().replace('"', "");
+                if !bare.starts_with(joins::HIDDEN) && !columns.iter().any(|column| column.is(name))
+                {
+                    return Err(none(&bare));
+                }
+            }
+            let kept = columns.iter().filter(|column| !left_out.iter().any(|name| column.is(name)));
+            let item = |column: &ExpandedColumn| {
+                let own = replaced.iter().find(|item| is_it(&item.column_name, column));
+                let expr = own.map_or_else(|| column.expr.clone(), |item| item.expr.clone());
+                let alias = match renames.iter().find(|rename| is_it(&rename.ident, column)) {
+                    Some(rename) => Some(rename.alias.clone()),
+                    None => own.map(|_| build::name(&column.name)),
+                };
+                match alias {
+                    Some(alias) => SelectItem::ExprWithAlias { expr, alias },
+                    None => column.item(),
+                }
+            };
+            Ok(kept.map(item).collect())
+        }
+        SelectItem::UnnamedExpr(expr) => {
+            let mut items = Vec::new();
+            for column in columns {
+                let mut one = expr.clone();
+                if fill_columns(&mut one, column)?.is_some() {
+                    items.push(if one == column.expr {
+                        column.item()
+                    } else {
+                        let title = one.to_string().replace('"', "");
+                        SelectItem::ExprWithAlias { expr: one, alias: build::name(title) }
+                    });
+                }
+            }
+            if items.is_empty() { Err(none(&expr.to_string())) } else { Ok(items) }
+        }
+        SelectItem::ExprWithAlias { expr, alias } => {
+            let mut items = Vec::new();
+            for column in columns {
+                let mut one = expr.clone();
+                if let Some(groups) = fill_columns(&mut one, column)? {
+                    // `\1` is the first group of the pattern.
+                    let mut alias = alias.clone();
+                    for (number, group) in groups.iter().enumerate() {
+                        alias.value = alias.value.replace(&format!("\\{number}"), group);
+                    }
+                    items.push(SelectItem::ExprWithAlias { expr: one, alias });
+                }
+            }
+            let mut seen = HashSet::new();
+            let is_new = |item: &SelectItem| match item {
+                SelectItem::ExprWithAlias { alias, .. } => seen.insert(alias.value.clone()),
+                _ => true,
+            };
+            match items.iter().all(is_new) {
+                _ if items.is_empty() => Err(none(&expr.to_string())),
+                true => Ok(items),
+                false => Err(Error::sql(format!(
+                    "COLUMNS(...) is many columns, {alias} is one name"
+                ))
+                .hint("leave the alias out, or name them by a group: COLUMNS('(.*)_id') AS '\\1'")),
+            }
+        }
+        other => Ok(vec![other]),
+    }
+}
+
+/// `COLUMNS('^price') > 0` as a condition: it holds for each of the columns.
+fn for_all(condition: &Expr, columns: &[ExpandedColumn]) -> Result<Expr> {
+    let mut conditions = Vec::new();
+    for column in columns {
+        let mut one = condition.clone();
+        if fill_columns(&mut one, column)?.is_some() {
+            conditions.push(format!("({one})"));
+        }
+    }
+    match conditions.len() {
+        0 => Err(Error::sql(format!("no column matches {condition}"))
+            .hint("DESCRIBE shows the columns; (?i) at the start takes either case")),
+        _ => parsed(&conditions.join(" AND ")),
+    }
+}
+
+/// Puts one column in the place of COLUMNS(...); None if it is not one of those meant, else the groups of the
+/// pattern that it matches.
+fn fill_columns(expr: &mut Expr, column: &ExpandedColumn) -> Result<Option<Vec<String>>> {
+    struct Fill<'a>(&'a ExpandedColumn, Option<Vec<String>>);
+    impl VisitorMut for Fill<'_> {
+        type Break = Error;
+        fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+            if !is_columns(expr) {
+                return ControlFlow::Continue(());
+            }
+            match flow(is_meant(expr, self.0))? {
+                Some(groups) => self.1.iter_mut().for_each(|all| all.extend(groups.clone())),
+                None => self.1 = None,
+            }
+            *expr = self.0.expr.clone();
+            ControlFlow::Continue(())
+        }
+    }
+    let mut fill = Fill(column, Some(Vec::new()));
+    result(walk_mut(expr, &mut fill))?;
+    Ok(fill.1)
+}
+
+/// What the groups of COLUMNS('re') are in a column's name; none of COLUMNS(*), None if the column is not meant.
+fn is_meant(expr: &Expr, column: &ExpandedColumn) -> Result<Option<Vec<String>>> {
+    let wrong = || {
+        Error::sql(format!("COLUMNS takes a regular expression, names or *, not {expr}"))
+            .hint("COLUMNS('^price_'), COLUMNS(['a', 'b']) or COLUMNS(*)")
+    };
+    let Expr::Function(function) = expr else { return Err(wrong()) };
+    let FunctionArguments::List(list) = &function.args else { return Err(wrong()) };
+    match &list.args[..] {
+        [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)] => Ok(Some(Vec::new())),
+        [FunctionArg::Unnamed(FunctionArgExpr::WildcardWithOptions(options))] => {
+            let left_out = match &options.opt_exclude {
+                Some(ExcludeSelectItem::Single(name)) => std::slice::from_ref(name),
+                Some(ExcludeSelectItem::Multiple(names)) => names,
+                None => return Err(wrong()),
+            };
+            Ok((!left_out.iter().any(|name| column.is(name))).then(Vec::new))
+        }
+        [FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Array(names)))] => {
+            let is_it = |name: &Expr| {
+                text_in(name).is_some_and(|name| name.eq_ignore_ascii_case(&column.name))
+            };
+            Ok(names.elem.iter().any(is_it).then(Vec::new))
+        }
+        [FunctionArg::Unnamed(FunctionArgExpr::Expr(value))] => match text_in(value) {
+            Some(pattern) => regex::RegexBuilder::new(pattern)
+                .case_insensitive(true)
+                .size_limit(1 << 20)
+                .build()
+                .map(|regex| {
+                    let groups = regex.captures(&column.name)?;
+                    let text = |group: Option<regex::Match<'_>>| {
+                        group.map_or_else(String::new, |group| group.as_str().to_string())
+                    };
+                    Some(groups.iter().map(text).collect())
+                })
+                .map_err(|error| Error::sql(format!("COLUMNS: {error}"))),
+            None => Err(wrong()),
+        },
+        _ => Err(wrong()),
+    }
+}
+
+/// SQL's ILIKE.
+fn is_like(name: &str, pattern: &str) -> bool {
+    let mut regex = String::from("(?is)^");
+    for part in pattern.chars() {
+        match part {
+            '%' => regex.push_str(".*"),
+            '_' => regex.push('.'),
+            other => regex.push_str(&regex::escape(&other.to_string())),
+        }
+    }
+    regex.push('$');
+    regex::Regex::new(&regex).is_ok_and(|regex| regex.is_match(name))
+}

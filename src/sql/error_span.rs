@@ -1,0 +1,228 @@
+//! Places: where in the user's text an error of planning points to.
+//!
+//! The planner knows the places of names, but sees them after macros and views were put in, whose
+//! texts are others: a place counts only if the name that the error is about stands there.
+//! Who computes rows knows no places at all: a value that a cast cannot take is looked for among the casts of the
+//! statement.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast::{CastKind, Expr, Spanned};
+use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
+
+use super::binder::identifiers::sql_of;
+use super::parser::dialect::SwathDialect;
+use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
+use crate::common::sql_type::sql_type_name;
+use crate::common::units::quote_literal;
+use crate::sql::ast::visit::visit_expressions;
+
+/// The error with its place in the text, if that can be told.
+pub(crate) fn placed(error: Error, text: &str) -> Error {
+    let is_ours = matches!(error.kind(), ErrorKind::Sql | ErrorKind::Data | ErrorKind::Usage);
+    // Where a value comes from is known by then.
+    let is_found = error.kind() == ErrorKind::Data && error.place().is_some();
+    if !is_ours || is_found || matches!(error.place(), Some(Place::File { .. })) {
+        return error;
+    }
+    let error = with_quotes(error, text);
+    let names = names_in(&error);
+    let mut tokens = Vec::new();
+    // What cannot be cut into tokens has a place of its own.
+    let _ =
+        Tokenizer::new(&SwathDialect::default(), text).tokenize_with_location_into_buf(&mut tokens);
+    let place_of = |found: &TokenWithSpan| Place::Sql {
+        line: found.span.start.line,
+        column: found.span.start.column,
+    };
+    if let Some(place) = error.place() {
+        let stands_there = names.is_empty()
+            || tokens.iter().any(|found| {
+                place_of(found) == *place && names.iter().any(|name| is_named(&found.token, name))
+            });
+        if stands_there {
+            return error;
+        }
+    }
+    for name in &names {
+        let mut same = tokens.iter().filter(|found| is_named(&found.token, name));
+        if let (Some(found), None) = (same.next(), same.next()) {
+            return error.at(place_of(found));
+        }
+    }
+    error.without_place()
+}
+
+/// The casts that a statement writes, to find the one that a value does not pass.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct WrittenCasts {
+    text: Arc<str>,
+    casts: Vec<WrittenCast>,
+}
+
+#[derive(Debug, Clone)]
+struct WrittenCast {
+    /// What is cast.
+    value: String,
+    /// The type by the name that errors give it.
+    to: String,
+    start: Location,
+}
+
+impl WrittenCasts {
+    /// Those of a statement whose views are in it, and of its text.
+    pub(crate) fn of(
+        statement: &Statement,
+        text: &Arc<str>,
+        parse_type: impl Fn(&str) -> Result<DataType>,
+    ) -> Self {
+        let mut casts = Vec::new();
+        let mut add = |expr: &Expr| {
+            if let Expr::Cast { kind, expr, data_type, .. } = expr
+                && matches!(kind, CastKind::Cast | CastKind::DoubleColon)
+                && let Ok(to) = parse_type(&data_type.to_string())
+            {
+                let (value, start) = (expr.to_string(), expr.span().start);
+                casts.push(WrittenCast { value, to: sql_type_name(&to), start });
+            }
+        };
+        if let Some(statement) = sql_of(statement) {
+            let _ = visit_expressions(statement, |expr| {
+                add(expr);
+                ControlFlow::<()>::Continue(())
+            });
+        }
+        WrittenCasts { text: Arc::clone(text), casts }
+    }
+
+    /// The error of a value with the place of its cast, unless several may have given it.
+    pub(crate) fn placed(&self, error: Error) -> Error {
+        const SHOWN_LEN_MAX: usize = 40;
+        if error.kind() != ErrorKind::Data || error.place().is_some() {
+            return error;
+        }
+        let is_to = |cast: &&WrittenCast| error.has_detail(&Detail::CastTarget(cast.to.clone()));
+        let mut meant = self.casts.iter().filter(is_to);
+        let Some(cast) = meant.next().filter(|first| meant.all(|cast| cast.value == first.value))
+        else {
+            return error;
+        };
+        let error =
+            if cast.value.len() <= SHOWN_LEN_MAX { error.about(&cast.value) } else { error };
+        // A cast of a view stands in another text.
+        let stands_there = cast.start.line > 0 && {
+            let at = Offsets::new(&self.text).of(cast.start);
+            let first = words(&self.text[at..]).next();
+            first.is_some_and(|first| {
+                words(&cast.value).any(|word| word.eq_ignore_ascii_case(first))
+            })
+        };
+        match stands_there {
+            true => error.at(Place::Sql { line: cast.start.line, column: cast.start.column }),
+            false => error,
+        }
+    }
+}
+
+/// Names, numbers and the like in a text.
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    let is_part = |letter: char| letter.is_alphanumeric() || letter == '_';
+    text.split(move |letter| !is_part(letter)).filter(|word| !word.is_empty())
+}
+
+/// A text in double quotes is a name in SQL; many come from languages where it is a text.
+fn with_quotes(error: Error, text: &str) -> Error {
+    let is_quoted = |name: &&str| text.contains(&format!("\"{name}\""));
+    let name = error.subjects().next().filter(is_quoted).map(str::to_string);
+    let name = name.filter(|_| error.code() == ErrorCode::UndefinedColumn);
+    match name {
+        Some(name) => {
+            error.hint(format!("a text is written in single quotes: {}", quote_literal(&name)))
+        }
+        None => error,
+    }
+}
+
+/// The tokens that an error is about: what its message quotes as a `name` or a 'value', and its
+/// recorded subjects.
+fn names_in(error: &Error) -> Vec<&str> {
+    let mut names = Vec::new();
+    for quote in ['`', '\''] {
+        names.extend(error.message().split(quote).skip(1).step_by(2));
+    }
+    names.extend(error.subjects());
+    let plain = |name: &&str| !name.is_empty() && name.len() < 200;
+    names.into_iter().map(|name| name.trim_matches(['`', '\'', '"'])).filter(plain).collect()
+}
+
+fn is_named(token: &Token, name: &str) -> bool {
+    // `t.x` is two words, of which the last is the name.
+    let last = name.rsplit('.').next().unwrap_or(name);
+    match token {
+        Token::Word(word) => {
+            word.value.eq_ignore_ascii_case(name) || word.value.eq_ignore_ascii_case(last)
+        }
+        Token::SingleQuotedString(text) | Token::Number(text, _) => text == name,
+        Token::Plus | Token::Minus | Token::Mul => token.to_string() == name,
+        _ => false,
+    }
+}
+
+/// Turns lines and columns, both counted from 1, into offsets; each must lie behind the one before.
+#[derive(Debug)]
+pub(crate) struct Offsets<'a> {
+    text: &'a str,
+    at: usize,
+    line: u64,
+    column: u64,
+}
+
+impl<'a> Offsets<'a> {
+    /// From the start of a text.
+    pub(crate) fn new(text: &'a str) -> Self {
+        Offsets { text, at: 0, line: 1, column: 1 }
+    }
+
+    /// The offset of a place; the end of the text if it lies behind that.
+    pub(crate) fn of(&mut self, wanted: Location) -> usize {
+        for c in self.text[self.at..].chars() {
+            if (self.line, self.column) >= (wanted.line, wanted.column) {
+                break;
+            }
+            self.at += c.len_utf8();
+            (self.line, self.column) =
+                if c == '\n' { (self.line + 1, 1) } else { (self.line, self.column + 1) };
+        }
+        self.at
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn place(message: &str, at: Option<(u64, u64)>, text: &str) -> Option<String> {
+        let mut error = Error::sql(message);
+        if let Some((line, column)) = at {
+            error = error.at(Place::Sql { line, column });
+        }
+        placed(error, text).place().map(ToString::to_string)
+    }
+
+    #[test]
+    fn a_place_is_where_the_name_stands() {
+        let at = |text: &str| Some(text.to_string());
+        let text = "SELECT a,\n  nme FROM t WHERE nme > 1";
+        // The planner's place is right.
+        assert_eq!(place("no column named `nme`", Some((2, 20)), text), at("statement:2:20"));
+        // It comes from another text, and the name stands at two places here.
+        assert_eq!(place("no column named `nme`", Some((1, 8)), text), None);
+        assert_eq!(place("no column named `nme`", Some((1, 8)), "SELECT nme"), at("statement:1:8"));
+        assert_eq!(place("no table or view named `t`", None, text), at("statement:2:12"));
+        assert_eq!(place("nothing matches 'a/b'", None, "FROM 'a/b'"), at("statement:1:6"));
+        assert_eq!(place("something else", None, text), None);
+    }
+}

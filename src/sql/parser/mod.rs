@@ -1,0 +1,629 @@
+//! Parsing: text into statements, with the place of a mistake.
+
+pub(crate) mod dialect;
+pub(crate) mod token_rewrite;
+
+use std::ops::ControlFlow;
+
+use datafusion::common::format::ExplainStatementOptions;
+use datafusion::error::DataFusionError;
+use datafusion::sql::parser::{
+    CopyToSource, CopyToStatement, DFParser, DFParserBuilder, ExplainStatement, Statement,
+};
+use datafusion::sql::sqlparser::ast::{
+    Expr, Query, Select, SelectItem, SetExpr, SetQuantifier, Statement as SqlStatement, VisitMut,
+};
+use datafusion::sql::sqlparser::keywords::Keyword;
+use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::tokenizer::{Location, Token, Tokenizer};
+
+use super::complexity_limits::{DEPTH_MAX, check_chains, too_deep};
+use super::error_span::Offsets;
+use crate::common::error::{Detail, ErrorCode};
+use crate::common::error::{Error, Place, Result};
+use crate::sql::ast::visit::visit_relations_mut;
+use dialect::SwathDialect;
+use token_rewrite::{RewrittenSql, respell};
+
+/// Walking the deepest tree that is let through needs less stack than this.
+const STACK_LEN_BYTES: usize = 64 << 20;
+
+/// One statement, and how EXPLAIN is to show it if it is one.
+#[derive(Debug, Clone)]
+pub(crate) struct Parsed {
+    /// The statement.
+    pub statement: Statement,
+    /// Of no meaning unless it is an EXPLAIN.
+    pub view: ExplainView,
+    /// `SUMMARIZE`: what is known of each column of the query is wanted, and not its rows.
+    pub summarize: bool,
+}
+
+/// How EXPLAIN shows a plan.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum ExplainView {
+    /// As a tree of operators; measured, as stages.
+    #[default]
+    Tree,
+    /// `EXPLAIN STAGES`: cut at its exchanges.
+    Stages,
+    /// `EXPLAIN (FORMAT json)`: the stages as JSON.
+    Json,
+}
+
+/// Reads all statements of a text; none runs if one cannot be parsed.
+///
+/// # Errors
+/// When the text is not SQL; the place is the line and column of what was unexpected.
+pub(crate) fn parse(sql: &str) -> Result<Vec<Parsed>> {
+    let dialect = SwathDialect::default();
+    // What cannot be cut into tokens is the parser's to report.
+    let tokens = Tokenizer::new(&dialect, sql).tokenize_with_location().unwrap_or_default();
+    check_chains(&tokens)?;
+    let respelled = respell(sql, &tokens).ok_or_else(|| {
+        Error::sql("the statement has too many clauses")
+            .hint("keep parts of it by CREATE VIEW v AS ...")
+    })?;
+    let has_arrows = tokens.iter().any(|found| found.token == Token::Arrow);
+    let marked = || {
+        let mut tokens = Tokenizer::new(&dialect, &respelled.text).tokenize_with_location().ok()?;
+        super::desugar::json_operators::mark_operators(&mut tokens);
+        Some(DFParserBuilder::new(tokens))
+    };
+    let builder = has_arrows.then(marked).flatten();
+    let builder = builder.unwrap_or_else(|| DFParserBuilder::new(respelled.text.as_ref()));
+    let parser = builder.with_dialect(&dialect).with_recursion_limit(DEPTH_MAX).build();
+    let all = parser.and_then(|mut parser| parse_all(&mut parser, &dialect));
+    // Whatever the parser has made of the rest.
+    if let Some(location) = dialect.retries.borrow().given_up_at() {
+        let offset = respelled.origin(Offsets::new(&respelled.text).of(location));
+        return Err(Error::sql("what is nested around this is too deep, or has a mistake")
+            .at(place_of(sql, offset))
+            .hint("try its inner parts by themselves"));
+    }
+    let mut all = all.map_err(|error| with_place(&Error::from(error), sql, &respelled))?;
+    all.iter_mut().for_each(|parsed| finish(&mut parsed.statement, has_arrows));
+    Ok(all)
+}
+
+fn finish(mut statement: &mut Statement, has_arrows: bool) {
+    fn finish_tree(tree: &mut impl VisitMut, has_arrows: bool) {
+        super::ast::build::make_printable(tree);
+        // The schema that DuckDB has.
+        let _ = visit_relations_mut(tree, |name| {
+            if name.0.len() == 2 && name.0[0].to_string().eq_ignore_ascii_case("main") {
+                name.0.remove(0);
+            }
+            ControlFlow::<()>::Continue(())
+        });
+        // `j -> 'a'` is a key of JSON wherever no function is expected.
+        if has_arrows {
+            super::desugar::json_operators::unmark_operators(tree);
+        }
+    }
+    while let Statement::Explain(explain) = statement {
+        statement = explain.statement.as_mut();
+    }
+    with_stack(|| match statement {
+        Statement::CopyTo(CopyToStatement { source: CopyToSource::Query(query), .. }) => {
+            finish_tree(query, has_arrows);
+        }
+        Statement::Statement(sql) => {
+            insert_with(sql);
+            finish_tree(sql, has_arrows);
+        }
+        _ => {}
+    });
+}
+
+/// `WITH a AS (..) INSERT INTO t SELECT ..` as an INSERT of a query that has the WITH.
+fn insert_with(statement: &mut SqlStatement) {
+    if let SqlStatement::Query(query) = statement
+        && let SetExpr::Insert(inner) = query.body.as_mut()
+        && let SqlStatement::Insert(insert) = inner
+        && let Some(source) = insert.source.as_mut().filter(|source| source.with.is_none())
+    {
+        source.with = query.with.take();
+        *statement = inner.clone();
+    }
+}
+
+fn parse_all(
+    parser: &mut DFParser<'_>,
+    dialect: &SwathDialect,
+) -> Result<Vec<Parsed>, DataFusionError> {
+    let mut all = Vec::new();
+    loop {
+        while parser.parser.consume_token(&Token::SemiColon) {}
+        if parser.parser.peek_token().token == Token::EOF {
+            return Ok(all);
+        }
+        dialect.retries.borrow_mut().next_statement();
+        let parsed = match own_explain(&mut parser.parser) {
+            Some((view, analyze)) => {
+                let options = ExplainStatementOptions { analyze, ..Default::default() };
+                let statement = Box::new(statement(parser)?);
+                let statement = Statement::Explain(ExplainStatement { statement, options });
+                Parsed { statement, view, summarize: false }
+            }
+            None => {
+                let summarize = takes_word(&mut parser.parser, "summarize");
+                let statement = if summarize && !starts_query(&parser.parser) {
+                    let table = parser.parser.parse_table_factor()?;
+                    whole_table(&table)?
+                } else if let Some(variable) = set_variable(&mut parser.parser)? {
+                    Statement::Statement(Box::new(variable))
+                } else {
+                    statement(parser)?
+                };
+                Parsed { statement, view: ExplainView::Tree, summarize }
+            }
+        };
+        all.push(parsed);
+        let next = parser.parser.peek_token();
+        if !matches!(next.token, Token::SemiColon | Token::EOF) {
+            parser.parser.expected("end of statement", next)?;
+        }
+    }
+}
+
+fn statement(parser: &mut DFParser<'_>) -> Result<Statement, DataFusionError> {
+    match parser.parser.parse_keyword(Keyword::COPY) {
+        true => Ok(Statement::CopyTo(super::statement::copy::parse(&mut parser.parser)?)),
+        false => parser.parse_statement(),
+    }
+}
+
+/// Takes in a word that is no keyword of the parser's, if a statement begins with it.
+fn takes_word(parser: &mut Parser<'_>, wanted: &str) -> bool {
+    let is_word = matches!(parser.peek_token().token, Token::Word(word)
+        if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted));
+    if is_word {
+        parser.next_token();
+    }
+    is_word
+}
+
+fn starts_query(parser: &Parser<'_>) -> bool {
+    match parser.peek_token_ref().token {
+        Token::LParen => true,
+        Token::Word(ref word) => {
+            let starts = [Keyword::SELECT, Keyword::FROM, Keyword::WITH, Keyword::VALUES];
+            starts.contains(&word.keyword)
+        }
+        _ => false,
+    }
+}
+
+fn whole_table(table: &impl std::fmt::Display) -> Result<Statement, DataFusionError> {
+    let sql = format!("SELECT * FROM {table}");
+    DFParserBuilder::new(sql.as_str())
+        .with_dialect(&SwathDialect::default())
+        .build()?
+        .parse_statement()
+}
+
+/// `SET VARIABLE name = value`, as a macro that `getvariable('name')` calls.
+fn set_variable(parser: &mut Parser<'_>) -> Result<Option<SqlStatement>, DataFusionError> {
+    let is_variable = matches!(parser.peek_token().token, Token::Word(ref word) if word.keyword == Keyword::SET)
+        && matches!(parser.peek_nth_token(1).token, Token::Word(ref word) if word.keyword == Keyword::VARIABLE)
+        && matches!(parser.peek_nth_token(2).token, Token::Word(_));
+    if !is_variable {
+        return Ok(None);
+    }
+    parser.next_token();
+    parser.next_token();
+    let name = parser.parse_identifier()?;
+    if !parser.consume_token(&Token::Eq) {
+        parser.expect_keyword(Keyword::TO)?;
+    }
+    let value = parser.parse_expr()?;
+    Ok(Some(super::macros::variable(&name.value, value)))
+}
+
+/// Takes in `EXPLAIN [ANALYZE] STAGES` and `EXPLAIN (FORMAT json, ANALYZE)`, in whatever order, which the parser
+/// does not know; returns how to show the plan, and whether to run it.
+fn own_explain(parser: &mut Parser<'_>) -> Option<(ExplainView, bool)> {
+    let word_at = |at: usize| match parser.peek_nth_token(at).token {
+        Token::Word(word) if word.quote_style.is_none() => word.value.to_lowercase(),
+        Token::LParen => "(".to_string(),
+        Token::RParen => ")".to_string(),
+        Token::Comma => ",".to_string(),
+        _ => String::new(),
+    };
+    if word_at(0) != "explain" {
+        return None;
+    }
+    let (mut view, mut analyze) = (None, false);
+    // Behind the last option; within brackets it is not known yet whether they hold options.
+    let (mut len, mut at, mut in_brackets) = (1, 1, false);
+    loop {
+        let (word, next) = (word_at(at), word_at(at + 1));
+        at += match (word.as_str(), next.as_str()) {
+            ("(", _) if !in_brackets => {
+                in_brackets = true;
+                1
+            }
+            (",", _) if in_brackets => 1,
+            (")", _) if in_brackets => {
+                view.get_or_insert(ExplainView::Tree);
+                len = at + 1;
+                break;
+            }
+            ("analyze", "true" | "on") => {
+                analyze = true;
+                2
+            }
+            ("analyze", "false" | "off") => 2,
+            ("analyze", _) => {
+                analyze = true;
+                1
+            }
+            ("stages", _) => {
+                view = Some(ExplainView::Stages);
+                1
+            }
+            ("format", "json") => {
+                view = Some(ExplainView::Json);
+                2
+            }
+            ("format", "text") => {
+                view = Some(ExplainView::Tree);
+                2
+            }
+            _ => break,
+        };
+        if !in_brackets {
+            len = at;
+        }
+    }
+    if in_brackets && len != at + 1 {
+        // A query in brackets.
+        return None;
+    }
+    // The parser knows the rest, but for COPY as we write it.
+    let view = view.or_else(|| (word_at(len) == "copy").then_some(ExplainView::Tree))?;
+    // `EXPLAIN stages` alone describes a table of that name.
+    if matches!(parser.peek_nth_token(len).token, Token::SemiColon | Token::EOF) {
+        return None;
+    }
+    for _ in 0..len {
+        parser.next_token();
+    }
+    Some((view, analyze))
+}
+
+/// Runs work on a statement's tree with stack enough for it, whatever the caller's thread has.
+pub(crate) fn with_stack<T>(work: impl FnOnce() -> T) -> T {
+    stacker::maybe_grow(STACK_LEN_BYTES / 2, STACK_LEN_BYTES, work)
+}
+
+/// Whether a text is one or more whole statements: the last one ends with `;`.
+///
+/// Quotes, dollar quotes and comments are respected, because the tokenizer knows them.
+pub(crate) fn is_complete(text: &str) -> bool {
+    let dialect = SwathDialect::default();
+    match Tokenizer::new(&dialect, text).tokenize() {
+        // An open quote or comment: more lines must follow.
+        Err(_) => false,
+        Ok(tokens) => tokens
+            .iter()
+            .rev()
+            .find(|token| !matches!(token, Token::Whitespace(_) | Token::EOF))
+            .is_none_or(|token| *token == Token::SemiColon),
+    }
+}
+
+/// What may come behind the beginning of a statement.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Following {
+    /// Nothing: no statement begins so.
+    Nothing,
+    /// A value, such as a column.
+    Value,
+    /// Something else, or nothing more.
+    Other,
+}
+
+/// What may come behind a text that is not yet a statement.
+pub(crate) fn following(text: &str) -> Following {
+    match parse(text) {
+        // A comma may be the last thing of a list, but one more is likely.
+        Ok(_) if text.trim_end().ends_with(',') => Following::Value,
+        Ok(_) => Following::Other,
+        Err(error) if !error.has_detail(&Detail::EndOfInput) => Following::Nothing,
+        Err(error) if error.has_detail(&Detail::ExpectedExpression) => Following::Value,
+        Err(_) => Following::Other,
+    }
+}
+
+/// Whether a name needs no quotes where a column stands.
+pub(crate) fn is_plain_name(name: &str) -> bool {
+    let parsed = Parser::new(&SwathDialect::default())
+        .try_with_sql(&format!("SELECT {name} FROM a"))
+        .and_then(|mut parser| parser.parse_select());
+    parsed.is_ok_and(|select| {
+        matches!(&select.projection[..], [SelectItem::UnnamedExpr(Expr::Identifier(ident))]
+            if ident.value == name)
+    })
+}
+
+/// How messages end about what should follow the end.
+const END_OF_TEXT: &str = "found the end of the text";
+
+/// The parser's message without the names of its parts; "at Line: 1, Column: 8" becomes a place.
+fn with_place(error: &Error, sql: &str, respelled: &RewrittenSql<'_>) -> Error {
+    let mut message = error.message();
+    for prefix in ["sql parser error: ", "parserError(\"", "ParserError(\"", "tokenizerError(\""] {
+        if let Some(rest) = message.strip_prefix(prefix) {
+            message = rest.trim_end_matches("\")");
+        }
+    }
+    if message.contains("recursionLimitExceeded") {
+        return too_deep();
+    }
+    let expected = message.strip_prefix("Expected: ");
+    let syntax_error = |text: String| {
+        let error = Error::sql(text).with_code(ErrorCode::SyntaxError);
+        match expected.unwrap_or_default() {
+            what if what.starts_with("an expression") => {
+                error.with_detail(Detail::ExpectedExpression)
+            }
+            what if what.starts_with("an SQL statement") => {
+                error.with_detail(Detail::ExpectedStatement)
+            }
+            _ => error,
+        }
+    };
+    if let Some(wanted) = message.strip_suffix(", found: EOF") {
+        let wanted = wanted.replacen("Expected: ", "expected ", 1);
+        let error = syntax_error(format!("{wanted}, {END_OF_TEXT}"));
+        return error.with_detail(Detail::EndOfInput).at(end_of(sql));
+    }
+    let placed = message.rsplit_once(" at Line: ").and_then(|(text, position)| {
+        let (line, column) = position.split_once(", Column: ")?;
+        let number = |text: &str| {
+            text.chars().take_while(char::is_ascii_digit).collect::<String>().parse::<u64>().ok()
+        };
+        let place = Location { line: number(line)?, column: number(column)? };
+        let found = Offsets::new(&respelled.text).of(place);
+        Some((text, place_of(sql, respelled.origin(found))))
+    });
+    let (text, place) = placed.map_or((message, None), |(text, place)| (text, Some(place)));
+    // These are sqlparser's messages: "Expected: X, found: Y", and one for an unknown operator.
+    let mismatch = match text.split_once("No infix parser for token Word(Word { value: \\\"") {
+        Some((_, rest)) => Some(("an operator", rest.split('\\').next().unwrap_or_default())),
+        None => text.strip_prefix("Expected: ").and_then(|rest| rest.split_once(", found: ")),
+    };
+    let error = match mismatch {
+        Some(("an operator", "DIV")) => {
+            Error::unsupported("DIV").hint("a // b divides whole numbers")
+        }
+        Some((")", "EXCLUDE")) => Error::unsupported("EXCLUDE in a frame")
+            .hint("subtract what is left out: sum(x) OVER (...) - x"),
+        Some((wanted, found)) => syntax_error(format!("expected {wanted}, found {found}")),
+        None => syntax_error(text.replacen("Expected: ", "expected ", 1).replacen(
+            "Unterminated",
+            "unterminated",
+            1,
+        )),
+    };
+    let found = mismatch.filter(|_| error.code() == ErrorCode::SyntaxError).map(|(_, found)| found);
+    let is_first = error.has_detail(&Detail::ExpectedStatement);
+    let error = match found.and_then(|found| meant(sql, &place, found, is_first)) {
+        Some(hint) => error.hint(hint),
+        None => error,
+    };
+    match place {
+        Some(place) => error.at(place),
+        None => error,
+    }
+}
+
+/// What may have been meant where the parser stopped: a path without quotes, or a word of SQL.
+fn meant(sql: &str, place: &Option<Place>, found: &str, is_first: bool) -> Option<String> {
+    const FIRST: [&str; 13] = [
+        "SELECT",
+        "FROM",
+        "WITH",
+        "EXPLAIN",
+        "CREATE",
+        "INSERT",
+        "UPDATE",
+        "DELETE",
+        "DESCRIBE",
+        "SUMMARIZE",
+        "COPY",
+        "SHOW",
+        "DROP",
+    ];
+    const INNER: [&str; 8] =
+        ["FROM", "WHERE", "GROUP BY", "ORDER BY", "HAVING", "LIMIT", "JOIN", "UNION"];
+    let alike = |word: &str, words: &[&'static str]| {
+        let upper = word.to_uppercase();
+        let is_alike = |known: &&&str| {
+            let first = known.split(' ').next().unwrap_or(known);
+            let is_close = strsim::damerau_levenshtein(first, &upper) <= 2;
+            first.len().min(upper.len()) > 3 && is_close && first != upper
+        };
+        words.iter().find(is_alike).copied()
+    };
+    if is_first {
+        return Some(format!("did you mean {}?", alike(found, &FIRST)?));
+    }
+    let Some(Place::Sql { line, column }) = place else { return None };
+    let line = sql.lines().nth(usize::try_from(*line).ok()?.checked_sub(1)?)?;
+    let at = line.char_indices().nth(usize::try_from(*column).ok()?.checked_sub(1)?)?.0;
+    let (before, behind) = line.split_at(at);
+    let start = before.trim_end().rfind(char::is_whitespace).map_or(0, |at| at + 1);
+    let word = before[start..].trim_end();
+    let verb = before[..start].trim_end().rsplit(char::is_whitespace).next().unwrap_or_default();
+    if behind.starts_with(['/', '.', '*', '-', '~'])
+        && ["from", "join", "describe", "summarize"].contains(&verb.to_lowercase().as_str())
+        && before.ends_with(word)
+    {
+        let rest = behind.split([' ', ';', ')', ',']).next().unwrap_or_default();
+        return Some(format!("a path is written in quotes: {verb} '{word}{rest}'"));
+    }
+    Some(format!("did you mean {}?", alike(word, &INNER)?))
+}
+
+/// The line and the column of an offset.
+fn place_of(text: &str, offset: usize) -> Place {
+    let before = &text[..text.floor_char_boundary(offset)];
+    let line_start = before.rfind('\n').map_or(0, |at| at + 1);
+    Place::Sql {
+        line: before.matches('\n').count() as u64 + 1,
+        column: before[line_start..].chars().count() as u64 + 1,
+    }
+}
+
+/// The place behind the last word of a text.
+fn end_of(sql: &str) -> Place {
+    let text = sql.trim_end();
+    let last = text.lines().last().unwrap_or_default();
+    Place::Sql { line: text.lines().count().max(1) as u64, column: last.chars().count() as u64 + 1 }
+}
+
+/// The headers of a query's result as the user wrote them: `sum(amount)`, not `sum(sales.amount)`.
+///
+/// `None` where a column has a name of its own, or a wildcard makes the list unknown.
+pub(crate) fn written_headers(query: &Query) -> Option<Vec<Option<String>>> {
+    naming_side(&query.body)?
+        .projection
+        .iter()
+        .map(|item| match item {
+            SelectItem::UnnamedExpr(expr) => {
+                use datafusion::sql::sqlparser::ast::Expr;
+                match expr {
+                    // Many columns, named when they are known.
+                    expr if super::desugar::names_columns(expr) => None,
+                    // A field of a field has no name of its own.
+                    Expr::CompoundIdentifier(parts) if parts.len() > 2 => {
+                        let parts: Vec<&str> =
+                            parts.iter().map(|part| part.value.as_str()).collect();
+                        Some(Some(parts.join(".")))
+                    }
+                    Expr::Identifier(_) | Expr::CompoundIdentifier(_) => Some(None),
+                    other => Some(Some(token_rewrite::as_written(&other.to_string()))),
+                }
+            }
+            SelectItem::ExprWithAlias { .. } => Some(None),
+            _ => None,
+        })
+        .collect()
+}
+
+/// The SELECT that names the columns: of set operations the first one.
+fn naming_side(body: &SetExpr) -> Option<&Select> {
+    use SetQuantifier::{AllByName, ByName, DistinctByName};
+    match body {
+        SetExpr::Select(select) => Some(select),
+        SetExpr::SetOperation { set_quantifier: ByName | AllByName | DistinctByName, .. } => None,
+        SetExpr::SetOperation { left, .. } => naming_side(left),
+        SetExpr::Query(query) => naming_side(&query.body),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_the_parser_takes_for_something_else_needs_quotes() {
+        for name in ["amount", "Amount", "date", "select", "größe"] {
+            assert!(is_plain_name(name), "{name}");
+        }
+        for name in ["from", "null", "all", "a b", "2x", "a-b", ""] {
+            assert!(!is_plain_name(name), "{name}");
+        }
+    }
+
+    #[test]
+    fn statements_end_where_sql_says() {
+        assert!(is_complete("SELECT 1;"));
+        assert!(is_complete("SELECT 1; -- done; really"));
+        assert!(!is_complete("SELECT 1"));
+        assert!(!is_complete("SELECT ';"));
+        assert!(!is_complete("SELECT 1 -- a;"));
+        assert!(!is_complete("SELECT 1 /* ; */"));
+        assert!(is_complete("  "));
+    }
+
+    #[test]
+    fn copy_takes_options_as_others_write_them() {
+        let copy = |sql: &str| {
+            let Ok(mut parsed) = parse(sql) else { panic!("{sql}: {:?}", parse(sql)) };
+            let Statement::CopyTo(copy) = parsed.remove(0).statement else { panic!("{sql}") };
+            format!(
+                "{} {:?} {:?} {:?}",
+                copy.target, copy.stored_as, copy.partitioned_by, copy.options
+            )
+        };
+        let plain = copy("COPY (SELECT 1) TO 'a' OPTIONS (format 'parquet')");
+        assert_eq!(copy("COPY (SELECT 1) TO 'a' (FORMAT parquet)"), plain);
+        assert_eq!(copy("-- ä\nCOPY t\nTO 'a'\nWITH (FORMAT => parquet);"), plain);
+        let parted = "COPY t TO 'a' (partition_by (x, \"Y z\"), append)";
+        assert!(
+            copy(parted).contains(r#"["x", "Y z"] [("append", Boolean(true))]"#),
+            "{}",
+            copy(parted)
+        );
+        assert_eq!(
+            copy("COPY t TO 'a' STORED AS csv PARTITIONED BY (x)"),
+            r#"a Some("csv") ["x"] []"#
+        );
+        assert!(parse("COPY t FROM 'a'").is_err());
+        assert!(parse("COPY t (a) 'x'").is_err());
+    }
+
+    #[test]
+    fn explain_has_views_of_its_own() {
+        let view = |sql: &str| {
+            let parsed = parse(sql).expect("parses").remove(0);
+            let Statement::Explain(explain) = parsed.statement else { panic!("{sql}") };
+            (parsed.view, explain.options.analyze)
+        };
+        assert_eq!(view("EXPLAIN SELECT 1"), (ExplainView::Tree, false));
+        assert_eq!(view("explain stages select 1"), (ExplainView::Stages, false));
+        assert_eq!(view("EXPLAIN ANALYZE STAGES SELECT 1;"), (ExplainView::Stages, true));
+        assert_eq!(view("EXPLAIN (FORMAT json) SELECT 1"), (ExplainView::Json, false));
+        assert_eq!(view("EXPLAIN (ANALYZE, FORMAT JSON) (SELECT 1)"), (ExplainView::Json, true));
+        assert_eq!(view("EXPLAIN ANALYZE (FORMAT json) SELECT 1"), (ExplainView::Json, true));
+        assert_eq!(view("EXPLAIN (STAGES, ANALYZE false) SELECT 1"), (ExplainView::Stages, false));
+        assert_eq!(view("EXPLAIN (SELECT 1)"), (ExplainView::Tree, false));
+        assert_eq!(view("EXPLAIN ANALYZE SELECT 1"), (ExplainView::Tree, true));
+    }
+
+    #[test]
+    fn a_mistake_has_a_place() {
+        let error = parse("SELECT 1;\nSELEC 2").expect_err("not SQL");
+        assert!(matches!(error.place(), Some(Place::Sql { line: 2, .. })), "{error}");
+    }
+
+    #[test]
+    fn chains_are_bounded_and_lists_are_not() {
+        let chain = |count: usize, text: &str| {
+            format!("SELECT 1 WHERE {}", vec!["x = 1"; count].join(text))
+        };
+        assert!(parse(&chain(300, " OR ")).is_ok());
+        assert!(parse(&chain(20_000, " OR ")).is_err());
+        for deeper in [" IS NULL", " AT TIME ZONE 'UTC'", "->'a'", "[1]", " LIKE 'a'", " ^ 1"] {
+            assert!(parse(&format!("SELECT a{}", deeper.repeat(100))).is_ok(), "{deeper}");
+            assert!(parse(&format!("SELECT a{}", deeper.repeat(20_000))).is_err(), "{deeper}");
+        }
+        assert!(parse(&vec!["SELECT 1"; 5_000].join(" UNION ALL ")).is_err());
+        let branches = "WHEN x = 1 AND y IS NULL THEN 2 ".repeat(2_000);
+        assert!(parse(&format!("SELECT CASE {branches}END")).is_ok());
+        assert!(parse(&vec!["CASE WHEN a THEN b END"; 20_000].join(" OR ")).is_err());
+        let list = vec!["-1"; 20_000].join(", ");
+        assert!(parse(&format!("SELECT 1 WHERE 1 IN ({list})")).is_ok());
+    }
+
+    #[test]
+    fn depth_is_an_error_and_not_the_end() {
+        let deep = format!("SELECT {}1{}", "(".repeat(10_000), ")".repeat(10_000));
+        assert!(parse(&deep).is_err());
+    }
+}

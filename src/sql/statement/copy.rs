@@ -1,0 +1,162 @@
+//! COPY as others write it: `COPY (SELECT ...) TO 'folder' (FORMAT parquet, PARTITION_BY (year))`.
+//!
+//! DataFusion's own grammar (`STORED AS`, `PARTITIONED BY`, `OPTIONS ('key' 'value')`) is taken too.
+
+use datafusion::sql::parser::{CopyToSource, CopyToStatement, Statement};
+use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
+use datafusion::sql::sqlparser::ast::{
+    CreateTable, ObjectNamePart, Statement as SqlStatement, Value,
+};
+use datafusion::sql::sqlparser::keywords::Keyword;
+use datafusion::sql::sqlparser::parser::{Parser, ParserError};
+use datafusion::sql::sqlparser::tokenizer::Token;
+
+use crate::common::error::Error;
+
+/// Reads what follows the word COPY.
+///
+/// # Errors
+/// When it is no COPY ... TO.
+pub(crate) fn parse(parser: &mut Parser<'_>) -> Result<CopyToStatement, ParserError> {
+    let source = if parser.consume_token(&Token::LParen) {
+        let query = parser.parse_query()?;
+        parser.expect_token(&Token::RParen)?;
+        CopyToSource::Query(query)
+    } else {
+        CopyToSource::Relation(parser.parse_object_name(true)?)
+    };
+    if parser.parse_keyword(Keyword::FROM) {
+        return Err(ParserError::ParserError(
+            "COPY ... FROM is not supported: INSERT INTO table SELECT * FROM 'file'".into(),
+        ));
+    }
+    let mut copy = CopyToStatement {
+        source,
+        target: String::new(),
+        partitioned_by: Vec::new(),
+        stored_as: None,
+        options: Vec::new(),
+    };
+    let words =
+        [Keyword::TO, Keyword::STORED, Keyword::PARTITIONED, Keyword::OPTIONS, Keyword::WITH];
+    let mut has_target = false;
+    loop {
+        if parser.peek_token().token == Token::LParen && has_target {
+            options(parser, &mut copy)?;
+            continue;
+        }
+        match parser.parse_one_of_keywords(&words) {
+            Some(Keyword::TO) => {
+                copy.target = parser.parse_literal_string()?;
+                has_target = true;
+            }
+            Some(Keyword::STORED) => {
+                parser.expect_keyword(Keyword::AS)?;
+                copy.stored_as = Some(word(parser)?);
+            }
+            Some(Keyword::PARTITIONED) => {
+                parser.expect_keyword(Keyword::BY)?;
+                copy.partitioned_by = list(parser)?;
+            }
+            // The parenthesis follows.
+            Some(_) if has_target && parser.peek_token().token == Token::LParen => {}
+            Some(_) | None if has_target => return Ok(copy),
+            _ => return parser.expected("TO 'path'", parser.peek_token()),
+        }
+    }
+}
+
+/// `CREATE TABLE 'file.parquet' AS SELECT ...`, which is a COPY, and whether it may replace a file.
+///
+/// # Errors
+/// When the statement says more than a COPY can.
+pub(crate) fn of_created(statement: &Statement) -> Result<Option<(Statement, bool)>, Error> {
+    let Statement::Statement(statement) = statement else { return Ok(None) };
+    let SqlStatement::CreateTable(table) = statement.as_ref() else { return Ok(None) };
+    let [ObjectNamePart::Identifier(name)] = &table.name.0[..] else { return Ok(None) };
+    let Some(query) = table.query.clone().filter(|_| name.quote_style == Some('\'')) else {
+        return Ok(None);
+    };
+    let bare = CreateTableBuilder::new(table.name.clone()).or_replace(table.or_replace);
+    if (CreateTable { query: None, ..table.clone() }).to_string() != bare.build().to_string() {
+        return Err(Error::sql(
+            "a file takes neither columns nor IF NOT EXISTS, nor any other clause",
+        )
+        .hint("CREATE TABLE 'file.parquet' AS SELECT a AS x, ...")
+        .hint("COPY has options: COPY (SELECT ...) TO 'folder' (PARTITION_BY (day))"));
+    }
+    let copy = CopyToStatement {
+        source: CopyToSource::Query(query),
+        target: name.value.clone(),
+        partitioned_by: Vec::new(),
+        stored_as: None,
+        options: Vec::new(),
+    };
+    Ok(Some((Statement::CopyTo(copy), table.or_replace)))
+}
+
+/// The query whose rows are copied.
+///
+/// # Errors
+/// When the name of a table cannot be read.
+pub(crate) fn query_of(copy: &CopyToStatement) -> Result<Statement, Error> {
+    Ok(match &copy.source {
+        CopyToSource::Query(query) => {
+            Statement::Statement(Box::new(SqlStatement::Query(query.clone())))
+        }
+        CopyToSource::Relation(name) => {
+            crate::sql::parser::parse(&format!("SELECT * FROM {name}"))?.remove(0).statement
+        }
+    })
+}
+
+/// `(name, name value, name (a, b), ...)`.
+fn options(parser: &mut Parser<'_>, copy: &mut CopyToStatement) -> Result<(), ParserError> {
+    parser.expect_token(&Token::LParen)?;
+    while !parser.consume_token(&Token::RParen) {
+        let mut name = word(parser)?.to_lowercase();
+        if name == "replace" && parser.parse_keyword(Keyword::PARTITIONS) {
+            name = "replace_partitions".into();
+        }
+        while parser.consume_token(&Token::Period) {
+            name = format!("{name}.{}", word(parser)?.to_lowercase());
+        }
+        let _ = parser.consume_token(&Token::Eq) || parser.consume_token(&Token::RArrow);
+        let is_partitions = matches!(name.as_str(), "partition_by" | "partitioned_by");
+        match parser.peek_token().token {
+            Token::Comma | Token::RParen => copy.options.push((name, Value::Boolean(true))),
+            Token::LParen if is_partitions => copy.partitioned_by = list(parser)?,
+            Token::LParen => {
+                let text = list(parser)?.join(",");
+                copy.options.push((name, Value::SingleQuotedString(text)));
+            }
+            _ if is_partitions => copy.partitioned_by = vec![word(parser)?],
+            Token::Number(..) => {
+                let number = parser.parse_number_value()?.value;
+                copy.options.push((name, number));
+            }
+            _ => copy.options.push((name, Value::SingleQuotedString(word(parser)?))),
+        }
+        if !parser.consume_token(&Token::Comma) && parser.peek_token().token != Token::RParen {
+            return parser.expected(", or )", parser.peek_token());
+        }
+    }
+    Ok(())
+}
+
+fn list(parser: &mut Parser<'_>) -> Result<Vec<String>, ParserError> {
+    parser.expect_token(&Token::LParen)?;
+    let words = parser.parse_comma_separated(word)?;
+    parser.expect_token(&Token::RParen)?;
+    Ok(words)
+}
+
+/// A word, quoted or not, or a text.
+fn word(parser: &mut Parser<'_>) -> Result<String, ParserError> {
+    let found = parser.next_token();
+    match found.token {
+        Token::Word(word) => Ok(word.value),
+        Token::SingleQuotedString(text) | Token::DoubleQuotedString(text) => Ok(text),
+        _ => parser.expected("a word", found),
+    }
+}

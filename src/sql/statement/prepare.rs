@@ -1,0 +1,137 @@
+//! PREPARE, EXECUTE and DEALLOCATE: a statement with parameters, planned anew with their values each time, so
+//! that it sees the files that are there then.
+
+use std::collections::HashSet;
+use std::ops::ControlFlow;
+
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::{BinaryOperator, DataType, Expr, Statement, Value};
+
+use crate::common::error::{Error, Result};
+use crate::sql::ast::build;
+use crate::sql::ast::visit::visit_expressions_mut;
+
+/// A statement that waits for values.
+#[derive(Debug, Clone)]
+pub(crate) struct Prepared {
+    statement: Statement,
+    /// The types of `$1`, `$2` and so on, as far as they are given.
+    types: Vec<DataType>,
+}
+
+/// What is to be done with prepared statements.
+#[derive(Debug)]
+pub(crate) enum PreparedAction {
+    /// Keeps one under a name.
+    Keep(String, Box<Prepared>),
+    /// Forgets one, or all.
+    Forget(Option<String>),
+    /// Runs one with these values.
+    Run(String, Vec<Expr>),
+}
+
+/// What a statement asks for, if it is about prepared ones. Names are in lower case.
+pub(crate) fn action(statement: &DfStatement) -> Option<PreparedAction> {
+    let DfStatement::Statement(statement) = statement else { return None };
+    match statement.as_ref() {
+        Statement::Prepare { name, data_types, statement } => {
+            let prepared =
+                Prepared { statement: statement.as_ref().clone(), types: data_types.clone() };
+            Some(PreparedAction::Keep(name.value.to_lowercase(), Box::new(prepared)))
+        }
+        Statement::Deallocate { name, .. } => {
+            let is_one = name.quote_style.is_some() || !name.value.eq_ignore_ascii_case("all");
+            Some(PreparedAction::Forget(is_one.then(|| name.value.to_lowercase())))
+        }
+        Statement::Execute {
+            name: Some(name), parameters, immediate: false, into, using, ..
+        } if into.is_empty() && using.is_empty() => Some(PreparedAction::Run(
+            name.to_string().replace('"', "").to_lowercase(),
+            parameters.clone(),
+        )),
+        _ => None,
+    }
+}
+
+impl Prepared {
+    /// The statement with values for its parameters: `41` is `$1`, `foo := 41` is `$foo`.
+    ///
+    /// # Errors
+    /// When a parameter has no value, or a value no parameter.
+    pub(crate) fn with(&self, values: &[Expr]) -> Result<DfStatement> {
+        let mut named = Vec::with_capacity(values.len());
+        for (idx, value) in values.iter().enumerate() {
+            named.push(match value {
+                Expr::BinaryOp { left, op: BinaryOperator::Assignment, right } => {
+                    (left.to_string().to_lowercase(), right.as_ref().clone())
+                }
+                value => {
+                    let value = match self.types.get(idx) {
+                        Some(data_type) => build::cast(value.clone(), data_type.clone()),
+                        None => value.clone(),
+                    };
+                    ((idx + 1).to_string(), value)
+                }
+            });
+        }
+        let mut statement = self.statement.clone();
+        let mut used = HashSet::new();
+        let flow = visit_expressions_mut(&mut statement, |expr| {
+            let Expr::Value(value) = &*expr else { return ControlFlow::Continue(()) };
+            let Value::Placeholder(placeholder) = &value.value else {
+                return ControlFlow::Continue(());
+            };
+            let wanted = placeholder.trim_start_matches(['$', ':', '@']).to_lowercase();
+            let Some((_, value)) = named.iter().find(|(name, _)| *name == wanted) else {
+                return ControlFlow::Break(placeholder.clone());
+            };
+            used.insert(wanted);
+            *expr = match value {
+                Expr::Value(_) | Expr::Cast { .. } => value.clone(),
+                other => Expr::Nested(Box::new(other.clone())),
+            };
+            ControlFlow::Continue(())
+        });
+        if let ControlFlow::Break(placeholder) = flow {
+            return Err(Error::sql(format!("no value for the parameter {placeholder}"))
+                .hint("EXECUTE name(value, ...), or EXECUTE name(parameter := value)"));
+        }
+        if let Some((name, _)) = named.iter().find(|(name, _)| !used.contains(name)) {
+            return Err(Error::sql(format!("the prepared statement has no parameter ${name}")));
+        }
+        let statement = DfStatement::Statement(Box::new(statement));
+        match action(&statement) {
+            // It could run itself.
+            Some(_) => Err(Error::sql("a prepared statement cannot prepare or run another one")),
+            None => Ok(statement),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_take_the_place_of_parameters() {
+        let parse = |sql: &str| crate::sql::parser::parse(sql).expect("parses").remove(0).statement;
+        let run = |prepare: &str, execute: &str| {
+            let Some(PreparedAction::Keep(_, prepared)) = action(&parse(prepare)) else {
+                panic!("{prepare}")
+            };
+            let Some(PreparedAction::Run(_, values)) = action(&parse(execute)) else {
+                panic!("{execute}")
+            };
+            prepared.with(&values).map(|statement| statement.to_string())
+        };
+        let sum = "PREPARE p AS SELECT $1 + $2";
+        assert_eq!(run(sum, "EXECUTE p(1, 2 * 3)").expect("fits"), "SELECT 1 + (2 * 3)");
+        let typed = "PREPARE p (INT) AS SELECT $1";
+        assert_eq!(run(typed, "EXECUTE p('1')").expect("fits"), "SELECT CAST('1' AS INT)");
+        let by_name = "PREPARE p AS SELECT $a, $b, $a";
+        assert_eq!(run(by_name, "EXECUTE p(b := 2, a := 1)").expect("fits"), "SELECT 1, 2, 1");
+        assert!(run("PREPARE p AS EXECUTE p", "EXECUTE p").is_err());
+        assert!(run(sum, "EXECUTE p(1)").is_err());
+        assert!(run(sum, "EXECUTE p(1, 2, 3)").is_err());
+    }
+}

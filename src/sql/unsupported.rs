@@ -1,0 +1,524 @@
+//! Refusals: clauses that the parser takes and the planner would drop without a word.
+//!
+//! Each entry is a wrong answer that does not happen. An entry goes away when the clause works.
+
+use std::ops::ControlFlow;
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::{DFSchema, ScalarValue};
+use datafusion::logical_expr::expr::{AggregateFunction, Cast, TryCast};
+use datafusion::logical_expr::{
+    Expr as LogicalExpr, ExprSchemable, LogicalPlan, WindowFrame, WindowFrameBound,
+    WindowFrameUnits,
+};
+use datafusion::sql::parser::{CopyToSource, Statement};
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator, ColumnOption, Cte, DataType as SqlType, DuplicateTreatment, Expr, Function,
+    FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr, Join, JoinConstraint,
+    JoinOperator, ObjectName, OrderByKind, Query, Select, SelectItem, SetExpr, SetOperator,
+    SetQuantifier, Statement as SqlStatement, TableAlias, TableFactor, Value, Visitor,
+    WildcardAdditionalOptions,
+};
+
+use super::desugar::grouping_sets::CUBED_MAX;
+use super::desugar::result;
+use super::desugar::to_char::unknown_pattern;
+use crate::common::error::{Error, Result};
+use crate::optimizer::{any_expr, any_node, compares, schema_within};
+use crate::sql::ast::visit::{visit_relations, walk};
+
+/// Checks a statement.
+///
+/// # Errors
+/// When it uses a clause that would be ignored.
+pub(crate) fn check(statement: &Statement) -> Result<()> {
+    match statement {
+        Statement::Statement(statement) => check_sql(statement),
+        Statement::Explain(explain) => check(&explain.statement),
+        Statement::CopyTo(copy) => match &copy.source {
+            CopyToSource::Query(query) => result(walk(query, &mut Refusals)),
+            CopyToSource::Relation(_) => Ok(()),
+        },
+        Statement::CreateExternalTable(_) | Statement::Reset(_) => Ok(()),
+    }
+}
+
+fn check_sql(statement: &SqlStatement) -> Result<()> {
+    if let SqlStatement::Insert(insert) = statement
+        && insert.overwrite
+    {
+        return Err(refused("INSERT OVERWRITE", "create the table anew"));
+    }
+    if matches!(
+        statement,
+        SqlStatement::StartTransaction { .. }
+            | SqlStatement::Commit { .. }
+            | SqlStatement::Rollback { .. }
+    ) {
+        let instead = "leave it out: each statement is done as a whole, or not at all";
+        return Err(refused("a transaction of several statements", instead));
+    }
+    if let SqlStatement::ShowTables { show_options, .. } = statement
+        && (show_options.filter_position.is_some() || show_options.show_in.is_some())
+    {
+        let instead = "SELECT table_name FROM information_schema.tables WHERE table_name LIKE 'x%'";
+        return Err(refused("SHOW TABLES with a filter", instead));
+    }
+    if matches!(statement, SqlStatement::Install { .. } | SqlStatement::Load { .. }) {
+        let instead = "leave it out: all formats and stores are built in";
+        return Err(refused("an extension", instead));
+    }
+    if matches!(statement, SqlStatement::Use(_) | SqlStatement::ShowDatabases { .. }) {
+        let instead = "there is one database; FROM 'path' reads a file wherever it is";
+        return Err(refused("a choice of databases", instead));
+    }
+    if matches!(statement, SqlStatement::Pragma { .. }) {
+        return Err(refused("PRAGMA", "SET name = value changes a setting, SHOW ALL lists them"));
+    }
+    if matches!(statement, SqlStatement::Merge(_)) {
+        return Err(refused(
+            "MERGE INTO",
+            "UPDATE the rows that are there, then INSERT ... WHERE NOT EXISTS (...)",
+        ));
+    }
+    if let SqlStatement::CreateTable(table) = statement {
+        let is_key = |option: &ColumnOption| {
+            matches!(
+                option,
+                ColumnOption::PrimaryKey(_) | ColumnOption::Unique(_) | ColumnOption::ForeignKey(_)
+            )
+        };
+        let mut options = table.columns.iter().flat_map(|column| &column.options);
+        if !table.constraints.is_empty() || options.any(|option| is_key(&option.option)) {
+            let instead = "leave it out; SELECT key, count(*) ... HAVING count(*) > 1 finds what is there twice";
+            return Err(refused("a key or constraint of a table", instead));
+        }
+    }
+    if let SqlStatement::CreateTable(table) = statement {
+        let mut options = table.columns.iter().flat_map(|column| &column.options);
+        if options.any(|option| {
+            matches!(
+                option.option,
+                ColumnOption::Generated { .. }
+                    | ColumnOption::Collation(_)
+                    | ColumnOption::DialectSpecific(_)
+                    | ColumnOption::Identity(_)
+            )
+        }) {
+            let instead = "compute it where it is read: CREATE VIEW v AS SELECT *, a * 2 AS b FROM t; for texts \
+                           without regard to case: lower(a) = 'x'";
+            return Err(refused("a generated column, AUTO_INCREMENT or a COLLATE", instead));
+        }
+    }
+    result(walk(statement, &mut Refusals))
+}
+
+/// Checks a plan for what DataFusion would take for something else.
+///
+/// # Errors
+/// When there is such a comparison, order or call.
+pub(crate) fn check_plan(plan: &LogicalPlan) -> Result<()> {
+    let checked = plan.apply_with_subqueries(|node| {
+        let schema = schema_within(node)?;
+        let mut error = None;
+        node.apply_expressions(|expr| {
+            expr.apply(|part| {
+                error = check_types(part, &schema).err();
+                Ok(if error.is_some() {
+                    TreeNodeRecursion::Stop
+                } else {
+                    TreeNodeRecursion::Continue
+                })
+            })
+        })?;
+        error.map_or(Ok(TreeNodeRecursion::Continue), |error| Err(error.into()))
+    });
+    checked.map(|_| ()).map_err(Error::from)
+}
+
+/// Whether a plan asks for fields of columns that have none: a table of the query around may be meant.
+///
+/// # Errors
+/// None of its own.
+pub(crate) fn misses_fields(plan: &LogicalPlan) -> Result<bool> {
+    any_node(plan, |node| {
+        any_expr(node, |expr| {
+            let LogicalExpr::ScalarFunction(call) = expr else { return Ok(false) };
+            let ("get_field", Some(column @ LogicalExpr::Column(_))) =
+                (call.name(), call.args.first())
+            else {
+                return Ok(false);
+            };
+            let data_type = column.get_type(&schema_within(node)?);
+            Ok(data_type.is_ok_and(|known| !known.is_nested() && known != DataType::Null))
+        })
+    })
+    .map_err(Error::from)
+}
+
+/// Checks what DataFusion takes by its bits or as a text, where it means something else.
+fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
+    let type_of = |expr: &LogicalExpr| expr.get_type(schema).ok();
+    let is_number = |expr| type_of(expr).is_some_and(|given| given.is_integer());
+    let is_time = |expr| matches!(type_of(expr), Some(DataType::Date32 | DataType::Timestamp(..)));
+    // Taken by its bits, a date is the number of days since 1970.
+    let is_time_and_number =
+        |one, other| is_time(one) && is_number(other) || is_number(one) && is_time(other);
+    match expr {
+        LogicalExpr::BinaryExpr(both)
+            if compares(both.op) && is_time_and_number(&both.left, &both.right) =>
+        {
+            return Err(time_and_number());
+        }
+        LogicalExpr::Between(between)
+            if [&between.low, &between.high]
+                .iter()
+                .any(|e| is_time_and_number(&between.expr, e)) =>
+        {
+            return Err(time_and_number());
+        }
+        LogicalExpr::InList(list)
+            if list.list.iter().any(|item| is_time_and_number(&list.expr, item)) =>
+        {
+            return Err(time_and_number());
+        }
+        LogicalExpr::Cast(Cast { expr: inner, field })
+        | LogicalExpr::TryCast(TryCast { expr: inner, field })
+            if field.data_type().is_list()
+                && type_of(inner).is_some_and(|given| given.is_string()) =>
+        {
+            let instead = "string_to_array('1,2', ',')::INT[] makes one of what a comma parts";
+            return Err(refused("a cast of a text to a list", instead));
+        }
+        LogicalExpr::Cast(Cast { field, .. }) | LogicalExpr::TryCast(TryCast { field, .. })
+            if fixed_len(field.data_type()) > ITEMS_MAX =>
+        {
+            return Err(refused("an array of so many items", "a list has any length: INT[]"));
+        }
+        LogicalExpr::ScalarFunction(call)
+            if is_arrow_cast(call.name())
+                && type_of(expr).is_some_and(|made| fixed_len(&made) > ITEMS_MAX) =>
+        {
+            return Err(refused("an array of so many items", "a list has any length: INT[]"));
+        }
+        LogicalExpr::WindowFunction(call) if reaches_too_far(&call.params.window_frame) => {
+            return Err(refused("a frame of more rows than a BIGINT counts", "write UNBOUNDED"));
+        }
+        LogicalExpr::AggregateFunction(call) if has_too_many_centroids(call) => {
+            return Err(refused("a sketch of so many centroids", "quantile_cont is exact"));
+        }
+        // They would be taken for their texts.
+        LogicalExpr::ScalarFunction(call)
+            if OF_TEXTS.contains(&call.func.name())
+                && call
+                    .args
+                    .iter()
+                    .any(|arg| type_of(arg).is_some_and(|given| given.is_list())) =>
+        {
+            let error = format!("{} takes texts, not a list", call.func.name());
+            return Err(Error::sql(error)
+                .hint("lists have list_concat, list_reverse, len; array_to_string makes a text"));
+        }
+        LogicalExpr::WindowFunction(call)
+            if call.params.window_frame.units == WindowFrameUnits::Range =>
+        {
+            let frame = &call.params.window_frame;
+            for bound in [&frame.start_bound, &frame.end_bound] {
+                let (WindowFrameBound::Preceding(offset) | WindowFrameBound::Following(offset)) =
+                    bound
+                else {
+                    continue;
+                };
+                let text = offset.try_as_str().flatten();
+                let key = call.params.order_by.first().and_then(|key| type_of(&key.expr));
+                if let (Some(text), Some(key)) = (text, key) {
+                    check_offset(text, &key)?;
+                }
+            }
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+/// DataFusion makes room for all items of an array or a sketch at once, without asking for the memory.
+const ITEMS_MAX: i64 = 100_000;
+
+fn fixed_len(data_type: &DataType) -> i64 {
+    match data_type {
+        DataType::FixedSizeList(item, len) => {
+            fixed_len(item.data_type()).saturating_mul((*len).into())
+        }
+        _ => 1,
+    }
+}
+
+fn reaches_too_far(frame: &WindowFrame) -> bool {
+    [&frame.start_bound, &frame.end_bound].into_iter().any(|bound| {
+        matches!(bound, WindowFrameBound::Following(ScalarValue::UInt64(Some(count))) if i64::try_from(*count).is_err())
+    })
+}
+
+fn is_arrow_cast(name: &str) -> bool {
+    ["arrow_cast", "arrow_try_cast"].contains(&name.trim_matches('"').to_lowercase().as_str())
+}
+
+/// Arrow reads the text of a type by calling itself for each bracket.
+fn names_a_vast_type(function: &Function) -> bool {
+    const BRACKETS_MAX: usize = 1000;
+    let FunctionArguments::List(list) = &function.args else { return false };
+    is_arrow_cast(&function.name.to_string())
+        && list.args.last().is_some_and(|name| name.to_string().matches('(').count() > BRACKETS_MAX)
+}
+
+fn has_too_many_centroids(call: &AggregateFunction) -> bool {
+    let last = call.params.args.last().and_then(LogicalExpr::as_literal);
+    call.func.name().starts_with("approx_percentile_cont")
+        && matches!(last, Some(ScalarValue::Int64(Some(count))) if *count > ITEMS_MAX)
+}
+
+/// Checks how far a RANGE reaches: a number over times would be taken for months.
+fn check_offset(offset: &str, key: &DataType) -> Result<()> {
+    let is_number = offset.trim().parse::<f64>().is_ok();
+    match key {
+        key if key.is_temporal() && is_number => Err(refused(
+            &format!("RANGE {offset} PRECEDING or FOLLOWING over dates or times"),
+            "say how long: RANGE BETWEEN INTERVAL '1 day' PRECEDING AND CURRENT ROW",
+        )),
+        key if key.is_string() => Err(refused(
+            &format!("RANGE {offset} PRECEDING or FOLLOWING over texts"),
+            "ROWS counts rows, GROUPS counts different texts",
+        )),
+        _ => Ok(()),
+    }
+}
+
+fn time_and_number() -> Error {
+    Error::sql("a date or time is compared with a number")
+        .hint("write the date: d >= DATE '2024-01-31'; or take a part of it: year(d) >= 2024")
+}
+
+fn refused(what: &str, instead: &str) -> Error {
+    Error::sql(format!("{what} is not supported yet")).hint(instead.to_string())
+}
+
+/// Functions that would take a list for its text.
+const OF_TEXTS: [&str; 8] =
+    ["concat", "reverse", "character_length", "upper", "lower", "substr", "left", "right"];
+
+struct Refusals;
+
+type Verdict = ControlFlow<Error>;
+
+fn refuse_if(condition: bool, what: &str, instead: &str) -> Verdict {
+    if condition { ControlFlow::Break(refused(what, instead)) } else { ControlFlow::Continue(()) }
+}
+
+impl Visitor for Refusals {
+    type Break = Error;
+
+    fn pre_visit_query(&mut self, query: &Query) -> Verdict {
+        check_sides(&query.body)?;
+        refuse_if(!query.locks.is_empty(), "FOR UPDATE", "leave it out: files are never locked")?;
+        let with = query.with.iter().filter(|with| with.recursive);
+        refuse_if(
+            with.flat_map(|with| &with.cte_tables).any(is_limited_within_itself),
+            "LIMIT within a recursive query",
+            "put it where the query is read: SELECT * FROM r LIMIT 5",
+        )?;
+        refuse_if(query.for_clause.is_some(), "FOR XML / FOR JSON", "use --format json")?;
+        refuse_if(query.settings.is_some(), "SETTINGS", "use SET name = value")?;
+        refuse_if(query.format_clause.is_some(), "FORMAT", "use --format")?;
+        if let Some(order_by) = &query.order_by {
+            refuse_if(order_by.interpolate.is_some(), "INTERPOLATE", "leave it out")?;
+            if let OrderByKind::Expressions(exprs) = &order_by.kind {
+                let fills = exprs.iter().any(|expr| expr.with_fill.is_some());
+                refuse_if(fills, "WITH FILL", "join with generate_series")?;
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_select(&mut self, select: &Select) -> Verdict {
+        let is_bare = |join: &Join| {
+            matches!(
+                join.join_operator,
+                JoinOperator::Join(JoinConstraint::None)
+                    | JoinOperator::Inner(JoinConstraint::None)
+                    | JoinOperator::Left(JoinConstraint::None)
+                    | JoinOperator::LeftOuter(JoinConstraint::None)
+                    | JoinOperator::Right(JoinConstraint::None)
+                    | JoinOperator::RightOuter(JoinConstraint::None)
+                    | JoinOperator::FullOuter(JoinConstraint::None)
+            )
+        };
+        refuse_if(
+            select.from.iter().flat_map(|table| &table.joins).any(is_bare),
+            "JOIN without ON or USING",
+            "say how rows belong together: JOIN u ON t.id = u.id; CROSS JOIN makes all pairs",
+        )?;
+        refuse_if(select.top.is_some(), "TOP", "use LIMIT")?;
+        refuse_if(select.select_modifiers.is_some(), "this modifier of SELECT", "leave it out")?;
+        refuse_if(select.exclude.is_some(), "EXCLUDE here", "write SELECT * EXCLUDE (column)")?;
+        refuse_if(select.prewhere.is_some(), "PREWHERE", "use WHERE")?;
+        refuse_if(!select.connect_by.is_empty(), "CONNECT BY", "use WITH RECURSIVE")?;
+        refuse_if(
+            select.value_table_mode.is_some(),
+            "SELECT AS STRUCT / VALUE",
+            "use struct(...)",
+        )?;
+        refuse_if(!select.lateral_views.is_empty(), "LATERAL VIEW", "use unnest(...)")?;
+        refuse_if(!select.distribute_by.is_empty(), "DISTRIBUTE BY", "leave it out")?;
+        let (GroupByExpr::Expressions(_, modifiers) | GroupByExpr::All(modifiers)) =
+            &select.group_by;
+        refuse_if(
+            !modifiers.is_empty(),
+            "WITH ROLLUP / CUBE / TOTALS",
+            "write GROUP BY ROLLUP(a, b)",
+        )?;
+        for item in &select.projection {
+            if let SelectItem::Wildcard(options) | SelectItem::QualifiedWildcard(_, options) = item
+            {
+                check_wildcard(options)?;
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_table_factor(&mut self, table: &TableFactor) -> Verdict {
+        let use_limit = "use LIMIT, or WHERE random() < 0.1";
+        match table {
+            TableFactor::Table {
+                alias,
+                with_hints,
+                version,
+                partitions,
+                json_path,
+                index_hints,
+                ..
+            } => {
+                refuse_if(version.is_some(), "a table version", "leave it out")?;
+                refuse_if(!with_hints.is_empty(), "WITH (hints)", "leave it out")?;
+                refuse_if(!index_hints.is_empty(), "an index hint", "leave it out")?;
+                refuse_if(!partitions.is_empty(), "PARTITION (...)", "use WHERE key = value")?;
+                refuse_if(json_path.is_some(), "a JSON path after a table", "use get_field")?;
+                check_alias(alias.as_ref())
+            }
+            TableFactor::Derived { alias, sample, .. } => {
+                refuse_if(sample.is_some(), "TABLESAMPLE", use_limit)?;
+                check_alias(alias.as_ref())
+            }
+            TableFactor::UNNEST { with_offset, .. } => {
+                refuse_if(*with_offset, "WITH OFFSET", "use WITH ORDINALITY")
+            }
+            _ => ControlFlow::Continue(()),
+        }
+    }
+
+    fn pre_visit_expr(&mut self, expr: &Expr) -> Verdict {
+        match expr {
+            // These two are IN and NOT IN, and are written so (`plan/sugar.rs`).
+            Expr::AnyOp { compare_op: BinaryOperator::Eq, .. }
+            | Expr::AllOp { compare_op: BinaryOperator::NotEq, .. } => ControlFlow::Continue(()),
+            Expr::AnyOp { compare_op, right, .. } | Expr::AllOp { compare_op, right, .. } => {
+                let is_ordered = matches!(
+                    compare_op,
+                    BinaryOperator::Lt
+                        | BinaryOperator::LtEq
+                        | BinaryOperator::Gt
+                        | BinaryOperator::GtEq
+                );
+                let is_subquery = matches!(right.as_ref(), Expr::Subquery(_));
+                refuse_if(
+                    is_subquery && !is_ordered,
+                    "<> ANY or = ALL (subquery)",
+                    "compare with (SELECT min(...)) and (SELECT max(...))",
+                )
+            }
+            // They would be months in one place, and nanoseconds in another.
+            Expr::Interval(interval) if interval.leading_field.is_none() => {
+                refuse_if(has_no_unit(&interval.value), NO_UNIT, "write INTERVAL '1 second'")
+            }
+            Expr::Cast { expr, data_type: SqlType::Interval { .. }, .. } => {
+                refuse_if(has_no_unit(expr), NO_UNIT, "write INTERVAL '1 second'")
+            }
+            Expr::Function(function) if counts_all_once(function) => ControlFlow::Break(refused(
+                "count(DISTINCT *)",
+                "SELECT count(*) FROM (SELECT DISTINCT * FROM t)",
+            )),
+            Expr::Function(function) if names_a_vast_type(function) => {
+                ControlFlow::Break(refused("a type of so many parts", "cast its parts one by one"))
+            }
+            Expr::Cube(groups) => refuse_if(
+                groups.len() > CUBED_MAX,
+                &format!("a CUBE of more than {CUBED_MAX} keys"),
+                "name the GROUPING SETS that are needed",
+            ),
+            // It would be a text of its own.
+            Expr::Function(function) => match unknown_pattern(function) {
+                Some(pattern) => ControlFlow::Break(refused(
+                    &format!("`{pattern}` in a template of times"),
+                    "strftime(t, '%d %b %Y') takes formats; letters in double quotes are text",
+                )),
+                None => ControlFlow::Continue(()),
+            },
+            _ => ControlFlow::Continue(()),
+        }
+    }
+}
+
+/// Whether a table of WITH RECURSIVE would cut its rows on their way to itself: it never ends.
+fn is_limited_within_itself(table: &Cte) -> bool {
+    let names_itself = |name: &ObjectName| match name.to_string() {
+        name if name.eq_ignore_ascii_case(&table.alias.name.value) => ControlFlow::Break(()),
+        _ => ControlFlow::Continue(()),
+    };
+    (table.query.limit_clause.is_some() || table.query.fetch.is_some())
+        && matches!(table.query.body.as_ref(), SetExpr::SetOperation { .. })
+        && visit_relations(&table.query, names_itself).is_break()
+}
+
+const NO_UNIT: &str = "an interval without a unit";
+
+fn has_no_unit(value: &Expr) -> bool {
+    let Expr::Value(value) = value else { return false };
+    if matches!(value.value, Value::Number(..)) {
+        return true;
+    }
+    let text = value.value.clone().into_string();
+    text.is_some_and(|text| text.trim().parse::<f64>().is_ok())
+}
+
+fn counts_all_once(function: &Function) -> bool {
+    let FunctionArguments::List(list) = &function.args else { return false };
+    list.duplicate_treatment == Some(DuplicateTreatment::Distinct)
+        && matches!(list.args[..], [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)])
+}
+
+/// DataFusion takes these for joins that do not count rows.
+fn check_sides(body: &SetExpr) -> Verdict {
+    let SetExpr::SetOperation { op, left, right, set_quantifier } = body else {
+        return ControlFlow::Continue(());
+    };
+    let counts = *set_quantifier == SetQuantifier::AllByName
+        && matches!(op, SetOperator::Except | SetOperator::Intersect | SetOperator::Minus);
+    refuse_if(counts, &format!("{op} ALL BY NAME"), "name the columns, without BY NAME")?;
+    check_sides(left)?;
+    check_sides(right)
+}
+
+fn check_wildcard(options: &WildcardAdditionalOptions) -> Verdict {
+    refuse_if(options.opt_alias.is_some(), "an alias for *", "name the columns")
+}
+
+/// Words that other engines know as joins, and this parser reads as a table's alias.
+fn check_alias(alias: Option<&TableAlias>) -> Verdict {
+    let Some(alias) = alias else { return ControlFlow::Continue(()) };
+    let word = alias.name.value.to_uppercase();
+    let is_join = alias.name.quote_style.is_none()
+        && !alias.explicit
+        && ["POSITIONAL", "ASOF", "SEMI", "ANTI", "ANY", "SAMPLE", "USING"]
+            .contains(&word.as_str());
+    refuse_if(is_join, &format!("{word} JOIN"), "if it is meant as an alias, write AS before it")
+}
