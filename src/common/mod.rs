@@ -2,6 +2,8 @@
 
 pub(crate) mod commit_gate;
 pub(crate) mod error;
+#[cfg(test)]
+pub(crate) mod generated_docs;
 pub(crate) mod notes;
 pub(crate) mod sql_type;
 pub(crate) mod string_view;

@@ -7,7 +7,7 @@ use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
 
 use crate::dataset::provider::DatasetTable;
-use crate::exec::ordered_coalesce::ORDERED;
+use crate::functions::registry::{Property, has_property};
 use crate::optimizer::logical::tie_break::{Ties, need_one_task};
 
 /// Up to so much is read by one task where that keeps the rows in their order ...
@@ -34,10 +34,12 @@ fn share_if_ordered(plan: &LogicalPlan) -> Option<f64> {
             expr.apply(|expr| {
                 asks |= match expr {
                     Expr::AggregateFunction(call) => {
-                        call.params.order_by.is_empty() && ORDERED.contains(&call.func.name())
+                        call.params.order_by.is_empty()
+                            && has_property(call.func.name(), Property::OrderSensitive)
                     }
                     Expr::WindowFunction(call) => {
-                        call.params.order_by.is_empty() && ORDERED.contains(&call.fun.name())
+                        call.params.order_by.is_empty()
+                            && has_property(call.fun.name(), Property::OrderSensitive)
                     }
                     _ => false,
                 };

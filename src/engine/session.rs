@@ -18,7 +18,7 @@ use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
 use datafusion::datasource::sink::DataSinkExec;
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
-use datafusion::logical_expr::{Documentation, ScalarUDF};
+use datafusion::logical_expr::ScalarUDF;
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion::sql::parser::Statement as DfStatement;
@@ -49,7 +49,7 @@ use crate::dataset::schema_merge::read_wider;
 use crate::exec::progress::RemoteProgress;
 use crate::explain::stages;
 use crate::formats::source_file::SourceFile;
-use crate::functions::signatures::CALLS;
+use crate::functions::registry::{self, FunctionDoc};
 use crate::functions::string::slice;
 use crate::functions::{self, operators};
 use crate::optimizer;
@@ -713,38 +713,15 @@ impl Session {
     /// Names of all functions with their calls, such as `round(numeric [, decimals])`, sorted.
     pub fn function_signatures(&self) -> Vec<(String, String)> {
         let state = self.shared.context.state();
-        let documented = |name: &String, documentation: Option<&Documentation>| {
-            let signature = documentation.map(|of| of.syntax_example.trim().to_string());
-            let signature = signature.filter(|text| !text.is_empty() && !text.contains('\n'));
-            let signature = signature.unwrap_or_else(|| format!("{name}(...)"));
-            // A function of several names is described under one of them.
-            let signature = match signature.split_once('(') {
-                Some((_, arguments)) => format!("{name}({arguments}"),
-                None => signature,
-            };
-            (name.clone(), signature)
-        };
-        let scalars = state.scalar_functions().iter();
-        let aggregates = state.aggregate_functions().iter();
-        let windows = state.window_functions().iter();
-        let of_lambdas = state.higher_order_functions().iter();
-        let mut signatures: BTreeMap<String, String> = scalars
-            .map(|(name, function)| documented(name, function.documentation()))
-            .chain(aggregates.map(|(name, function)| documented(name, function.documentation())))
-            .chain(windows.map(|(name, function)| documented(name, function.documentation())))
-            .chain(of_lambdas.map(|(name, function)| documented(name, function.documentation())))
-            .collect();
-        // What only rewritten statements call.
-        signatures.retain(|name, _| !name.starts_with("swath_"));
+        let built_in = registry::describe(&state).into_iter().map(|doc| (doc.name, doc.syntax));
+        let mut signatures: BTreeMap<String, String> = built_in.collect();
         signatures.extend(macros::signatures(&self.shared.macros.lock()));
-        for (name, signature) in &mut signatures {
-            let called = name.replacen("array_", "list_", 1);
-            let is_it = |call: &&&str| call.split('(').next() == Some(&called);
-            if let (true, Some(call)) = (signature.ends_with("(...)"), CALLS.iter().find(is_it)) {
-                *signature = call.replacen(&called, name, 1);
-            }
-        }
         signatures.into_iter().collect()
+    }
+
+    /// The description of every function except the user's macros, sorted by name.
+    pub(crate) fn function_docs(&self) -> Vec<FunctionDoc> {
+        registry::describe(&self.shared.context.state())
     }
 
     /// The columns of a query's result; none if it cannot be planned.

@@ -120,7 +120,7 @@ impl Late {
         let file = self.files.get(number as usize);
         let layout = file
             .and_then(|file| file.extension::<FilePlan>())
-            .and_then(|plan| plan.layout.parquet.as_ref());
+            .and_then(|plan| plan.layout.parquet());
         let (Some(file), Some(layout)) = (file, layout) else {
             return internal_err!("rows of a file that is not there");
         };

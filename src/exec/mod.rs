@@ -98,26 +98,3 @@ fn phase(
     let (functions, filters) = (aggregate.aggr_expr().to_vec(), aggregate.filter_expr().to_vec());
     AggregateExec::try_new(mode, groups, functions, filters, input, aggregate.input_schema())
 }
-
-/// Aggregates whose state depends on the set of its inputs alone, by the names they go by in plans.
-pub(crate) const ORDERLESS: [&str; 19] = [
-    "approx_distinct",
-    "avg",
-    "bit_and",
-    "bit_or",
-    "bit_xor",
-    "bool_and",
-    "bool_or",
-    "corr",
-    "count",
-    "covar_pop",
-    "covar_samp",
-    "max",
-    "min",
-    "regr_slope",
-    "stddev",
-    "stddev_pop",
-    "sum",
-    "var",
-    "var_pop",
-];

@@ -6,6 +6,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use crate::functions::registry::{Property, has_property};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Result, internal_err};
 use datafusion::datasource::source::DataSourceExec;
@@ -23,20 +24,6 @@ use datafusion::physical_plan::{
     replace_children_if_necessary,
 };
 use futures::{StreamExt, TryStreamExt, stream};
-
-/// Functions whose values depend on the order of rows.
-pub(crate) const ORDERED: [&str; 10] = [
-    "array_agg",
-    "first_value",
-    "lag",
-    "last_value",
-    "lead",
-    "nth_value",
-    "ntile",
-    "row_number",
-    "string_agg",
-    "any_value",
-];
 
 /// The same plan with all of its partitions read in turn.
 ///
@@ -106,7 +93,9 @@ pub(crate) fn has_ordered_states(partial: &AggregateExec) -> bool {
     let mut functions = partial.aggr_expr().iter();
     *partial.mode() == AggregateMode::Partial
         && partial.properties().output_ordering().is_none()
-        && functions.any(|call| call.order_bys().is_empty() && ORDERED.contains(&call.fun().name()))
+        && functions.any(|call| {
+            call.order_bys().is_empty() && has_property(call.fun().name(), Property::OrderSensitive)
+        })
         && comes_from_files(partial.input())
 }
 

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::sync::LazyLock;
 
+use crate::functions::registry::{Property, has_property};
 use datafusion::arrow::array::types::{Decimal128Type, DecimalType};
 use datafusion::physical_expr::PhysicalSortExpr;
 use regex::{Captures, Regex};
@@ -56,10 +57,6 @@ const WORDS: [(&str, &str); 15] = [
 
 /// How the names of functions begin that rules put in the place of operators.
 const RULED: &str = "swath_";
-
-/// Functions of rules that only check or round their argument.
-const UNSEEN: [&str; 8] =
-    ["decimal_38", "json_of", "kept", "one_nan", "real", "shown", "whole", "within_reach"];
 
 fn regex(pattern: &str) -> Regex {
     Regex::new(pattern).expect("a pattern of ours")
@@ -157,8 +154,15 @@ fn as_operator(call: &str) -> Option<(String, &str)> {
     args.push(&behind[start..end]);
     let args: Vec<String> = args.iter().map(|arg| as_operators(arg.trim())).collect();
     let operator = match (name, &args[..]) {
-        (name, [arg]) if UNSEEN.contains(&name) && arg.contains(' ') => format!("({arg})"),
-        (name, [arg]) if UNSEEN.contains(&name) => arg.clone(),
+        (name, [arg])
+            if has_property(&format!("swath_{name}"), Property::HiddenInExplain)
+                && arg.contains(' ') =>
+        {
+            format!("({arg})")
+        }
+        (name, [arg]) if has_property(&format!("swath_{name}"), Property::HiddenInExplain) => {
+            arg.clone()
+        }
         ("only_value", [value, _]) => value.clone(),
         ("greatest" | "least", args) => format!("{name}({})", args.join(", ")),
         ("negative", [arg]) => format!("(- {arg})"),

@@ -99,6 +99,16 @@ pub struct FileLayout {
 }
 
 impl FileLayout {
+    /// The dialect and the start of the data, if this is a CSV file.
+    pub(crate) fn csv(&self) -> Option<&CsvLayout> {
+        self.csv.as_ref()
+    }
+
+    /// The footer, if this is a Parquet file.
+    pub(crate) fn parquet(&self) -> Option<&ParquetLayout> {
+        self.parquet.as_ref()
+    }
+
     /// Whether tasks may start reading in the middle.
     pub fn is_splittable(&self) -> bool {
         self.compression == Compression::None

@@ -14,6 +14,7 @@ pub(crate) mod json;
 pub(crate) mod list;
 pub(crate) mod math;
 pub(crate) mod operators;
+pub(crate) mod registry;
 pub(crate) mod signatures;
 pub(crate) mod single_row_check;
 pub(crate) mod string;

@@ -28,6 +28,7 @@ use crate::common::units::quote_literal;
 use crate::dataset::options::OPTIONS;
 use crate::engine::Session;
 use crate::engine::statements::copy;
+use crate::functions::registry::{Property, has_property};
 use crate::output::{Compression, OutputFormat};
 use crate::sql::binder::tables::TABLE_FUNCTIONS;
 use crate::sql::parser::{Following, following, is_plain_name};
@@ -200,8 +201,6 @@ const PARTS: [&str; 13] = [
     "week",
     "year",
 ];
-const OF_PARTS: [&str; 6] =
-    ["date_diff", "date_part", "date_sub", "date_trunc", "datediff", "datetrunc"];
 
 /// What follows a word that says nothing by itself: BY behind ORDER, JOIN behind LEFT.
 fn continued(last: &str) -> Vec<&'static str> {
@@ -410,7 +409,7 @@ impl Completion {
             }
             if let [.., function, open] = head
                 && shown(open) == "("
-                && OF_PARTS.contains(&shown(function).to_lowercase().as_str())
+                && has_property(shown(function).to_lowercase().as_str(), Property::TakesDatePart)
             {
                 let parts = PARTS.map(|part| format!("{part}'"));
                 return (start + 1, matching(parts.iter().map(String::as_str), typed));

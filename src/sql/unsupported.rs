@@ -25,6 +25,7 @@ use super::desugar::grouping_sets::CUBED_MAX;
 use super::desugar::result;
 use super::desugar::to_char::unknown_pattern;
 use crate::common::error::{Error, Result};
+use crate::functions::registry::{Property, has_property};
 use crate::optimizer::{any_expr, any_node, compares, schema_within};
 use crate::sql::ast::visit::{visit_relations, walk};
 
@@ -210,7 +211,7 @@ fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
         }
         // They would be taken for their texts.
         LogicalExpr::ScalarFunction(call)
-            if OF_TEXTS.contains(&call.func.name())
+            if has_property(call.func.name(), Property::RejectsLists)
                 && call
                     .args
                     .iter()
@@ -302,10 +303,6 @@ fn time_and_number() -> Error {
 fn refused(what: &str, instead: &str) -> Error {
     Error::sql(format!("{what} is not supported yet")).hint(instead.to_string())
 }
-
-/// Functions that would take a list for its text.
-const OF_TEXTS: [&str; 8] =
-    ["concat", "reverse", "character_length", "upper", "lower", "substr", "left", "right"];
 
 struct Refusals;
 

@@ -271,10 +271,17 @@ impl Session {
                 && !is_aggregate(name)
                 && !state.window_functions().contains_key(name)
         };
+        let is_volatile = |name: &str| {
+            let function = state.scalar_functions().get(name);
+            function.is_some_and(|function| {
+                function.signature().volatility == datafusion::logical_expr::Volatility::Volatile
+            })
+        };
         let lookups = Lookups {
             columns: &columns_of,
             is_aggregate: &is_aggregate,
             is_scalar: &is_scalar,
+            is_volatile: &is_volatile,
             values: &values_of,
         };
         if is_described || matches!(sql, SqlStatement::Explain { .. }) {

@@ -277,8 +277,7 @@ impl Target {
             append_check::check_notation(&path, dataset)?;
         }
         let mut file = FileOptions::default();
-        if let (OutputFormat::Csv, Some(csv)) =
-            (format, layouts().find_map(|layout| layout.csv.as_ref()))
+        if let (OutputFormat::Csv, Some(csv)) = (format, layouts().find_map(|layout| layout.csv()))
         {
             file.delimiter = csv.dialect.delimiter;
             file.no_header = !csv.dialect.header;

@@ -2,8 +2,8 @@
 //!
 //! Conjuncts that hold for the whole file are left out of it, so that a window that moves still finds the files inside it.
 
-use std::collections::{BTreeSet, HashSet};
-use std::sync::{Arc, LazyLock};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::pruning::PrunableStatistics;
@@ -11,7 +11,6 @@ use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
-use datafusion::execution::SessionStateDefaults;
 use datafusion::logical_expr::Volatility;
 use datafusion::physical_expr::expressions::{BinaryExpr, Column, Literal, not};
 use datafusion::physical_expr::utils::{collect_columns, reassign_expr_columns};
@@ -23,19 +22,13 @@ use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 
-use crate::exec::ORDERLESS;
 use crate::exec::expr::adaptive_filter::untried;
 use crate::exec::expr::conjunction::written;
 use crate::formats::file_source::{FilePlan, RowSource};
+use crate::functions::registry::{Property, has_property, is_cacheable};
 
 /// Goes up when states are packed differently.
 const STATES_VERSION: u32 = 5;
-
-/// Scalar functions that come with the engine; of those that users add nothing is known.
-static BUILT_IN: LazyLock<HashSet<String>> = LazyLock::new(|| {
-    let functions = SessionStateDefaults::default_scalar_functions();
-    functions.iter().map(|function| function.name().to_string()).collect()
-});
 
 /// What the states of a fragment depend on.
 pub(super) struct Key {
@@ -80,7 +73,8 @@ impl Key {
             plan.layout.columns.iter().map(|column| column.name.as_str()).collect();
         Some(format!(
             "{state}\n{:?} {names:?}\n{:?}\n{open:?}\n",
-            plan.layout.csv, file.partition_values
+            plan.layout.csv(),
+            file.partition_values
         ))
     }
 }
@@ -88,7 +82,7 @@ impl Key {
 fn aggregates_are_known(aggregate: &AggregateExec) -> bool {
     !aggregate.group_expr().has_grouping_set()
         && aggregate.aggr_expr().iter().all(|function| {
-            ORDERLESS.contains(&function.fun().name())
+            has_property(function.fun().name(), Property::OrderInsensitive)
                 && !function.is_distinct()
                 && function.order_bys().is_empty()
                 && function.expressions().iter().all(is_known)
@@ -101,9 +95,8 @@ fn aggregates_are_known(aggregate: &AggregateExec) -> bool {
 fn is_known(expr: &Arc<dyn PhysicalExpr>) -> bool {
     let is_unknown = expr.exists(|node| {
         let unknown_function = node.downcast_ref::<ScalarFunctionExpr>().is_some_and(|function| {
-            let is_own = function.name().starts_with("swath_");
             function.fun().signature().volatility != Volatility::Immutable
-                || !(is_own || BUILT_IN.contains(function.fun().name()))
+                || !is_cacheable(function.fun().name())
         });
         // Lists and the like have no text of their own.
         let is_nested = node

@@ -21,6 +21,7 @@ use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 
 use super::conjunction::ConjunctionExpr;
 use crate::exec::over_kept;
+use crate::functions::registry::{Property, has_property};
 
 /// Fewer rows than this are not worth a table.
 const ROWS_MIN: usize = 64;
@@ -30,10 +31,6 @@ const TRIAL_ROWS: usize = 1 << 15;
 const AGAIN_MIN: f64 = 0.2;
 /// ... or else, for so many rows, it is not tried.
 const PAUSE_ROWS: usize = 1 << 20;
-
-/// Functions of texts that take long, by how their names begin.
-const LONG_FUNCTIONS: [&str; 8] =
-    ["regexp_", "to_timestamp", "to_date", "to_unixtime", "json_", "levenshtein", "sha", "md5"];
 
 /// Computes an expression once for each text of a batch.
 pub(crate) struct MemoizedExpr {
@@ -77,7 +74,7 @@ fn takes_long(expr: &Arc<dyn PhysicalExpr>) -> bool {
     let seen = expr.apply(|part| {
         if let Some(function) = part.downcast_ref::<ScalarFunctionExpr>() {
             is_fixed &= function.fun().signature().volatility == Volatility::Immutable;
-            is_long |= LONG_FUNCTIONS.iter().any(|name| function.name().starts_with(name));
+            is_long |= has_property(function.name(), Property::Expensive);
         } else if let Some(binary) = part.downcast_ref::<BinaryExpr>() {
             is_long |= matches!(
                 binary.op(),

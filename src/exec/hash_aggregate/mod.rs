@@ -44,7 +44,8 @@ mod spill;
 mod string_interner;
 mod table;
 
-use super::{ORDERLESS, Pace, phase};
+use super::{Pace, phase};
+use crate::functions::registry::{Property, has_property};
 use driver::{Aggregation, Done};
 use group_keys::Keys;
 use partitioning::Exchange;
@@ -193,7 +194,8 @@ fn can_group(aggregate: &AggregateExec) -> bool {
     is_plain(aggregate)
         && Keys::can_hold(&types)
         && aggregates.all(|one| {
-            (ORDERLESS.contains(&one.fun().name()) || one.fun().name() == "median")
+            (has_property(one.fun().name(), Property::OrderInsensitive)
+                || one.fun().name() == "median")
                 && one.order_bys().is_empty()
                 && one.groups_accumulator_supported()
         })

@@ -22,10 +22,7 @@ use datafusion::logical_expr::{
 use datafusion::optimizer::AnalyzerRule;
 
 use crate::functions::operators;
-
-/// Functions that give one or all of their arguments, or compare them.
-pub(crate) const CHOOSING: [&str; 8] =
-    ["coalesce", "greatest", "ifnull", "least", "make_array", "nullif", "nvl", "nvl2"];
+use crate::functions::registry::{Property, has_property};
 
 /// The rule.
 #[derive(Debug, Default)]
@@ -85,7 +82,7 @@ fn meet(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
             given.extend(else_expr.as_deref_mut());
             agree(&mut asked, schema) | agree(&mut given, schema)
         }
-        Expr::ScalarFunction(call) if CHOOSING.contains(&call.name()) => {
+        Expr::ScalarFunction(call) if has_property(call.name(), Property::UnifiesArguments) => {
             // The first argument of nvl2 is only looked at.
             let start = usize::from(call.name() == "nvl2");
             agree(&mut call.args.iter_mut().skip(start).collect::<Vec<_>>(), schema)

@@ -27,23 +27,8 @@ use datafusion::optimizer::AnalyzerRule;
 use crate::common::error::Error;
 use crate::common::units::HIDDEN;
 use crate::functions::operators::length_of_interval;
+use crate::functions::registry::{Property, has_property};
 use crate::optimizer::{any_expr, compares, schema_within};
-
-/// Functions of lists that compare their first two arguments, and give no item, ...
-const SEARCHING: [&str; 5] =
-    ["array_has", "array_has_all", "array_has_any", "array_position", "array_positions"];
-/// ... and those that give items by comparing them.
-const PICKING: [&str; 9] = [
-    "array_distinct",
-    "array_except",
-    "array_intersect",
-    "array_max",
-    "array_min",
-    "array_remove",
-    "array_replace",
-    "array_sort",
-    "array_union",
-];
 
 /// The rule. It runs before type coercion, which looks for a frame's type at what a window is ordered by.
 #[derive(Debug)]
@@ -114,7 +99,7 @@ fn by_length(plan: LogicalPlan, schema: &DFSchema) -> Result<Transformed<Logical
             Expr::Case(case) => case.expr.is_some(),
             Expr::ScalarFunction(call) => {
                 ["nullif", "greatest", "least"].contains(&call.name())
-                    || SEARCHING.contains(&call.name())
+                    || has_property(call.name(), Property::SearchesList)
                     || picks(call.name())
             }
             Expr::BinaryExpr(both) => compares(both.op),
@@ -224,7 +209,7 @@ fn compared(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
             _ => Transformed::no(expr),
         },
         Expr::ScalarFunction(mut call)
-            if SEARCHING.contains(&call.name())
+            if has_property(call.name(), Property::SearchesList)
                 && call.args.iter().any(|arg| is_interval(arg, schema)) =>
         {
             for arg in call.args.iter_mut().take(2) {
@@ -301,7 +286,7 @@ fn compared(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
 
 /// Also `array_remove_all` and the like.
 fn picks(function: &str) -> bool {
-    PICKING.iter().any(|name| function.starts_with(name))
+    has_property(function, Property::ComparesListItems)
 }
 
 /// What would take intervals by their bits.

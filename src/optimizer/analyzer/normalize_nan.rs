@@ -27,32 +27,9 @@ use datafusion::physical_expr::expressions::{
 };
 use datafusion::physical_plan::ExecutionPlan;
 
-use super::coercion::CHOOSING;
 use crate::formats::canonical_nan;
+use crate::functions::registry::{Property, has_property};
 use crate::optimizer::Replacing;
-
-/// Aggregates to which any NaN is like another.
-const ADDING: [&str; 2] = ["avg", "sum"];
-
-/// Aggregates and windows that give a value that they were given, or have one NaN themselves.
-const PASSING: [&str; 16] = [
-    "any_value",
-    "arg_max",
-    "arg_min",
-    "avg",
-    "first_value",
-    "lag",
-    "last_value",
-    "lead",
-    "max",
-    "max_by",
-    "min",
-    "min_by",
-    "mode",
-    "nth_value",
-    "percentile_disc",
-    "sum",
-];
 
 /// The rule for statements.
 #[derive(Debug, Default)]
@@ -86,7 +63,7 @@ fn above(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
             Expr::WindowFunction(call) => call.fun.name().to_string(),
             _ => return false,
         };
-        !PASSING.contains(&name.as_str())
+        !has_property(name.as_str(), Property::KeepsCanonicalNan)
     };
     let mut changed = false;
     let columns: Vec<Expr> = plan
@@ -112,7 +89,8 @@ fn above(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
 
 fn within(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
     if let Expr::AggregateFunction(call) = &mut expr {
-        let adds = ADDING.contains(&call.func.name()) && !call.params.distinct;
+        let adds =
+            has_property(call.func.name(), Property::IgnoresNanBits) && !call.params.distinct;
         let args = call.params.args.iter_mut().filter(|_| adds);
         let changed = args.map(bare).fold(false, |changed, one| changed | one);
         return if changed { Transformed::yes(expr) } else { Transformed::no(expr) };
@@ -128,7 +106,8 @@ fn within(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
         ),
         Expr::Negative(_) => true,
         Expr::ScalarFunction(call) => {
-            call.name() != canonical_nan::NAME && !CHOOSING.contains(&call.name())
+            call.name() != canonical_nan::NAME
+                && !has_property(call.name(), Property::UnifiesArguments)
         }
         Expr::Cast(cast) => is_from_text(&cast.expr, schema),
         Expr::TryCast(cast) => is_from_text(&cast.expr, schema),

@@ -9,8 +9,8 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, Tr
 use datafusion::common::{Column, Result};
 use datafusion::logical_expr::{Distinct, Expr, FetchType, LogicalPlan, Sort, SortExpr};
 
-use crate::exec::ORDERLESS;
 use crate::exec::ordered_coalesce::HEAD_ROWS_MAX;
+use crate::functions::registry::{Property, has_property};
 
 /// Which ties are broken: each further key of a sort takes time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,7 +48,9 @@ pub(crate) fn need_one_task(plan: &LogicalPlan, ties: Ties) -> bool {
 /// Whether an answer, or the order of its rows, may depend on which task is done first.
 fn are_left(plan: &LogicalPlan) -> bool {
     let minds_order = |expr: &Expr| {
-        Ok(matches!(expr, Expr::AggregateFunction(call) if !ORDERLESS.contains(&call.func.name())))
+        Ok(
+            matches!(expr, Expr::AggregateFunction(call) if !has_property(call.func.name(), Property::OrderInsensitive)),
+        )
     };
     let seen = plan.apply_with_subqueries(|node| {
         let chooses = match node {

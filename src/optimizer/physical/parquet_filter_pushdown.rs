@@ -95,7 +95,7 @@ fn trying(scan: &DataSourceExec) -> Option<Arc<dyn ExecutionPlan>> {
 /// What the footer of the first file says: enough to tell which columns are long.
 pub(crate) fn first_layout(config: &FileScanConfig) -> Option<&ParquetLayout> {
     let first = config.file_groups.iter().find_map(|group| group.files().first())?;
-    first.extension::<FilePlan>()?.layout.parquet.as_ref()
+    first.extension::<FilePlan>()?.layout.parquet()
 }
 
 /// Whether columns besides those of the filter are read, and of some length.

@@ -28,10 +28,10 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::{ExecutionPlanProperties, InputOrderMode};
 
-use crate::exec::ORDERLESS;
 use crate::exec::external_sort::ExternalSortExec;
 use crate::exec::ordered_coalesce::{has_ordered_states, in_turn, with_own_files};
 use crate::functions::aggregate::percentile_external;
+use crate::functions::registry::{Property, has_property};
 use crate::optimizer::{Plan, replaced};
 
 /// A plan that sorts all rows, and can spill them, where it would have kept the first ones in memory: all of this rule
@@ -89,7 +89,7 @@ fn by_sorting(whole: &AggregateExec, disk: &Arc<DiskManager>) -> Result<Option<P
     let (mut rows, keys) = (Arc::clone(first.input()), first.group_expr().input_exprs());
     let schema = rows.schema();
     let grows = |function: &Arc<AggregateFunctionExpr>| {
-        function.is_distinct() || !ORDERLESS.contains(&function.fun().name())
+        function.is_distinct() || !has_property(function.fun().name(), Property::OrderInsensitive)
     };
     // A sort tells -0.0 from 0.0.
     let is_sortable = |key: &Arc<dyn PhysicalExpr>| {

@@ -21,31 +21,11 @@ use super::expr::text_in;
 use super::{call, parsed};
 use crate::common::error::{Error, Result};
 use crate::functions::cast::nested_to_string::JSON_OF;
+use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::visit_expressions_mut;
 use crate::sql::parser::dialect::ARROW;
 
-/// Functions that take functions.
-const HIGHER: [&str; 18] = [
-    "any_match",
-    "apply",
-    "array_any_match",
-    "array_apply",
-    "array_filter",
-    "array_first",
-    "array_reduce",
-    "array_transform",
-    "columns",
-    "filter",
-    "list_any_match",
-    "list_apply",
-    "list_filter",
-    "list_first",
-    "list_reduce",
-    "list_transform",
-    "reduce",
-    "transform",
-];
 /// What gives JSON, and what gives text, under the names of other tools.
 const GETTERS: [(&str, &str); 4] = [
     ("json_extract", AS_JSON),
@@ -70,7 +50,7 @@ pub(crate) fn mark_operators(tokens: &mut [TokenWithSpan]) {
             token if is_blank(token) => continue,
             Token::LParen => {
                 let is_higher = matches!(before(1), Some(Token::Word(word))
-                    if HIGHER.contains(&word.value.to_lowercase().as_str()));
+                    if has_property(word.value.to_lowercase().as_str(), Property::TakesLambda));
                 open.push((said.len(), is_higher));
             }
             Token::RParen => closed = open.pop().map(|(at, _)| at),

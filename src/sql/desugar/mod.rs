@@ -71,6 +71,7 @@ use super::parser::token_rewrite::BY_NAME;
 use crate::common::error::{Error, Result};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
+use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::visit::{visit_expressions_mut, visit_relations, walk_mut};
 pub(crate) use aliases::{name_described, name_items, name_outer, name_parts};
 pub(crate) use float_literals::double;
@@ -86,6 +87,8 @@ pub(crate) struct Lookups<'a> {
     pub is_aggregate: FunctionTest<'a>,
     /// Says whether one is about a single row.
     pub is_scalar: FunctionTest<'a>,
+    /// Says whether one may return another value each time it is called.
+    pub is_volatile: FunctionTest<'a>,
     /// Runs a query and gives the first column of its result as literals.
     pub values: &'a dyn Fn(Query) -> Result<Vec<Expr>>,
 }
@@ -729,10 +732,9 @@ pub(crate) fn times_as_numbers(statement: &mut Statement) {
 /// Texts that are dates or times, among other values of which one is chosen, as such: `coalesce(day, '1900-01-01')`. For a
 /// statement that the planner has refused for them.
 pub(crate) fn typed_choices(statement: &mut Statement) {
-    const CHOOSING: [&str; 6] = ["coalesce", "greatest", "ifnull", "least", "nullif", "nvl"];
     let _ = visit_expressions_mut(statement, |expr| {
         if let Expr::Function(function) = expr
-            && CHOOSING.iter().any(|name| expr::is_called(&*function, name))
+            && has_property(&function.name.to_string().to_lowercase(), Property::ChoosesArgument)
             && let FunctionArguments::List(list) = &mut function.args
         {
             for arg in &mut list.args {

@@ -12,11 +12,10 @@ use super::joins::HIDDEN;
 use super::{Rewriter, factors, is_volatile, joins, named, parsed};
 use crate::common::error::Result;
 use crate::common::units::quote_literal;
+use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::visit::has_own;
 use crate::sql::ast::visit::visit_expressions;
 
-/// Functions that are tables of numbers or times.
-const SERIES: [&str; 2] = ["range", "generate_series"];
 /// What DataFusion calls the column of a series.
 pub(crate) const OF_SERIES: &str = "value";
 
@@ -114,14 +113,14 @@ pub(crate) fn list_of(table: &TableFactor) -> Option<(String, Expr)> {
     let name = name.to_string().to_lowercase();
     let args: Vec<String> = args.iter().map(ToString::to_string).collect();
     let list = parsed(&format!("{name}({})", args.join(", "))).ok()?;
-    SERIES.contains(&name.as_str()).then_some((name, list))
+    has_property(name.as_str(), Property::Series).then_some((name, list))
 }
 
 /// The function that a table without names of its own is a series of, and the name of its column.
 pub(crate) fn series_of(table: &TableFactor) -> Option<(String, String)> {
     let TableFactor::Table { name, alias, args: Some(_), .. } = table else { return None };
     let name = name.to_string().to_lowercase();
-    if !SERIES.contains(&name.as_str()) {
+    if !has_property(name.as_str(), Property::Series) {
         return None;
     }
     let alias = alias.as_ref();

@@ -15,14 +15,9 @@ use datafusion::sql::sqlparser::ast::{
 use super::joins::{self, HIDDEN};
 use super::{Rewriter, aliased, aliases, position, query};
 use crate::common::error::Result;
+use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::{change_own, has_own};
-
-/// Aggregates whose value depends on the order of their rows.
-const ORDERED: [&str; 4] = ["array_agg", "first_value", "last_value", "string_agg"];
-/// Window functions of the same kind.
-const ORDERED_WINDOWS: [&str; 8] =
-    ["first_value", "lag", "last_value", "lead", "nth_value", "ntile", "row_number", "array_agg"];
 
 impl Rewriter<'_> {
     /// Gives a query the orders of the subqueries that it reads.
@@ -202,7 +197,8 @@ fn order_of(function: &Function) -> Option<Place> {
         None => {
             let is_bare = list.clauses.is_empty()
                 && list.duplicate_treatment != Some(DuplicateTreatment::Distinct);
-            (is_bare && ORDERED.contains(&name.as_str())).then_some(Place::Arguments)
+            (is_bare && has_property(name.as_str(), Property::OrderSensitive))
+                .then_some(Place::Arguments)
         }
         Some(WindowType::WindowSpec(window)) if window.order_by.is_empty() => {
             let by_rows = window
@@ -210,7 +206,7 @@ fn order_of(function: &Function) -> Option<Place> {
                 .as_ref()
                 .is_some_and(|frame| frame.units == WindowFrameUnits::Rows);
             let is_whole = window.window_frame.is_none();
-            let depends = by_rows || ORDERED_WINDOWS.contains(&name.as_str());
+            let depends = by_rows || has_property(name.as_str(), Property::OrderSensitive);
             (depends && window.window_name.is_none()).then_some(Place::Window { is_whole })
         }
         _ => None,

@@ -21,6 +21,7 @@ use super::desugar::{flow, has, result};
 use crate::common::error::{Error, Result};
 use crate::functions::datetime::temporal::clock_of;
 use crate::functions::list::aggregate::AGGREGATES;
+use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::visit::{visit_expressions, visit_expressions_mut, walk_mut};
 
 /// Parts of a date that the planner does not know, and that are macros.
@@ -681,9 +682,6 @@ fn is_any_value(name: &ObjectName) -> bool {
     name.to_string().eq_ignore_ascii_case("any_value")
 }
 
-/// Aggregates that gather values, in the order of an argument of theirs.
-const GATHERING: [&str; 5] = ["array_agg", "group_concat", "list", "listagg", "string_agg"];
-
 /// Calls of ordered sets that the planner knows in another form only: `percentile_disc(q) WITHIN GROUP
 /// (ORDER BY x)`, `listagg(x, ', ') WITHIN GROUP (ORDER BY y)`, and `percentile_cont` of a window.
 fn of_ordered(function: &mut Function) {
@@ -696,7 +694,7 @@ fn of_ordered(function: &mut Function) {
         function.within_group.clear();
         return;
     }
-    if GATHERING.contains(&name.as_str())
+    if has_property(name.as_str(), Property::CollectsValues)
         && !function.within_group.is_empty()
         && let FunctionArguments::List(list) = &mut function.args
     {
@@ -771,13 +769,12 @@ fn renamed(function: &mut Function) {
 
 /// `quantile_cont(x, [0.1, 0.9])` as a list of calls.
 fn of_list(function: &Function) -> Option<Expr> {
-    const QUANTILES: [&str; 4] = ["approx_quantile", "quantile", "quantile_cont", "quantile_disc"];
     let FunctionArguments::List(list) = &function.args else { return None };
     let [_, FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Array(parts)))] = &list.args[..]
     else {
         return None;
     };
-    if !QUANTILES.contains(&function.name.to_string().to_lowercase().as_str()) {
+    if !has_property(function.name.to_string().to_lowercase().as_str(), Property::Quantile) {
         return None;
     }
     let calls = parts.elem.iter().map(|part| {

@@ -21,6 +21,7 @@ use crate::common::error::{Error, Result};
 use crate::common::units::quote_literal;
 use crate::functions::list::higher_order;
 use crate::functions::operators::compares;
+use crate::functions::registry::{Property, has_property};
 use crate::functions::window::non_reversible;
 use crate::output::JSON_WITHIN;
 use crate::sql::ast::build;
@@ -312,8 +313,6 @@ fn all_within_json<'e>(exprs: impl Iterator<Item = &'e mut Expr>) -> bool {
 /// Puts what JSON is made of in the place of its text, in lists and structs too: an object within another one is no text there.
 /// Whether there was any.
 fn within_json(expr: &mut Expr) -> bool {
-    const JSON: [&str; 3] = ["swath_json", "swath_try_json", "json_get_json"];
-    const MAKING: [&str; 3] = ["make_array", "named_struct", "struct"];
     match expr {
         Expr::Nested(inner) => within_json(inner),
         Expr::Dictionary(fields) => {
@@ -325,12 +324,16 @@ fn within_json(expr: &mut Expr) -> bool {
             within_json(expr);
             true
         }
-        Expr::Function(function) if JSON.iter().any(|name| is_called(function, name)) => {
+        Expr::Function(function)
+            if has_property(&function.name.to_string().to_lowercase(), Property::ReturnsJson) =>
+        {
             let within = parsed(&format!("named_struct('{JSON_WITHIN}', {function})"));
             *expr = within.unwrap_or_else(|_| expr.clone());
             true
         }
-        Expr::Function(function) if MAKING.iter().any(|name| is_called(function, name)) => {
+        Expr::Function(function)
+            if has_property(&function.name.to_string().to_lowercase(), Property::Constructor) =>
+        {
             all_within_json(args_in(&mut function.args))
         }
         _ => false,
