@@ -1,6 +1,6 @@
 //! swath: SQL over directories of CSV, Parquet, JSON and Arrow files.
 //!
-//! Answers are right or errors, and what was guessed on the way is said in the notes.
+//! A statement gives the right result or an error. Notes report what was inferred or skipped.
 //!
 //! ```
 //! # fn main() -> swath::Result<()> {
@@ -11,7 +11,7 @@
 //! # }
 //! ```
 
-// What only the shell and clusters use is not missed without them.
+// Some code is used only by the shell or by clusters.
 #![cfg_attr(not(all(feature = "shell", feature = "cluster")), allow(dead_code, unused_imports))]
 
 #[cfg(feature = "cluster")]

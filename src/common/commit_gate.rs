@@ -1,7 +1,8 @@
-//! The gate: where it is decided, once, whether a statement takes effect or is stopped.
+//! The commit point: decides, once, whether a statement takes effect or is canceled.
 //!
-//! A writer passes it right before the step that shows its work; whoever wants to stop the statement closes it before
-//! saying so. Only one of them can: a user who reads "interrupted" may run an INSERT again.
+//! A writer passes the gate just before the step that publishes its work. A cancellation closes the
+//! gate before it is reported. Only one of them can succeed, so a user who sees "interrupted" can
+//! safely run an INSERT again.
 
 use tokio::sync::watch;
 

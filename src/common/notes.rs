@@ -1,7 +1,8 @@
-//! Reading notes: what was guessed, pruned, widened or rejected while answering.
+//! Notes: warnings about what was inferred, skipped or converted, and the counts of the summary
+//! line.
 //!
-//! A note changes what an answer means, so it is always shown; the summary only says how the work
-//! went. Plain data: every layer writes into one `Notes`, the engine hands it out.
+//! Every layer writes into the one `Notes` of a statement, and the engine returns it with the
+//! result.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,15 +21,15 @@ pub enum NoteKind {
     Widened,
     /// A column is missing in some files and NULL there.
     MissingColumn,
-    /// Rows were filled up, or had empty fields cut off.
+    /// Short rows were padded with NULL, or extra empty fields were dropped.
     Padded,
     /// Words such as `NA` were read as NULL in a typed column.
     NullWord,
-    /// Rows were left out, or values read as NULL, because they could not be read.
+    /// Invalid rows were skipped, or invalid values were read as NULL.
     Rejected,
     /// Two files of one location have the same content.
     Duplicate,
-    /// Files lie outside the partition layout.
+    /// Files do not follow the partition layout.
     Layout,
     /// A dialect could be read in two ways.
     Dialect,
@@ -38,24 +39,24 @@ pub enum NoteKind {
     DateOrder,
     /// Column names were made unique or invented.
     Renamed,
-    /// Files or folders were skipped.
+    /// Files or directories were skipped.
     Skipped,
     /// Digits beyond what DOUBLE holds were rounded.
     Rounded,
-    /// A sample of a statement's files gave the same rows here and on the cluster.
+    /// A sample of the files gave the same rows locally and on the cluster.
     Verified,
-    /// A statement ran in this process, though a cluster was asked to run it.
+    /// A statement ran locally although a cluster is connected.
     RanHere,
-    /// A statement that writes was only measured.
+    /// EXPLAIN ANALYZE ran the query of a write without writing.
     NotWritten,
-    /// Values have no place in the format of the output.
+    /// The output format cannot represent some values.
     Lost,
-    /// Partial aggregates were too long to be kept for the next run.
+    /// Partial aggregates were too large to cache.
     NotKept,
 }
 
 impl NoteKind {
-    /// The word that programs see in `--notes json`.
+    /// The name in `--notes json`.
     pub fn name(self) -> &'static str {
         match self {
             NoteKind::Widened => "widened",
@@ -79,18 +80,18 @@ impl NoteKind {
         }
     }
 
-    /// Whether the note changes what an answer means, and is shown even under `--quiet`.
+    /// Whether the note affects the meaning of the result, so that `--quiet` does not hide it.
     pub fn changes_the_answer(self) -> bool {
         !matches!(self, NoteKind::Skipped | NoteKind::NotKept) && !self.is_about_the_cluster()
     }
 
-    /// Whether the note says what became of `--cluster` or `--verify-local`: who asks for it hears of it.
+    /// Whether the note reports the outcome of `--cluster` or `--verify-local`.
     pub fn is_about_the_cluster(self) -> bool {
         matches!(self, NoteKind::Verified | NoteKind::RanHere)
     }
 }
 
-/// One thing that a reader of the answer should know.
+/// A warning that goes with a result.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Note {
     /// What it is about.
@@ -248,7 +249,8 @@ impl Notes {
         tags.iter().filter(|(known, _)| known == tag).map(|(_, note)| note.clone()).collect()
     }
 
-    /// Counts something that happens per row; `subject` says what, `first` where it was first seen.
+    /// Counts something that happens per row. `subject` says what; `first` gives its first
+    /// position.
     pub fn tally(&self, kind: NoteKind, subject: &str, count: u64, first: impl FnOnce() -> String) {
         let mut tallies = self.0.tallies.lock();
         tallies
@@ -257,12 +259,12 @@ impl Notes {
             .or_insert_with(|| Tally { count, first: first() });
     }
 
-    /// Whether nothing was said; counts are no notes.
+    /// Whether there are no notes. Counts are ignored.
     pub fn is_empty(&self) -> bool {
         self.0.notes.lock().is_empty() && self.0.tallies.lock().is_empty()
     }
 
-    /// Takes over the notes and counts of a part of the statement.
+    /// Moves the notes and counts of a part of the statement into these.
     pub fn absorb(&self, part: &Notes) {
         for note in part.0.notes.lock().drain(..) {
             self.add(note.kind, note.message);
@@ -279,7 +281,7 @@ impl Notes {
         }
     }
 
-    /// All that these notes say, to be taken over elsewhere with [`Notes::take_over`].
+    /// All notes and counts in a form that [`Notes::take_over`] accepts in another process.
     pub fn records(&self) -> Vec<(Record, u64)> {
         let notes = self.0.notes.lock().clone();
         let tallies = self.0.tallies.lock().clone();
@@ -293,7 +295,7 @@ impl Notes {
         notes.chain(tallies).chain(read).filter(|(_, count)| *count > 0).collect()
     }
 
-    /// Takes over what a part of the statement that ran elsewhere said.
+    /// Adds a record from a part of the statement that ran in another process.
     pub fn take_over(&self, record: Record, count: u64) {
         match record {
             Record::Note(kind, message) => self.add(kind, message),
@@ -320,7 +322,7 @@ impl Notes {
         list.extend(tallies.iter().map(|((kind, subject), tally)| Note {
             kind: *kind,
             message: format!(
-                "{subject}: {}, first at {}",
+                "{subject} ({}, first at {})",
                 crate::common::units::format_counted(tally.count, "time"),
                 tally.first
             ),
@@ -380,6 +382,6 @@ mod tests {
         notes.tally(NoteKind::NullWord, "`NA` read as NULL in `x`", 1, || "b.csv:9".into());
         let list = notes.list();
         assert_eq!(list.len(), 1);
-        assert_eq!(list[0].message, "`NA` read as NULL in `x`: 3 times, first at a.csv:3");
+        assert_eq!(list[0].message, "`NA` read as NULL in `x` (3 times, first at a.csv:3)");
     }
 }

@@ -1,4 +1,4 @@
-//! Types by the names that SQL gives them.
+//! SQL names of Arrow data types.
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 

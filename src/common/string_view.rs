@@ -1,4 +1,5 @@
-//! The memory behind texts: arrays of views point into buffers that they share with others.
+//! Garbage collection of string view arrays, whose views point into buffers shared with other
+//! arrays.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Sizes, durations and counts as people write and read them, texts as SQL does.
+//! Parsing and formatting of sizes, durations, counts, SQL literals and column names.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -74,7 +74,7 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration> {
 }
 
 fn bad(what: &str, text: &str, examples: &str) -> Error {
-    Error::usage(format!("not a {what}: {text:?}")).hint(format!("write {examples}"))
+    Error::usage(format!("invalid {what}: {text:?}")).hint(format!("examples: {examples}"))
 }
 
 /// Shows a size with three digits: `1.23 GB`.

@@ -1,4 +1,4 @@
-//! Answers: schema, batches as they come, notes, and a handle to stop.
+//! Results: a stream of batches, a collected result, and the handle that cancels a statement.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,23 +13,24 @@ use futures::Stream;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
+use super::attempt::Attempt;
 use crate::common::error::Result;
 use crate::common::notes::{Note, Notes};
 use crate::exec::progress::{Progress, RemoteProgress};
 use crate::exec::stage_graph::StageGraph;
 
-/// What an answer is made of.
+/// What a result consists of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AnswerKind {
     /// Rows of a query.
     Rows,
     /// Lines of text, such as a plan: one VARCHAR column.
     Text,
-    /// Nothing: the statement did something.
+    /// No rows: the statement only had an effect.
     Done,
 }
 
-/// Stops a statement from anywhere, and tells how far it has come; cheap to clone.
+/// Cancels a statement and reports its progress, from any thread. Cheap to clone.
 #[derive(Clone)]
 pub struct Handle(Arc<HandleState>);
 
@@ -62,24 +63,25 @@ impl fmt::Debug for Handle {
 }
 
 impl Handle {
-    /// Asks the statement to stop; its stream then ends with an error, and it has changed nothing. A write that is
-    /// being published already ends as if nobody had asked.
+    /// Cancels the statement. Its stream ends with an error, and it has changed nothing. A write
+    /// that is already being committed completes normally.
     pub fn cancel(&self) {
         self.0.stop.send_replace(true);
     }
 
-    /// Whether someone has asked for a stop.
+    /// Whether [`Handle::cancel`] has been called.
     pub fn is_cancelled(&self) -> bool {
         *self.0.stop.borrow()
     }
 
-    /// The stages of the statement's plan and what they have done so far; None before it is planned.
+    /// The stages of the statement's plan with their metrics so far, or `None` before it is
+    /// planned.
     pub fn stages(&self) -> Option<StageGraph> {
         let running = self.0.running.lock();
         running.as_ref().map(|running| crate::explain::stages::split(&running.plan, true))
     }
 
-    /// How far the statement has come; None before it is planned, and if it has no plan.
+    /// The progress of the statement, or `None` before it is planned or if it has no plan.
     pub fn progress(&self) -> Option<Progress> {
         let running = self.0.running.lock();
         let running = running.as_ref()?;
@@ -125,18 +127,18 @@ impl Handle {
     }
 }
 
-/// Batches of an answer as they are made, in bounded memory.
+/// The batches of a result as they are produced, in bounded memory.
 ///
-/// It is an iterator for threads; async code awaits [`AnswerStream::next_batch`] or turns it into
-/// a stream. It ends after the first error.
-/// Dropping it stops the statement.
+/// It is a blocking iterator; async code uses [`AnswerStream::next_batch`] or
+/// [`AnswerStream::into_stream`]. It ends after the first error. Dropping it cancels the statement.
 pub struct AnswerStream {
-    pub(super) schema: SchemaRef,
-    pub(super) kind: AnswerKind,
-    pub(super) notes: Notes,
-    pub(super) cancel: Handle,
-    pub(super) receiver: mpsc::Receiver<Message>,
-    pub(super) done: bool,
+    schema: SchemaRef,
+    kind: AnswerKind,
+    notes: Notes,
+    cancel: Handle,
+    receiver: mpsc::Receiver<Message>,
+    done: bool,
+    started: Instant,
 }
 
 /// What the task that runs a statement sends; a stream without `End` was cut off.
@@ -153,22 +155,55 @@ impl fmt::Debug for AnswerStream {
 }
 
 impl AnswerStream {
+    pub(super) fn new(
+        schema: SchemaRef,
+        kind: AnswerKind,
+        receiver: mpsc::Receiver<Message>,
+        attempt: &Attempt,
+    ) -> Self {
+        let (notes, cancel) = (attempt.notes.clone(), attempt.stop.handle.clone());
+        AnswerStream {
+            schema,
+            kind,
+            notes,
+            cancel,
+            receiver,
+            done: false,
+            started: attempt.started,
+        }
+    }
+
+    /// A stream whose batches are all known.
+    pub(super) fn finished(
+        schema: SchemaRef,
+        kind: AnswerKind,
+        batches: Vec<RecordBatch>,
+        attempt: &Attempt,
+    ) -> Self {
+        let (sender, receiver) = mpsc::channel(batches.len() + 1);
+        for message in batches.into_iter().map(Message::Batch).chain([Message::End]) {
+            // The channel has room for every message.
+            let _ = sender.try_send(message);
+        }
+        AnswerStream::new(schema, kind, receiver, attempt)
+    }
+
     /// The schema of all batches.
     pub fn schema(&self) -> &SchemaRef {
         &self.schema
     }
 
-    /// What the answer is made of.
+    /// What the result consists of.
     pub fn kind(&self) -> AnswerKind {
         self.kind
     }
 
-    /// What was guessed, pruned, widened or rejected so far; complete once the stream has ended.
+    /// The notes so far. They are complete once the stream has ended.
     pub fn notes(&self) -> &Notes {
         &self.notes
     }
 
-    /// A handle that stops the statement and tells how far it has come.
+    /// A handle that cancels the statement and reports its progress.
     pub fn handle(&self) -> Handle {
         self.cancel.clone()
     }
@@ -188,7 +223,7 @@ impl AnswerStream {
                 self.done = true;
                 Some(Err(crate::common::error::Error::new(
                     crate::common::error::ErrorKind::Internal,
-                    "the statement ended without saying so",
+                    "the statement ended unexpectedly",
                 )))
             }
         }
@@ -199,15 +234,14 @@ impl AnswerStream {
     /// # Errors
     /// The first error of the stream.
     pub fn collect_all(mut self) -> Result<Answer> {
-        let started = std::time::Instant::now();
         let batches = self.by_ref().collect::<Result<Vec<_>>>()?;
-        Ok(self.into_answer(batches, started.elapsed()))
+        Ok(self.into_answer(batches))
     }
 
-    /// The next batch, for async code on any runtime; `None` after the last.
+    /// The next batch, or `None` after the last. It works on any async runtime.
     ///
     /// # Errors
-    /// What went wrong since the last batch; nothing comes after it.
+    /// When the statement fails. The stream ends after that.
     pub async fn next_batch(&mut self) -> Result<Option<RecordBatch>> {
         if self.done {
             return Ok(None);
@@ -225,21 +259,20 @@ impl AnswerStream {
     }
 
     pub(super) async fn collect_async(mut self) -> Result<Answer> {
-        let started = std::time::Instant::now();
         let mut batches = Vec::new();
         while let Some(batch) = self.next_batch().await? {
             batches.push(batch);
         }
-        Ok(self.into_answer(batches, started.elapsed()))
+        Ok(self.into_answer(batches))
     }
 
-    fn into_answer(self, batches: Vec<RecordBatch>, elapsed: Duration) -> Answer {
+    fn into_answer(self, batches: Vec<RecordBatch>) -> Answer {
         Answer {
             schema: Arc::clone(&self.schema),
             kind: self.kind,
             batches,
             notes: self.notes.list(),
-            elapsed,
+            elapsed: self.started.elapsed(),
         }
     }
 }
@@ -264,7 +297,7 @@ impl Drop for AnswerStream {
     }
 }
 
-/// A whole answer in memory; prints as a table.
+/// A whole result in memory. It displays as a table.
 #[derive(Debug, Clone)]
 pub struct Answer {
     schema: SchemaRef,
@@ -280,7 +313,7 @@ impl Answer {
         &self.schema
     }
 
-    /// What the answer is made of.
+    /// What the result consists of.
     pub fn kind(&self) -> AnswerKind {
         self.kind
     }
@@ -290,17 +323,17 @@ impl Answer {
         &self.batches
     }
 
-    /// How many rows there are.
+    /// The number of rows.
     pub fn row_count(&self) -> usize {
         self.batches.iter().map(RecordBatch::num_rows).sum()
     }
 
-    /// What was guessed, pruned, widened or rejected.
+    /// Notes about what was inferred, skipped or converted.
     pub fn notes(&self) -> &[Note] {
         &self.notes
     }
 
-    /// How long it took to collect the rows.
+    /// The time from the start of planning to the last row.
     pub fn elapsed(&self) -> Duration {
         self.elapsed
     }

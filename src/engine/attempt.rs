@@ -1,4 +1,5 @@
-//! Running: one attempt at a statement, bounded in time, its errors given a place.
+//! One attempt to run a statement: its state, the task that forwards its batches, and the watchdog
+//! for the memory of the process.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -10,10 +11,10 @@ use futures::{FutureExt, StreamExt};
 use tokio::sync::{mpsc, oneshot};
 
 use super::answer::{Handle, Message};
-use super::builder::{EngineBuilder, Inner};
 use super::cancel::Cancellation;
 use super::planning_timeout::{self, PlanningTimer};
 use super::remote::Remote;
+use super::{EngineBuilder, Inner};
 use crate::common::error::ErrorCode;
 use crate::common::error::{Error, ErrorKind, Place, Result};
 use crate::common::notes::Notes;
@@ -28,7 +29,7 @@ use crate::sql::error_span::WrittenCasts;
 /// How often the memory of the process is looked at.
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(20);
 
-type Batches = futures::stream::BoxStream<'static, Result<RecordBatch>>;
+pub(super) type Batches = futures::stream::BoxStream<'static, Result<RecordBatch>>;
 
 /// What goes with one attempt to run a statement.
 #[derive(Debug, Clone)]
@@ -41,13 +42,13 @@ pub(crate) struct Attempt {
     pub(super) seen: FileSelection,
     pub(super) started: std::time::Instant,
     /// Whether joins sort their inputs, which can spill, and do not hash one in memory.
-    pub(super) sorts_joins: bool,
+    pub(super) uses_merge_joins: bool,
     /// Whether the plan is one for little memory.
     pub(super) uses_spill_plan: bool,
     /// Which ties are not left to the tasks.
     pub(super) ties: Ties,
     /// Whether rows have gone where they cannot be taken back.
-    pub(super) has_given_rows: bool,
+    pub(super) has_emitted_rows: bool,
     /// Bounds the time of planning.
     pub(super) clock: PlanningTimer,
     /// Where it runs.
@@ -65,10 +66,10 @@ impl Default for Attempt {
             in_flight: InFlight::default(),
             seen: FileSelection::default(),
             started: std::time::Instant::now(),
-            sorts_joins: false,
+            uses_merge_joins: false,
             uses_spill_plan: false,
             ties: Ties::OfFirstGroups,
-            has_given_rows: false,
+            has_emitted_rows: false,
             clock: PlanningTimer::new(planning_timeout::LIMIT_DEFAULT, Handle::default()),
             remote: Remote::default(),
             casts: WrittenCasts::default(),
@@ -77,8 +78,14 @@ impl Default for Attempt {
 }
 
 impl Attempt {
+    /// The point of no return for a change of the session. Fails if the statement was canceled.
+    pub(super) fn commit(&self) -> Result<()> {
+        self.clock.check()?;
+        self.stop.gate.pass()
+    }
+
     /// Gives an error of a cast or of spilling its place, and one of a decoder, which comes without a name, the file that it came from.
-    pub(super) async fn located(&self, error: Error, engine: &Inner) -> Error {
+    pub(super) async fn locate_error(&self, error: Error, engine: &Inner) -> Error {
         if error.code() == ErrorCode::DiskFull && !self.remote.is_set() {
             return error.at(Place::file(engine.spill_folder.path().to_string_lossy()));
         }
@@ -111,29 +118,29 @@ pub(super) async fn pump(
         }
         Ok(())
     };
-    let message = match guarded(attempt.stop.bounded(rest)).await {
+    let message = match catch_panic(attempt.stop.bounded(rest)).await {
         Ok(Ok(())) => Message::End,
-        Ok(Err(error)) | Err(error) => Message::Failed(attempt.located(error, &engine).await),
+        Ok(Err(error)) | Err(error) => Message::Failed(attempt.locate_error(error, &engine).await),
     };
-    engine.keep_what_was_learned();
+    engine.flush_caches();
     let _ = sender.send(message).await;
 }
 
 /// Turns a panic below into an error of the statement.
-pub(super) async fn guarded<T>(work: impl Future<Output = T>) -> Result<T> {
+pub(super) async fn catch_panic<T>(work: impl Future<Output = T>) -> Result<T> {
     AssertUnwindSafe(work).catch_unwind().await.map_err(|panic| {
         let text = panic
             .downcast_ref::<String>()
             .cloned()
             .or_else(|| panic.downcast_ref::<&str>().map(ToString::to_string))
             .unwrap_or_default();
-        Error::new(ErrorKind::Internal, format!("the statement could not be finished: {text}"))
-            .hint("this is a mistake in swath or DataFusion: please report it")
+        Error::internal(format!("the statement failed unexpectedly: {text}"))
+            .hint("this is a bug in swath or DataFusion; please report it")
     })
 }
 
 /// Waits until the process holds far more memory than the limit for all of it: no operator counts what expressions build.
-pub(super) async fn outgrown(engine: &Inner) -> Error {
+pub(super) async fn memory_exceeded(engine: &Inner) -> Error {
     tokio::select! {
         error = holds_more(&engine.options, held_max_bytes) => error,
         error = refused(engine), if engine.options.is_whole_process => error,
@@ -151,17 +158,16 @@ async fn refused(engine: &Inner) -> Error {
         tokio::time::sleep(LOOKED_AT_EVERY).await;
         if let Some(asked_bytes) = engine.workers.refused_bytes() {
             let asked = format_bytes(asked_bytes as u64);
-            let message = format!(
-                "the statement asks for {asked} of memory at once, which is past the limit"
-            );
-            return Error::new(ErrorKind::Limit, message).hint("a long list or text that goes with each row is copied for each: ask for shorter ones").hint("give it more with --memory 8GB");
+            let message =
+                format!("out of memory: a single allocation of {asked} exceeds the limit");
+            return Error::new(ErrorKind::Limit, message).with_code(ErrorCode::OutOfMemory).hint("a long list or string is copied for every row that uses it; use shorter values").hint("raise the limit with --memory 8GB");
         }
     }
 }
 
 /// The same batches, or an error if the process comes to hold so much before the first that a frugal plan had better take
 /// over: lists and windows count too little.
-pub(super) fn unless_outgrowing(batches: Batches, engine: &Inner) -> Batches {
+pub(super) fn fail_early_on_memory(batches: Batches, engine: &Inner) -> Batches {
     let ((mut alarm, heard), options) = (oneshot::channel(), engine.options.clone());
     drop(engine.workers.wait(async move {
         tokio::select! {
@@ -188,11 +194,10 @@ async fn holds_more(engine: &EngineBuilder, most_bytes: fn(usize) -> usize) -> E
     while let Some((limit, held)) = limit.zip(held_bytes()) {
         if held > most_bytes(limit) {
             let (held, limit) = (format_bytes(held as u64), format_bytes(limit as u64));
-            let message =
-                format!("the memory limit is reached: the statement has taken {held}, not {limit}");
-            return Error::new(ErrorKind::Limit, message)
-                .hint("long texts and lists take more than is counted: ask for shorter ones, or for fewer at once")
-                .hint("give it more with --memory 8GB");
+            let message = format!("out of memory: the statement used {held} (limit: {limit})");
+            return Error::new(ErrorKind::Limit, message).with_code(ErrorCode::OutOfMemory)
+                .hint("long strings and lists use more memory than operators account for; use shorter or fewer values")
+                .hint("raise the limit with --memory 8GB");
         }
         tokio::time::sleep(LOOKED_AT_EVERY).await;
     }
@@ -200,7 +205,7 @@ async fn holds_more(engine: &EngineBuilder, most_bytes: fn(usize) -> usize) -> E
 }
 
 /// Tells who reads an answer if its statement does not stop when it should; `ended` is heard when it has.
-pub(super) async fn watch_over(
+pub(super) async fn run_watchdog(
     sender: mpsc::Sender<Message>,
     stop: Cancellation,
     ended: oneshot::Receiver<()>,
@@ -209,11 +214,11 @@ pub(super) async fn watch_over(
     tokio::select! {
         biased;
         _ = ended => {}
-        error = stop.unheeded() => {
+        error = stop.ignored() => {
             engine.workers.leave();
             let _ = sender.send(Message::Failed(error)).await;
         }
-        error = stop.after(outgrown(&engine)) => {
+        error = stop.after(memory_exceeded(&engine)) => {
             stop.ask().await;
             engine.workers.leave();
             let _ = sender.send(Message::Failed(error)).await;

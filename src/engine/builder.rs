@@ -1,4 +1,4 @@
-//! The engine: threads, limits and the default session.
+//! The builder that configures an engine.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -6,90 +6,23 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::execution::runtime_env::RuntimeEnv;
 use object_store::ObjectStore;
-use tokio::task::JoinHandle;
 
-use super::answer::{Answer, AnswerStream, Handle};
 use super::attempt::held_max_bytes;
-use super::params::Params;
 use super::remote::Remote;
 use super::runtime::Workers;
 use super::session::Session;
-use crate::common::error::{Error, ErrorKind, Result};
+use super::{Engine, Inner};
+use crate::common::error::{Error, Result};
 use crate::dataset::listing::StorageContext;
 use crate::dataset::metadata_cache::MetadataCache;
 use crate::dataset::options::{OptionDoc, OptionValue, ReadOptions};
 use crate::exec::aggregate_cache::AggregateCache;
-use crate::exec::resources::{Limited, SpillFolder};
-use crate::formats::column_cache::ColumnCache;
+use crate::exec::resources::Limited;
 use crate::formats::source_file::StreamSource;
-use crate::storage::disk_cache::DiskCache;
 use crate::storage::sandbox::Sandbox;
 
-/// Answers SQL over files. `Clone + Send + Sync`; it hides its own runtime and works inside one.
-///
-/// ```
-/// # fn main() -> swath::Result<()> {
-/// let engine = swath::Engine::open()?;
-/// let answer = engine.query("SELECT region, count(*) AS n FROM 'testdata/sales' GROUP BY ALL")?;
-/// println!("{answer}");
-/// for note in answer.notes() {
-///     eprintln!("{note}");
-/// }
-/// # assert!(answer.row_count() > 0);
-/// # Ok(())
-/// # }
-/// ```
-#[derive(Debug, Clone)]
-pub struct Engine {
-    inner: Arc<Inner>,
-    session: Session,
-}
-
-#[derive(Debug)]
-pub(super) struct Inner {
-    pub(super) workers: Workers,
-    pub(super) environment: Arc<RuntimeEnv>,
-    /// Columns that statements have read more than once.
-    pub(super) column_cache: ColumnCache,
-    /// Numbers the datasets of all sessions: those columns tell passes apart by it.
-    pub(super) next_id: AtomicU64,
-    pub(super) options: EngineBuilder,
-    /// Dropped behind the environment, whose files lie in it.
-    pub(super) spill_folder: SpillFolder,
-}
-
-impl Inner {
-    /// Writes what a statement has shown of files to where the next process finds it.
-    pub(super) fn keep_what_was_learned(&self) {
-        let cache = self.options.cache.as_ref().map(MetadataCache::store);
-        let fragments = self.options.fragments.as_ref().map(AggregateCache::store);
-        cache.into_iter().chain(fragments).for_each(DiskCache::flush);
-    }
-
-    /// Runs a future on the engine's threads; await it from anywhere.
-    pub(super) fn spawn<T, F>(&self, future: F) -> impl Future<Output = Result<T>> + use<T, F>
-    where
-        T: Send + 'static,
-        F: Future<Output = T> + Send + 'static,
-    {
-        done(self.workers.spawn(future))
-    }
-}
-
-/// What a task gives, or the error that it died of.
-pub(super) async fn done<T>(task: Option<JoinHandle<T>>) -> Result<T> {
-    match task {
-        Some(task) => task.await.map_err(|error| {
-            Error::new(ErrorKind::Internal, format!("a task died: {error}"))
-                .hint("this is a mistake in swath: please report it")
-        }),
-        None => Err(Error::new(ErrorKind::Internal, "the engine is shut down")),
-    }
-}
-
-/// Sets up an [`Engine`].
+/// Configures an [`Engine`].
 #[derive(Debug, Clone, Default)]
 pub struct EngineBuilder {
     memory_bytes: Option<usize>,
@@ -109,57 +42,58 @@ pub struct EngineBuilder {
 }
 
 impl EngineBuilder {
-    /// Limits memory, as in `"4GB"`.
+    /// Sets the memory limit, such as `"4GB"`.
     ///
     /// # Errors
-    /// When the text is no size.
+    /// When the size is invalid.
     pub fn memory(mut self, size: &str) -> Result<Self> {
         self.memory_bytes = Some(crate::common::units::parse_bytes(size)?);
         Ok(self)
     }
 
-    /// Says that the process does nothing else. Where it grows far beyond the memory limit, by values that expressions
-    /// build and no operator counts, the statement then ends with an error, and not the process by the system's hand.
+    /// Applies the memory limit to the whole process. Operators do not account for the values that
+    /// expressions build; with this option, a statement that makes the process grow far beyond the
+    /// limit fails before the operating system kills the process.
     #[must_use]
     pub fn whole_process(mut self) -> Self {
         self.is_whole_process = true;
         self
     }
 
-    /// Sets the number of threads, and so of tasks that a stage runs at once.
+    /// Sets the number of threads, which is also the number of tasks that a stage runs at once.
     #[must_use]
     pub fn threads(mut self, count: usize) -> Self {
         self.threads = Some(count.max(1));
         self
     }
 
-    /// Names the folder for what does not fit into memory.
+    /// Sets the directory for spill files.
     #[must_use]
     pub fn spill_dir(mut self, dir: impl Into<PathBuf>) -> Self {
         self.spill_dir = Some(dir.into());
         self
     }
 
-    /// Sets the rows of a batch at most; answers do not depend on it.
+    /// Sets the maximum number of rows in a batch. Results do not depend on it.
     #[must_use]
     pub fn batch_rows(mut self, rows: usize) -> Self {
         self.batch_rows = Some(rows.max(1));
         self
     }
 
-    /// Leaves out the rules that only make statements faster; answers do not depend on it.
+    /// Disables the optimizer rules that exist only for speed. Results do not depend on it.
     #[must_use]
     pub fn plain_plans(mut self, is_on: bool) -> Self {
         self.plain_plans = is_on;
         self
     }
 
-    /// Runs statements on the cluster whose scheduler has this address, as in `df://host:50050`:
-    /// planned here, from the same files, with the same answers. What has no form for a cluster runs
-    /// here, and a note says so.
+    /// Runs statements on the cluster whose scheduler has this address, such as `df://host:50050`.
+    /// They are planned locally and give the same results. A statement that the cluster cannot run
+    /// runs locally, with a note.
     ///
     /// # Errors
-    /// When the text is no address.
+    /// When the address is invalid.
     #[cfg(feature = "cluster")]
     pub fn cluster(mut self, address: &str) -> Result<Self> {
         let cluster = crate::cluster::Cluster::new(address)?;
@@ -167,10 +101,10 @@ impl EngineBuilder {
         Ok(self)
     }
 
-    /// Shows the processes of a cluster the key in this file, and sends them nothing that is not encrypted.
+    /// Authenticates to the cluster with the key in this file, and encrypts all connections.
     ///
     /// # Errors
-    /// When the file holds no key.
+    /// When the file does not hold a key.
     #[cfg(feature = "cluster")]
     pub fn cluster_key(mut self, path: impl AsRef<std::path::Path>) -> Result<Self> {
         self.remote.key = crate::cluster::Key::read(path.as_ref())?;
@@ -179,66 +113,70 @@ impl EngineBuilder {
         Ok(self)
     }
 
-    /// Runs this share of the files and pieces of each statement of a cluster here as well, from 0 to 1,
-    /// and gives an error if the rows differ.
+    /// Also runs this fraction (0 to 1) of the files of each cluster statement locally, and fails
+    /// if the rows differ.
     ///
     /// # Errors
-    /// When there is no cluster, or the number is no share.
+    /// When no cluster is set, or the fraction is out of range.
     #[cfg(feature = "cluster")]
     pub fn verify_local(mut self, share: f64) -> Result<Self> {
         if !(share > 0.0 && share <= 1.0) {
-            return Err(Error::usage(format!("no share of the files: {share}"))
-                .hint("0.01 runs one in a hundred here as well"));
+            return Err(Error::usage(format!(
+                "the fraction of files to verify must be above 0 and at most 1, got {share}"
+            ))
+            .hint("0.01 also runs one file in a hundred locally"));
         }
         let Some(cluster) = self.remote.cluster.take() else {
-            return Err(Error::usage("there is no cluster whose answers could be verified")
-                .hint("name one: --cluster df://host:50050"));
+            return Err(Error::usage("local verification requires a cluster")
+                .hint("add --cluster df://host:50050"));
         };
         self.remote.cluster = Some(cluster.verified(share));
         Ok(self)
     }
 
-    /// Stops each statement after this time, with an error.
+    /// Cancels each statement after this time, with an error.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = Some(timeout);
         self
     }
 
-    /// Refuses statements that would read more than this from files, as in `"10GB"`, before they run.
+    /// Rejects statements that would read more than this from files, such as `"10GB"`, before they
+    /// run.
     ///
     /// # Errors
-    /// When the text is no size.
+    /// When the size is invalid.
     pub fn max_scan_bytes(mut self, size: &str) -> Result<Self> {
         self.max_scan_bytes = Some(crate::common::units::parse_bytes(size)? as u64);
         Ok(self)
     }
 
-    /// Says what `~` stands for in locations; the library never reads HOME.
+    /// Sets the directory that `~` expands to in locations. The library never reads `HOME`.
     #[must_use]
     pub fn home(mut self, home: impl Into<PathBuf>) -> Self {
         self.places.home = Some(home.into());
         self
     }
 
-    /// Gives the bytes that `FROM stdin` reads; they can be read once.
+    /// Supplies the bytes that `FROM stdin` reads. They can be read once.
     #[must_use]
     pub fn stdin(mut self, reader: impl std::io::Read + Send + 'static) -> Self {
         self.places.stdin = Some(Arc::new(StreamSource::new(Box::new(reader))));
         self
     }
 
-    /// Sets what object stores need to know, by the names of the variables that their own tools read:
-    /// `aws_region`, `aws_access_key_id`, `aws_endpoint_url`, `google_application_credentials`,
-    /// `azure_storage_account_name` and so on. The library never reads the environment. Values are
-    /// never shown, and never sent to a cluster: executors have their own.
+    /// Sets an object store option. The names are those of the usual environment variables, in
+    /// lower case: `aws_region`, `aws_access_key_id`, `aws_endpoint_url`,
+    /// `google_application_credentials`, `azure_storage_account_name` and so on. The library never
+    /// reads the environment. Values are never displayed and never sent to a cluster; executors use
+    /// their own.
     #[must_use]
     pub fn object_store_option(mut self, name: &str, value: &str) -> Self {
         self.places.objects = self.places.objects.with(name, value);
         self
     }
 
-    /// All of the settings of object stores at once.
+    /// Sets all object store options at once.
     #[cfg(feature = "shell")]
     #[must_use]
     pub(crate) fn objects(mut self, objects: crate::storage::object_store::Objects) -> Self {
@@ -246,30 +184,29 @@ impl EngineBuilder {
         self
     }
 
-    /// Gives the store of URLs that begin with `root`, as in `s3://bucket` or `memory://x`.
+    /// Registers the store for URLs that begin with `root`, such as `s3://bucket` or `memory://x`.
     #[must_use]
     pub fn object_store(self, root: &str, store: Arc<dyn ObjectStore>) -> Self {
         self.places.objects.register(root, store);
         self
     }
 
-    /// Confines statements to folders and what lies in them: locations, COPY, INSERT and table
-    /// functions that lead out of them are errors, also by links and `..`. What the program itself
-    /// keeps (spilling, `cache_dir`) is not confined. A root may be a URL, `s3://bucket/folder`;
-    /// a web server's redirects must stay within the roots too.
+    /// Confines statements to these directories (a sandbox). Reading or writing outside them is an
+    /// error, also through symbolic links, `..` or HTTP redirects. A root may be a URL, such as
+    /// `s3://bucket/prefix`. The spill and cache directories are not confined.
     ///
     /// # Errors
-    /// When one is no folder, or the system cannot confine.
+    /// When a root is not a directory, or the operating system does not support the sandbox.
     pub fn roots(mut self, folders: &[PathBuf]) -> Result<Self> {
         self.places.roots = Sandbox::new(folders)?;
         Ok(self)
     }
 
-    /// Sets an option of `read_csv` for all CSV files, as in `("delim", ";")`; a call of `read_csv`
-    /// may still say otherwise. Lists are written `a,b`, types `id=BIGINT,day=DATE`.
+    /// Sets a default for an option of `read_csv`, such as `("delim", ";")`. Lists are written
+    /// `a,b`, and types `id=BIGINT,day=DATE`.
     ///
     /// # Errors
-    /// When there is no such option, or it wants another value.
+    /// When the option is unknown or the value is invalid.
     pub fn csv_option(mut self, name: &str, value: &str) -> Result<Self> {
         let doc = OptionDoc::find(name)?;
         let value = OptionValue::parse(doc, value)?;
@@ -279,9 +216,9 @@ impl EngineBuilder {
         Ok(self)
     }
 
-    /// Names the folder in which is kept what passes over files have shown: row counts and bounds
-    /// of columns, so that later statements count and skip without reading. Without it nothing is
-    /// kept. Several processes may share one.
+    /// Sets the directory for cached file statistics (row counts, minimums and maximums), with
+    /// which later statements count and skip data without reading it. Without it, nothing is cached
+    /// on disk. Several processes can share one directory.
     #[must_use]
     pub fn cache_dir(mut self, folder: impl Into<PathBuf>) -> Self {
         let folder = folder.into();
@@ -290,9 +227,8 @@ impl EngineBuilder {
         self
     }
 
-    /// Keeps the partial aggregates of files in a folder and uses them again, so that a statement
-    /// over files of which few are new reads only those. Sessions may change it with
-    /// `SET swath.reuse = off`.
+    /// Caches the partial aggregates of files in a directory, so that a repeated aggregation reads
+    /// only new and changed files. A session can turn it off with `SET swath.reuse = off`.
     #[must_use]
     pub fn reuse(mut self, folder: impl Into<PathBuf>) -> Self {
         self.fragments = Some(AggregateCache::new(folder));
@@ -303,7 +239,7 @@ impl EngineBuilder {
     /// Starts the engine.
     ///
     /// # Errors
-    /// When threads cannot be started or the folder for spilling cannot be used.
+    /// When threads cannot be started or the spill directory cannot be used.
     pub fn build(mut self) -> Result<Engine> {
         self.places = self.places.confined();
         let Limited { environment, column_cache, spill_folder } =
@@ -335,98 +271,5 @@ impl EngineBuilder {
 
     pub(super) fn thread_count(&self) -> usize {
         self.threads.unwrap_or_else(crate::exec::resources::default_threads)
-    }
-}
-
-impl Engine {
-    /// Starts an engine with defaults: all cores, a share of the machine's memory.
-    ///
-    /// # Errors
-    /// As [`EngineBuilder::build`].
-    pub fn open() -> Result<Self> {
-        EngineBuilder::default().build()
-    }
-
-    /// Sets up an engine.
-    pub fn builder() -> EngineBuilder {
-        EngineBuilder::default()
-    }
-
-    /// Where it spills.
-    pub(crate) fn spill_path(&self) -> &std::path::Path {
-        self.inner.spill_folder.path()
-    }
-
-    /// A new session with tables and views of its own, on the same threads and limits.
-    pub fn session(&self) -> Session {
-        Session::new(Arc::clone(&self.inner))
-    }
-
-    /// The session that the engine's own methods use.
-    pub fn default_session(&self) -> &Session {
-        &self.session
-    }
-
-    /// Runs statements and returns the answer of the last one.
-    ///
-    /// # Errors
-    /// When a statement fails; those before it have run.
-    pub fn query(&self, sql: &str) -> Result<Answer> {
-        self.query_with(sql, &Params::new())
-    }
-
-    /// Runs statements with parameters: `$day` is bound to `params["day"]`, never pasted.
-    ///
-    /// ```
-    /// # fn main() -> swath::Result<()> {
-    /// let engine = swath::Engine::open()?;
-    /// let params = swath::params! { "least" => 2 };
-    /// let answer = engine.query_with("SELECT 1 WHERE 3 > $least", &params)?;
-    /// assert_eq!(answer.row_count(), 1);
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// As [`Engine::query`], and when a parameter has no value.
-    pub fn query_with(&self, sql: &str, params: &Params) -> Result<Answer> {
-        self.session.query_with(sql, params)
-    }
-
-    /// Runs statements and streams the answer of the last one.
-    ///
-    /// ```
-    /// # fn main() -> swath::Result<()> {
-    /// let engine = swath::Engine::open()?;
-    /// let mut rows = 0;
-    /// for batch in engine.query_stream("SELECT * FROM generate_series(1, 100000)")? {
-    ///     rows += batch?.num_rows();
-    /// }
-    /// assert_eq!(rows, 100_000);
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// As [`Engine::query`]; errors after the first batch come out of the stream.
-    pub fn query_stream(&self, sql: &str) -> Result<AnswerStream> {
-        self.session.query_stream(sql, &Params::new(), &Handle::default())
-    }
-
-    /// [`Engine::query`] for async code, on any runtime.
-    ///
-    /// # Errors
-    /// As [`Engine::query`].
-    pub async fn query_async(&self, sql: &str) -> Result<Answer> {
-        self.session.query_async(sql, &Params::new()).await
-    }
-
-    /// [`Engine::query_stream`] for async code; [`AnswerStream::into_stream`] makes it a `Stream`.
-    ///
-    /// # Errors
-    /// As [`Engine::query_stream`].
-    pub async fn query_stream_async(&self, sql: &str) -> Result<AnswerStream> {
-        let cancel = Handle::default();
-        self.session.query_stream_async(sql, &Params::new(), &cancel).await
     }
 }

@@ -1,6 +1,6 @@
-//! Stopping: a statement ends early because its user says so, or its time is up.
+//! Cancellation and timeouts.
 //!
-//! Invariant: one that is said to have stopped has changed nothing, and will not.
+//! Invariant: a statement that is reported as canceled has changed nothing, and never will.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::answer::Handle;
 use super::planning_timeout::GRACE;
 use crate::common::commit_gate::{CommitGate, interrupted};
-use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 
 /// How long a stop waits for a disk or a store to say whether it has taken a commit.
 const COMMIT_WAIT: Duration = Duration::from_secs(5);
@@ -45,7 +45,7 @@ impl Cancellation {
     }
 
     /// Waits until it should have stopped and has not: it computes on one batch, and looks at no clock.
-    pub(super) async fn unheeded(&self) -> Error {
+    pub(super) async fn ignored(&self) -> Error {
         let error = self.after(self.cause()).await;
         tokio::time::sleep(GRACE).await;
         error
@@ -56,7 +56,7 @@ impl Cancellation {
         let error = cause.await;
         match tokio::time::timeout(COMMIT_WAIT, self.gate.close()).await {
             Ok(()) => error,
-            Err(_) => error.hint("its rows were just being published, and may all be in: look before you run it again"),
+            Err(_) => error.hint("the write was being committed and may have succeeded; check before you run it again"),
         }
     }
 
@@ -82,5 +82,7 @@ impl Cancellation {
 }
 
 fn too_late() -> Error {
-    Error::new(ErrorKind::Limit, "the time limit is reached").hint("give it more with --timeout 5m")
+    Error::new(ErrorKind::Limit, "statement timed out")
+        .with_code(ErrorCode::QueryCanceled)
+        .hint("raise the limit with --timeout 5m")
 }

@@ -1,28 +1,37 @@
 //! The public library: [`Engine`], [`Session`], [`Answer`].
 //!
-//! ```text
-//! Engine (runtime, limits) -> Session (tables, views, what was learned) -> Statement
-//!        -> AnswerStream (batches as they come) -> Answer (all of them)
-//! ```
+//! An engine owns threads, limits and caches; a session owns tables, views and settings. A
+//! statement goes from `session` (parsing) through `execute` and `retry` to its handler in
+//! `statements`, which uses the pipeline in `planner`. Its result is an [`AnswerStream`], or
+//! collected, an [`Answer`].
 
 mod answer;
 mod attempt;
 mod builder;
 mod cancel;
+mod catalog;
+mod config;
+mod execute;
+mod instance;
 mod params;
 mod planner;
 mod planning_timeout;
 mod preserve_order;
 mod remote;
+mod retry;
 mod runtime;
 mod session;
 mod settings;
+mod statement;
 pub(crate) mod statements;
 mod watch;
 
 pub use self::answer::{Answer, AnswerKind, AnswerStream, Handle};
+pub use self::builder::EngineBuilder;
+pub use self::instance::Engine;
+use self::instance::{Inner, done};
 pub use self::params::{Param, Params};
-pub use self::session::{Session, Statement};
+pub use self::session::Session;
+pub use self::statement::Statement;
 pub use self::watch::Watch;
-pub use builder::{Engine, EngineBuilder};
 pub use runtime::granted;

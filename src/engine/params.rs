@@ -1,4 +1,5 @@
-//! Parameters: values that a statement names as `$day`, bound and never pasted.
+//! Parameters: values that a statement names as `$day`. They are bound as syntax nodes, never
+//! pasted into the SQL text.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -6,9 +7,9 @@ use std::ops::ControlFlow;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{Expr, UnaryOperator, Value};
 
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
-use crate::sql::ast::visit::visit_expressions_mut;
+use crate::sql::ast::visit::{flow, result, visit_expressions_mut};
 use crate::sql::desugar::double;
 
 /// The value of one parameter.
@@ -19,13 +20,13 @@ pub enum Param {
     Null,
     /// A boolean.
     Boolean(bool),
-    /// A whole number.
+    /// An integer.
     Integer(i64),
-    /// A number with a fraction, as text, so that every digit counts.
+    /// A decimal number as a string, which keeps every digit. Binding fails if it is not a number.
     Number(String),
     /// A double.
     Double(f64),
-    /// A text; it also serves for dates, which SQL compares with texts.
+    /// A string. Use it for dates too: SQL compares them with strings.
     Text(String),
 }
 
@@ -33,9 +34,9 @@ pub enum Param {
 pub type Params = BTreeMap<String, Param>;
 
 impl Param {
-    /// Reads a value from a command line: a number if it is written like one, else a text.
+    /// Parses a command-line value: a number if it looks like one, a boolean, or else a string.
     ///
-    /// `007` and `+49` are texts: as numbers they would lose characters.
+    /// `007` and `+49` are strings, because as numbers they would lose characters.
     pub fn parse(text: &str) -> Self {
         use crate::formats::text::parse::{number_shape, parse_integer};
         if let Some(number) = parse_integer(text.as_bytes(), true) {
@@ -49,17 +50,28 @@ impl Param {
         }
     }
 
-    fn to_expr(&self) -> Expr {
+    fn to_expr(&self) -> Result<Expr> {
         let number = |text: String| Expr::Value(Value::Number(text, false).into());
-        match self {
+        Ok(match self {
             Param::Null => Expr::Value(Value::Null.into()),
             Param::Boolean(flag) => Expr::Value(Value::Boolean(*flag).into()),
             Param::Text(text) => build::text(text),
             Param::Integer(value) => signed(&value.to_string(), number),
-            Param::Number(text) => signed(text, number),
+            Param::Number(text) if is_number(text) => signed(text, number),
+            // It becomes a token of the statement, so anything else could inject SQL.
+            Param::Number(text) => {
+                return Err(Error::sql(format!("Param::Number must hold a number, got {text:?}"))
+                    .with_code(ErrorCode::InvalidParameterValue)
+                    .hint("pass a string as Param::Text"));
+            }
             Param::Double(value) => double(&value.to_string()),
-        }
+        })
     }
+}
+
+fn is_number(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit() || b"+-.eE".contains(&byte))
+        && text.parse::<f64>().is_ok()
 }
 
 fn signed(text: &str, number: impl Fn(String) -> Expr) -> Expr {
@@ -105,7 +117,7 @@ macro_rules! params {
     };
 }
 
-/// Puts the values in the place of `$name` in a parsed statement; `variable` has those that are not given.
+/// Replaces each `$name` by its value. `variable` supplies those that `params` lacks.
 ///
 /// # Errors
 /// When the statement names a parameter that has no value.
@@ -119,26 +131,21 @@ pub(super) fn bind(
         inner = explain.statement.as_mut();
     }
     let Statement::Statement(statement) = inner else { return Ok(()) };
-    let flow = visit_expressions_mut(statement, |expr| {
+    result(visit_expressions_mut(statement, |expr| {
         let Expr::Value(value) = &*expr else { return ControlFlow::Continue(()) };
         let Value::Placeholder(placeholder) = &value.value else {
             return ControlFlow::Continue(());
         };
         let name = placeholder.trim_start_matches(['$', ':', '@']);
-        match params.get(name).map(Param::to_expr).or_else(|| variable(name)) {
-            Some(value) => {
-                *expr = value;
-                ControlFlow::Continue(())
-            }
-            None => ControlFlow::Break(placeholder.clone()),
-        }
-    });
-    match flow {
-        ControlFlow::Continue(()) => Ok(()),
-        ControlFlow::Break(name) => Err(Error::sql(format!("no value for the parameter {name}"))
-            .hint(format!(
-                "SET VARIABLE {0} = ..., or swath -P {0}=VALUE",
-                name.trim_start_matches(['$', ':', '@'])
-            ))),
-    }
+        let undefined = || {
+            Error::sql(format!("no value for the parameter {placeholder}"))
+                .with_code(ErrorCode::UndefinedParameter)
+                .hint(format!("use SET VARIABLE {name} = ..., or swath -P {name}=VALUE"))
+        };
+        *expr = flow(match params.get(name) {
+            Some(param) => param.to_expr(),
+            None => variable(name).ok_or_else(undefined),
+        })?;
+        ControlFlow::Continue(())
+    }))
 }

@@ -1,11 +1,11 @@
-//! The time that planning may take.
+//! The planning timeout.
 //!
-//! Planning computes without a pause: a statement of thousands of joins keeps a thread for minutes.
-//! So it runs where other tasks need not wait for it, and rules between those of the optimizer stop
-//! it when its time is up or the user has lost patience; who waits for the statement hears at once.
+//! Planning never yields: a statement with thousands of joins can hold a thread for minutes. It
+//! therefore runs outside the async workers, and rules inserted between those of the optimizer stop
+//! it after the timeout or a cancellation. The caller is told immediately.
 //!
-//! What counts is the time that a processor has worked, where the system tells: on a busy machine small statements wait
-//! for their turn, and are not too large.
+//! The timer counts CPU time where the operating system reports it, so that a small statement on a
+//! busy machine is not rejected.
 
 use std::fmt;
 use std::sync::Arc;
@@ -31,7 +31,8 @@ use crate::common::units::show_seconds;
 
 /// How long planning may take unless the session says otherwise; debug builds are slower.
 pub(super) const LIMIT_DEFAULT: Duration =
-    Duration::from_millis(if cfg!(debug_assertions) { 30_000 } else { 1_700 });
+    if cfg!(debug_assertions) { Duration::from_secs(30) } else { LIMIT_RELEASE };
+pub(super) const LIMIT_RELEASE: Duration = Duration::from_millis(1_700);
 /// What is asked to stop and can, does so in this time.
 pub(super) const GRACE: Duration = Duration::from_millis(100);
 
@@ -43,7 +44,7 @@ const PATIENCE: u32 = 8;
 pub(super) struct PlanningTimer(Arc<State>);
 
 struct State {
-    hand: watch::Sender<Hand>,
+    state: watch::Sender<TimerState>,
     limit: Duration,
     /// What parsing has left of it.
     for_planning: Duration,
@@ -52,7 +53,7 @@ struct State {
 
 /// What the clock does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Hand {
+enum TimerState {
     Still,
     Since(Start),
     /// The statement was given up: it must not do anything any more, however late it is planned.
@@ -115,7 +116,7 @@ impl PlanningTimer {
     pub(super) fn after_parsing(parsed_in: Duration, limit: Duration, cancel: Handle) -> Self {
         let for_planning = limit - parsed_in.min(limit / 2);
         PlanningTimer(Arc::new(State {
-            hand: watch::Sender::new(Hand::Still),
+            state: watch::Sender::new(TimerState::Still),
             limit,
             for_planning,
             cancel,
@@ -123,19 +124,19 @@ impl PlanningTimer {
     }
 
     /// Lets it run until the guard is dropped.
-    pub(super) fn run(&self) -> Running<'_> {
-        self.turn(Hand::Since(Start::now()));
-        Running(self)
+    pub(super) fn run(&self) -> Running {
+        self.turn(TimerState::Since(Start::now()));
+        Running(self.clone())
     }
 
     /// Moves the hand, unless the statement was given up; says where it stood.
-    fn turn(&self, to: Hand) -> Hand {
-        let mut before = Hand::GivenUp;
-        self.0.hand.send_if_modified(|hand| {
-            before = *hand;
-            let moves = before != Hand::GivenUp;
+    fn turn(&self, to: TimerState) -> TimerState {
+        let mut before = TimerState::GivenUp;
+        self.0.state.send_if_modified(|state| {
+            before = *state;
+            let moves = before != TimerState::GivenUp;
             if moves {
-                *hand = to;
+                *state = to;
             }
             moves
         });
@@ -144,7 +145,9 @@ impl PlanningTimer {
 
     /// Lets it stand still until the guard is dropped, if it runs.
     pub(super) fn pause(&self) -> Paused<'_> {
-        let Hand::Since(start) = self.turn(Hand::Still) else { return Paused(self, None) };
+        let TimerState::Since(start) = self.turn(TimerState::Still) else {
+            return Paused(self, None);
+        };
         Paused(self, Some((start, Start::now())))
     }
 
@@ -153,9 +156,11 @@ impl PlanningTimer {
         if self.0.cancel.is_cancelled() {
             return Err(interrupted());
         }
-        match *self.0.hand.borrow() {
-            Hand::GivenUp => Err(self.overdue()),
-            Hand::Since(start) if start.left(self.0.for_planning).is_zero() => Err(self.overdue()),
+        match *self.0.state.borrow() {
+            TimerState::GivenUp => Err(self.overdue()),
+            TimerState::Since(start) if start.left(self.0.for_planning).is_zero() => {
+                Err(self.overdue())
+            }
             _ => Ok(()),
         }
     }
@@ -166,34 +171,34 @@ impl PlanningTimer {
             minutes => minutes * 5,
         };
         let limit = show_seconds(self.0.limit);
-        Error::new(ErrorKind::Limit, format!("the statement is too large to plan it in {limit}"))
+        Error::new(ErrorKind::Limit, format!("planning the statement took longer than {limit}"))
             .hint(format!(
-                "make it smaller, or give it more time: SET swath.planning_limit = '{minutes}min'"
+                "simplify the statement, or raise the limit: SET swath.planning_limit = '{minutes}min'"
             ))
     }
 
     /// Waits until planning has taken too long.
     pub(super) async fn given_up(&self) -> Error {
-        let mut hand = self.0.hand.subscribe();
+        let mut state = self.0.state.subscribe();
         loop {
-            let seen = *hand.borrow_and_update();
-            let Hand::Since(start) = seen else {
+            let seen = *state.borrow_and_update();
+            let TimerState::Since(start) = seen else {
                 // This clock holds the sender: it is never closed.
-                let _ = hand.changed().await;
+                let _ = state.changed().await;
                 continue;
             };
             let left = start.left(self.0.for_planning);
             if !left.is_zero() {
                 tokio::select! {
                     () = tokio::time::sleep(left) => {}
-                    _ = hand.changed() => {}
+                    _ = state.changed() => {}
                 }
                 continue;
             }
-            let is_late = self.0.hand.send_if_modified(|hand| {
-                let is_late = *hand == seen;
+            let is_late = self.0.state.send_if_modified(|state| {
+                let is_late = *state == seen;
                 if is_late {
-                    *hand = Hand::GivenUp;
+                    *state = TimerState::GivenUp;
                 }
                 is_late
             });
@@ -221,11 +226,11 @@ fn between<T: ?Sized>(rules: &[Arc<T>], look: impl Fn() -> Arc<T>) -> Vec<Arc<T>
 }
 
 /// Stops a clock when dropped.
-pub(super) struct Running<'a>(&'a PlanningTimer);
+pub(super) struct Running(PlanningTimer);
 
-impl Drop for Running<'_> {
+impl Drop for Running {
     fn drop(&mut self) {
-        self.0.turn(Hand::Still);
+        self.0.turn(TimerState::Still);
     }
 }
 
@@ -235,7 +240,7 @@ pub(super) struct Paused<'a>(&'a PlanningTimer, Option<(Start, Start)>);
 impl Drop for Paused<'_> {
     fn drop(&mut self) {
         if let Some((start, pause)) = self.1 {
-            self.0.turn(Hand::Since(start.without(pause)));
+            self.0.turn(TimerState::Since(start.without(pause)));
         }
     }
 }
@@ -308,12 +313,12 @@ mod tests {
         let clock = PlanningTimer::new(Duration::from_secs(3600), Handle::default());
         let running = clock.run();
         let paused = clock.pause();
-        assert_eq!(*clock.0.hand.borrow(), Hand::Still);
+        assert_eq!(*clock.0.state.borrow(), TimerState::Still);
         drop(paused);
-        assert!(matches!(*clock.0.hand.borrow(), Hand::Since(_)));
+        assert!(matches!(*clock.0.state.borrow(), TimerState::Since(_)));
         drop(running);
         drop(clock.pause());
-        assert_eq!(*clock.0.hand.borrow(), Hand::Still);
+        assert_eq!(*clock.0.state.borrow(), TimerState::Still);
         assert!(clock.check().is_ok());
     }
 }

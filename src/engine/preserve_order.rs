@@ -1,4 +1,5 @@
-//! Which statements read files and tables in the order in which their rows lie there.
+//! Insertion order: decides which queries run in one partition so that rows keep the order of their
+//! files.
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::MemTable;

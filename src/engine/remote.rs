@@ -1,4 +1,4 @@
-//! Where statements of a session run: in this process, or on a cluster.
+//! Whether the statements of a session run locally or on a cluster.
 
 use std::sync::Arc;
 
@@ -39,6 +39,7 @@ impl Remote {
         if cores == 0 {
             let address = cluster.address();
             return Err(Error::data(format!("the cluster at {address} has no executors"))
+                .with_code(crate::common::error::ErrorCode::ConnectionFailure)
                 .hint(format!("start one: swath executor --scheduler {address}")));
         }
         // One task keeps rows in their order; that is not to be lost.

@@ -1,8 +1,8 @@
-//! The threads that run statements, and one that keeps an eye on them.
+//! The Tokio runtimes: one for statements, and a watchdog runtime that never computes.
 //!
-//! A function may compute for minutes on one batch: whoever asked it to stop, by Ctrl-C or a time limit, is
-//! answered all the same, and later statements get new threads. So it is with one that asks for more memory at once
-//! than there is.
+//! A function can spend minutes on one batch, and a thread whose allocation is refused sleeps
+//! forever. The watchdog still answers a cancellation or timeout; the busy runtime is abandoned,
+//! and later statements get a new one.
 
 use std::cell::OnceCell;
 use std::sync::{Arc, OnceLock};
@@ -64,7 +64,7 @@ pub(super) struct Workers {
     held_max_bytes: usize,
     runtimes: Mutex<Runtimes>,
     /// Runs nothing that computes, so that its clocks are right.
-    eye: Option<Runtime>,
+    watchdog: Option<Runtime>,
 }
 
 #[derive(Debug)]
@@ -77,15 +77,15 @@ struct Runtimes {
 
 impl Workers {
     pub(super) fn new(thread_count: usize, held_max_bytes: usize) -> Result<Self> {
-        let eye = Builder::new_multi_thread()
+        let watchdog = Builder::new_multi_thread()
             .worker_threads(1)
-            .thread_name("swath-eye")
+            .thread_name("swath-watchdog")
             .enable_all()
             .build()
             .map_err(|error| cannot_start(&error))?;
         let (current, refused) = runtime(thread_count, held_max_bytes)?;
         let runtimes = Mutex::new(Runtimes { current: Some(current), refused, left: Vec::new() });
-        Ok(Workers { thread_count, held_max_bytes, runtimes, eye: Some(eye) })
+        Ok(Workers { thread_count, held_max_bytes, runtimes, watchdog: Some(watchdog) })
     }
 
     /// Runs work on the threads for statements.
@@ -101,7 +101,7 @@ impl Workers {
     where
         F: Future<Output: Send + 'static> + Send + 'static,
     {
-        self.eye.as_ref().map(|eye| eye.spawn(work))
+        self.watchdog.as_ref().map(|watchdog| watchdog.spawn(work))
     }
 
     /// How many bytes one of the threads has asked for in vain; it is lost then.
@@ -142,8 +142,8 @@ fn cannot_start(error: &std::io::Error) -> Error {
 
 impl Drop for Workers {
     fn drop(&mut self) {
-        if let Some(eye) = self.eye.take() {
-            eye.shutdown_background();
+        if let Some(watchdog) = self.watchdog.take() {
+            watchdog.shutdown_background();
         }
         let mut runtimes = self.runtimes.lock();
         runtimes.left.drain(..).for_each(Runtime::shutdown_background);

@@ -1,4 +1,4 @@
-//! Settings of a session that SQL can change: `SET swath.reuse = on`.
+//! The session settings that start with `swath.`, such as `SET swath.reuse = on`.
 
 use std::any::Any;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use datafusion::common::config::{ConfigEntry, ConfigExtension, ExtensionOptions};
 use datafusion::error::{DataFusionError, Result};
 
-use crate::common::error::{Error, nearest};
+use crate::common::error::{Error, ErrorCode, nearest};
 
 /// The settings whose names begin with `swath.`.
 #[derive(Debug, Clone)]
@@ -74,7 +74,8 @@ impl ExtensionOptions for Settings {
                     "off" | "false" | "0" => false,
                     _ => {
                         return fail(
-                            Error::sql(format!("swath.{key} is on or off, not {value}"))
+                            Error::sql(format!("swath.{key} must be on or off, got {value}"))
+                                .with_code(ErrorCode::InvalidParameterValue)
                                 .hint(format!("SET swath.{key} = on")),
                         );
                     }
@@ -99,9 +100,13 @@ impl ExtensionOptions for Settings {
                 let keys = NAMES.map(|name| name.trim_start_matches("swath."));
                 let hint = match nearest(key, keys) {
                     Some(key) => format!("did you mean swath.{key}?"),
-                    None => format!("there are {}", NAMES.join(", ")),
+                    None => format!("valid settings: {}", NAMES.join(", ")),
                 };
-                return fail(Error::sql(format!("no setting named swath.{key}")).hint(hint));
+                return fail(
+                    Error::sql(format!("setting `swath.{key}` does not exist"))
+                        .with_code(ErrorCode::UndefinedObject)
+                        .hint(hint),
+                );
             }
         }
         Ok(())
@@ -112,12 +117,12 @@ impl ExtensionOptions for Settings {
         let planning_limit = format!("{}ms", self.planning_limit.as_millis());
         let max_scan_bytes = self.max_scan_bytes.map_or("off".to_string(), |len| len.to_string());
         let descriptions = [
-            "whether partial aggregates of files are kept and used again",
-            "whether columns that are read more than once stay in memory",
-            "whether statements go by way of the disk at once, and not when memory has run out",
-            "whether what SQL leaves open, as ties and the order of rows, is the same whatever the threads",
-            "how long planning a statement may take",
-            "what a statement may read from files at most",
+            "Cache the partial aggregates of files, and read only new or changed files",
+            "Keep columns that are read more than once in memory",
+            "Start with the plan that spills to disk, instead of switching to it when memory runs out",
+            "Make ties and row order independent of the thread count, at some cost in speed",
+            "Maximum time for planning a statement",
+            "Maximum number of bytes that a statement may read from files",
         ];
         let switches = [self.reuse, self.column_cache, self.frugal, self.repeatable].map(switch);
         let values = switches.into_iter().chain([planning_limit, max_scan_bytes]);
@@ -140,8 +145,33 @@ pub(super) fn check_size(name: &str, value: &str) -> Result<(), Error> {
         _ => return Ok(()),
     };
     match value.parse::<u64>() {
-        Ok(size) if size > most => Err(Error::sql(format!("{name} is {most} at most"))
-            .hint(format!("SHOW {name} tells what it is now"))),
+        Ok(size) if size > most => Err(Error::sql(format!("{name} must be at most {most}"))
+            .with_code(ErrorCode::InvalidParameterValue)
+            .hint(format!("SHOW {name} gives the current value"))),
         _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::common::generated_docs::{check_section, table};
+
+    #[test]
+    fn the_manual_lists_the_settings() {
+        let planning_limit = crate::engine::planning_timeout::LIMIT_RELEASE;
+        let rows =
+            Settings { planning_limit, ..Settings::default() }.entries().into_iter().map(|entry| {
+                [
+                    format!("`{}`", entry.key),
+                    entry.value.unwrap_or_default(),
+                    entry.description.to_string(),
+                ]
+            });
+        check_section(
+            "docs/options.md",
+            "settings",
+            &table(["Setting", "Default", "Description"], rows),
+        );
     }
 }

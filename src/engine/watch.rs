@@ -1,23 +1,24 @@
-//! Watching: a statement that answers again whenever its files change.
+//! Reruns a statement whenever its files change.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::{Duration, Instant};
 
 use super::answer::{Answer, Handle};
 use super::params::Params;
-use super::session::{Session, Statement};
+use super::{Session, Statement};
 use crate::common::error::{ErrorKind, Result};
 use crate::dataset::listing;
 
 /// How long a stop may go unnoticed.
 const PATIENCE: Duration = Duration::from_millis(50);
 
-/// The answers of a statement, one now and one after each change of its files; of one that reads none, one after each
-/// interval.
+/// The results of a statement: one now, and one after each change of its files. A statement that
+/// reads no files gives one after each interval.
 ///
-/// It is an iterator that waits; it ends when its handle is cancelled, or after an error of the statement.
-/// What is wrong with files is an answer too: they may be whole, or there, after the next change. With a folder
-/// for what is kept ([`super::EngineBuilder::cache_dir`]) only files that are new or changed are read.
+/// It is a blocking iterator that ends when its handle is canceled or the statement is invalid. An
+/// error in the data is returned without ending it, because the next change may fix the file. With
+/// a cache directory ([`super::EngineBuilder::cache_dir`]), an aggregation reads only new and
+/// changed files.
 #[derive(Debug)]
 pub struct Watch {
     session: Session,

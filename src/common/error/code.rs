@@ -103,3 +103,21 @@ impl ErrorCode {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::common::generated_docs::{check_section, table};
+
+    #[test]
+    fn the_manual_lists_the_codes() {
+        let rows = ErrorCode::ALL.iter().map(|code| {
+            [format!("`{code:?}`"), code.sqlstate().to_string(), code.description().to_string()]
+        });
+        check_section(
+            "docs/library.md",
+            "error-codes",
+            &table(["Code", "SQLSTATE", "Meaning"], rows),
+        );
+    }
+}

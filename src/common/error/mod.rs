@@ -1,8 +1,10 @@
-//! The one error type: what failed, where, and what to type next.
+//! The error type: what failed, where, and what to type next.
 //!
-//! Invariant: everything a user can cause arrives here as a kind (which fixes the exit code), a
-//! message in lower case without a full stop, a place where one is known, and hints that can be
-//! pasted. Errors cross DataFusion as `DataFusionError::External` and come back unchanged.
+//! Every error has a kind (which fixes the exit code), a stable code, a message in lower case
+//! without a full stop, a position if one is known, and hints that can be pasted. In messages,
+//! names are in backticks and values in single quotes; `sql::error_span` uses these quotes to find
+//! the position. Code branches on the code or a `Detail`, never on the wording. Errors pass through
+//! DataFusion as `DataFusionError::External` and come back unchanged.
 
 mod code;
 mod from_datafusion;
@@ -18,10 +20,10 @@ use serde::{Deserialize, Serialize};
 
 pub use self::code::ErrorCode;
 
-/// Result of everything in swath that can fail.
+/// The result of every fallible operation in swath.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Says whose turn it is to act; each kind has its own exit code.
+/// The broad class of an error. Each kind has its own exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ErrorKind {
@@ -33,14 +35,14 @@ pub enum ErrorKind {
     Data,
     /// A limit was reached: memory, time, size.
     Limit,
-    /// The user stopped the statement.
+    /// The user canceled the statement.
     Interrupted,
-    /// A mistake in swath itself.
+    /// A bug in swath.
     Internal,
 }
 
 impl ErrorKind {
-    /// The process exit code that stands for this kind.
+    /// The process exit code for this kind.
     pub fn exit_code(self) -> u8 {
         match self {
             ErrorKind::Sql | ErrorKind::Internal => 1,
@@ -52,7 +54,7 @@ impl ErrorKind {
     }
 }
 
-/// Where something went wrong.
+/// The position of an error.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Place {
@@ -99,10 +101,9 @@ impl fmt::Display for Place {
     }
 }
 
-/// A value that the type guessed for its column does not hold.
+/// A value that does not fit the inferred type of its column.
 ///
-/// The session answers it by reading the column wider and running the statement again, as long as
-/// nothing has been handed out yet.
+/// If no row has been returned yet, the session widens the column and runs the statement again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TypeMismatch {
     /// The dataset, by its number in the statement's bindings.
@@ -196,7 +197,7 @@ impl Error {
             )
     }
 
-    /// Makes an error of a kind; messages are lower case and have no full stop.
+    /// Creates an error. Messages are in lower case and have no full stop.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
         Error(Box::new(Inner {
             kind,
@@ -210,22 +211,22 @@ impl Error {
         }))
     }
 
-    /// The statement is at fault.
+    /// An error in the statement.
     pub fn sql(message: impl Into<String>) -> Self {
         Self::new(ErrorKind::Sql, message)
     }
 
-    /// A flag, option or setting is at fault.
+    /// An error in a flag, option or setting.
     pub fn usage(message: impl Into<String>) -> Self {
         Self::new(ErrorKind::Usage, message)
     }
 
-    /// A file or a value in it is at fault.
+    /// An error in a file or value.
     pub fn data(message: impl Into<String>) -> Self {
         Self::new(ErrorKind::Data, message)
     }
 
-    /// An input/output error on a file.
+    /// An I/O error on a file. `what` is a verb, such as "read".
     pub fn io(what: &str, path: &str, error: &std::io::Error) -> Self {
         if let Some(own) = Self::within(error) {
             return own;
@@ -308,7 +309,7 @@ impl Error {
         })
     }
 
-    /// Adds the place.
+    /// Sets the position.
     #[must_use]
     pub fn at(mut self, place: Place) -> Self {
         self.0.place = Some(place);
@@ -329,7 +330,7 @@ impl Error {
         self
     }
 
-    /// Puts what a value was computed from in the place of the `x` of hints.
+    /// Replaces the placeholder `x` in the hints by an expression.
     #[must_use]
     pub(crate) fn about(mut self, value: &str) -> Self {
         static X: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"\bx\b").ok());
@@ -341,7 +342,7 @@ impl Error {
         self
     }
 
-    /// Marks the error as one that reading a column wider would cure.
+    /// Marks the error as one that widening a column would cure.
     #[must_use]
     pub fn misfit(mut self, misfit: TypeMismatch) -> Self {
         self.0.misfit = Some(misfit);
@@ -375,17 +376,17 @@ impl Error {
         &self.0.message
     }
 
-    /// Where, when that is known.
+    /// The position, if it is known.
     pub fn place(&self) -> Option<&Place> {
         self.0.place.as_ref()
     }
 
-    /// What to type next.
+    /// Suggestions for what to type next.
     pub fn hints(&self) -> &[String] {
         &self.0.hints
     }
 
-    /// All of the error as one word, which survives being put into other messages.
+    /// Encodes the whole error as one token that survives being embedded in other messages.
     #[cfg(any(test, feature = "cluster"))]
     pub(crate) fn to_word(&self) -> String {
         let bytes = postcard::to_stdvec(self).unwrap_or_default();
@@ -393,7 +394,7 @@ impl Error {
         format!("{WORD_BEGIN}{digits}{WORD_END}")
     }
 
-    /// The first error that stands as a word in a text; see [`Error::to_word`].
+    /// Decodes the first error that [`Error::to_word`] embedded in a string.
     #[cfg(any(test, feature = "cluster"))]
     pub(crate) fn from_word(text: &str) -> Option<Self> {
         let (_, rest) = text.split_once(WORD_BEGIN)?;
@@ -443,7 +444,7 @@ impl From<Error> for std::io::Error {
     }
 }
 
-/// Of some names the one that is most like a wrong one, if any is like it at all.
+/// The name that is most similar to a misspelled one, if any is similar enough.
 pub(crate) fn nearest<'a>(
     wrong: &str,
     names: impl IntoIterator<Item = &'a str>,

@@ -1,4 +1,5 @@
-//! What is in a folder already, and how new rows fit it: they must be read back as they were given.
+//! Checks that appended rows fit the existing files of a directory, so that they are read back as
+//! they were written.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use datafusion::logical_expr::{
     Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, cast, lit, when,
 };
 
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::sql_type::sql_type_name;
 use crate::dataset::listing::is_hidden;
 use crate::dataset::schema_merge::widen;
@@ -24,14 +25,14 @@ use crate::storage::sandbox::Sandbox;
 
 /// A column that the rows of a folder have.
 #[derive(Debug, Clone)]
-pub(crate) struct FolderColumn {
+pub(crate) struct DirectoryColumn {
     field: Field,
     is_key: bool,
     /// Whether its type is only what the values so far suggest.
     is_guessed: bool,
 }
 
-impl FolderColumn {
+impl DirectoryColumn {
     fn name(&self) -> &String {
         self.field.name()
     }
@@ -60,9 +61,9 @@ impl FolderColumn {
 }
 
 /// The columns of a dataset, and the names of those that are keys of folders below `path`, which come last.
-pub(crate) fn columns(path: &Path, dataset: &Dataset) -> (Vec<FolderColumn>, Vec<String>) {
+pub(crate) fn columns(path: &Path, dataset: &Dataset) -> (Vec<DirectoryColumn>, Vec<String>) {
     let in_files = dataset.columns.iter().zip(dataset.schema.fields()).map(|(column, field)| {
-        FolderColumn { field: field.as_ref().clone(), is_key: false, is_guessed: column.guessed }
+        DirectoryColumn { field: field.as_ref().clone(), is_key: false, is_guessed: column.guessed }
     });
     let above = format!("{}/", path.display());
     let keys = dataset
@@ -71,7 +72,8 @@ pub(crate) fn columns(path: &Path, dataset: &Dataset) -> (Vec<FolderColumn>, Vec
         .iter()
         .filter(|key| !hive_partitions::has_key(&above, key.name()));
     let names = keys.clone().map(|key| key.name().clone()).collect();
-    let keys = keys.map(|key| FolderColumn { field: key.clone(), is_key: true, is_guessed: true });
+    let keys =
+        keys.map(|key| DirectoryColumn { field: key.clone(), is_key: true, is_guessed: true });
     (in_files.chain(keys).collect(), names)
 }
 
@@ -115,11 +117,11 @@ pub(crate) fn check_keys(folder: &Path, keys: &[String], format: OutputFormat) -
     let (there, shown) = (keys_of(&file).join(", "), folder.display());
     let error = match there.as_str() {
         _ if there.eq_ignore_ascii_case(&keys.join(", ")) => return Ok(()),
-        "" => Error::sql(format!("{shown} is not partitioned")).hint("leave PARTITION_BY out"),
+        "" => Error::sql(format!("{shown} is not partitioned")).hint("remove PARTITION_BY"),
         _ => Error::sql(format!("{shown} is partitioned by {there}"))
-            .hint(format!("write PARTITION_BY ({there})")),
+            .hint(format!("use PARTITION_BY ({there})")),
     };
-    Err(error.hint("OVERWRITE takes other keys, and deletes all rows that are there"))
+    Err(error.hint("to change the partition keys, use OVERWRITE, which deletes all existing rows"))
 }
 
 /// Refuses columns that no reader could take for one with those of the first Parquet file in a folder.
@@ -128,7 +130,7 @@ pub(crate) fn check_types(folder: &Path, given: &Schema, roots: &Sandbox) -> Res
     let footer = first.and_then(|path| {
         let (name, found) = (path.display().to_string(), path.metadata().ok()?);
         let file = Arc::new(SourceFile::within(roots.clone(), name, path, &found));
-        parquet::inspect(&file, Compression::None).ok()?.parquet
+        parquet::inspect(&file, Compression::None).ok()?.parquet().cloned()
     });
     for there in footer.iter().flat_map(|footer| footer.schema.fields()) {
         let same =
@@ -140,10 +142,10 @@ pub(crate) fn check_types(folder: &Path, given: &Schema, roots: &Sandbox) -> Res
         if is_sure && widen(old, new).is_none() {
             let (name, old, new) = (there.name(), sql_type_name(old), sql_type_name(new));
             return Err(Error::sql(format!(
-                "`{name}` is {new} here and {old} in {}: no type holds both",
+                "column `{name}` is {new} in the query but {old} in {}, and no type holds both",
                 folder.display()
             ))
-            .hint(format!("cast it to {old}, or give it another name")));
+            .hint(format!("cast it to {old}, or rename it")));
         }
     }
     Ok(())
@@ -167,24 +169,26 @@ pub(crate) fn check_notation(path: &Path, dataset: &Dataset) -> Result<()> {
         columns.find(|column| column.data_type.is_temporal() && column.order != DateOrder::Iso);
     let message = match (options.iter().find(|(_, differs)| *differs), dates) {
         (Some((name, _)), _) => {
-            format!("{shown} is read with `{name}`, which new rows would not follow")
+            format!(
+                "cannot append to {shown}: it is read with the option `{name}`, but new files are written without it"
+            )
         }
         (_, Some(column)) => format!(
-            "the dates of {} are not written as 2024-12-31 in {shown}, as new ones would be",
+            "cannot append to {shown}: column {} has a date format other than YYYY-MM-DD, which new files would use",
             column.name
         ),
         _ => return Ok(()),
     };
     Err(Error::sql(message)
-        .hint("make a new folder first: COPY (FROM 'folder') TO 'new/' (FORMAT parquet)"))
+        .hint("convert it first: COPY (FROM 'directory') TO 'new/' (FORMAT parquet)"))
 }
 
 /// Whether names are those of the columns, but stand elsewhere.
-pub(crate) fn are_reordered(columns: &[FolderColumn], names: &[String]) -> bool {
+pub(crate) fn are_reordered(columns: &[DirectoryColumn], names: &[String]) -> bool {
     let lower = |names: &mut dyn Iterator<Item = &String>| -> Vec<String> {
         names.map(|name| name.to_lowercase()).collect()
     };
-    let mut there = lower(&mut columns.iter().map(FolderColumn::name));
+    let mut there = lower(&mut columns.iter().map(DirectoryColumn::name));
     let mut given = lower(&mut names.iter());
     let is_same = there == given;
     there.sort();
@@ -195,7 +199,7 @@ pub(crate) fn are_reordered(columns: &[FolderColumn], names: &[String]) -> bool 
 /// The columns of a plan as those of a folder: by the names in `into`, or else by position.
 pub(crate) fn cast_to(
     logical: LogicalPlan,
-    columns: &[FolderColumn],
+    columns: &[DirectoryColumn],
     into: &[String],
 ) -> Result<LogicalPlan> {
     let schema = Arc::clone(logical.schema());
@@ -203,21 +207,21 @@ pub(crate) fn cast_to(
     let into = if into.is_empty() { &names[..] } else { into };
     if schema.fields().len() != into.len() {
         return Err(Error::sql(format!(
-            "the query has {} columns, {} are to be filled",
+            "the query has {} columns, but the target has {}",
             schema.fields().len(),
             into.len()
         ))
-        .hint(format!("the columns are {}", names.join(", "))));
+        .hint(format!("available columns: {}", names.join(", "))));
     }
     for (idx, name) in into.iter().enumerate() {
         if into[..idx].iter().any(|before| before.eq_ignore_ascii_case(name)) {
-            return Err(
-                Error::sql(format!("the column {name} is named twice")).hint("leave one out")
-            );
+            return Err(Error::sql(format!("column `{name}` is specified more than once"))
+                .hint("remove the duplicate"));
         }
         if !names.iter().any(|known| known.eq_ignore_ascii_case(name)) {
-            return Err(Error::sql(format!("the folder has no column {name}"))
-                .hint(format!("the columns are {}", names.join(", "))));
+            return Err(Error::sql(format!("column `{name}` does not exist in the directory"))
+                .with_code(ErrorCode::UndefinedColumn)
+                .hint(format!("available columns: {}", names.join(", "))));
         }
     }
     let mut filled = Vec::new();

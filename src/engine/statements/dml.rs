@@ -1,28 +1,50 @@
-//! Changes of tables in memory: new rows are all computed before they take the place of any.
+//! UPDATE, DELETE and TRUNCATE of tables in memory. All new rows are computed before any is replaced.
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, RecordBatch, UInt64Array};
 use datafusion::arrow::compute::{concat_batches, filter_record_batch, interleave};
-use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt64Type};
+use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef, UInt64Type};
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::{Column, TableReference};
 use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableSource, cast};
+use datafusion::sql::parser::Statement as DfStatement;
 use tokio::sync::RwLockWriteGuard;
 
-use crate::common::error::{Error, Result, nearest};
+use crate::common::error::{Error, ErrorCode, Result, nearest};
 use crate::common::units::unique_names;
-use crate::engine::answer::AnswerKind;
 use crate::engine::attempt::{Attempt, relabel};
-use crate::engine::planner::Planned;
+use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
-use crate::sql::statement::dml::{Altered, Change};
+use crate::sql::statement::dml::{self, Change};
 
 impl Session {
-    /// Runs the query of a change, and gives the table its new rows once all of them are there.
-    pub(crate) async fn change(
+    pub(super) async fn plan_change(
+        &self,
+        mut statement: DfStatement,
+        request: Request<'_>,
+        attempt: &mut Attempt,
+    ) -> Result<Planned> {
+        let change = dml::as_query(&mut statement)?
+            .ok_or_else(|| Error::internal("expected UPDATE, DELETE or TRUNCATE"))?;
+        self.check_not_view(&change.table)?;
+        let bound = self.bind_statement(statement, request, attempt).await?;
+        let rows = self.logical(bound.statement, attempt).await?;
+        drop(bound.timer);
+        self.apply_change(&change, rows, attempt).await
+    }
+
+    pub(super) fn check_not_view(&self, table: &str) -> Result<()> {
+        match self.view(&table.to_lowercase()) {
+            Some(_) => Err(not_a_table(table)),
+            None => Ok(()),
+        }
+    }
+
+    /// Runs the query that yields the changed rows, then replaces them in the table.
+    async fn apply_change(
         &self,
         change: &Change,
         rows: LogicalPlan,
@@ -55,8 +77,10 @@ impl Session {
             old.columns().iter().zip(new.columns()).all(|(old, new)| Arc::ptr_eq(old, new))
         };
         if now.len() != before.len() || !before.iter().zip(&now).all(is_same) {
-            let message = format!("{} was changed by another statement meanwhile", change.table);
-            return Err(Error::data(message).hint("nothing of this one was done: run it again"));
+            let message = format!("table {} was changed by a concurrent statement", change.table);
+            return Err(Error::data(message)
+                .with_code(ErrorCode::SerializationFailure)
+                .hint("this statement changed nothing; run it again"));
         }
         attempt.stop.gate.pass()?;
         if let Some(first) = partitions.first_mut().filter(|_| changed_count > 0) {
@@ -66,48 +90,7 @@ impl Session {
         let counts: ArrayRef = Arc::new(UInt64Array::from(vec![changed_count]));
         let batch =
             RecordBatch::try_from_iter([("count", counts)]).map_err(DataFusionError::from)?;
-        let (schema, ready) = (batch.schema(), vec![batch]);
-        Ok(Planned { kind: AnswerKind::Rows, schema, plan: None, ready, target: None })
-    }
-
-    /// Gives a table another name, which nothing may have yet.
-    pub(crate) async fn rename(&self, old: &str, new: &str) -> Result<()> {
-        let context = &self.shared.context;
-        let name = TableReference::parse_str(new);
-        if self.view(&new.to_lowercase()).is_some() || context.table_exist(name.clone())? {
-            return Err(Error::sql(format!("{new} is there already"))
-                .hint(format!("choose another name, or DROP TABLE {new} first")));
-        }
-        let table = match self.view(&old.to_lowercase()) {
-            Some(_) => None,
-            None => context.deregister_table(TableReference::parse_str(old))?,
-        };
-        context.register_table(name, table.ok_or_else(|| not_a_table(old))?)?;
-        Ok(())
-    }
-
-    /// Checks that a table can be made anew without what it says of rows to come.
-    pub(crate) async fn check_altered(&self, altered: &Altered) -> Result<()> {
-        let name = &altered.table;
-        let found = self.shared.context.table_provider(TableReference::parse_str(name)).await;
-        let provider = found.map_err(|_| not_a_table(name))?;
-        let schema = provider.schema();
-        let has_rule = |field: &Arc<Field>| {
-            !field.is_nullable() || provider.get_column_default(field.name()).is_some()
-        };
-        if schema.fields().iter().any(has_rule) {
-            let message = "ALTER TABLE of a table with NOT NULL or DEFAULT is not supported yet";
-            return Err(Error::sql(message)
-                .hint(format!("CREATE TABLE new (...); INSERT INTO new SELECT ... FROM {name}")));
-        }
-        let has = |wanted: &String| {
-            schema.fields().iter().any(|field| field.name().eq_ignore_ascii_case(wanted))
-        };
-        if let Some(column) = altered.column.as_ref().filter(|column| has(column)) {
-            return Err(Error::sql(format!("{name} has a column named {column} already"))
-                .hint(format!("choose another name, or ALTER TABLE {name} DROP COLUMN {column}")));
-        }
-        Ok(())
+        Ok(Planned::from_batch(batch))
     }
 }
 
@@ -143,8 +126,9 @@ async fn locked(table: &MemTable) -> Vec<RwLockWriteGuard<'_, Vec<RecordBatch>>>
 
 /// The error for a change of something else than a table in memory.
 pub(crate) fn not_a_table(name: &str) -> Error {
-    Error::sql(format!("{name} cannot be changed: it is no table made by CREATE TABLE"))
-        .hint("COPY (SELECT ...) TO 'file' writes changed rows into files")
+    Error::sql(format!("cannot modify {name}: it is not a table created by CREATE TABLE"))
+        .with_code(ErrorCode::FeatureNotSupported)
+        .hint("to write changed rows to a file: COPY (SELECT ...) TO 'file'")
 }
 
 /// Where the columns stand that get new values.
@@ -152,7 +136,7 @@ fn positions(names: &[String], schema: &SchemaRef) -> Result<Vec<usize>> {
     let fields = || schema.fields().iter().map(|field| field.name().as_str());
     let position = |name: &String| {
         fields().position(|field| field.eq_ignore_ascii_case(name)).ok_or_else(|| {
-            let error = Error::sql(format!("no column named {name}"));
+            let error = Error::undefined_column(name);
             match nearest(name, fields()) {
                 Some(nearest) => error.hint(format!("did you mean {nearest}?")),
                 None => error,
@@ -162,8 +146,8 @@ fn positions(names: &[String], schema: &SchemaRef) -> Result<Vec<usize>> {
     let positions: Vec<usize> = names.iter().map(position).collect::<Result<_>>()?;
     match (1..positions.len()).find(|&idx| positions[..idx].contains(&positions[idx])) {
         Some(twice) => {
-            Err(Error::sql(format!("{} is set twice", names[twice]))
-                .hint("SET names each column once"))
+            Err(Error::sql(format!("column `{}` is assigned more than once", names[twice]))
+                .hint("remove one of the assignments"))
         }
         None => Ok(positions),
     }
@@ -199,9 +183,12 @@ fn changed(
     {
         // It meets the condition with several rows of UPDATE .. FROM.
         if places[*number as usize - 1].replace(place).is_some() {
-            let message = format!("row {number} would get several values");
-            let hint = "take one of them: SET x = (SELECT max(...) ...)";
-            return Err(Error::data(message).hint(hint).into());
+            let message = format!("row {number} matches more than one row with different values");
+            let hint = "choose one value with a subquery: SET x = (SELECT max(...) ...)";
+            return Err(Error::data(message)
+                .with_code(ErrorCode::CardinalityViolation)
+                .hint(hint)
+                .into());
         }
     }
     let mut places = &places[..];
@@ -226,9 +213,13 @@ fn changed(
             let schema = batch.schema();
             let field = schema.field(*position);
             if !field.is_nullable() && column.null_count() > 0 {
-                let message = format!("`{}` is NOT NULL, and would be NULL", field.name());
-                let hint = "coalesce(x, 0) gives another value where x is NULL";
-                return Err(Error::data(message).hint(hint).into());
+                let message =
+                    format!("NULL in column `{}` violates its NOT NULL constraint", field.name());
+                let hint = "to replace NULL by another value: coalesce(x, 0)";
+                return Err(Error::data(message)
+                    .with_code(ErrorCode::NotNullViolation)
+                    .hint(hint)
+                    .into());
             }
             columns[*position] = column;
         }

@@ -1,4 +1,4 @@
-//! INSERT INTO 'folder': a new file beside those that are there, with their columns.
+//! INSERT INTO a directory: adds a file with the columns and the format of the existing ones.
 
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
@@ -9,63 +9,55 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use super::copy::Target;
-use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::error::{Error, Result};
 use crate::dataset::listing;
-use crate::dataset::provider::DatasetTable;
 use crate::engine::attempt::Attempt;
+use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
 use crate::sql::binder::identifiers::{view_key, written_name};
 
-/// An INSERT into files.
-pub(crate) struct Insertion {
-    pub(crate) target: Target,
-    /// The columns that are named, if they are.
-    pub(crate) into: Vec<String>,
-    pub(crate) query: DfStatement,
-}
-
 impl Session {
-    /// What an INSERT into a location, or into an external table over one, is to do; None for all
-    /// other statements.
-    pub(crate) async fn insertion(
+    /// Whether an INSERT names a location or a view, such as an external table.
+    pub(super) fn targets_files(&self, insert: &Insert) -> bool {
+        let TableObject::TableName(name) = &insert.table else { return false };
+        let first = name.0.first().and_then(|part| part.as_ident());
+        first.is_some_and(|first| first.quote_style == Some('\''))
+            || self.view(&view_key(name)).is_some()
+    }
+
+    pub(super) async fn plan_insert(
         &self,
-        parsed: &DfStatement,
-        attempt: &Attempt,
-    ) -> Result<Option<Insertion>> {
-        let DfStatement::Statement(statement) = parsed else { return Ok(None) };
-        let SqlStatement::Insert(insert) = statement.as_ref() else { return Ok(None) };
-        let TableObject::TableName(name) = &insert.table else { return Ok(None) };
-        let is_location = name.to_string().starts_with('\'');
-        let view = self.view(&view_key(name));
-        if !is_location && view.is_none() {
-            return Ok(None);
-        }
-        if view.is_some_and(|view| !is_whole(&view)) {
-            return Err(Error::sql(format!("{name} is a view: rows cannot be added to it"))
-                .hint("add them to the folder that it reads: INSERT INTO 'folder' SELECT ..."));
+        insert: &Insert,
+        request: Request<'_>,
+        attempt: &mut Attempt,
+    ) -> Result<Planned> {
+        let TableObject::TableName(name) = &insert.table else { return Err(internal()) };
+        if self.view(&view_key(name)).is_some_and(|view| !is_plain_location(&view)) {
+            return Err(Error::sql(format!("cannot insert into the view {name}")).hint(
+                "insert into the directory that it reads: INSERT INTO 'directory' SELECT ...",
+            ));
         }
         let query = source_of(insert)?;
         let mut whole = crate::sql::parser::parse(&format!("SELECT * FROM {name}"))?.remove(0);
         let sources = self.bind(&mut whole.statement)?;
         let [source] = &sources[..] else { return Err(internal()) };
-        let opened = self.open_one(&HashSet::new(), source, &HashMap::new(), attempt).await?;
-        let table = opened.provider.as_ref() as &dyn std::any::Any;
-        let table = table.downcast_ref::<DatasetTable>().ok_or_else(internal)?;
+        let opened = self.open_source(&HashSet::new(), source, &HashMap::new(), attempt).await?;
+        let table = opened.as_dataset().ok_or_else(internal)?;
         let [location] = &source.locations[..] else {
             return Err(
-                Error::sql("rows cannot be added to a list of locations").hint("name one folder")
+                Error::sql("cannot insert into a list of locations").hint("name one directory")
             );
         };
         let path = PathBuf::from(listing::resolve(location, self.places())?);
         self.places().roots.check(&path)?;
-        let target = Target::into_dataset(path, table.dataset(), self.places())?;
-        let into = insert.columns.iter().map(written_name).collect();
-        Ok(Some(Insertion { target, into, query }))
+        let target = Target::from_dataset(path, table.dataset(), self.places())?;
+        let columns: Vec<String> = insert.columns.iter().map(written_name).collect();
+        self.plan_write(query, target, &columns, request, attempt).await
     }
 }
 
 fn internal() -> Error {
-    Error::new(ErrorKind::Internal, "an INSERT without a dataset")
+    Error::internal("an INSERT without a dataset")
 }
 
 /// The rows that are to be added.
@@ -82,13 +74,13 @@ fn source_of(insert: &Insert) -> Result<DfStatement> {
         Some(query) if is_plain => {
             Ok(DfStatement::Statement(Box::new(SqlStatement::Query(query.clone()))))
         }
-        _ => Err(Error::sql("this form of INSERT does not work with files")
-            .hint("write INSERT INTO 'folder' [(columns)] SELECT ..., or COPY with its options")),
+        _ => Err(Error::unsupported("this form of INSERT into files")
+            .hint("use INSERT INTO 'directory' [(columns)] SELECT ..., or COPY")),
     }
 }
 
 /// Whether a view is a location and nothing else.
-fn is_whole(query: &Query) -> bool {
+fn is_plain_location(query: &Query) -> bool {
     let SetExpr::Select(select) = query.body.as_ref() else { return false };
     let [from] = &select.from[..] else { return false };
     matches!(from.relation, TableFactor::Table { .. })

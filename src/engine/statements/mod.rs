@@ -1,6 +1,91 @@
-//! One handler per statement kind.
+//! Statement dispatch: one handler per statement kind.
+//!
+//! Handlers that need the rows of a query share the pipeline in `engine::planner`.
 
-pub(crate) mod append_check;
+mod alter;
+mod append_check;
 pub(crate) mod copy;
-pub(crate) mod dml;
-pub(crate) mod insert;
+mod dml;
+mod explain;
+mod insert;
+mod macros;
+mod prepare;
+mod query;
+mod show;
+mod summarize;
+mod view;
+
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+
+use super::attempt::Attempt;
+use super::params::Params;
+use super::planner::{Planned, Request};
+use super::session::Session;
+use super::statement::Statement;
+use crate::common::error::Result;
+use crate::sql::binder::identifiers;
+use crate::sql::statement::external_table;
+
+impl Session {
+    /// Plans a statement. One that only changes the session also takes effect here.
+    pub(super) async fn plan(
+        &self,
+        statement: &Statement,
+        params: &Params,
+        attempt: &mut Attempt,
+    ) -> Result<Planned> {
+        let request = Request { statement, params };
+        if let Some(action) = crate::sql::statement::prepare::action(&statement.parsed) {
+            return self.plan_prepared(action, request, attempt).await;
+        }
+        if let Some((DfStatement::CopyTo(copy), may_replace)) =
+            crate::sql::statement::copy::of_created(&statement.parsed)?
+        {
+            return self.plan_copy(&copy, may_replace, request, attempt).await;
+        }
+        let mut parsed = match &statement.parsed {
+            DfStatement::CopyTo(copy) => return self.plan_copy(copy, true, request, attempt).await,
+            DfStatement::Explain(explain) => {
+                return self.plan_explain(explain.clone(), request, attempt).await;
+            }
+            DfStatement::CreateExternalTable(table) => external_table::as_view(table)?,
+            other => other.clone(),
+        };
+        self.resolve_table_case(&mut parsed);
+        match identifiers::sql_of(&parsed) {
+            _ if statement.summarize => self.plan_summarize(parsed, request, attempt).await,
+            Some(SqlStatement::Insert(insert)) if self.targets_files(insert) => {
+                self.plan_insert(insert, request, attempt).await
+            }
+            Some(SqlStatement::Delete(_) | SqlStatement::Update(_) | SqlStatement::Truncate(_)) => {
+                self.plan_change(parsed, request, attempt).await
+            }
+            Some(SqlStatement::AlterTable(_)) => {
+                self.plan_alter_table(parsed, request, attempt).await
+            }
+            Some(SqlStatement::CreateView(_)) => self.create_view(parsed, attempt).await,
+            Some(SqlStatement::Drop { object_type, names, if_exists, .. })
+                if self.drops_views(object_type, names) =>
+            {
+                self.drop_views(names, *if_exists, attempt)
+            }
+            Some(SqlStatement::CreateMacro { .. } | SqlStatement::CreateFunction(_)) => {
+                self.create_macro(parsed, request, attempt).await
+            }
+            Some(SqlStatement::DropFunction(drop)) if self.drops_macros(drop) => {
+                self.drop_macros(drop, attempt)
+            }
+            Some(SqlStatement::ShowTables { .. }) => self.show_tables(),
+            Some(SqlStatement::ShowVariable { .. } | SqlStatement::ShowCreate { .. }) => {
+                self.plan_show(parsed, request, attempt).await
+            }
+            _ => self.plan_with_datafusion(parsed, request, attempt).await,
+        }
+    }
+
+    /// Gives unquoted table names the case of the tables that they refer to.
+    fn resolve_table_case(&self, statement: &mut DfStatement) {
+        identifiers::spell_tables(statement, &self.table_names());
+    }
+}

@@ -1,0 +1,140 @@
+//! The catalog of a session: its tables, views and functions, and registration of new ones.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::Schema;
+use datafusion::catalog::{MemTable, TableProvider};
+use datafusion::common::TableReference;
+use datafusion::logical_expr::ScalarUDF;
+use datafusion::sql::sqlparser::ast::Query;
+
+use super::session::Session;
+use crate::common::error::{Detail, Error, ErrorCode, Result, nearest};
+use crate::common::units::format_counted;
+use crate::functions::registry;
+use crate::functions::registry::FunctionDoc;
+use crate::sql::binder::tables;
+use crate::sql::macros;
+
+impl Session {
+    /// The names of all tables and views, sorted.
+    pub fn table_names(&self) -> Vec<String> {
+        let views = self.shared.views.lock();
+        let mut names: Vec<String> = views.keys().cloned().collect();
+        let default = self.shared.context.catalog("datafusion");
+        if let Some(schema) = default.and_then(|catalog| catalog.schema("public")) {
+            names.extend(schema.table_names());
+        }
+        names.sort();
+        names
+    }
+
+    /// The query of the view with this lower-case name.
+    pub(super) fn view(&self, name: &str) -> Option<Query> {
+        self.shared.views.lock().get(name).cloned()
+    }
+
+    /// Names of all prepared statements, sorted.
+    pub(crate) fn prepared_names(&self) -> Vec<String> {
+        let mut names: Vec<String> = self.shared.prepared.lock().keys().cloned().collect();
+        names.sort();
+        names
+    }
+
+    /// The name and syntax of every function, such as `round(number [, decimals])`, sorted by name.
+    pub fn function_signatures(&self) -> Vec<(String, String)> {
+        let state = self.shared.context.state();
+        let built_in = registry::describe(&state).into_iter().map(|doc| (doc.name, doc.syntax));
+        let mut signatures: BTreeMap<String, String> = built_in.collect();
+        signatures.extend(macros::signatures(&self.shared.macros.lock()));
+        signatures.into_iter().collect()
+    }
+
+    /// The description of every function except the user's macros, sorted by name.
+    pub(crate) fn function_docs(&self) -> Vec<FunctionDoc> {
+        registry::describe(&self.shared.context.state())
+    }
+
+    /// Gives a location a name, as `CREATE VIEW name AS SELECT * FROM 'location'` does.
+    ///
+    /// # Errors
+    /// When the location cannot be read.
+    pub fn register(&self, name: &str, location: &str) -> Result<()> {
+        let location = crate::common::units::quote_literal(location);
+        let name = crate::sql::ast::build::name(name);
+        let sql = format!("CREATE OR REPLACE VIEW {name} AS SELECT * FROM {location}");
+        self.query(&sql).map(drop)
+    }
+
+    /// Registers batches as a table.
+    ///
+    /// # Errors
+    /// When their schemas differ, or a table of that name exists.
+    pub fn register_batches(&self, name: &str, batches: Vec<RecordBatch>) -> Result<()> {
+        let schema = batches.first().map_or_else(|| Arc::new(Schema::empty()), RecordBatch::schema);
+        let table = MemTable::try_new(schema, vec![batches])?;
+        self.register_table(name, Arc::new(table))
+    }
+
+    /// Registers a DataFusion table provider.
+    ///
+    /// # Errors
+    /// When a table of that name exists.
+    pub fn register_table(&self, name: &str, table: Arc<dyn TableProvider>) -> Result<()> {
+        self.shared.context.register_table(TableReference::bare(name), table)?;
+        Ok(())
+    }
+
+    /// Removes a registered table, if there is one of that name.
+    pub fn deregister(&self, name: &str) {
+        let _ = self.shared.context.deregister_table(TableReference::bare(name));
+    }
+
+    /// Registers a scalar function.
+    pub fn register_udf(&self, function: ScalarUDF) {
+        self.shared.has_udfs.store(true, Ordering::Relaxed);
+        self.shared.context.register_udf(function);
+    }
+
+    /// Adds to an error about an unknown table or function the name or the syntax that was probably
+    /// meant.
+    pub(super) fn with_name_hints(&self, error: Error) -> Error {
+        let Some(name) = error.subjects().next().map(str::to_string) else { return error };
+        let name = name.as_str();
+        if error.has_detail(&Detail::TableFunction) {
+            let all = tables::TABLE_FUNCTIONS;
+            return match nearest(name, all) {
+                Some(nearest) => error.hint(format!("did you mean {nearest}?")),
+                None => error.hint(format!("available table functions: {}", all.join(", "))),
+            };
+        }
+        if error.code() == ErrorCode::UndefinedFunction {
+            let macros = self.shared.macros.lock();
+            let mut same = macros.keys().filter(|(known, _)| known.eq_ignore_ascii_case(name));
+            if let Some((_, count)) = same.next() {
+                let arguments = format_counted(*count as u64, "argument");
+                return Error::sql(format!("`{name}` expects {arguments}"))
+                    .with_code(ErrorCode::UndefinedFunction);
+            }
+            drop(macros);
+            let signatures = self.function_signatures();
+            let known = signatures.iter().filter(|(known, _)| known.eq_ignore_ascii_case(name));
+            let calls: Vec<&str> = known.map(|(_, call)| call.as_str()).collect();
+            return match calls[..] {
+                [] => error,
+                _ => Error::sql(format!("`{name}` does not accept these arguments"))
+                    .with_code(ErrorCode::UndefinedFunction)
+                    .hint(format!("usage: {}", calls.join(" or "))),
+            };
+        }
+        let names = self.table_names();
+        let missing = (error.code() == ErrorCode::UndefinedTable).then_some(name);
+        match missing.and_then(|name| nearest(name, names.iter().map(String::as_str))) {
+            Some(nearest) => error.hint(format!("did you mean {nearest}?")),
+            None => error,
+        }
+    }
+}

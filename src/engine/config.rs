@@ -1,0 +1,77 @@
+//! The DataFusion configuration of a new session: swath's defaults, rules and functions.
+
+use std::sync::Arc;
+
+use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
+use datafusion::prelude::{SessionConfig, SessionContext};
+
+use super::Inner;
+use super::settings::Settings;
+use crate::functions::operators;
+use crate::functions::string::slice;
+use crate::optimizer::PlanTarget;
+use crate::sql::type_planner;
+use crate::{functions, optimizer};
+
+/// Up to this many rows, divided by the thread count, a hash join builds one table for all
+/// partitions.
+const SHARED_BUILD_ROWS_MAX: usize = 4_000_000;
+
+/// The assumed size of such a row.
+const SHARED_BUILD_ROW_BYTES: usize = 32;
+
+pub(super) fn session_state(engine: &Inner) -> SessionState {
+    let mut config = SessionConfig::new()
+        .with_information_schema(true)
+        .with_target_partitions(engine.options.thread_count());
+    if let Some(rows) = engine.options.batch_rows {
+        config = config.with_batch_size(rows);
+    }
+    config = config.with_option_extension(Settings {
+        reuse: engine.options.reuse,
+        max_scan_bytes: engine.options.max_scan_bytes,
+        ..Settings::default()
+    });
+    // Hash aggregation gets the dictionary codes of cached strings from it.
+    config = config.with_extension(Arc::new(engine.column_cache.clone()));
+    let options = config.options_mut();
+    // Decimal literals are exact.
+    options.sql_parser.parse_float_as_decimal = true;
+    // NULLs sort last in both directions, as in DuckDB.
+    options.sql_parser.default_null_ordering = "nulls_last".to_string();
+    options.sql_parser.collect_spans = true;
+    // TIMESTAMPTZ needs a session time zone.
+    options.execution.time_zone = Some(type_planner::UTC.to_string());
+    // Files grouped by a partition key avoid the exchange at any partition count.
+    options.optimizer.subset_repartition_threshold = 1;
+    // The memory that a sort reserves for merging spill files must leave room to sort.
+    let share = engine.options.memory_bytes() / (16 * engine.options.thread_count());
+    let reserved = &mut options.execution.sort_spill_reservation_bytes;
+    *reserved = share.min(*reserved);
+    // Building a small hash table on one thread is faster than repartitioning both sides.
+    let shared_build = SHARED_BUILD_ROWS_MAX / engine.options.thread_count();
+    options.optimizer.hash_join_single_partition_threshold_rows = shared_build;
+    options.optimizer.hash_join_single_partition_threshold = shared_build * SHARED_BUILD_ROW_BYTES;
+    // The planner marks some columns of outer joins as NOT NULL, and would reject its own plan.
+    options.execution.skip_physical_aggregate_schema_check = true;
+    // Perfect hash join: integer keys in a small range are looked up by position.
+    options.execution.perfect_hash_join_small_build_threshold = 4_000_000;
+    options.execution.perfect_hash_join_min_key_density = 0.04;
+    options.explain.show_statistics = false;
+    let purpose = if engine.options.plain_plans { PlanTarget::Plain } else { PlanTarget::Local };
+    let mut builder = SessionStateBuilder::new()
+        .with_config(config)
+        .with_runtime_env(Arc::clone(&engine.environment))
+        .with_default_features()
+        .with_type_planner(Arc::new(type_planner::SqlTypePlanner))
+        .with_analyzer_rules(optimizer::analyzers())
+        .with_optimizer_rules(optimizer::logical(purpose))
+        .with_physical_optimizer_rules(optimizer::physical(purpose));
+    // These come before DataFusion's planners, which treat every slice as a list slice.
+    let planners = builder.expr_planners().get_or_insert_default();
+    planners.insert(0, Arc::new(slice::StringSlicePlanner));
+    planners.insert(0, Arc::new(operators::OperatorPlanner));
+    let mut context = SessionContext::new_with_state(builder.build());
+    functions::register(&mut context);
+    context.state()
+}

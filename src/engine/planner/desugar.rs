@@ -1,0 +1,72 @@
+//! Runs `sql::desugar`, and answers its questions about columns, functions and values.
+
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::Volatility;
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::{Expr, Query, Statement as SqlStatement};
+
+use super::query_statement;
+use crate::common::error::Result;
+use crate::engine::attempt::Attempt;
+use crate::engine::session::Session;
+use crate::sql::binder::identifiers;
+use crate::sql::desugar;
+use crate::sql::desugar::Lookups;
+
+impl Session {
+    /// Desugars a statement. Returns whether its result depends on the order of rows in files.
+    pub(super) fn desugar(
+        &self,
+        parsed: &mut DfStatement,
+        is_described: bool,
+        attempt: &Attempt,
+    ) -> Result<bool> {
+        let Some(sql) = identifiers::sql_of_mut(parsed) else { return Ok(false) };
+        let state = self.shared.context.state();
+        let columns_of = |query: Query| {
+            let query = query_statement(query);
+            // The tables are already open, so this does not wait.
+            let plan = pollster::block_on(state.statement_to_plan(query))?;
+            Ok(plan.schema().fields().iter().map(|field| field.name().clone()).collect())
+        };
+        // Blocking inside a task would never renew the task's cooperative budget.
+        let values_of = |query: Query| {
+            pollster::block_on(tokio::task::unconstrained(self.literals(query, attempt)))
+        };
+        let is_aggregate = |name: &str| state.aggregate_functions().contains_key(name);
+        let is_scalar = |name: &str| {
+            state.scalar_functions().contains_key(name)
+                && !is_aggregate(name)
+                && !state.window_functions().contains_key(name)
+        };
+        let is_volatile = |name: &str| {
+            let function = state.scalar_functions().get(name);
+            function.is_some_and(|function| function.signature().volatility == Volatility::Volatile)
+        };
+        let lookups = Lookups {
+            columns: &columns_of,
+            is_aggregate: &is_aggregate,
+            is_scalar: &is_scalar,
+            is_volatile: &is_volatile,
+            values: &values_of,
+        };
+        if is_described || matches!(sql, SqlStatement::Explain { .. }) {
+            desugar::name_described(sql);
+        }
+        desugar::rewrite(sql, lookups)
+    }
+
+    /// Runs a query over the open tables, and returns its first column as literals.
+    async fn literals(&self, query: Query, attempt: &Attempt) -> Result<Vec<Expr>> {
+        let query = query_statement(query);
+        let state = self.shared.context.state();
+        let logical = state.statement_to_plan(query).await?;
+        let mut values = Vec::new();
+        for batch in self.rows(state, &logical, attempt).await? {
+            for row in 0..batch.num_rows() {
+                values.push(ScalarValue::try_from_array(batch.column(0), row)?);
+            }
+        }
+        values.iter().map(desugar::literal).collect()
+    }
+}

@@ -1,0 +1,105 @@
+//! Logical planning, with retries for valid SQL that DataFusion's planner rejects.
+//!
+//! The retries are chosen by the text of DataFusion's errors; `tests/workarounds` checks that text.
+
+use datafusion::error::DataFusionError;
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+
+use crate::common::error::Result;
+use crate::engine::attempt::Attempt;
+use crate::engine::session::Session;
+use crate::sql::binder::{ambiguous_columns, identifiers};
+use crate::sql::{desugar, unsupported};
+
+impl Session {
+    /// The logical plan of a bound statement, checked for what swath does not support.
+    pub(in crate::engine) async fn logical(
+        &self,
+        statement: DfStatement,
+        attempt: &Attempt,
+    ) -> Result<LogicalPlan> {
+        let plan = plan_with_retries(&self.shared.context.state(), statement).await?;
+        attempt.clock.check()?;
+        unsupported::check_plan(&plan)?;
+        check_sample(&plan, attempt)?;
+        Ok(plan)
+    }
+}
+
+pub(in crate::engine) fn is_query(plan: &LogicalPlan) -> bool {
+    !matches!(
+        plan,
+        LogicalPlan::Ddl(_)
+            | LogicalPlan::Dml(_)
+            | LogicalPlan::Statement(_)
+            | LogicalPlan::Copy(_)
+    )
+}
+
+/// Asks for all files instead of a sample if a name that the sample lacks could resolve to an outer
+/// column, or if no scan would ask for them.
+fn check_sample(plan: &LogicalPlan, attempt: &Attempt) -> Result<()> {
+    let needs_all = attempt.seen.is_partial()
+        && (matches!(plan, LogicalPlan::DescribeTable(_)) || identifiers::looks_outside(plan)?);
+    if needs_all { Err(attempt.seen.ask_for_all()) } else { Ok(()) }
+}
+
+/// Plans a statement. It is rewritten and planned again if it has duplicate column names, an
+/// integer as a condition, or an outer table with the name of an inner column.
+async fn plan_with_retries(state: &SessionState, mut parsed: DfStatement) -> Result<LogicalPlan> {
+    let rewrite = match state.statement_to_plan(parsed.clone()).await {
+        Ok(plan) if unsupported::misses_fields(&plan)? => desugar::name_outer,
+        Ok(plan) => return ambiguous_columns::check(state, parsed, &plan).await.map(|()| plan),
+        Err(error) if error.to_string().contains("have the same name") => desugar::name_items,
+        Err(error) if is_integer_condition(&error) => desugar::flags_as_conditions,
+        Err(error) => {
+            let Some(rewrite) = rewrite_for_types(&error) else { return Err(error.into()) };
+            // If the rewrite does not help, the original error is reported.
+            let refused = parsed.clone();
+            if let Some(sql) = identifiers::sql_of_mut(&mut parsed) {
+                rewrite(sql);
+            }
+            return match parsed == refused {
+                true => Err(error.into()),
+                false => state.statement_to_plan(parsed).await.map_err(|_| error.into()),
+            };
+        }
+    };
+    if let Some(sql) = identifiers::sql_of_mut(&mut parsed) {
+        rewrite(sql);
+    }
+    let plan = state.statement_to_plan(parsed.clone()).await?;
+    ambiguous_columns::check(state, parsed, &plan).await.map(|()| plan)
+}
+
+/// Whether the planner expected a BOOLEAN and found an integer.
+fn is_integer_condition(error: &DataFusionError) -> bool {
+    let text = error.to_string();
+    let wanted = ["non-boolean predicate", "requires a boolean expression"];
+    let found = ["returning Int", "returning UInt", "got Int", "got UInt"];
+    wanted.iter().any(|wanted| text.contains(wanted))
+        && found.iter().any(|found| text.contains(found))
+}
+
+/// The rewrite for operand types that the planner rejects: the negation of a difference of
+/// timestamps, the median of dates, or `coalesce` of strings and timestamps.
+fn rewrite_for_types(error: &DataFusionError) -> Option<fn(&mut SqlStatement)> {
+    let text = error.to_string();
+    let names = |functions: &[&str]| {
+        let is_called =
+            |name: &&str| text.contains(&format!("'{name}'")) || text.contains(&format!("{name}("));
+        functions.iter().any(is_called)
+    };
+    if text.contains("Unary operator '-' only supports") {
+        return Some(desugar::minus_as_factor);
+    }
+    if names(&["median", "percentile_cont"])
+        && (text.contains("Date") || text.contains("Timestamp"))
+    {
+        return Some(desugar::times_as_numbers);
+    }
+    names(&["coalesce", "greatest", "least", "nullif", "nvl"]).then_some(desugar::typed_choices)
+}

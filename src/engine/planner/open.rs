@@ -1,0 +1,331 @@
+//! Opens the datasets of a statement and registers them as tables for as long as it is planned.
+
+use std::collections::{HashMap, HashSet};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::catalog::{MemTable, TableProvider};
+use datafusion::common::TableReference;
+use datafusion::error::DataFusionError;
+use datafusion::prelude::SessionContext;
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::{
+    JoinConstraint, Select, TableFactor, TableWithJoins, VisitorMut,
+};
+
+use crate::common::error::{Error, Result};
+use crate::common::notes::Notes;
+use crate::dataset::options::ReadOptions;
+use crate::dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME};
+use crate::dataset::table_functions::{check, files, sniff};
+use crate::dataset::{Dataset, OpenRequest};
+use crate::engine::attempt::Attempt;
+use crate::engine::params::Params;
+use crate::engine::session::Session;
+use crate::formats::csv::dialect::Ragged;
+use crate::formats::csv::reject::OnError;
+use crate::sql::ast::visit::walk_mut;
+use crate::sql::binder::identifiers;
+use crate::sql::binder::tables::{Purpose, Source};
+use crate::sql::type_planner;
+
+/// A table that is open for one statement.
+pub(in crate::engine) struct OpenTable {
+    name: String,
+    provider: Arc<dyn TableProvider>,
+    /// Virtual columns, such as `filename`, that exist only because the statement mentions them.
+    hidden: Vec<String>,
+}
+
+impl OpenTable {
+    pub(in crate::engine) fn as_dataset(&self) -> Option<&DatasetTable> {
+        self.provider.downcast_ref()
+    }
+}
+
+/// The tables of one statement. Dropping it removes them from the catalog.
+pub(in crate::engine) struct Registered<'a> {
+    context: &'a SessionContext,
+    tables: Vec<OpenTable>,
+}
+
+impl<'a> Registered<'a> {
+    fn new(context: &'a SessionContext, tables: Vec<OpenTable>) -> Result<Self> {
+        let mut registered = Registered { context, tables: Vec::new() };
+        for table in tables {
+            context.register_table(
+                TableReference::bare(table.name.clone()),
+                Arc::clone(&table.provider),
+            )?;
+            registered.tables.push(table);
+        }
+        Ok(registered)
+    }
+
+    pub(in crate::engine) fn datasets(&self) -> impl Iterator<Item = &DatasetTable> {
+        self.tables.iter().filter_map(OpenTable::as_dataset)
+    }
+}
+
+impl Drop for Registered<'_> {
+    fn drop(&mut self) {
+        for table in &self.tables {
+            let _ = self.context.deregister_table(TableReference::bare(table.name.clone()));
+        }
+    }
+}
+
+impl Session {
+    /// Opens the statement's sources, and gives its identifiers the case of the columns they match.
+    pub(super) async fn open(
+        &self,
+        statement: &mut DfStatement,
+        attempt: &Attempt,
+    ) -> Result<Registered<'_>> {
+        // A sample of the files is not enough for stdin, which cannot be read twice, or for a
+        // NATURAL join, whose keys depend on all columns.
+        if reads_stdin(&attempt.sources) || has_natural_join(statement) {
+            attempt.seen.see_all();
+        }
+        // A column takes the case of an earlier column of the same name.
+        let columns = self.columns(statement, &[]).await.into_iter();
+        let mut spelling: HashMap<String, String> =
+            columns.map(|column| (column.to_lowercase(), column)).collect();
+        let mentioned = identifiers::mentioned(statement);
+        let mut tables = Vec::with_capacity(attempt.sources.len());
+        for source in &attempt.sources {
+            let table = match source.purpose {
+                Purpose::Answer => self.open_nested_statement(source, attempt).await?,
+                _ => self.open_source(&mentioned, source, &spelling, attempt).await?,
+            };
+            for field in table.provider.schema().fields() {
+                spelling.entry(field.name().to_lowercase()).or_insert_with(|| field.name().clone());
+            }
+            tables.push(table);
+        }
+        let columns = self.columns(statement, &tables).await;
+        let hidden =
+            tables.iter().map(|table| (table.name.clone(), table.hidden.clone())).collect();
+        identifiers::spell(statement, columns.iter().map(String::as_str), &hidden);
+        Registered::new(&self.shared.context, tables)
+    }
+
+    /// The result of a statement in FROM, such as `FROM (DESCRIBE t)`.
+    async fn open_nested_statement(&self, source: &Source, attempt: &Attempt) -> Result<OpenTable> {
+        let result = self.run_nested(&source.locations.join(""), &Params::new(), attempt).await?;
+        let provider =
+            MemTable::try_new(Arc::clone(result.schema()), vec![result.batches().to_vec()])?;
+        Ok(OpenTable {
+            name: source.table.clone(),
+            provider: Arc::new(provider),
+            hidden: Vec::new(),
+        })
+    }
+
+    pub(in crate::engine) async fn open_source(
+        &self,
+        mentioned: &HashSet<String>,
+        source: &Source,
+        spelling: &HashMap<String, String>,
+        attempt: &Attempt,
+    ) -> Result<OpenTable> {
+        let mut source = source.clone();
+        self.apply_reject_options(&mut source);
+        let mut hidden = add_virtual_columns(&mut source.options, mentioned);
+        let name = source.table.clone();
+        let (session, mentioned, spelling, owned) =
+            (self.clone(), mentioned.clone(), spelling.clone(), attempt.clone());
+        let paused = attempt.clock.pause();
+        let opened = tokio::task::spawn_blocking(move || {
+            let dataset = session.open_dataset(&source, &mentioned, &spelling, &owned)?;
+            let thread_count = session.shared.engine.options.thread_count();
+            let description = describe_files(source.purpose, &dataset, thread_count)?;
+            Ok::<_, Error>((dataset, description))
+        });
+        let (dataset, description) = opened
+            .await
+            .map_err(|error| Error::internal(format!("a reader task failed: {error}")))??;
+        drop(paused);
+        // A column of the files takes precedence over a virtual column of the same name.
+        hidden.retain(|name| {
+            !dataset.columns.iter().any(|column| column.name.eq_ignore_ascii_case(name))
+        });
+        let provider: Arc<dyn TableProvider> = match description {
+            None => Arc::new(DatasetTable::new(Arc::new(dataset))),
+            Some(batch) => Arc::new(MemTable::try_new(batch.schema(), vec![vec![batch]])?),
+        };
+        Ok(OpenTable { name, provider, hidden })
+    }
+
+    /// Remembers the options of a read that may skip rows, so that a later `rejects()` uses them.
+    fn apply_reject_options(&self, source: &mut Source) {
+        let csv = &mut source.options.format.csv;
+        match source.purpose {
+            Purpose::Read if csv.on_error != OnError::Error || csv.ragged == Ragged::Reject => {
+                self.shared
+                    .rejecting
+                    .lock()
+                    .insert(source.locations.clone(), source.options.clone());
+            }
+            Purpose::Rejects | Purpose::Check => csv.on_error = OnError::Reject,
+            _ => {}
+        }
+    }
+
+    /// Lists and inspects the files of a source. It blocks.
+    fn open_dataset(
+        &self,
+        source: &Source,
+        mentioned: &HashSet<String>,
+        spelling: &HashMap<String, String>,
+        attempt: &Attempt,
+    ) -> Result<Dataset> {
+        let engine = &self.shared.engine;
+        // For a function that describes files, the findings are the result and not notes.
+        let notes = match source.purpose {
+            Purpose::Read | Purpose::Rejects => attempt.notes.clone(),
+            _ => Notes::default(),
+        };
+        // Such a function is about all files, so none are pruned by the columns it mentions.
+        let none = HashSet::new();
+        let mentioned = if source.purpose == Purpose::Read { mentioned } else { &none };
+        let zone = self.shared.context.copied_config().options().execution.time_zone.clone();
+        let settings = self.settings();
+        // The aggregate cache identifies files by how they are read, and executors have their own
+        // memory.
+        let caches_columns = settings.column_cache
+            && !settings.reuse
+            && !self.reuses
+            && !attempt.remote.is_set()
+            && !engine.options.plain_plans;
+        Dataset::open(OpenRequest {
+            id: source.id,
+            locations: &source.locations,
+            options: source.options.clone(),
+            places: &engine.options.places,
+            misfits: &self.known_mismatches(source),
+            spelling,
+            mentioned,
+            seen: &attempt.seen,
+            layouts: &self.shared.layouts,
+            zone: zone.filter(|zone| zone != type_planner::UTC).map(Into::into),
+            cache: engine.options.cache.as_ref(),
+            column_cache: caches_columns.then(|| engine.column_cache.clone()),
+            thread_count: engine.options.thread_count(),
+            notes: &notes,
+            in_flight: &attempt.in_flight,
+        })
+    }
+
+    /// The columns of all tables that a statement names.
+    async fn columns(&self, parsed: &DfStatement, opened: &[OpenTable]) -> Vec<String> {
+        let mut names: Vec<String> =
+            opened.iter().flat_map(|table| names_of(table.provider.as_ref())).collect();
+        let own = self.columns_by_table(parsed).await;
+        names.extend(own.into_iter().flat_map(|(_, columns)| columns));
+        // `s.A`: struct fields are matched without regard to case, too.
+        for table in opened {
+            let schema = table.provider.schema();
+            schema.fields().iter().for_each(|field| add_fields(field.data_type(), &mut names));
+        }
+        names
+    }
+
+    /// The tables of the session that a statement names, and their columns.
+    pub(super) async fn columns_by_table(
+        &self,
+        parsed: &DfStatement,
+    ) -> Vec<(String, Vec<String>)> {
+        let state = self.shared.context.state();
+        let mut tables = Vec::new();
+        for reference in state.resolve_table_references(parsed).unwrap_or_default() {
+            let name = reference.table().to_string();
+            if let Ok(table) = self.shared.context.table_provider(reference).await {
+                tables.push((name, names_of(table.as_ref())));
+            }
+        }
+        tables
+    }
+}
+
+/// Whether a source is standard input, which cannot be read twice.
+pub(in crate::engine) fn reads_stdin(sources: &[Source]) -> bool {
+    sources.iter().flat_map(|source| &source.locations).any(|location| location == "stdin")
+}
+
+/// Turns on the virtual columns that the statement mentions, and returns their names.
+fn add_virtual_columns(options: &mut ReadOptions, mentioned: &HashSet<String>) -> Vec<String> {
+    let mut added = Vec::new();
+    for (name, is_on) in
+        [(FILENAME, &mut options.filename), (FILE_ROW_NUMBER, &mut options.file_row_number)]
+    {
+        if !*is_on && mentioned.contains(name) {
+            *is_on = true;
+            added.push(name.to_string());
+        }
+    }
+    added
+}
+
+fn has_natural_join(statement: &mut DfStatement) -> bool {
+    struct Finder;
+    fn find(table: &mut TableWithJoins) -> ControlFlow<()> {
+        let mut constraints = table.joins.iter_mut().filter_map(identifiers::constraint_of);
+        match constraints.any(|constraint| *constraint == JoinConstraint::Natural) {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
+    }
+    impl VisitorMut for Finder {
+        type Break = ();
+        fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
+            select.from.iter_mut().try_for_each(find)
+        }
+        fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
+            match table {
+                TableFactor::NestedJoin { table_with_joins, .. } => find(table_with_joins),
+                _ => ControlFlow::Continue(()),
+            }
+        }
+    }
+    identifiers::sql_of_mut(statement).is_some_and(|sql| walk_mut(sql, &mut Finder).is_break())
+}
+
+/// Adds the names of struct fields that contain upper-case letters.
+fn add_fields(data_type: &DataType, names: &mut Vec<String>) {
+    match data_type {
+        DataType::Struct(fields) => {
+            for field in fields {
+                if field.name().contains(char::is_uppercase) {
+                    names.push(field.name().clone());
+                }
+                add_fields(field.data_type(), names);
+            }
+        }
+        DataType::List(item) | DataType::LargeList(item) => add_fields(item.data_type(), names),
+        _ => {}
+    }
+}
+
+fn names_of(table: &dyn TableProvider) -> Vec<String> {
+    table.schema().fields().iter().map(|field| field.name().clone()).collect()
+}
+
+/// The result of a table function that describes files instead of reading their rows.
+fn describe_files(
+    purpose: Purpose,
+    dataset: &Dataset,
+    thread_count: usize,
+) -> Result<Option<RecordBatch>, DataFusionError> {
+    Ok(Some(match purpose {
+        Purpose::Read | Purpose::Answer => return Ok(None),
+        Purpose::Sniff => sniff::sniffed(dataset)?,
+        Purpose::Rejects => check::rejects_table(&check::pass(dataset, thread_count))?,
+        Purpose::Check => check::findings_table(dataset, &check::pass(dataset, thread_count))?,
+        Purpose::Files => files::files_table(dataset)?,
+        Purpose::Partitions => files::partitions_table(dataset)?,
+        Purpose::Parquet => files::parquet_table(dataset)?,
+    }))
+}

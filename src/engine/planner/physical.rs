@@ -1,0 +1,220 @@
+//! Optimization and physical planning: the choice of partition count, operators and caches.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::common::SchemaError;
+use datafusion::error::DataFusionError;
+use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_plan::{ExecutionPlan, collect_partitioned};
+use datafusion::prelude::SessionConfig;
+
+use crate::common::error::{Error, Result};
+use crate::engine::attempt::Attempt;
+use crate::engine::preserve_order::comes_in_order;
+use crate::engine::session::Session;
+use crate::exec::aggregate_cache;
+use crate::exec::aggregate_cache::AggregateCache;
+use crate::exec::ordered_coalesce::{first_rows, in_turn};
+use crate::exec::shared_subplan::SharedTable;
+use crate::optimizer;
+use crate::optimizer::analyzer::normalize_zero;
+use crate::optimizer::logical::common_subplan;
+use crate::optimizer::physical::spill_plan::{frugal, whole_sorts};
+use crate::optimizer::workarounds::window_string_view::Windows;
+use crate::optimizer::workarounds::{aggregate_dynamic_filter, window_string_view};
+
+impl Session {
+    /// The physical plan of a query, with as many partitions as its row order allows.
+    pub(in crate::engine) async fn runnable(
+        &self,
+        logical: &LogicalPlan,
+        keeps_order: bool,
+        attempt: &Attempt,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let state = self.shared.context.state();
+        // A single partition reads the files in order.
+        let in_order = keeps_order || comes_in_order(logical, attempt.ties);
+        let state = match state.config().target_partitions() {
+            _ if in_order => with_partitions(state, 1),
+            // DataFusion plans a sort-merge join only for partitioned input.
+            1 if attempt.uses_merge_joins => with_partitions(state, 2),
+            _ => state,
+        };
+        let mut physical = self.physical(state, logical, attempt).await?;
+        if !attempt.remote.is_set() {
+            physical = if in_order { in_turn(physical)? } else { first_rows(physical)? };
+        }
+        Ok(physical)
+    }
+
+    /// Optimizes a query and plans it, with cached partial aggregates if the session asks for them.
+    pub(in crate::engine) async fn physical(
+        &self,
+        state: SessionState,
+        logical: &LogicalPlan,
+        attempt: &Attempt,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let mut config = state.config().clone();
+        let options = config.options_mut();
+        options.optimizer.prefer_hash_join &= !attempt.uses_merge_joins;
+        let cache = self.aggregate_cache(attempt)?;
+        // A dynamic filter would make the partial aggregate of a file depend on other files.
+        options.optimizer.enable_aggregate_dynamic_filter_pushdown &= cache.is_none();
+        options.optimizer.enable_topk_dynamic_filter_pushdown &= cache.is_none();
+        let time_zone = format!("{:?}", options.execution.time_zone);
+        let paused = attempt.clock.pause();
+        let state = attempt.remote.planning(reconfigured(state, config)).await?;
+        drop(paused);
+        let mut state = attempt.clock.watch(state);
+        let mut logical = state.optimize(logical).map_err(not_decorrelated)?;
+        let are_bounds = aggregate_dynamic_filter::are_bounds(&logical)?;
+        let joins_doubles = normalize_zero::joins_doubles(&logical)?;
+        if !are_bounds || joins_doubles {
+            let mut config = state.config().clone();
+            let optimizer = &mut config.options_mut().optimizer;
+            optimizer.enable_aggregate_dynamic_filter_pushdown &= are_bounds;
+            optimizer.enable_join_dynamic_filter_pushdown &= !joins_doubles;
+            state = reconfigured(state, config);
+        }
+        let is_local = cache.is_none() && !attempt.remote.is_set();
+        let uses_own_operators = is_local && !self.shared.engine.options.plain_plans;
+        // Shared subplans are kept in memory.
+        if uses_own_operators && !attempt.uses_spill_plan {
+            let shared = with_shared_aggregates(&state, logical).await;
+            logical = shared.map_err(not_decorrelated)?;
+        }
+        if uses_own_operators {
+            let which = if attempt.uses_spill_plan { Windows::Any } else { Windows::OverAllRows };
+            logical = window_string_view::copied(logical, which)?;
+        }
+        let mut physical = state.query_planner().create_physical_plan(&logical, &state).await;
+        if physical.as_ref().is_err_and(is_unmet) {
+            // A single partition satisfies every distribution requirement.
+            let state = with_partitions(state, 1);
+            physical = state.query_planner().create_physical_plan(&logical, &state).await;
+        }
+        let physical = match physical.map_err(not_decorrelated)? {
+            physical if !attempt.uses_spill_plan => physical,
+            physical if attempt.remote.is_set() => whole_sorts(physical)?,
+            physical => frugal(physical, &self.shared.engine.environment.disk_manager)?,
+        };
+        match cache {
+            Some(cache) => {
+                let reused = aggregate_cache::reuse(physical, &cache, &time_zone, &attempt.notes)?;
+                // A plan with nothing to cache runs as it would without the cache.
+                match self.shared.engine.options.plain_plans || aggregate_cache::is_reused(&reused)?
+                {
+                    true => Ok(reused),
+                    false => Ok(optimizer::grouped(reused)?),
+                }
+            }
+            None if uses_own_operators => Ok(optimizer::grouped(physical)?),
+            None => Ok(physical),
+        }
+    }
+
+    /// The cache of partial aggregates, if this statement may use it.
+    fn aggregate_cache(&self, attempt: &Attempt) -> Result<Option<AggregateCache>> {
+        // A UDF may have the name of a function whose results are in the cache.
+        if attempt.remote.is_set() || self.shared.has_udfs.load(Ordering::Relaxed) {
+            return Ok(None);
+        }
+        match (self.shared.engine.options.fragments.clone(), self.settings().reuse) {
+            (None, true) => Err(Error::usage("swath.reuse is on, but there is no cache directory")
+                .hint("start swath with --reuse or set XDG_CACHE_HOME; in a program, call builder.reuse(dir)")),
+            (cache, _) if self.reuses => Ok(cache.map(AggregateCache::by_file)),
+            (cache, is_on) => Ok(cache.filter(|_| is_on)),
+        }
+    }
+
+    /// All rows of a query over the open tables, in the order in which they are stored.
+    pub(in crate::engine) async fn rows_in_order(
+        &self,
+        logical: &LogicalPlan,
+        attempt: &Attempt,
+    ) -> Result<Vec<RecordBatch>> {
+        self.rows(with_partitions(self.shared.context.state(), 1), logical, attempt).await
+    }
+
+    pub(super) async fn rows(
+        &self,
+        state: SessionState,
+        logical: &LogicalPlan,
+        attempt: &Attempt,
+    ) -> Result<Vec<RecordBatch>> {
+        let physical = self.physical(state, logical, attempt).await?;
+        Ok(self.collect(physical, attempt).await?.concat())
+    }
+
+    /// Runs a plan while its statement is being planned. Returns the batches of each partition.
+    pub(in crate::engine) async fn collect(
+        &self,
+        physical: Arc<dyn ExecutionPlan>,
+        attempt: &Attempt,
+    ) -> Result<Vec<Vec<RecordBatch>>> {
+        // This is execution, so it does not count as planning time.
+        let _paused = attempt.clock.pause();
+        let placed = self.prepare_to_run(physical, attempt).await?;
+        let batches = collect_partitioned(placed, self.shared.context.task_ctx());
+        attempt.stop.bounded(async { Ok(batches.await?) }).await
+    }
+}
+
+/// Names are resolved once there is a logical plan, so a missing column at this point comes from a
+/// subquery that could not be decorrelated.
+fn not_decorrelated(error: DataFusionError) -> Error {
+    let is_about_subquery = match error.find_root() {
+        DataFusionError::SchemaError(schema, _) => {
+            matches!(schema.as_ref(), SchemaError::FieldNotFound { .. })
+        }
+        root => root.to_string().contains("Physical plan does not support logical expression"),
+    };
+    if !is_about_subquery {
+        return error.into();
+    }
+    if error.find_root().to_string().contains("logical expression WindowFunction") {
+        return Error::sql("window functions are not allowed in `WHERE`")
+            .hint("use QUALIFY, which also accepts aliases: QUALIFY row_number() OVER (...) <= 2");
+    }
+    Error::unsupported("this form of correlated subquery").hint(
+        "use a join instead: SELECT t.id, count(u.id) FROM t LEFT JOIN u ON ... GROUP BY t.id",
+    )
+}
+
+/// Whether DataFusion built a plan that violates its own distribution requirements. Version 55
+/// loses track of the partitioning when a key turns out to be constant.
+fn is_unmet(error: &DataFusionError) -> bool {
+    matches!(error.find_root(), DataFusionError::Plan(message)
+        if message.contains("does not satisfy distribution requirements"))
+}
+
+pub(in crate::engine) fn with_partitions(state: SessionState, count: usize) -> SessionState {
+    let config = state.config().clone().with_target_partitions(count);
+    reconfigured(state, config)
+}
+
+/// The same state for one statement under another configuration.
+fn reconfigured(state: SessionState, config: SessionConfig) -> SessionState {
+    // A new default catalog would replace the one that all states share.
+    let config = config.with_create_default_catalog_and_schema(false);
+    SessionStateBuilder::new_from_existing(state).with_config(config).build()
+}
+
+/// Moves aggregates that a plan uses more than once, or that are very wide, into shared subplans.
+async fn with_shared_aggregates(
+    state: &SessionState,
+    mut logical: LogicalPlan,
+) -> datafusion::error::Result<LogicalPlan> {
+    let apart = common_subplan::apart(&logical)?;
+    for (idx, aggregate) in apart.iter().enumerate() {
+        let inner = state.query_planner().create_physical_plan(aggregate, state).await?;
+        let inner = optimizer::grouped(inner)?;
+        let table = Arc::new(SharedTable::new(idx + 1, inner));
+        logical = common_subplan::replaced(logical, aggregate, table)?;
+    }
+    // All columns of a wide aggregate are used, so there is nothing to prune.
+    if apart.iter().all(common_subplan::is_wide) { Ok(logical) } else { state.optimize(&logical) }
+}

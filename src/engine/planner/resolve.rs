@@ -1,0 +1,130 @@
+//! Name resolution: expands macros, binds parameters, inlines views and turns locations into
+//! tables.
+
+use std::sync::atomic::Ordering;
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::{DFSchema, TableReference};
+use datafusion::logical_expr::ExprSchemable;
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+
+use super::Request;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::notes::NoteKind;
+use crate::engine::attempt::Attempt;
+use crate::engine::params;
+use crate::engine::params::Params;
+use crate::engine::session::Session;
+use crate::engine::statement::Statement;
+use crate::sql::binder::tables::Source;
+use crate::sql::binder::{identifiers, tables};
+use crate::sql::error_span::WrittenCasts;
+use crate::sql::{complexity_limits, desugar, macros, type_planner};
+
+impl Session {
+    pub(super) async fn resolve(
+        &self,
+        statement: &mut DfStatement,
+        request: Request<'_>,
+        attempt: &mut Attempt,
+    ) -> Result<()> {
+        self.expand(statement, attempt)?;
+        self.bind_params(statement, request.params)?;
+        attempt.sources = self.bind(statement)?;
+        if let Some(sql) = identifiers::sql_of_mut(statement) {
+            complexity_limits::check_copies(sql, self.settings().planning_limit)?;
+        }
+        attempt.casts =
+            WrittenCasts::of(statement, &request.statement.text, |name| self.parse_type(name));
+        let columns = self.columns_by_table(statement).await;
+        identifiers::unify(statement, &columns);
+        Ok(())
+    }
+
+    /// The part of resolution that also applies to the definitions of views and macros.
+    pub(in crate::engine) fn expand(
+        &self,
+        statement: &mut DfStatement,
+        attempt: &Attempt,
+    ) -> Result<()> {
+        if let Some(sql) = identifiers::sql_of_mut(statement) {
+            if let Some(limited) = type_planner::limited_text(sql) {
+                let message =
+                    format!("{limited} is treated as VARCHAR: the length limit is not enforced");
+                attempt.notes.add(NoteKind::Widened, message);
+            }
+            // Columns are named after their expressions before macros and desugaring change those.
+            desugar::name_parts(sql);
+        }
+        self.expand_macros(statement)
+    }
+
+    /// The locations that a statement reads.
+    pub(in crate::engine) fn sources(
+        &self,
+        statement: &Statement,
+        params: &Params,
+    ) -> Result<Vec<Source>> {
+        let mut parsed = statement.parsed.clone();
+        self.bind_params(&mut parsed, params)?;
+        self.expand_macros(&mut parsed)?;
+        self.bind(&mut parsed)
+    }
+
+    fn expand_macros(&self, parsed: &mut DfStatement) -> Result<()> {
+        let Some(sql) = identifiers::sql_of_mut(parsed) else { return Ok(()) };
+        // The body of a macro is expanded when the macro is called.
+        if matches!(sql, SqlStatement::CreateMacro { .. } | SqlStatement::CreateFunction(_)) {
+            return Ok(());
+        }
+        let macros = self.shared.macros.lock().clone();
+        let state = self.shared.context.state();
+        let is_aggregate = |name: &str| {
+            state.aggregate_functions().contains_key(name)
+                || state.window_functions().contains_key(name)
+        };
+        macros::expand(sql, &macros, &is_aggregate)
+    }
+
+    /// Replaces parameters by their values. One that has none may name a variable.
+    fn bind_params(&self, parsed: &mut DfStatement, params: &Params) -> Result<()> {
+        let macros = self.shared.macros.lock();
+        params::bind(parsed, params, |name| macros::variable_value(&macros, name))
+    }
+
+    /// Replaces the locations in a statement by tables, and views by their queries.
+    pub(in crate::engine) fn bind(&self, parsed: &mut DfStatement) -> Result<Vec<Source>> {
+        let shared = &self.shared;
+        tables::bind(
+            parsed,
+            tables::Context {
+                table_exists: &|name| {
+                    shared.context.table_exist(TableReference::bare(name)).unwrap_or(false)
+                },
+                view: &|name| self.view(name),
+                rejecting: &|locations| shared.rejecting.lock().get(locations).cloned(),
+                defaults: &shared.engine.options.csv_options,
+                parse_type: &|text| self.parse_type(text),
+                next_id: &mut || shared.engine.next_id.fetch_add(1, Ordering::Relaxed),
+            },
+        )
+    }
+
+    /// Parses the name of a SQL type.
+    fn parse_type(&self, text: &str) -> Result<DataType> {
+        let unknown = || {
+            Error::sql(format!("type `{text}` does not exist"))
+                .with_code(ErrorCode::UndefinedObject)
+                .hint("valid types include BIGINT, DOUBLE, DECIMAL(10,2), VARCHAR, DATE, TIMESTAMP")
+        };
+        let state = self.shared.context.state();
+        let schema = DFSchema::empty();
+        let cast = state
+            .create_logical_expr(&format!("CAST(NULL AS {text})"), &schema)
+            .map_err(|_| unknown())?;
+        cast.get_type(&schema)
+            .map(|data_type| crate::formats::parquet::viewed(&data_type))
+            .map_err(|_| unknown())
+    }
+}

@@ -1,0 +1,81 @@
+//! A parsed statement.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+
+use crate::sql::parser::ExplainView;
+
+/// One parsed statement.
+#[derive(Debug, Clone)]
+pub struct Statement {
+    pub(super) parsed: DfStatement,
+    pub(super) view: ExplainView,
+    pub(super) summarize: bool,
+    /// The SQL text that contains it. Error positions refer to this text.
+    pub(super) text: Arc<str>,
+    /// Its share of the time that the text took to parse.
+    pub(super) parsed_in: Duration,
+}
+
+impl Statement {
+    pub(super) fn new(parsed: DfStatement, text: Arc<str>) -> Self {
+        Statement {
+            parsed,
+            view: ExplainView::default(),
+            summarize: false,
+            text,
+            parsed_in: Duration::ZERO,
+        }
+    }
+
+    /// Whether it is a SUMMARIZE.
+    pub fn is_summary(&self) -> bool {
+        self.summarize
+    }
+
+    /// Whether its result is the number of rows that it wrote or changed.
+    pub fn gives_count(&self) -> bool {
+        match &self.parsed {
+            DfStatement::CopyTo(copy) => {
+                !copy.options.iter().any(|(name, _)| name.eq_ignore_ascii_case("return_stats"))
+            }
+            DfStatement::Statement(statement) => matches!(
+                statement.as_ref(),
+                SqlStatement::Delete(_)
+                    | SqlStatement::Insert(_)
+                    | SqlStatement::Truncate(_)
+                    | SqlStatement::Update(_)
+            ),
+            _ => false,
+        }
+    }
+
+    /// Whether it returns rows, as opposed to only taking effect.
+    pub fn gives_rows(&self) -> bool {
+        let DfStatement::Statement(statement) = &self.parsed else {
+            return !matches!(self.parsed, DfStatement::CreateExternalTable(_));
+        };
+        !matches!(
+            statement.as_ref(),
+            SqlStatement::AlterTable(_)
+                | SqlStatement::CreateFunction(_)
+                | SqlStatement::CreateMacro { .. }
+                | SqlStatement::CreateTable(_)
+                | SqlStatement::CreateView(_)
+                | SqlStatement::Deallocate { .. }
+                | SqlStatement::Drop { .. }
+                | SqlStatement::DropFunction(_)
+                | SqlStatement::Prepare { .. }
+                | SqlStatement::Set(_)
+        )
+    }
+}
+
+impl std::fmt::Display for Statement {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}", self.parsed)
+    }
+}

@@ -1,0 +1,76 @@
+//! ALTER TABLE. A change of columns recreates the table from a query.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::Field;
+use datafusion::common::TableReference;
+use datafusion::sql::parser::Statement as DfStatement;
+
+use super::dml::not_a_table;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::engine::attempt::Attempt;
+use crate::engine::planner::{Planned, Request};
+use crate::engine::session::Session;
+use crate::sql::statement::dml;
+use crate::sql::statement::dml::Altered;
+
+impl Session {
+    pub(super) async fn plan_alter_table(
+        &self,
+        mut statement: DfStatement,
+        request: Request<'_>,
+        attempt: &mut Attempt,
+    ) -> Result<Planned> {
+        if let Some((old, new)) = dml::renamed(&statement) {
+            self.rename(&old, &new)?;
+            return Ok(Planned::done());
+        }
+        if let Some(altered) = dml::as_new_table(&mut statement)? {
+            self.check_not_view(&altered.table)?;
+            self.check_altered(&altered).await?;
+        }
+        self.plan_with_datafusion(statement, request, attempt).await
+    }
+
+    fn rename(&self, old: &str, new: &str) -> Result<()> {
+        let context = &self.shared.context;
+        let name = TableReference::parse_str(new);
+        if self.view(&new.to_lowercase()).is_some() || context.table_exist(name.clone())? {
+            return Err(Error::sql(format!("table or view {new} already exists"))
+                .with_code(ErrorCode::DuplicateObject)
+                .hint(format!("choose another name, or DROP TABLE {new} first")));
+        }
+        let table = match self.view(&old.to_lowercase()) {
+            Some(_) => None,
+            None => context.deregister_table(TableReference::parse_str(old))?,
+        };
+        context.register_table(name, table.ok_or_else(|| not_a_table(old))?)?;
+        Ok(())
+    }
+
+    /// Checks that recreating the table loses no constraint or default, and duplicates no column.
+    async fn check_altered(&self, altered: &Altered) -> Result<()> {
+        let name = &altered.table;
+        let found = self.shared.context.table_provider(TableReference::parse_str(name)).await;
+        let provider = found.map_err(|_| not_a_table(name))?;
+        let schema = provider.schema();
+        let has_constraint = |field: &Arc<Field>| {
+            !field.is_nullable() || provider.get_column_default(field.name()).is_some()
+        };
+        if schema.fields().iter().any(has_constraint) {
+            return Err(Error::unsupported("ALTER TABLE on a table with NOT NULL or DEFAULT")
+                .hint(format!(
+                    "use CREATE TABLE new (...); INSERT INTO new SELECT ... FROM {name}"
+                )));
+        }
+        let has = |wanted: &String| {
+            schema.fields().iter().any(|field| field.name().eq_ignore_ascii_case(wanted))
+        };
+        if let Some(column) = altered.column.as_ref().filter(|column| has(column)) {
+            return Err(Error::sql(format!("column `{column}` of table {name} already exists"))
+                .with_code(ErrorCode::DuplicateObject)
+                .hint(format!("choose another name, or ALTER TABLE {name} DROP COLUMN {column}")));
+        }
+        Ok(())
+    }
+}

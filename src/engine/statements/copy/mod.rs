@@ -1,0 +1,281 @@
+//! COPY ... TO: writes the result of a query to a file or a directory.
+//!
+//! Nothing is visible until all files are complete, so a failed statement can be retried.
+
+mod options;
+mod shape;
+mod writer;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use datafusion::sql::parser::{CopyToStatement, Statement as DfStatement};
+
+use self::options::CopyOptions;
+use super::append_check;
+use super::append_check::DirectoryColumn;
+use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::dataset::Dataset;
+use crate::dataset::listing::StorageContext;
+use crate::engine::attempt::Attempt;
+use crate::engine::planner::logical::is_query;
+use crate::engine::planner::{Planned, Request};
+use crate::engine::session::Session;
+use crate::formats::InputFormat;
+use crate::optimizer::logical::tie_break;
+use crate::output::commit::{IfExists, Version};
+use crate::output::{FileOptions, FolderOptions, OutputFormat};
+use crate::storage::object_store;
+use crate::storage::object_store::Objects;
+
+/// The names of the options, for completion.
+pub(crate) const OPTIONS: [&str; options::OPTION_DOCS.len()] = {
+    let mut names = [""; options::OPTION_DOCS.len()];
+    let mut idx = 0;
+    while idx < names.len() {
+        names[idx] = options::OPTION_DOCS[idx].0;
+        idx += 1;
+    }
+    names
+};
+
+/// Where the rows of a statement are written.
+#[derive(Debug, Clone)]
+pub(crate) struct Target {
+    path: PathBuf,
+    format: OutputFormat,
+    file: FileOptions,
+    /// Set if the target is a directory.
+    folder: Option<Directory>,
+    returns_stats: bool,
+    /// Whether one file may replace an existing one.
+    may_replace: bool,
+    places: StorageContext,
+}
+
+/// How rows are written into a directory.
+#[derive(Debug, Clone, Default)]
+struct Directory {
+    options: FolderOptions,
+    /// The names of the partition keys.
+    keys: Vec<String>,
+    /// The columns that the directory's files have, partition keys last; rows are cast to them.
+    columns: Option<Vec<DirectoryColumn>>,
+}
+
+impl Session {
+    /// `may_replace` is false for `CREATE TABLE 'file' AS`, which must not overwrite a file.
+    pub(super) async fn plan_copy(
+        &self,
+        copy: &CopyToStatement,
+        may_replace: bool,
+        request: Request<'_>,
+        attempt: &mut Attempt,
+    ) -> Result<Planned> {
+        let mut target = Target::from_copy(copy, self.places())?;
+        target.check_free(may_replace)?;
+        let mut query = crate::sql::statement::copy::query_of(copy)?;
+        self.resolve_table_case(&mut query);
+        self.plan_write(query, target, &[], request, attempt).await
+    }
+
+    /// Plans a query whose rows are written to a target, into `columns` if any are named.
+    pub(super) async fn plan_write(
+        &self,
+        query: DfStatement,
+        mut target: Target,
+        columns: &[String],
+        request: Request<'_>,
+        attempt: &mut Attempt,
+    ) -> Result<Planned> {
+        let bound = self.bind_statement(query, request, attempt).await?;
+        target.record_inputs(bound.tables.datasets().map(|table| table.dataset().as_ref()));
+        let logical = self.logical(bound.statement, attempt).await?;
+        if !is_query(&logical) {
+            return Err(Error::sql("only the result of a query can be written to files"));
+        }
+        let logical = tie_break::broken(logical, attempt.ties)?;
+        let logical = target.shape(logical, columns, bound.headers.as_deref(), &attempt.notes)?;
+        let physical = self.runnable(&logical, bound.keeps_order, attempt).await?;
+        // Columns that were cast for a directory already have its names.
+        let headers = bound.headers.filter(|_| !target.has_columns());
+        Ok(Planned { target: Some(target), ..Planned::from_plan(physical, headers) })
+    }
+}
+
+fn is_stdout(path: &Path) -> bool {
+    path == Path::new("/dev/stdout") || path == Path::new("/dev/fd/1")
+}
+
+impl Target {
+    /// Fails if the target exists and may not be replaced.
+    fn check_free(&mut self, may_replace: bool) -> Result<()> {
+        self.may_replace &= may_replace;
+        if may_replace || !self.path.exists() {
+            return Ok(());
+        }
+        Err(Error::sql("the file already exists").with_code(ErrorCode::DuplicateFile)
+            .at(Place::file(self.path.display().to_string()))
+            .hint("to replace it: CREATE OR REPLACE TABLE 'file' AS SELECT ..., or COPY (SELECT ...) TO 'file'"))
+    }
+
+    fn from_copy(copy: &CopyToStatement, places: &StorageContext) -> Result<Self> {
+        let path = match (copy.target.strip_prefix("~/"), &places.home) {
+            (Some(rest), Some(home)) => home.join(rest),
+            _ => PathBuf::from(&copy.target),
+        };
+        let is_object = object_store::is_url(&copy.target);
+        if is_object {
+            Objects::check_writable(&copy.target)?;
+        }
+        places.roots.check_target(&path)?;
+        let CopyOptions {
+            format,
+            file,
+            directory: mut options,
+            returns_stats,
+            is_directory,
+            must_be_new,
+        } = CopyOptions::parse(copy)?;
+        if must_be_new && is_object {
+            return Err(Error::sql("ERROR cannot be used with an object store")
+                .with_code(ErrorCode::FeatureNotSupported)
+                .hint("remove it; an existing object is then replaced"));
+        }
+        let is_directory = is_directory || copy.target.ends_with('/') || path.is_dir();
+        let adds = matches!(options.if_exists, IfExists::Append | IfExists::ReplacePartitions);
+        if adds && !is_directory && OutputFormat::of_path(&path).is_ok() {
+            return Err(Error::sql(format!("cannot append to the file {}", path.display())).hint(
+                "APPEND adds a file to a directory: COPY ... TO 'directory/' (FORMAT csv, APPEND)",
+            ));
+        }
+        let is_directory = is_directory || adds;
+        if matches!(options.if_exists, IfExists::Overwrite | IfExists::ReplacePartitions)
+            && path.is_dir()
+        {
+            let version = Version::of(&path)
+                .map_err(|error| Error::cannot_write(&path, &error).transient())?;
+            options.made_from = Some(version);
+        }
+        let format = choose_format(format, &path, is_directory)?;
+        options::check_format(format, &file)?;
+        if adds {
+            append_check::check_keys(&path, &copy.partitioned_by, format)?;
+        }
+        if !is_directory {
+            check_extension(&path, format, &file)?;
+        } else if is_object {
+            return Err(Error::unsupported("writing a directory to an object store")
+                .hint("write a single object: COPY ... TO 's3://bucket/result.parquet'")
+                .hint("or write the directory locally and upload it"));
+        }
+        let keys = copy.partitioned_by.clone();
+        let folder = is_directory.then_some(Directory { options, keys, columns: None });
+        let places = places.clone();
+        let mut target =
+            Target { path, format, file, folder, returns_stats, may_replace: true, places };
+        target.check_free(is_directory || !must_be_new)?;
+        Ok(target)
+    }
+
+    /// The target of an INSERT into a dataset, which must be one directory.
+    pub(super) fn from_dataset(
+        path: PathBuf,
+        dataset: &Dataset,
+        places: &StorageContext,
+    ) -> Result<Self> {
+        if !path.is_dir() {
+            return Err(Error::sql(format!("cannot append to the file {}", path.display())).hint(
+                "INSERT INTO its directory to add a new file, or rewrite the file with COPY",
+            ));
+        }
+        let layouts = || dataset.files.iter().filter_map(|file| file.layout.as_ref().ok());
+        let format = match layouts().map(|layout| layout.format).max() {
+            Some(InputFormat::Csv) => OutputFormat::Csv,
+            Some(InputFormat::Json) => OutputFormat::Jsonl,
+            Some(InputFormat::Arrow) => OutputFormat::Arrow,
+            Some(InputFormat::Parquet) | None => OutputFormat::Parquet,
+        };
+        if format == OutputFormat::Csv {
+            append_check::check_notation(&path, dataset)?;
+        }
+        let mut file = FileOptions::default();
+        if let (OutputFormat::Csv, Some(csv)) = (format, layouts().find_map(|layout| layout.csv()))
+        {
+            file.delimiter = csv.dialect.delimiter;
+            file.no_header = !csv.dialect.header;
+            let null_words = dataset.options.format.csv.null_words.iter().flatten();
+            file.null_text = null_words.min().cloned().unwrap_or_default();
+        }
+        let is_tsv =
+            format == OutputFormat::Csv && append_check::format(&path) == Some(OutputFormat::Tsv);
+        let format = if is_tsv { OutputFormat::Tsv } else { format };
+        let (columns, keys) = append_check::columns(&path, dataset);
+        let options = FolderOptions { if_exists: IfExists::Append, ..FolderOptions::default() };
+        let folder = Some(Directory { options, keys, columns: Some(columns) });
+        let places = places.clone();
+        Ok(Target { path, format, file, folder, returns_stats: false, may_replace: true, places })
+    }
+
+    /// Keeps the check for concurrent commits only if the query reads the directory that it
+    /// replaces.
+    fn record_inputs<'a>(&mut self, datasets: impl Iterator<Item = &'a Dataset>) {
+        let (Some(folder), Ok(own)) = (&mut self.folder, self.path.canonicalize()) else { return };
+        folder.options.made_from.take_if(|_| {
+            let files = datasets.flat_map(|dataset| &dataset.files);
+            let read: BTreeSet<&Path> =
+                files.filter_map(|file| file.source.path()?.parent()).collect();
+            !read.iter().any(|read| {
+                read.join(".").canonicalize().map_or(true, |read| read.starts_with(&own))
+            })
+        });
+    }
+
+    /// Bounds the size of Parquet row groups, unless the user has set their row count.
+    pub(crate) fn with_row_groups_of(mut self, len_max_bytes: usize) -> Self {
+        if self.file.row_group_rows.is_none() {
+            let len = self.file.row_group_len_bytes.get_or_insert(len_max_bytes);
+            *len = len_max_bytes.min(*len);
+        }
+        self
+    }
+
+    pub(crate) fn is_stdout(&self) -> bool {
+        is_stdout(&self.path)
+    }
+
+    /// Whether rows become visible as soon as they are written.
+    pub(crate) fn is_pipe(&self) -> bool {
+        self.is_stdout()
+            || self.path != Path::new("/dev/null")
+                && self.path.metadata().is_ok_and(|there| !there.is_file() && !there.is_dir())
+    }
+
+    /// Whether rows are cast to the columns of an existing directory.
+    fn has_columns(&self) -> bool {
+        self.folder.as_ref().is_some_and(|folder| folder.columns.is_some())
+    }
+}
+
+fn choose_format(name: Option<String>, path: &Path, is_directory: bool) -> Result<OutputFormat> {
+    match name {
+        Some(name) if name.eq_ignore_ascii_case("ndjson") => Ok(OutputFormat::Jsonl),
+        Some(name) => OutputFormat::parse(&name),
+        None if is_directory => Ok(append_check::format(path).unwrap_or(OutputFormat::Parquet)),
+        None if is_stdout(path) => Ok(OutputFormat::Csv),
+        None => OutputFormat::of_path(path),
+    }
+}
+
+/// A compressed text file must say so in its name, because other readers rely on the extension.
+fn check_extension(path: &Path, format: OutputFormat, file: &FileOptions) -> Result<()> {
+    let extension = format.extension(file);
+    if format.is_binary()
+        || file.compression.is_none()
+        || path.to_string_lossy().ends_with(&format!(".{extension}"))
+    {
+        return Ok(());
+    }
+    Err(Error::sql(format!("the file name must end in .{extension} for this compression"))
+        .hint(format!("write to {}.{extension}", path.with_extension("").display())))
+}

@@ -1,0 +1,200 @@
+//! Writes batches to a target on a blocking thread, and publishes the files once all rows have
+//! arrived.
+
+use std::io;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray};
+use datafusion::arrow::datatypes::SchemaRef;
+use futures::{Stream, StreamExt, TryStreamExt};
+use tokio::sync::mpsc;
+
+use super::Target;
+use super::shape::positions;
+use crate::common::commit_gate::{CommitGate, interrupted};
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::notes::NoteKind;
+use crate::engine::attempt::Attempt;
+use crate::engine::statements::append_check;
+use crate::output::commit::IfExists;
+use crate::output::{FolderOptions, FolderWriter, OutputFile, OutputFormat, Written};
+
+/// Batches that may wait for the disk.
+const BATCHES_WAITING_MAX: usize = 4;
+
+impl Target {
+    /// Writes all rows. Returns one batch with their count or with the statistics of each file.
+    /// After an error, the target is unchanged.
+    pub(crate) async fn write(
+        self,
+        schema: SchemaRef,
+        attempt: &Attempt,
+        batches: impl Stream<Item = Result<RecordBatch>> + Unpin,
+    ) -> Result<RecordBatch> {
+        let (notes, gate) = (&attempt.notes, attempt.stop.gate.clone());
+        let returns_stats = self.returns_stats;
+        let batch = self.folder.as_ref().and_then(|folder| folder.options.batch.clone());
+        let format = self.format;
+        let batches = batches.inspect_ok(|batch| {
+            if let Some(loss) = format.loss(batch) {
+                notes.add(NoteKind::Lost, loss);
+            }
+        });
+        let writer = blocking(move || Writer::begin(&self, &schema, gate)).await?;
+        let written = match writer {
+            Some(writer) => fill(writer, batches).await?,
+            None => None,
+        };
+        let written = written.unwrap_or_else(|| {
+            let batch = batch.unwrap_or_default();
+            let message = format!("batch {batch:?} was already committed to this directory, so nothing was written; use another BATCH name to write it again");
+            notes.add(NoteKind::Duplicate, message);
+            Vec::new()
+        });
+        if returns_stats {
+            return statistics(&written);
+        }
+        counted(written.iter().map(|file| file.row_count as i64).sum())
+    }
+}
+
+/// Sends batches to a writer. Returns `None` if another writer committed the same BATCH first.
+async fn fill(
+    writer: Writer,
+    mut batches: impl Stream<Item = Result<RecordBatch>> + Unpin,
+) -> Result<Option<Vec<Written>>> {
+    let (sender, receiver) = mpsc::channel(BATCHES_WAITING_MAX);
+    let writing = tokio::task::spawn_blocking(move || writer.write_all(receiver));
+    let mut failed = None;
+    while let Some(batch) = batches.next().await {
+        let part = match batch {
+            Ok(batch) => Part::Rows(batch),
+            Err(error) => {
+                failed = Some(error);
+                break;
+            }
+        };
+        if sender.send(part).await.is_err() {
+            // The writer has stopped: it says why.
+            break;
+        }
+    }
+    if failed.is_none() {
+        let _ = sender.send(Part::End).await;
+    }
+    drop(sender);
+    let written = writing.await.map_err(died)?;
+    match failed {
+        Some(error) => Err(error),
+        None => written,
+    }
+}
+
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    tokio::task::spawn_blocking(work).await.map_err(died)?
+}
+
+fn died(error: tokio::task::JoinError) -> Error {
+    Error::internal(format!("the writer task failed: {error}"))
+}
+
+/// Writes rows, and publishes them if they came to their end.
+enum Writer {
+    File {
+        file: OutputFile,
+        format: OutputFormat,
+        rows: Box<dyn crate::output::RowWriter>,
+        gate: CommitGate,
+    },
+    Directory(Box<FolderWriter>),
+}
+
+impl Writer {
+    /// Returns `None` if this BATCH is already committed.
+    fn begin(target: &Target, schema: &SchemaRef, gate: CommitGate) -> Result<Option<Self>> {
+        let (format, roots) = (target.format, target.places.roots.clone());
+        if let Some(folder) = &target.folder {
+            let names: Vec<String> =
+                schema.fields().iter().map(|field| field.name().clone()).collect();
+            let keys = positions(&folder.keys, &names)?;
+            if matches!(folder.options.if_exists, IfExists::Append | IfExists::ReplacePartitions) {
+                append_check::check_types(&target.path, schema, &roots)?;
+            }
+            let (file, options) =
+                (target.file.clone(), FolderOptions { roots, gate, ..folder.options.clone() });
+            let schema = Arc::clone(schema);
+            let writer = FolderWriter::begin(&target.path, format, file, options, schema, keys)?;
+            return Ok(writer.map(|writer| Writer::Directory(Box::new(writer))));
+        }
+        let file = OutputFile::create(&target.path, &target.places.objects, &roots)?
+            .replacing(target.may_replace);
+        let fail = |error: io::Error| Error::cannot_write(&target.path, &error);
+        let rows =
+            format.file_writer(Box::new(file.handle()), schema, &target.file).map_err(fail)?;
+        Ok(Some(Writer::File { file, format, rows, gate }))
+    }
+
+    fn write_all(mut self, mut parts: mpsc::Receiver<Part>) -> Result<Option<Vec<Written>>> {
+        let mut row_count = 0;
+        loop {
+            match parts.blocking_recv() {
+                Some(Part::Rows(batch)) => {
+                    row_count += batch.num_rows() as u64;
+                    match &mut self {
+                        Writer::Directory(folder) => folder.write(&batch)?,
+                        Writer::File { file, rows, .. } => {
+                            rows.write(&batch)
+                                .map_err(|error| Error::cannot_write(file.target(), &error))?;
+                        }
+                    }
+                }
+                Some(Part::End) => break,
+                None => return Err(interrupted()),
+            }
+        }
+        match self {
+            Writer::Directory(folder) => folder.finish(),
+            Writer::File { file, format, rows, gate } => {
+                rows.finish().map_err(|error| Error::cannot_write(file.target(), &error))?;
+                let len_bytes = file.check(format, row_count)?;
+                let path = file.target().display().to_string();
+                file.publish_through(&gate)?;
+                let partition = String::new();
+                Ok(Some(vec![Written { path, row_count, len_bytes, partition }]))
+            }
+        }
+    }
+}
+
+/// What the writer gets; without an end nothing is published.
+enum Part {
+    Rows(RecordBatch),
+    End,
+}
+
+fn counted(row_count: i64) -> Result<RecordBatch> {
+    let counts: ArrayRef = Arc::new(Int64Array::from(vec![row_count]));
+    answer(vec![("count", counts)])
+}
+
+fn statistics(written: &[Written]) -> Result<RecordBatch> {
+    let texts = |text: fn(&Written) -> &str| -> ArrayRef {
+        Arc::new(StringArray::from(written.iter().map(text).collect::<Vec<_>>()))
+    };
+    let numbers = |number: fn(&Written) -> u64| -> ArrayRef {
+        Arc::new(Int64Array::from_iter_values(written.iter().map(|file| number(file) as i64)))
+    };
+    answer(vec![
+        ("filename", texts(|file| &file.path)),
+        ("count", numbers(|file| file.row_count)),
+        ("file_size_bytes", numbers(|file| file.len_bytes)),
+        ("partition", texts(|file| &file.partition)),
+    ])
+}
+
+fn answer(columns: Vec<(&str, ArrayRef)>) -> Result<RecordBatch> {
+    RecordBatch::try_from_iter(columns)
+        .map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))
+}

@@ -1,0 +1,136 @@
+//! EXPLAIN, EXPLAIN STAGES and EXPLAIN ANALYZE. A statement that writes is explained by its query.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use datafusion::execution::SendableRecordBatchStream;
+use datafusion::execution::memory_pool::MemoryPool;
+use datafusion::physical_plan::{ExecutionPlan, execute_stream};
+use datafusion::sql::parser::{ExplainStatement, Statement as DfStatement};
+use futures::StreamExt;
+
+use crate::common::error::{Error, Result};
+use crate::common::notes::NoteKind;
+use crate::engine::answer::AnswerKind;
+use crate::engine::attempt::Attempt;
+use crate::engine::planner::physical::with_partitions;
+use crate::engine::planner::{Planned, Request};
+use crate::engine::session::Session;
+use crate::exec::progress::RemoteProgress;
+use crate::exec::stage_graph::{Exchange, Run};
+use crate::explain::stages;
+use crate::optimizer::logical::tie_break;
+use crate::sql::parser::ExplainView;
+
+impl Session {
+    pub(super) async fn plan_explain(
+        &self,
+        mut explain: ExplainStatement,
+        request: Request<'_>,
+        attempt: &mut Attempt,
+    ) -> Result<Planned> {
+        let written = crate::explain::take_written(&mut explain.statement)?;
+        let mut statement = DfStatement::Explain(explain);
+        self.resolve_table_case(&mut statement);
+        let bound = self.bind_statement(statement, request, attempt).await?;
+        let explain = match &bound.statement {
+            DfStatement::Explain(explain)
+                if !explain.options.verbose && explain.options.format.is_none() =>
+            {
+                explain
+            }
+            // DataFusion draws its own formats.
+            _ => return self.plan_bound(bound, attempt).await,
+        };
+        let logical = self.logical(explain.statement.as_ref().clone(), attempt).await?;
+        let logical = tie_break::broken(logical, attempt.ties)?;
+        let mut state = self.shared.context.state();
+        if tie_break::need_one_task(&logical, attempt.ties) {
+            state = with_partitions(state, 1);
+        }
+        let physical = self.physical(state, &logical, attempt).await?;
+        drop(bound.timer);
+        let text = self
+            .render_plan(
+                physical,
+                explain.options.analyze,
+                request.statement.view,
+                written,
+                attempt,
+            )
+            .await?;
+        let lines = text.lines().map(str::to_string).collect();
+        Ok(Planned { kind: AnswerKind::Text, ..Planned::from_strings([("plan", lines)])? })
+    }
+
+    /// Draws a plan, after running it if `analyze` is set. `written` describes the skipped write.
+    async fn render_plan(
+        &self,
+        mut physical: Arc<dyn ExecutionPlan>,
+        analyze: bool,
+        view: ExplainView,
+        written: Option<String>,
+        attempt: &Attempt,
+    ) -> Result<String> {
+        let options = self.shared.context.copied_config();
+        let mut remote_stages = attempt.remote.stages(&physical, options.options())?;
+        let mut run = None;
+        if analyze {
+            self.check_scan(&physical)?;
+            let progress = RemoteProgress::default();
+            physical = attempt.remote.placed(physical, &attempt.notes, &progress).await?;
+            let context = self.shared.context.task_ctx();
+            let pool = Arc::clone(context.memory_pool());
+            run = Some(measure(execute_stream(Arc::clone(&physical), context)?, &pool).await?);
+            if let Some(remote_stages) = &mut remote_stages {
+                let measured = progress.measured().into_iter().map(Some);
+                remote_stages
+                    .stages
+                    .iter_mut()
+                    .zip(measured)
+                    .for_each(|(stage, did)| stage.measured = did);
+            }
+        }
+        if analyze && written.is_some() {
+            let message = "nothing was written: EXPLAIN ANALYZE runs only the query";
+            attempt.notes.add(NoteKind::NotWritten, message);
+        }
+        let stages = || {
+            let stages = remote_stages.clone();
+            let mut stages = stages.unwrap_or_else(|| stages::split(&physical, analyze));
+            stages.run = run;
+            if let (Some(last), Some(into)) = (stages.stages.last_mut(), written.clone()) {
+                last.exchange = Exchange::Write { into };
+            }
+            stages
+        };
+        let text = match view {
+            ExplainView::Tree if !analyze => crate::explain::draw(&physical, written.as_deref()),
+            ExplainView::Tree | ExplainView::Stages => stages::draw(&stages()),
+            ExplainView::Json => serde_json::to_string_pretty(&stages())
+                .map_err(|error| Error::internal(error.to_string()))?,
+        };
+        Ok(text)
+    }
+}
+
+/// Runs a plan to its end, and returns its time and peak memory.
+async fn measure(
+    mut batches: SendableRecordBatchStream,
+    pool: &Arc<dyn MemoryPool>,
+) -> Result<Run> {
+    const LOOK_EACH: Duration = Duration::from_millis(1);
+    let (since, before) = (Instant::now(), pool.reserved());
+    let (mut most, mut looks) = (0, tokio::time::interval(LOOK_EACH));
+    loop {
+        tokio::select! {
+            batch = batches.next() => match batch {
+                Some(batch) => drop(batch?),
+                None => break,
+            },
+            _ = looks.tick() => {}
+        }
+        most = most.max(pool.reserved().saturating_sub(before));
+    }
+    Ok(Run { seconds: since.elapsed().as_secs_f64(), memory_bytes: most as u64 })
+}

@@ -1,0 +1,70 @@
+//! CREATE MACRO, CREATE FUNCTION, DROP MACRO, and SET VARIABLE, which defines a macro.
+
+use datafusion::common::ScalarValue;
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::{DropFunction, Statement as SqlStatement};
+
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::engine::answer::Answer;
+use crate::engine::attempt::Attempt;
+use crate::engine::planner::{Planned, Request};
+use crate::engine::session::Session;
+use crate::sql::binder::identifiers;
+use crate::sql::{desugar, macros};
+
+impl Session {
+    pub(super) async fn create_macro(
+        &self,
+        mut statement: DfStatement,
+        request: Request<'_>,
+        attempt: &mut Attempt,
+    ) -> Result<Planned> {
+        let _timer = attempt.clock.run();
+        self.expand(&mut statement, attempt)?;
+        // A variable keeps the value that its expression has now.
+        if let Some(value) = macros::computed_value(&mut statement) {
+            let result =
+                self.run_nested(&format!("SELECT ({value})"), request.params, attempt).await?;
+            *value = desugar::literal(&first_value(&result)?)?;
+        }
+        let sql = identifiers::sql_of(&statement);
+        let Some((key, definition)) = sql.and_then(macros::of_statement) else {
+            return self.plan_with_datafusion(statement, request, attempt).await;
+        };
+        let replaces = matches!(sql, Some(SqlStatement::CreateMacro { or_replace: true, .. }))
+            || matches!(sql, Some(SqlStatement::CreateFunction(function)) if function.or_replace);
+        if !replaces && self.shared.macros.lock().contains_key(&key) {
+            return Err(Error::sql(format!("macro `{}` already exists", key.0))
+                .with_code(ErrorCode::DuplicateObject)
+                .hint("use CREATE OR REPLACE MACRO"));
+        }
+        attempt.commit()?;
+        self.shared.macros.lock().insert(key, definition);
+        Ok(Planned::done())
+    }
+
+    pub(super) fn drops_macros(&self, drop: &DropFunction) -> bool {
+        let macros = self.shared.macros.lock();
+        dropped_names(drop).all(|name| macros.keys().any(|(known, _)| *known == name))
+    }
+
+    pub(super) fn drop_macros(&self, drop: &DropFunction, attempt: &Attempt) -> Result<Planned> {
+        attempt.commit()?;
+        self.shared
+            .macros
+            .lock()
+            .retain(|(known, _), _| dropped_names(drop).all(|name| *known != name));
+        Ok(Planned::done())
+    }
+}
+
+fn dropped_names(drop: &DropFunction) -> impl Iterator<Item = String> {
+    drop.func_desc.iter().map(|function| function.name.to_string().trim_matches('"').to_lowercase())
+}
+
+/// The first value of a result, or NULL if it has no rows.
+fn first_value(answer: &Answer) -> Result<ScalarValue> {
+    let batch = answer.batches().iter().find(|batch| batch.num_rows() > 0);
+    Ok(batch
+        .map_or(Ok(ScalarValue::Null), |batch| ScalarValue::try_from_array(batch.column(0), 0))?)
+}

@@ -1,0 +1,130 @@
+//! Queries, and the statements that DataFusion's planner handles: DESCRIBE, CREATE TABLE, DROP
+//! TABLE, INSERT into a table in memory, and SET.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::Schema;
+use datafusion::logical_expr::{DdlStatement, LogicalPlan, Statement as LogicalStatement};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+
+use super::dml::{is_in_memory, scan_of};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::sql_type::sql_type_name;
+use crate::engine::answer::AnswerKind;
+use crate::engine::attempt::Attempt;
+use crate::engine::planner::logical::is_query;
+use crate::engine::planner::physical::with_partitions;
+use crate::engine::planner::{Bound, Planned, Request};
+use crate::engine::session::Session;
+use crate::engine::settings;
+use crate::optimizer::logical::tie_break;
+use crate::optimizer::logical::tie_break::Ties;
+use crate::sql::binder::identifiers;
+
+impl Session {
+    pub(super) async fn plan_with_datafusion(
+        &self,
+        statement: DfStatement,
+        request: Request<'_>,
+        attempt: &mut Attempt,
+    ) -> Result<Planned> {
+        let bound = self.bind_statement(statement, request, attempt).await?;
+        self.plan_bound(bound, attempt).await
+    }
+
+    pub(super) async fn plan_bound(&self, bound: Bound<'_>, attempt: &Attempt) -> Result<Planned> {
+        let Bound { statement, headers, keeps_order, tables: _tables, timer } = bound;
+        let has_query = !matches!(identifiers::sql_of(&statement),
+            Some(SqlStatement::CreateTable(table)) if table.query.is_none());
+        match self.logical(statement, attempt).await? {
+            LogicalPlan::DescribeTable(describe) => describe_columns(&describe.schema),
+            query if is_query(&query) => {
+                let query = tie_break::broken(query, attempt.ties)?;
+                Ok(Planned::from_plan(self.runnable(&query, keeps_order, attempt).await?, headers))
+            }
+            command => {
+                check_setting(&command)?;
+                let command =
+                    self.materialize_input(command, has_query, keeps_order, attempt).await?;
+                drop(timer);
+                self.execute_command(command, attempt).await
+            }
+        }
+    }
+
+    /// Executes a statement that changes the tables or the settings of the session.
+    async fn execute_command(&self, logical: LogicalPlan, attempt: &Attempt) -> Result<Planned> {
+        attempt.clock.check()?;
+        if matches!(&logical, LogicalPlan::Dml(change) if !is_in_memory(&change.target)) {
+            // A program's own table receives the rows as a stream.
+            return Ok(rows_or_nothing(self.runnable(&logical, false, attempt).await?));
+        }
+        attempt.stop.gate.pass()?;
+        let (state, logical) =
+            self.shared.context.execute_logical_plan(logical).await?.into_parts();
+        Ok(rows_or_nothing(with_partitions(state, 1).create_physical_plan(&logical).await?))
+    }
+
+    /// Runs the query of a CREATE TABLE or INSERT like any other, and replaces it by its rows.
+    /// DataFusion would drop the old table first, and would apply neither swath's operators nor its
+    /// limits.
+    async fn materialize_input(
+        &self,
+        mut logical: LogicalPlan,
+        has_query: bool,
+        keeps_order: bool,
+        attempt: &Attempt,
+    ) -> Result<LogicalPlan> {
+        let is_insertion = matches!(logical, LogicalPlan::Dml(_));
+        let rows = match &mut logical {
+            LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(table))
+                if has_query
+                    && (table.or_replace
+                        || !self.shared.context.table_exist(table.name.clone())?) =>
+            {
+                &mut table.input
+            }
+            LogicalPlan::Dml(insertion) if is_in_memory(&insertion.target) => &mut insertion.input,
+            _ => return Ok(logical),
+        };
+        let query = tie_break::broken(rows.as_ref().clone(), attempt.ties)?;
+        // The order of the rows is visible when the table is read later.
+        let physical =
+            self.runnable(&query, keeps_order || attempt.ties == Ties::All, attempt).await?;
+        let (schema, parts) = (physical.schema(), self.collect(physical, attempt).await?);
+        *rows =
+            Arc::new(scan_of(&schema, &if is_insertion { vec![parts.concat()] } else { parts })?);
+        Ok(logical)
+    }
+}
+
+/// Resource limits are set by whoever starts the process, never by a statement.
+fn check_setting(plan: &LogicalPlan) -> Result<()> {
+    let name = match plan {
+        LogicalPlan::Statement(LogicalStatement::SetVariable(set)) => {
+            settings::check_size(&set.variable.to_lowercase(), &set.value)?;
+            &set.variable
+        }
+        LogicalPlan::Statement(LogicalStatement::ResetVariable(reset)) => &reset.variable,
+        _ => return Ok(()),
+    };
+    if !name.to_lowercase().starts_with("datafusion.runtime.") {
+        return Ok(());
+    }
+    Err(Error::sql(format!("{name} cannot be changed by a statement"))
+        .with_code(ErrorCode::InsufficientPrivilege)
+        .hint("start swath with --memory 4GB or --spill-dir DIR"))
+}
+
+fn describe_columns(schema: &Schema) -> Result<Planned> {
+    let names = schema.fields().iter().map(|field| field.name().clone()).collect();
+    let types = schema.fields().iter().map(|field| sql_type_name(field.data_type())).collect();
+    Planned::from_strings([("column_name", names), ("column_type", types)])
+}
+
+fn rows_or_nothing(plan: Arc<dyn ExecutionPlan>) -> Planned {
+    let kind = if plan.schema().fields().is_empty() { AnswerKind::Done } else { AnswerKind::Rows };
+    Planned { kind, ..Planned::from_plan(plan, None) }
+}

@@ -1,0 +1,76 @@
+//! SHOW TABLES, SHOW CREATE, and SHOW followed by a table name. DataFusion shows settings.
+
+use datafusion::common::TableReference;
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+
+use crate::common::error::Result;
+use crate::common::sql_type::sql_type_name;
+use crate::engine::attempt::Attempt;
+use crate::engine::planner::{Planned, Request};
+use crate::engine::session::Session;
+use crate::sql::ast::build;
+use crate::sql::binder::identifiers;
+use crate::sql::binder::identifiers::view_key;
+use crate::sql::parser;
+
+impl Session {
+    pub(super) fn show_tables(&self) -> Result<Planned> {
+        let mut names = self.table_names();
+        // The shell's name for the last result.
+        names.retain(|name| name != "_");
+        Planned::from_strings([("name", names)])
+    }
+
+    pub(super) async fn plan_show(
+        &self,
+        statement: DfStatement,
+        request: Request<'_>,
+        attempt: &mut Attempt,
+    ) -> Result<Planned> {
+        let sql = identifiers::sql_of(&statement);
+        if let Some(SqlStatement::ShowCreate { obj_name, .. }) = sql
+            && let Some(definition) = self.definition(&view_key(obj_name)).await?
+        {
+            return Planned::from_strings([("sql", vec![definition])]);
+        }
+        let statement = sql.and_then(|sql| self.show_as_describe(sql)).unwrap_or(Ok(statement))?;
+        self.plan_with_datafusion(statement, request, attempt).await
+    }
+
+    /// `SHOW t` as `DESCRIBE t`, if a table has that name.
+    fn show_as_describe(&self, statement: &SqlStatement) -> Option<Result<DfStatement>> {
+        let SqlStatement::ShowVariable { variable } = statement else { return None };
+        let [name] = &variable[..] else { return None };
+        let table =
+            self.table_names().into_iter().find(|table| table.eq_ignore_ascii_case(&name.value))?;
+        let parsed = parser::parse(&format!("DESCRIBE {}", build::name(table)));
+        Some(parsed.map(|mut parsed| parsed.remove(0).statement))
+    }
+
+    /// The statement that creates a view or a table like the one with this lower-case name.
+    async fn definition(&self, key: &str) -> Result<Option<String>> {
+        let quoted = |name: &str| match parser::is_plain_name(name) {
+            true => name.to_string(),
+            false => build::name(name).to_string(),
+        };
+        if let Some(query) = self.view(key) {
+            return Ok(Some(format!("CREATE VIEW {} AS {query}", quoted(key))));
+        }
+        let Some(table) = self.table_names().into_iter().find(|table| table.to_lowercase() == key)
+        else {
+            return Ok(None);
+        };
+        let schema =
+            self.shared.context.table_provider(TableReference::bare(&*table)).await?.schema();
+        let columns = schema
+            .fields()
+            .iter()
+            .map(|field| format!("{} {}", quoted(field.name()), sql_type_name(field.data_type())));
+        Ok(Some(format!(
+            "CREATE TABLE {} ({})",
+            quoted(&table),
+            columns.collect::<Vec<_>>().join(", ")
+        )))
+    }
+}

@@ -1,0 +1,77 @@
+//! SUMMARIZE: a query that computes statistics of each column of another query.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::{
+    Expr, ObjectName, Statement as SqlStatement, TableFactor, Visitor,
+};
+
+use crate::common::error::Result;
+use crate::common::notes::NoteKind;
+use crate::dataset::provider::DatasetTable;
+use crate::engine::attempt::Attempt;
+use crate::engine::planner::{Bound, Planned, Request};
+use crate::engine::session::Session;
+use crate::functions::registry::{Property, has_property};
+use crate::sql::ast::visit::walk;
+use crate::sql::binder::identifiers;
+use crate::sql::binder::identifiers::view_key;
+use crate::sql::parser;
+use crate::sql::statement::summarize;
+
+/// Quantiles are exact for files up to this size, because they keep all values in memory.
+const EXACT_LEN_MAX_BYTES: u64 = 32 << 20;
+
+impl Session {
+    pub(super) async fn plan_summarize(
+        &self,
+        query: DfStatement,
+        request: Request<'_>,
+        attempt: &mut Attempt,
+    ) -> Result<Planned> {
+        let bound = self.bind_statement(query, request, attempt).await?;
+        let len_bytes: u64 = bound.tables.datasets().map(DatasetTable::len_bytes).sum();
+        // The size of a generated series is unknown.
+        let is_exact = len_bytes <= EXACT_LEN_MAX_BYTES
+            && !identifiers::sql_of(&bound.statement).is_some_and(has_series);
+        let query = bound.statement.to_string();
+        let plan = self.shared.context.state().statement_to_plan(bound.statement).await?;
+        if !is_exact {
+            attempt
+                .notes
+                .add(NoteKind::Rounded, "quantiles are approximate because the input is large");
+        }
+        let summary = summarize::query(&query, plan.schema().as_arrow(), is_exact);
+        let statement = parser::parse(&summary)?.remove(0).statement;
+        self.plan_bound(Bound { statement, headers: None, ..bound }, attempt).await
+    }
+}
+
+/// Whether a statement calls `range` or `generate_series`, as a table or in an expression.
+fn has_series(statement: &SqlStatement) -> bool {
+    struct Finder;
+    fn find(name: &ObjectName) -> ControlFlow<()> {
+        match has_property(&view_key(name), Property::Series) {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
+    }
+    impl Visitor for Finder {
+        type Break = ();
+        fn pre_visit_table_factor(&mut self, table: &TableFactor) -> ControlFlow<()> {
+            match table {
+                TableFactor::Table { name, args: Some(_), .. }
+                | TableFactor::Function { name, .. } => find(name),
+                _ => ControlFlow::Continue(()),
+            }
+        }
+        fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+            match expr {
+                Expr::Function(function) => find(&function.name),
+                _ => ControlFlow::Continue(()),
+            }
+        }
+    }
+    walk(statement, &mut Finder).is_break()
+}
