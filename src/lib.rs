@@ -75,3 +75,8 @@ pub mod parts {
         pub use crate::dataset::listing::{Listing, StorageContext as Places, list};
     }
 }
+
+/// Runs the examples of the manual as doctests.
+#[cfg(doctest)]
+#[doc = include_str!("../docs/library.md")]
+struct LibraryManual;

@@ -1,9 +1,11 @@
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use std::time::Instant;
 
 use datafusion::arrow::array::{Int64Array, RecordBatch};
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
-use swath::{Engine, ErrorKind, Handle, NoteKind, Param, Params, params};
+use datafusion::logical_expr::{ColumnarValue, ScalarUDF, Volatility, create_udf};
+use swath::{Engine, ErrorCode, ErrorKind, Handle, NoteKind, Param, Params, params};
 
 use crate::slt::rows;
 
@@ -281,4 +283,93 @@ fn files_that_their_paths_rule_out_are_not_looked_at() {
     let error = engine.query(&format!("SELECT nope FROM '{days}' WHERE day = 1"));
     let error = error.expect_err("no such column").to_string();
     assert!(error.contains("nope") && error.contains("extra"), "{error}");
+}
+
+#[test]
+fn errors_have_codes_that_map_to_sqlstate() {
+    let engine = Engine::open().expect("opens");
+    engine.query("CREATE VIEW v AS SELECT 1 AS a").expect("a view");
+    for (sql, sqlstate) in [
+        ("SELEC 1", "42601"),
+        ("SELECT b FROM v", "42703"),
+        ("SELECT a FROM v AS x, v AS y", "42702"),
+        ("FROM missing", "42P01"),
+        ("SELECT missing(1)", "42883"),
+        ("SELECT $missing", "42P02"),
+        ("SET missing = 1", "42704"),
+        ("CREATE VIEW v AS SELECT 2", "42710"),
+        ("SELECT a, count(*) FROM v", "42803"),
+        ("SELECT sum(region) FROM 'testdata/sales'", "42804"),
+        ("CREATE MATERIALIZED VIEW m AS SELECT 1", "0A000"),
+        ("SELECT 'abc'::INTEGER", "22P02"),
+        ("SELECT 'soon'::TIMESTAMP", "22007"),
+        ("SELECT 9223372036854775807 + a FROM v", "22003"),
+        ("SELECT 1 // 0", "22012"),
+        ("SELECT (SELECT * FROM range(2))", "21000"),
+        ("FROM 'testdata/traps/ragged.csv'", "22P04"),
+        ("FROM 'testdata/missing.csv'", "58P01"),
+    ] {
+        let error = engine.query(sql).expect_err(sql);
+        assert_eq!(error.code().sqlstate(), sqlstate, "{sql}: {error}");
+    }
+    let small = Engine::builder().memory("1MB").and_then(|builder| builder.build()).expect("opens");
+    let error = small.query("SELECT list(value) FROM range(2000000) t(value)").expect_err("too big");
+    assert_eq!(error.code(), ErrorCode::OutOfMemory, "{error}");
+}
+
+#[test]
+fn a_number_parameter_must_be_a_number() {
+    let engine = Engine::open().expect("opens");
+    let square = |text: &str| {
+        engine.query_with("SELECT $n ^ 2", &params! { "n" => Param::Number(text.to_string()) })
+    };
+    for number in ["3", "-3.0", "+3", "003", "0.3e1"] {
+        assert_eq!(rows(&square(number).expect(number)), [["9.0"]]);
+    }
+    for text in ["", "3, 1) + power(3", "(SELECT 3)", "3 -- ", "--3", "nan"] {
+        assert_eq!(square(text).expect_err(text).code(), ErrorCode::InvalidParameterValue);
+    }
+}
+
+/// A function without arguments that calls `body`.
+fn udf(name: &str, volatility: Volatility, body: fn()) -> ScalarUDF {
+    let call = move |_: &[ColumnarValue]| {
+        body();
+        Ok(ColumnarValue::Scalar(1_i64.into()))
+    };
+    create_udf(name, Vec::new(), DataType::Int64, volatility, Arc::new(call))
+}
+
+#[test]
+fn a_volatile_udf_is_treated_like_random() {
+    let session = Engine::open().expect("opens").session();
+    session.register_udf(udf("ticket", Volatility::Volatile, || {}));
+    session.register_udf(udf("one", Volatility::Immutable, || {}));
+    let twice = |call| session.query(&format!("WITH c AS (SELECT {call} AS n) FROM c AS a, c AS b"));
+    assert_eq!(twice("one()").expect("stable").row_count(), 1);
+    let error = |call| twice(call).expect_err("it would be evaluated twice").to_string();
+    assert_eq!(error("ticket()"), error("random()"));
+}
+
+#[test]
+fn elapsed_includes_the_work_before_the_first_batch() {
+    static CALLED: OnceLock<Instant> = OnceLock::new();
+    let session = Engine::open().expect("opens").session();
+    session.register_udf(udf("mark", Volatility::Volatile, || _ = CALLED.get_or_init(Instant::now)));
+    let stream = session.query_stream("SELECT sum(mark())", &Params::new(), &Handle::default());
+    let since_call = CALLED.get().expect("called before the first batch").elapsed();
+    assert!(stream.and_then(|stream| stream.collect_all()).expect("runs").elapsed() >= since_call);
+}
+
+#[test]
+fn words_in_string_literals_do_not_affect_planning() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let days = many_days(dir.path());
+    let engine = Engine::open().expect("opens");
+    let notes = |sql: &str| engine.session().query(sql).expect(sql).notes().to_vec();
+    assert_eq!(notes("SUMMARIZE SELECT 1.5 AS a, 'range(' AS b"), []);
+    assert_eq!(notes("SUMMARIZE FROM RANGE(5)")[0].kind, NoteKind::Rounded);
+    let pruned = |label| notes(&format!("SELECT '{label}', count(*) FROM '{days}' WHERE day = 7"));
+    assert_ne!(pruned("a"), []);
+    assert_eq!(pruned("a NATURAL b"), pruned("a"));
 }

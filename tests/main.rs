@@ -1,39 +1,40 @@
 //! All integration tests, in one binary.
 
-/// What was learned of files, from one process to the next.
+/// The metadata cache, across processes.
 mod cache;
-/// The command line as a process: what it prints, where, and with which exit code.
+/// The command line: what it prints, where, and with which exit code.
 mod cli;
-/// The same statements on a cluster give the same answers.
+/// Statements give the same results on a cluster.
 mod cluster;
-/// Columns that stay in memory.
+/// The in-memory column cache.
 mod column_cache;
-/// The README and queries/: every command and statement runs as printed.
 mod docs;
-/// The program's layers: who may use whom, and who may name which crate.
+/// Which modules may use which, and where unsafe code may be.
 mod layers;
 /// The library as other programs use it.
 mod library;
-/// Files in object stores, over their real protocol.
+/// Object stores, over their real protocol.
 mod objects;
-/// Files as other programs wrote and read them.
+/// Files as other programs write and read them.
 mod oracle;
-/// Arithmetic and sums beside the same in 256 bits.
+/// Arithmetic and sums, compared with 256-bit arithmetic.
 mod overflow;
-/// Plans that are faster and give the same answers.
+/// Optimized plans give the same results as plain ones.
 mod plans;
-/// Compatibility with released versions.
+/// The statements in `queries/`.
+mod queries;
 mod release;
-/// Partial aggregates of files that are kept.
+/// The cache of partial aggregates.
 mod reuse;
-/// Statements that are confined to folders.
+/// The sandbox.
 #[cfg(target_os = "linux")]
 mod roots;
-/// The shell in a pseudo-terminal.
+/// The shell, in a pseudo-terminal.
 mod shell;
-/// Every SQL file under several settings, with one answer.
+/// The sqllogictest files, under several settings.
 mod slt;
-/// Files that change, break or are cut while they are read.
+/// Files that change, break or are truncated while they are read.
 mod trust;
-/// Files that are written, and what is left when that fails.
+mod workarounds;
+/// Writes, and what is left when they fail.
 mod writes;
