@@ -1,8 +1,8 @@
-//! Files: an output file appears under its name when it is whole, or not at all.
+//! Atomic file output: a file appears under its name only when it is complete.
 //!
-//! The bytes go to a temporary file beside the target; `check` syncs it and `publish` renames it over
-//! the target. A statement that fails or is stopped leaves the old file as it was. What becomes an
-//! object in a store is written on this machine first, and sent when it is checked.
+//! Bytes go to a temporary file next to the target; `check` syncs it and `publish` renames it over
+//! the target. A statement that fails or is canceled leaves the old file unchanged. Output for an
+//! object store is written locally first and uploaded after it has been checked.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -17,7 +17,7 @@ use tempfile::NamedTempFile;
 use super::format::OutputFormat;
 use super::fs_ops::{Disk, claim};
 use crate::common::commit_gate::CommitGate;
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::storage::object_store::{self, Objects};
 use crate::storage::sandbox::{Pinned, Sandbox};
 
@@ -29,39 +29,39 @@ const STAGE_PREFIX: &str = ".swath-";
 pub(crate) struct OutputFile {
     target: PathBuf,
     stage: Stage,
-    packer: Arc<Mutex<Packer>>,
+    compressor: Arc<Mutex<Compressor>>,
 }
 
 /// What packs the bytes, by the target's extension.
-enum Packer {
+enum Compressor {
     Plain(File),
     Gzip(GzEncoder<File>),
     Zstd(zstd::Encoder<'static, File>),
     Finished,
 }
 
-impl std::fmt::Debug for Packer {
+impl std::fmt::Debug for Compressor {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Packer")
+        f.write_str("Compressor")
     }
 }
 
-impl Packer {
+impl Compressor {
     fn new(file: File, target: &Path) -> io::Result<Self> {
         Ok(match target.extension().and_then(|extension| extension.to_str()) {
-            Some("gz") => Packer::Gzip(GzEncoder::new(file, flate2::Compression::default())),
-            Some("zst") => Packer::Zstd(zstd::Encoder::new(file, 0)?),
-            _ => Packer::Plain(file),
+            Some("gz") => Compressor::Gzip(GzEncoder::new(file, flate2::Compression::default())),
+            Some("zst") => Compressor::Zstd(zstd::Encoder::new(file, 0)?),
+            _ => Compressor::Plain(file),
         })
     }
 
     /// Writes what is still held back.
     fn finish(&mut self) -> io::Result<()> {
-        match std::mem::replace(self, Packer::Finished) {
-            Packer::Plain(mut file) => file.flush(),
-            Packer::Gzip(encoder) => encoder.finish().map(drop),
-            Packer::Zstd(encoder) => encoder.finish().map(drop),
-            Packer::Finished => Ok(()),
+        match std::mem::replace(self, Compressor::Finished) {
+            Compressor::Plain(mut file) => file.flush(),
+            Compressor::Gzip(encoder) => encoder.finish().map(drop),
+            Compressor::Zstd(encoder) => encoder.finish().map(drop),
+            Compressor::Finished => Ok(()),
         }
     }
 }
@@ -69,7 +69,7 @@ impl Packer {
 /// Writes into an [`OutputFile`] that is not yet published.
 #[derive(Debug)]
 pub(crate) struct Handle {
-    packer: Arc<Mutex<Packer>>,
+    compressor: Arc<Mutex<Compressor>>,
     len_bytes: Arc<AtomicU64>,
 }
 
@@ -82,11 +82,11 @@ impl Handle {
 
 impl Write for Handle {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let count = match &mut *self.packer.lock() {
-            Packer::Plain(file) => file.write(bytes),
-            Packer::Gzip(encoder) => encoder.write(bytes),
-            Packer::Zstd(encoder) => encoder.write(bytes),
-            Packer::Finished => Err(io::Error::other("the file is already published")),
+        let count = match &mut *self.compressor.lock() {
+            Compressor::Plain(file) => file.write(bytes),
+            Compressor::Gzip(encoder) => encoder.write(bytes),
+            Compressor::Zstd(encoder) => encoder.write(bytes),
+            Compressor::Finished => Err(io::Error::other("the file has already been committed")),
         }?;
         self.len_bytes.fetch_add(count as u64, Ordering::Relaxed);
         Ok(count)
@@ -123,23 +123,24 @@ impl OutputFile {
             Objects::check_writable(&target.to_string_lossy())?;
             let stage = NamedTempFile::new().map_err(fail)?;
             let file = stage.as_file().try_clone().map_err(fail)?;
-            let packer = Arc::new(Mutex::new(Packer::new(file, target).map_err(fail)?));
+            let compressor = Arc::new(Mutex::new(Compressor::new(file, target).map_err(fail)?));
             let stage = Stage::Here(stage, objects.clone());
-            return Ok(OutputFile { target: target.to_path_buf(), stage, packer });
+            return Ok(OutputFile { target: target.to_path_buf(), stage, compressor });
         }
         if let Some(stdout) = stdout_of(target) {
             return OutputFile::direct(target, stdout);
         }
         if is_open_here(target) {
-            let error = format!("{} is a file that is open already", target.display());
-            return Err(Error::usage(error).hint("name the file, or leave the rows to stdout"));
+            let error = format!("{} refers to a file that is already open", target.display());
+            return Err(Error::usage(error)
+                .hint("specify the path of the file, or write the result to stdout"));
         }
         // Through a link the file it points to is replaced, not the link.
         let target = fs::canonicalize(target).unwrap_or_else(|_| target.to_path_buf());
         let existing = fs::metadata(&target).ok();
         if existing.as_ref().is_some_and(fs::Metadata::is_dir) {
-            return Err(Error::usage(format!("{} is a folder", target.display()))
-                .hint("name a file, for example result.parquet"));
+            return Err(Error::usage(format!("{} is a directory", target.display()))
+                .hint("specify a file name, such as result.parquet"));
         }
         if existing.as_ref().is_some_and(|metadata| !metadata.is_file()) {
             return OutputFile::direct(
@@ -150,8 +151,11 @@ impl OutputFile {
         let folder = folder_of(&target);
         if !folder.is_dir() {
             let (target, folder) = (target.display(), folder.display());
-            return Err(Error::data(format!("cannot write {target}: there is no folder {folder}"))
-                .hint(format!("mkdir -p {folder}")));
+            return Err(Error::data(format!(
+                "cannot write {target}: directory {folder} does not exist"
+            ))
+            .with_code(ErrorCode::UndefinedFile)
+            .hint(format!("to create it: mkdir -p {folder}")));
         }
         Disk(roots.clone()).sweep(folder, STAGE_PREFIX);
         let place = roots.pin(&target).map_err(fail)?;
@@ -169,8 +173,8 @@ impl OutputFile {
             }
         };
         let file = stage.as_file().try_clone().map_err(fail)?;
-        let packer = Arc::new(Mutex::new(Packer::new(file, &target).map_err(fail)?));
-        Ok(OutputFile { target, stage: Stage::Beside(stage, place), packer })
+        let compressor = Arc::new(Mutex::new(Compressor::new(file, &target).map_err(fail)?));
+        Ok(OutputFile { target, stage: Stage::Beside(stage, place), compressor })
     }
 
     /// Says whether it may take the place of a file that is there when it is published, as it does by default.
@@ -196,10 +200,10 @@ impl OutputFile {
     }
 
     fn direct(target: &Path, file: io::Result<File>) -> Result<Self> {
-        let packed = file.and_then(|file| Ok((Packer::new(file.try_clone()?, target)?, file)));
-        let (packer, file) = packed.map_err(|error| Error::cannot_write(target, &error))?;
-        let packer = Arc::new(Mutex::new(packer));
-        Ok(OutputFile { target: target.to_path_buf(), stage: Stage::Direct(file), packer })
+        let packed = file.and_then(|file| Ok((Compressor::new(file.try_clone()?, target)?, file)));
+        let (compressor, file) = packed.map_err(|error| Error::cannot_write(target, &error))?;
+        let compressor = Arc::new(Mutex::new(compressor));
+        Ok(OutputFile { target: target.to_path_buf(), stage: Stage::Direct(file), compressor })
     }
 
     /// Starts a file in a folder that is published as a whole; it is packed as the extension of `name` says.
@@ -210,12 +214,12 @@ impl OutputFile {
         let create = || {
             let file =
                 roots.open_with(target, File::options().read(true).write(true).create_new(true))?;
-            Ok((Packer::new(file.try_clone()?, Path::new(name))?, file))
+            Ok((Compressor::new(file.try_clone()?, Path::new(name))?, file))
         };
-        let (packer, file) =
+        let (compressor, file) =
             create().map_err(|error: io::Error| Error::cannot_write(target, &error))?;
-        let packer = Arc::new(Mutex::new(packer));
-        Ok(OutputFile { target: target.to_path_buf(), stage: Stage::Folder(file), packer })
+        let compressor = Arc::new(Mutex::new(compressor));
+        Ok(OutputFile { target: target.to_path_buf(), stage: Stage::Folder(file), compressor })
     }
 
     /// The name that it will have.
@@ -229,7 +233,7 @@ impl OutputFile {
     /// When the disk is full, or the file does not hold what was written.
     pub(crate) fn check(&self, format: OutputFormat, row_count: u64) -> Result<u64> {
         let check = || {
-            self.packer.lock().finish()?;
+            self.compressor.lock().finish()?;
             let file = match &self.stage {
                 Stage::Direct(_) => return Ok(0),
                 Stage::Beside(staged, _) | Stage::New(staged, _) | Stage::Here(staged, _) => {
@@ -255,7 +259,7 @@ impl OutputFile {
     /// The same, unless the statement is stopped first.
     pub(crate) fn publish_through(self, gate: &CommitGate) -> Result<()> {
         let fail = |error: &io::Error| Error::cannot_write(&self.target, error);
-        let finished = self.packer.lock().finish();
+        let finished = self.compressor.lock().finish();
         finished.map_err(|error| fail(&error))?;
         let is_new = matches!(self.stage, Stage::New(..));
         match self.stage {
@@ -289,7 +293,7 @@ impl OutputFile {
 
     /// Something to write the bytes into.
     pub(crate) fn handle(&self) -> Handle {
-        Handle { packer: Arc::clone(&self.packer), len_bytes: Arc::default() }
+        Handle { compressor: Arc::clone(&self.compressor), len_bytes: Arc::default() }
     }
 }
 
@@ -385,7 +389,7 @@ mod tests {
             .expect("a link");
         let error = OutputFile::create(&link, &Objects::default(), &Sandbox::default())
             .expect_err("refused");
-        assert!(error.to_string().contains("open already"), "{error}");
+        assert!(error.to_string().contains("already open"), "{error}");
         assert_eq!(fs::read_to_string(&log).expect("read"), "before\n");
         assert!(fs::symlink_metadata(&link).expect("there").is_symlink());
     }

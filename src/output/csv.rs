@@ -1,4 +1,4 @@
-//! CSV and TSV: NULL is nothing, an empty text is `""`, so that both come back as they were.
+//! CSV and TSV writer: NULL is an empty field and an empty string is `""`, so both round-trip.
 
 use std::io::{self, Write};
 
@@ -9,7 +9,7 @@ use super::format::RowWriter;
 use super::value::{Values, names};
 
 /// Writes delimited text with a header.
-pub(super) struct Delimited<W> {
+pub(super) struct CsvWriter<W> {
     out: W,
     delimiter: u8,
     /// What stands for NULL.
@@ -17,7 +17,7 @@ pub(super) struct Delimited<W> {
     line: Vec<u8>,
 }
 
-impl<W: Write> Delimited<W> {
+impl<W: Write> CsvWriter<W> {
     pub(super) fn new(
         out: W,
         delimiter: u8,
@@ -26,7 +26,7 @@ impl<W: Write> Delimited<W> {
         null_text: &str,
     ) -> io::Result<Self> {
         let null_text = null_text.to_string();
-        let mut new = Delimited { out, delimiter, null_text, line: Vec::new() };
+        let mut new = CsvWriter { out, delimiter, null_text, line: Vec::new() };
         if header {
             for (idx, name) in names(schema).into_iter().enumerate() {
                 if idx > 0 {
@@ -59,7 +59,7 @@ fn push_field(line: &mut Vec<u8>, text: &str, delimiter: u8) {
     line.push(b'"');
 }
 
-impl<W: Write + Send> RowWriter for Delimited<W> {
+impl<W: Write + Send> RowWriter for CsvWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
         let columns = Values::of(batch)?;
         for row in 0..batch.num_rows() {

@@ -1,4 +1,4 @@
-//! The formats by name, and the writer for each.
+//! Output formats: their names, file extensions and options, and the writer for each.
 
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
@@ -14,16 +14,16 @@ use parquet::basic::Compression as ParquetCompression;
 use parquet::file::metadata::ParquetMetaDataReader;
 use parquet::file::properties::{EnabledStatistics, WriterProperties};
 
-use super::csv::Delimited;
-use super::html::Html;
-use super::inserts::Inserts;
-use super::json::{Json, with_unique_names};
-use super::line::Lines;
-use super::markdown::Markdown;
-use super::parquet::Parquet;
+use super::csv::CsvWriter;
+use super::html::HtmlWriter;
+use super::inserts::InsertWriter;
+use super::json::{JsonWriter, with_unique_names};
+use super::line::LineWriter;
+use super::markdown::MarkdownWriter;
+use super::parquet::ParquetWriter;
 use super::table::{TableOptions, TableStyle, TableWriter};
 use super::value::is_finite;
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 
 /// How rows are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -162,8 +162,8 @@ impl OutputFormat {
         let found = Self::ALL.into_iter().find(|(known, _)| *known == lower);
         found.map(|(_, format)| format).ok_or_else(|| {
             let names: Vec<_> = Self::ALL.iter().map(|(name, _)| *name).collect();
-            Error::usage(format!("no format named {name}"))
-                .hint(format!("there are {}", names.join(", ")))
+            Error::usage(format!("unknown format `{name}`"))
+                .hint(format!("valid formats: {}", names.join(", ")))
         })
     }
 
@@ -181,8 +181,11 @@ impl OutputFormat {
         let name = name.unwrap_or_default();
         let plain = name.trim_end_matches(".gz").trim_end_matches(".zst");
         if plain != name && [".parquet", ".parq"].iter().any(|end| plain.ends_with(end)) {
-            return Err(Error::usage("Parquet is packed within, not around")
-                .hint("x.parquet, or COPY .. TO 'x.parquet' (COMPRESSION zstd)"));
+            return Err(Error::usage("Parquet files cannot be compressed as a whole")
+                .with_code(ErrorCode::FeatureNotSupported)
+                .hint(
+                    "use x.parquet; to choose a codec: COPY .. TO 'x.parquet' (COMPRESSION zstd)",
+                ));
         }
         match plain.rsplit_once('.').map_or("", |(_, extension)| extension) {
             "csv" => Ok(OutputFormat::Csv),
@@ -195,12 +198,18 @@ impl OutputFormat {
             "arrow" | "ipc" | "feather" => Ok(OutputFormat::Arrow),
             "parquet" | "parq" => Ok(OutputFormat::Parquet),
             "txt" => Ok(OutputFormat::Table),
-            packed @ ("bz2" | "xz" | "lz4" | "br" | "zip") => {
-                Err(Error::usage(format!("files are read, but not written as .{packed}"))
-                    .hint("x.csv.gz and x.csv.zst are"))
+            extension @ ("bz2" | "xz" | "lz4" | "br" | "zip") => {
+                Err(Error::usage(format!("writing .{extension} files is not supported"))
+                    .with_code(ErrorCode::FeatureNotSupported)
+                    .hint("use gzip or zstd: x.csv.gz or x.csv.zst"))
             }
-            _ => Err(Error::usage(format!("cannot tell a format from {}", path.display()))
-                .hint("use .csv, .parquet, .jsonl, .arrow or .md, or name it: COPY .. (FORMAT csv), -o .. --format csv")),
+            _ => {
+                Err(Error::usage(format!("cannot infer the output format from {}", path.display()))
+                    .hint(
+                        "use .csv, .parquet, .jsonl, .arrow or .md, or specify the format: COPY .. \
+                         (FORMAT csv), -o .. --format csv",
+                    ))
+            }
         }
     }
 
@@ -225,15 +234,17 @@ impl OutputFormat {
     pub(crate) fn loss(self, batch: &RecordBatch) -> Option<&'static str> {
         let is_json = matches!(self, OutputFormat::Json | OutputFormat::Jsonl);
         if is_json && !is_finite(batch) {
-            return Some("NaN and infinity are null in JSON");
+            return Some("NaN and infinity were written as null in JSON");
         }
         // An empty line would be no row there.
         let is_null_text =
             |column: &ArrayRef| column.null_count() > 0 && column.data_type().is_string();
         let is_alone =
             matches!(self, OutputFormat::Csv | OutputFormat::Tsv) && batch.num_columns() == 1;
-        (is_alone && batch.columns().iter().any(is_null_text))
-            .then_some("NULL is an empty text in a file of one column of texts")
+        (is_alone && batch.columns().iter().any(is_null_text)).then_some(
+            "NULL was written as an empty string because the output has a single VARCHAR \
+             column",
+        )
     }
 
     /// Whether a file holds one answer of this format and no other behind it.
@@ -270,7 +281,9 @@ impl OutputFormat {
         if u64::try_from(found) == Ok(row_count) {
             return Ok(());
         }
-        Err(io::Error::other(format!("{row_count} rows were written, the file says {found}")))
+        Err(io::Error::other(format!(
+            "wrote {row_count} rows, but the Parquet footer reports {found}"
+        )))
     }
 
     /// A writer of this format into a file.
@@ -289,14 +302,14 @@ impl OutputFormat {
                 let delimiter = if self == OutputFormat::Tsv { b'\t' } else { b',' };
                 let delimiter = options.delimiter.unwrap_or(delimiter);
                 let written =
-                    Delimited::new(out, delimiter, schema, !options.no_header, &options.null_text)?;
+                    CsvWriter::new(out, delimiter, schema, !options.no_header, &options.null_text)?;
                 Ok(Box::new(written))
             }
             OutputFormat::Parquet => {
                 let out = BufWriter::with_capacity(1 << 16, out);
                 // No reader could tell two columns of one name apart.
                 let schema = with_unique_names(schema);
-                Ok(Box::new(Parquet::new(out, &schema, properties(options, &schema)?)?))
+                Ok(Box::new(ParquetWriter::new(out, &schema, properties(options, &schema)?)?))
             }
             _ => {
                 let table = TableOptions { rows_max: usize::MAX, ..TableOptions::default() };
@@ -326,14 +339,14 @@ impl OutputFormat {
             OutputFormat::Csv | OutputFormat::Tsv => {
                 let delimiter = if self == OutputFormat::Tsv { b'\t' } else { b',' };
                 let null = table.null.as_deref().unwrap_or_default();
-                Box::new(Delimited::new(out, delimiter, schema, table.header, null)?)
+                Box::new(CsvWriter::new(out, delimiter, schema, table.header, null)?)
             }
-            OutputFormat::Json => Box::new(Json::array(out)),
-            OutputFormat::Jsonl => Box::new(Json::lines(out)),
-            OutputFormat::Markdown => Box::new(Markdown::new(out, schema, table.null())?),
-            OutputFormat::Line => Box::new(Lines::new(out, schema, table.null())),
-            OutputFormat::Html => Box::new(Html::new(out, schema, table.null())?),
-            OutputFormat::Insert => Box::new(Inserts::new(out, schema)),
+            OutputFormat::Json => Box::new(JsonWriter::array(out)),
+            OutputFormat::Jsonl => Box::new(JsonWriter::lines(out)),
+            OutputFormat::Markdown => Box::new(MarkdownWriter::new(out, schema, table.null())?),
+            OutputFormat::Line => Box::new(LineWriter::new(out, schema, table.null())),
+            OutputFormat::Html => Box::new(HtmlWriter::new(out, schema, table.null())?),
+            OutputFormat::Insert => Box::new(InsertWriter::new(out, schema)),
             OutputFormat::Arrow => {
                 let schema = with_unique_names(schema);
                 match seekable {
@@ -352,7 +365,7 @@ impl OutputFormat {
             }
             OutputFormat::Parquet => {
                 let options = properties(&FileOptions::default(), schema)?;
-                Box::new(Parquet::new(out, &with_unique_names(schema), options)?)
+                Box::new(ParquetWriter::new(out, &with_unique_names(schema), options)?)
             }
         })
     }
@@ -378,8 +391,9 @@ fn properties(options: &FileOptions, schema: &SchemaRef) -> io::Result<WriterPro
         leaves.retain(|leaf| leaf.path().parts()[0].eq_ignore_ascii_case(name));
         if leaves.is_empty() {
             let names: Vec<_> = schema.fields().iter().map(|field| field.name().as_str()).collect();
-            return Err(Error::sql(format!("there is no column {name} for a bloom filter"))
-                .hint(format!("the file has {}", names.join(", ")))
+            return Err(Error::sql(format!("bloom filter column `{name}` does not exist"))
+                .with_code(ErrorCode::UndefinedColumn)
+                .hint(format!("available columns: {}", names.join(", ")))
                 .into());
         }
         for leaf in leaves {

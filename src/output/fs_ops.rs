@@ -1,6 +1,6 @@
-//! The disk: each step by which a write changes it.
+//! File system operations: every step by which a write modifies the disk.
 //!
-//! Invariant: no step leaves the roots. In tests each of them can fail.
+//! Invariant: no step leaves the sandbox. Tests can inject a failure into each step.
 
 use std::fs::{self, File};
 use std::io::{self, Write};

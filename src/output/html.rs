@@ -1,4 +1,4 @@
-//! HTML: a table without any style, for a page that has its own.
+//! HTML writer: an unstyled table, for embedding in a page that has its own styles.
 
 use std::io::{self, Write};
 
@@ -8,7 +8,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 use super::format::RowWriter;
 use super::value::{Values, names};
 
-pub(super) struct Html<W> {
+pub(super) struct HtmlWriter<W> {
     out: W,
     null: String,
 }
@@ -18,15 +18,15 @@ pub(crate) fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
-impl<W: Write> Html<W> {
+impl<W: Write> HtmlWriter<W> {
     pub(super) fn new(mut out: W, schema: &SchemaRef, null: &str) -> io::Result<Self> {
         let names = names(schema).into_iter().map(|name| format!("<th>{}</th>", escape(name)));
         writeln!(out, "<table>\n<tr>{}</tr>", names.collect::<String>())?;
-        Ok(Html { out, null: escape(null) })
+        Ok(HtmlWriter { out, null: escape(null) })
     }
 }
 
-impl<W: Write + Send> RowWriter for Html<W> {
+impl<W: Write + Send> RowWriter for HtmlWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
         let columns = Values::of(batch)?;
         for row in 0..batch.num_rows() {

@@ -1,4 +1,4 @@
-//! INSERT statements, one for each row, for other databases.
+//! SQL INSERT writer: one statement per row, for loading into other databases.
 
 use std::io::{self, Write};
 
@@ -12,20 +12,20 @@ use crate::common::units::quote_literal;
 /// Where the rows go; whoever reads them may put another name.
 const TABLE: &str = "\"table\"";
 
-pub(super) struct Inserts<W> {
+pub(super) struct InsertWriter<W> {
     out: W,
     columns: String,
 }
 
-impl<W: Write> Inserts<W> {
+impl<W: Write> InsertWriter<W> {
     pub(super) fn new(out: W, schema: &SchemaRef) -> Self {
         let names = names(schema).into_iter();
         let names = names.map(|name| format!("\"{}\"", name.replace('"', "\"\"")));
-        Inserts { out, columns: names.collect::<Vec<_>>().join(", ") }
+        InsertWriter { out, columns: names.collect::<Vec<_>>().join(", ") }
     }
 }
 
-impl<W: Write + Send> RowWriter for Inserts<W> {
+impl<W: Write + Send> RowWriter for InsertWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
         let columns = Values::of(batch)?;
         let schema = batch.schema();

@@ -1,4 +1,4 @@
-//! JSON: one array, or one object a line. NULL is written as `null`.
+//! JSON and JSON Lines writer: one array, or one object per line. NULL is written as `null`.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -16,10 +16,10 @@ use datafusion::arrow::json::writer::{
 
 use super::format::RowWriter;
 use super::value::{span_at, span_text};
-use crate::common::error::Error;
+use crate::common::error::{Error, ErrorCode};
 use crate::common::units::unique_names;
 
-pub(super) struct Json<W: Write, F: JsonFormat>(Writer<W, F>);
+pub(super) struct JsonWriter<W: Write, F: JsonFormat>(Writer<W, F>);
 
 fn builder() -> WriterBuilder {
     WriterBuilder::new().with_explicit_nulls(true).with_encoder_factory(Arc::new(OwnTexts))
@@ -67,15 +67,15 @@ impl EncoderFactory for OwnTexts {
     }
 }
 
-impl<W: Write> Json<W, LineDelimited> {
+impl<W: Write> JsonWriter<W, LineDelimited> {
     pub(super) fn lines(out: W) -> Self {
-        Json(builder().build(out))
+        JsonWriter(builder().build(out))
     }
 }
 
-impl<W: Write> Json<W, JsonArray> {
+impl<W: Write> JsonWriter<W, JsonArray> {
     pub(super) fn array(out: W) -> Self {
-        Json(builder().build(out))
+        JsonWriter(builder().build(out))
     }
 }
 
@@ -85,10 +85,16 @@ fn check_dates(batch: &RecordBatch) -> io::Result<()> {
         let Some(dates) = column.as_primitive_opt::<Date32Type>() else { continue };
         let bounds = [min(dates), max(dates)];
         if let Some(days) = bounds.into_iter().flatten().find(|days| !has_text(*days)) {
-            let message =
-                format!("`{}` holds a date without a year: day {days} from 1970", field.name());
-            let hint = "CASE WHEN d < '9999-12-31' THEN d END is NULL for infinity; CSV and Parquet can hold it";
-            return Err(Error::data(message).hint(hint).into());
+            let message = format!(
+                "cannot write `{}` as JSON: date out of range ({days} days from 1970-01-01)",
+                field.name()
+            );
+            let hint = "to write NULL instead of infinity: CASE WHEN d < '9999-12-31' THEN d END; to \
+                 keep the value, use CSV or Parquet";
+            return Err(Error::data(message)
+                .with_code(ErrorCode::DatetimeOverflow)
+                .hint(hint)
+                .into());
         }
     }
     Ok(())
@@ -122,7 +128,7 @@ fn has_text(days: i32) -> bool {
     Date32Type::to_naive_date_opt(days).is_some()
 }
 
-impl<W: Write + Send, F: JsonFormat + Send + 'static> RowWriter for Json<W, F> {
+impl<W: Write + Send, F: JsonFormat + Send + 'static> RowWriter for JsonWriter<W, F> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
         check_dates(batch)?;
         // Readers keep one value of a key.

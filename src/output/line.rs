@@ -1,4 +1,5 @@
-//! Lines: one value a line under its name, for rows too wide for a table; and plain text.
+//! Line mode writer: one `name = value` pair per line, for rows that are too wide for a table. Also
+//! writes plain text results.
 
 use std::borrow::Cow;
 use std::io::{self, Write};
@@ -9,23 +10,23 @@ use datafusion::arrow::datatypes::SchemaRef;
 use super::format::RowWriter;
 use super::value::{Values, harmless, names};
 
-pub(super) struct Lines<W> {
+pub(super) struct LineWriter<W> {
     out: W,
     names: Vec<String>,
     null: String,
     row_count: u64,
 }
 
-impl<W: Write> Lines<W> {
+impl<W: Write> LineWriter<W> {
     pub(super) fn new(out: W, schema: &SchemaRef, null: &str) -> Self {
         let names = names(schema);
         let width = names.iter().map(|name| name.chars().count()).max().unwrap_or(0);
         let names = names.into_iter().map(|name| format!("{name:>width$}")).collect();
-        Lines { out, names, null: null.to_string(), row_count: 0 }
+        LineWriter { out, names, null: null.to_string(), row_count: 0 }
     }
 }
 
-impl<W: Write + Send> RowWriter for Lines<W> {
+impl<W: Write + Send> RowWriter for LineWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
         let columns = Values::of(batch)?;
         for row in 0..batch.num_rows() {

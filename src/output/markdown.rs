@@ -1,4 +1,4 @@
-//! Markdown: a pipe table, row by row.
+//! Markdown writer: a pipe table, written row by row.
 
 use std::io::{self, Write};
 
@@ -8,12 +8,12 @@ use datafusion::arrow::datatypes::SchemaRef;
 use super::format::RowWriter;
 use super::value::{Values, harmless, is_number, names};
 
-pub(super) struct Markdown<W> {
+pub(super) struct MarkdownWriter<W> {
     out: W,
     null: String,
 }
 
-impl<W: Write> Markdown<W> {
+impl<W: Write> MarkdownWriter<W> {
     pub(super) fn new(mut out: W, schema: &SchemaRef, null: &str) -> io::Result<Self> {
         let names: Vec<_> = names(schema).iter().map(|name| escape(name)).collect();
         writeln!(out, "| {} |", names.join(" | "))?;
@@ -23,7 +23,7 @@ impl<W: Write> Markdown<W> {
             .map(|field| if is_number(field.data_type()) { "---:" } else { "---" })
             .collect();
         writeln!(out, "| {} |", rules.join(" | "))?;
-        Ok(Markdown { out, null: null.to_string() })
+        Ok(MarkdownWriter { out, null: null.to_string() })
     }
 }
 
@@ -31,7 +31,7 @@ fn escape(text: &str) -> String {
     harmless(text, &['\n', '\t']).replace('\\', "\\\\").replace('|', "\\|").replace('\n', "<br>")
 }
 
-impl<W: Write + Send> RowWriter for Markdown<W> {
+impl<W: Write + Send> RowWriter for MarkdownWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
         let columns = Values::of(batch)?;
         for row in 0..batch.num_rows() {

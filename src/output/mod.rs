@@ -1,6 +1,7 @@
-//! Output: batches into bytes that people and programs read.
+//! Output writers: convert record batches to the formats that people and programs read.
 //!
-//! Invariant: every writer streams; only the table looks at all rows, and keeps those it shows.
+//! Invariant: every writer streams. Only the table writer sees all rows before it prints, and it
+//! keeps only those that it shows.
 
 mod atomic_file;
 pub(crate) mod commit;

@@ -1,13 +1,14 @@
-//! Parquet files whose pages carry checksums.
+//! Parquet writer with page checksums.
 //!
 //! ```text
-//! batches -> one encoder for each leaf column -> pages, each as header and body
-//!         -> the CRC of the body put into the header -> appended to the file, group by group
+//! batches -> one encoder per leaf column -> pages, each a header and a body
+//!         -> the CRC of the body is added to the header -> appended to the file by row group
 //! ```
 //!
-//! The format has a place for a page's CRC-32 (`crc` of `PageHeader`, parquet.thrift), and the `parquet`
-//! crate verifies it but does not write it. So encoded pages are taken from the encoders, and their
-//! headers, which are structs of Thrift's compact protocol, are written anew with one field more.
+//! The format has a field for the CRC-32 of a page (`crc` in `PageHeader`, parquet.thrift), which
+//! the `parquet` crate verifies but does not write. So the encoded pages are taken from the
+//! encoders, and their headers, which are structs in the Thrift compact protocol, are rewritten
+//! with that field added.
 
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};
@@ -31,10 +32,10 @@ use parquet::file::reader::{ChunkReader, Length};
 use parquet::file::writer::SerializedFileWriter;
 
 use super::format::RowWriter;
-use crate::common::error::Error;
+use crate::common::error::{Error, ErrorCode};
 
 /// Writes rows as one Parquet file.
-pub(super) struct Parquet<W: Write + Send> {
+pub(super) struct ParquetWriter<W: Write + Send> {
     file: SerializedFileWriter<W>,
     schema: SchemaRef,
     encoders: ArrowRowGroupWriterFactory,
@@ -55,7 +56,7 @@ struct Group {
 /// The headers and bodies of a column's pages by turns, in the order in which they were encoded.
 type Blobs = Arc<Mutex<Vec<Bytes>>>;
 
-impl<W: Write + Send> Parquet<W> {
+impl<W: Write + Send> ParquetWriter<W> {
     /// Begins a file.
     pub(super) fn new(
         out: W,
@@ -65,8 +66,12 @@ impl<W: Write + Send> Parquet<W> {
         let is_interval = |field: &&FieldRef| matches!(field.data_type(), DataType::Interval(_));
         if let Some(field) = schema.fields().iter().find(is_interval) {
             let name = field.name();
-            return Err(Error::data(format!("Parquet files do not hold the INTERVAL `{name}`"))
-                .hint("as a text: x::VARCHAR; in seconds: date_part('epoch', x)")
+            return Err(Error::data(format!("cannot write INTERVAL column `{name}` to Parquet"))
+                .with_code(ErrorCode::FeatureNotSupported)
+                .hint(
+                    "to write it as a string: x::VARCHAR; to write it as seconds: \
+                     date_part('epoch', x)",
+                )
                 .into());
         }
         let (rows_max, len_max_bytes) =
@@ -78,7 +83,16 @@ impl<W: Write + Send> Parquet<W> {
         let encoders = encoders.with_page_store_factory(Arc::clone(&pages) as _);
         let schema = Arc::clone(schema);
         let (group, group_count) = (None, 0);
-        Ok(Parquet { file, schema, encoders, pages, rows_max, len_max_bytes, group, group_count })
+        Ok(ParquetWriter {
+            file,
+            schema,
+            encoders,
+            pages,
+            rows_max,
+            len_max_bytes,
+            group,
+            group_count,
+        })
     }
 
     /// Encodes as many rows as the group has room for; returns how many.
@@ -136,7 +150,7 @@ impl Group {
     }
 }
 
-impl<W: Write + Send> RowWriter for Parquet<W> {
+impl<W: Write + Send> RowWriter for ParquetWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
         let mut start = 0;
         while start < batch.num_rows() {
@@ -184,7 +198,7 @@ impl PageStore for Shared {
     }
 
     fn take(&mut self, _key: PageKey) -> Result<Bytes> {
-        Err(ParquetError::General("pages are taken by the writer of the file".into()))
+        Err(ParquetError::General("only the file writer can take pages".into()))
     }
 
     fn memory_size(&self) -> usize {
@@ -202,7 +216,7 @@ fn with_checksums(
     let (mut dictionary, mut data) = (Vec::new(), Vec::new());
     for page in blobs.chunks_exact(2) {
         let (header, is_dictionary) = with_checksum(&page[0], &page[1])
-            .ok_or_else(|| ParquetError::General("a page's header makes no sense".into()))?;
+            .ok_or_else(|| ParquetError::General("invalid page header".into()))?;
         let pages = if is_dictionary { &mut dictionary } else { &mut data };
         pages.push((header, page[1].clone()));
     }
@@ -390,7 +404,7 @@ mod tests {
             .build();
         let batches = [rows(0, 1000), rows(1000, 1), rows(1001, 1499)];
         let mut bytes = Vec::new();
-        let writer = Parquet::new(&mut bytes, &batches[0].schema(), properties);
+        let writer = ParquetWriter::new(&mut bytes, &batches[0].schema(), properties);
         let mut writer = Box::new(writer.expect("opens"));
         batches.iter().for_each(|batch| writer.write(batch).expect("written"));
         writer.finish().expect("written");

@@ -1,6 +1,7 @@
-//! Folders of files: rows that come sorted by their partition keys go into one file after the other.
+//! Hive-partitioned writer: writes rows that arrive sorted by their partition keys to one file
+//! after another.
 //!
-//! Only one file is open at a time, so memory does not grow with the number of partitions.
+//! Only one file is open at a time, so memory use does not grow with the number of partitions.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -113,8 +114,10 @@ impl FolderWriter {
         let columns: Vec<usize> =
             (0..schema.fields().len()).filter(|column| !is_key(column)).collect();
         if columns.is_empty() {
-            return Err(Error::sql("no column is left for the files: all are partition keys")
-                .hint("PARTITION_BY (..), WRITE_PARTITION_COLUMNS keeps them there too"));
+            return Err(Error::sql("no columns to write: all columns are partition keys").hint(
+                "to also write the keys to the files: PARTITION_BY (..), \
+                 WRITE_PARTITION_COLUMNS",
+            ));
         }
         let Some(commit) = Commit::begin(target, &options)? else {
             return Ok(None);

@@ -1,6 +1,7 @@
-//! The table for people: first and last rows, types under the names, fitted to the width.
+//! Table renderer for terminals: the first and last rows, with types under the column names, fitted
+//! to the available width.
 //!
-//! Invariant: whatever is left out (rows, columns, ends of values) shows as left out.
+//! Invariant: every omission (rows, columns, truncated values) is visibly marked.
 
 use std::collections::VecDeque;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Values as text, the same in every text format.
+//! Value formatting: converts Arrow values to strings, identically in every text format.
 
 use std::borrow::Cow;
 use std::io;

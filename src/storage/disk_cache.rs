@@ -1,15 +1,17 @@
-//! A folder of entries that may be lost: each under a key, checksummed, all together bounded.
+//! Disk cache: a size-bounded directory of checksummed key-value entries, any of which may be lost.
 //!
 //! ```text
-//! <folder>/<hash of the key>:  swath <version> <checksum> <length of the key>\n<key><body>
-//! <folder>/pack-<time>-...:    many of these one after the other, then for each
-//!                              <hash> <offset> <length>, then <count> <mark>
+//! <directory>/<hash of the key>:  swath <version> <checksum> <length of the key>\n<key><body>
+//! <directory>/pack-<time>-...:    many such entries concatenated, then for each entry
+//!                                 <hash> <offset> <length>, then <count> <magic>
 //! ```
 //!
-//! Entries wait in memory until [`DiskCache::flush`]: making a file costs more than writing it.
+//! Entries are buffered in memory until [`DiskCache::flush`], because creating a file costs more
+//! than writing it.
 //!
-//! Invariant: what is damaged, or of another version or key, is not there. Files are written beside
-//! their place and renamed into it, so that several processes can read and write at once.
+//! Invariant: an entry that is corrupt, or has another version or key, is a cache miss. Files are
+//! written under a temporary name and then renamed, so several processes can read and write
+//! concurrently.
 
 use std::collections::{HashMap, HashSet};
 use std::fs::File;
@@ -278,7 +280,7 @@ impl Drop for Inner {
 impl Packs {
     /// Takes in the index of a pack.
     fn add(&mut self, path: PathBuf) -> io::Result<()> {
-        let bad = || io::Error::other("no pack");
+        let bad = || io::Error::other("invalid pack file");
         let mut file = File::open(&path)?;
         let len = file.metadata()?.len();
         let mut tail = [0; 16];

@@ -1,16 +1,18 @@
-//! Roots: the folders that statements may touch, for those who run statements of others.
+//! File system sandbox: restricts statements to the allowed directories and URL prefixes (the
+//! roots), for programs that run untrusted SQL.
 //!
-//! Invariant: with roots, what is opened, made, renamed or deleted lies in one of them at that moment, also if somebody
-//! swaps a folder for a link meanwhile. Links may lead from one place in the roots to another.
+//! Invariant: in a sandbox, every path that is opened, created, renamed or deleted is inside a root
+//! at that moment, even if a directory is concurrently replaced by a symbolic link. Links may point
+//! from one place inside the roots to another.
 
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 
-/// The folders that may be touched; all, if none was named.
+/// The directories that statements may access. The default allows everything.
 #[derive(Debug, Clone, Default)]
 pub struct Sandbox(Option<Arc<Allowed>>);
 
@@ -46,10 +48,10 @@ impl AsRef<Path> for Pinned {
 }
 
 impl Sandbox {
-    /// These folders, on disk or in object stores (`s3://bucket/folder`), and what lies in them.
+    /// Allows these directories, local or in object stores (`s3://bucket/dir`), and their contents.
     ///
     /// # Errors
-    /// When one is no folder, or the system cannot confine.
+    /// When a path is not a directory, or the platform does not support the sandbox.
     pub fn new(folders: &[PathBuf]) -> Result<Self> {
         let mut allowed = Allowed::default();
         for folder in folders {
@@ -74,20 +76,20 @@ impl Sandbox {
         })
     }
 
-    /// Whether only some folders may be touched.
+    /// Whether access is restricted.
     pub fn is_confined(&self) -> bool {
         self.0.is_some()
     }
 
-    /// Refuses a path outside the roots; what does not exist counts as lying in its folder.
+    /// Rejects a path outside the roots. A path that does not exist is judged by its directory.
     ///
     /// # Errors
-    /// When the path lies outside, whether or not anything is there.
+    /// When the path is outside the roots, whether or not it exists.
     pub fn check(&self, path: &Path) -> Result<()> {
         if self.holds(path) { Ok(()) } else { Err(self.outside(&path.display().to_string())) }
     }
 
-    /// Refuses a URL outside the roots.
+    /// Rejects a URL outside the roots.
     ///
     /// # Errors
     /// When it does not begin with one of them.
@@ -109,7 +111,7 @@ impl Sandbox {
         }
     }
 
-    /// Whether a path lies in one of the roots.
+    /// Whether a path is inside one of the roots.
     pub fn holds(&self, path: &Path) -> bool {
         let Some(allowed) = &self.0 else { return true };
         let roots = || allowed.folders.iter().map(|root| &root.path);
@@ -172,13 +174,14 @@ impl Sandbox {
                 folders.chain(allowed.urls.iter().map(String::as_str))
             })
             .collect();
-        Error::usage(format!("{location} lies outside the allowed folders"))
-            .hint(format!("allowed: {}", names.join(", ")))
+        Error::usage(format!("{location} is outside the allowed directories"))
+            .with_code(ErrorCode::InsufficientPrivilege)
+            .hint(format!("allowed directories: {}", names.join(", ")))
     }
 }
 
 fn denied() -> io::Error {
-    io::Error::new(io::ErrorKind::PermissionDenied, "it lies outside the allowed folders")
+    io::Error::new(io::ErrorKind::PermissionDenied, "the path is outside the allowed directories")
 }
 
 /// Whether a URL may lead up from where it seems to lie: no store follows `..`, but addresses of the
@@ -193,11 +196,11 @@ impl Root {
     #[cfg(target_os = "linux")]
     fn new(folder: &Path) -> Result<Self> {
         let name = folder.display().to_string();
-        let fail = |error: io::Error| Error::io("open the allowed folder", &name, &error);
+        let fail = |error: io::Error| Error::io("open the allowed directory", &name, &error);
         let path = std::fs::canonicalize(folder).map_err(fail)?;
         if !path.is_dir() {
-            return Err(Error::usage(format!("{name} is no folder"))
-                .hint("name the folder that statements may touch"));
+            return Err(Error::usage(format!("{name} is not a directory"))
+                .hint("specify a directory that statements may access"));
         }
         let folder = File::open(&path).map_err(fail)?;
         Ok(Root { name, path, folder })
@@ -205,7 +208,8 @@ impl Root {
 
     #[cfg(not(target_os = "linux"))]
     fn new(_folder: &Path) -> Result<Self> {
-        Err(Error::usage("statements cannot be confined to folders on this system"))
+        Err(Error::usage("restricting statements to directories is not supported on this platform")
+            .with_code(ErrorCode::FeatureNotSupported))
     }
 
     /// Opens a path that holds no links, step by step: a link that has come since is an error.

@@ -1,6 +1,7 @@
-//! Text columns into typed Arrow arrays, exactly or with an error.
+//! Column decoding: converts string fields to typed Arrow arrays, exactly or with an error.
 //!
-//! Shared by CSV and JSON: whatever writes a value as text is read by the same rules.
+//! The CSV and JSON readers share it, so a value written as a string follows the same rules in
+//! both. Its fast paths must accept the same values as [`crate::formats::text::parse`].
 
 use std::sync::Arc;
 

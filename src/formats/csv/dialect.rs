@@ -1,11 +1,12 @@
-//! How one CSV file is written, and what `read_csv` may say about it.
+//! CSV dialect and options: the delimiter, quoting and encoding of one file, and the options of
+//! `read_csv` that override what the sniffer detects.
 
 use encoding_rs::Encoding;
 
 use serde::{Deserialize, Serialize};
 
 use super::reject::OnError;
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::formats::text::parse::Notation;
 
 /// The writing of one CSV file, found by sniffing or given by the user.
@@ -133,7 +134,8 @@ pub(crate) fn one_byte(option: &str, text: &str) -> Result<Option<u8>> {
         [] => Ok(None),
         [byte] if byte.is_ascii() => Ok(Some(*byte)),
         br"\t" => Ok(Some(b'\t')),
-        _ => Err(Error::sql(format!("{option} must be one ASCII character, found {text:?}"))
-            .hint(format!("write {option} => ';' or {option} => '\\t'"))),
+        _ => Err(Error::sql(format!("`{option}` must be a single ASCII character, got {text:?}"))
+            .with_code(ErrorCode::InvalidParameterValue)
+            .hint(format!("use {option} => ';' or {option} => '\\t'"))),
     }
 }

@@ -1,7 +1,9 @@
-//! Filter first: a predicate is tried on its own columns before the others are decoded.
+//! Filter pushdown for CSV: evaluates a predicate on its own columns before the other columns are
+//! decoded.
 //!
-//! Invariant: this only saves work. Whoever stated the predicate applies it to what comes out, so
-//! whenever the predicate cannot be tried here, or does not pay, all rows are taken.
+//! Invariant: this is only an optimization. The operator that owns the predicate still applies it
+//! to the output, so all rows are kept whenever the predicate cannot be evaluated here or is not
+//! worth its cost.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

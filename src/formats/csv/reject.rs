@@ -1,4 +1,5 @@
-//! Rejects: what could not be read, where the user asked to go on all the same.
+//! Rejected rows: the `on_error` policy, and the collector that counts or lists the values and rows
+//! that could not be read when the user chose to continue.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -93,9 +94,9 @@ impl Rejects {
         match self.row_count_max {
             Some(max) if before + count > max => Err(Error::new(
                 ErrorKind::Data,
-                format!("more than {} rejected", crate::common::units::format_counted(max, "row")),
+                format!("rejected more than {}", crate::common::units::format_counted(max, "row")),
             )
-            .hint("raise max_rejects, or see them all: FROM rejects('path')")),
+            .hint("increase max_rejects, or list all rejected rows: FROM rejects('path')")),
             _ => Ok(()),
         }
     }

@@ -1,16 +1,18 @@
-//! Splitting: where records begin when several tasks read one file.
+//! Parallel CSV splitting: finds record boundaries when several tasks read one file.
 //!
-//! A newline inside quotes does not end a record, and whether byte `n` lies inside quotes depends
-//! on every quote before it. Mostly not on many of them, though: started in each of the three
-//! states, a walk over text with quotes ends in one and the same after a few, because a quote in the
-//! midst of a field opens nothing. So a task first walks over what stands just before its piece. If
-//! that does not tell the state, each piece before it is condensed into a transition: for each state
-//! in which the piece may begin, the state in which it ends. That gives a task its own state at the
-//! start, exactly, whoever computes the transitions, and each piece is condensed once. Only quote
-//! bytes are looked at, so that this pass runs at the speed of `memchr`. (The two-pass scheme of Ge,
-//! Li, Eilebrecht, Chandramouli and Kossmann, "Speculative Distributed CSV Data Parsing", SIGMOD
-//! 2019, with a third state for `""` on a border, and with the first pass left out where a
-//! synchronizing word stands before the border.)
+//! A newline inside quotes does not end a record, and whether byte `n` is inside quotes depends on
+//! every quote before it. Usually only the nearest few matter: started in each of the three states,
+//! the quote state machine converges to one state after a few quotes, because a quote in the middle
+//! of a field opens nothing. So a task first scans the bytes just before its piece.
+//!
+//! If that does not determine the state, each earlier piece is summarized as a transition, which
+//! maps each possible start state to its end state. Composing the transitions gives a task its
+//! exact start state, whichever task computes them, and each piece is summarized once. Only quote
+//! bytes are examined, so this pass runs at the speed of `memchr`.
+//!
+//! This is the two-pass scheme of Ge, Li, Eilebrecht, Chandramouli and Kossmann, "Speculative
+//! Distributed CSV Data Parsing", SIGMOD 2019, with a third state for `""` across a boundary, and
+//! with the first pass skipped when a synchronizing word precedes the boundary.
 
 use std::sync::{Arc, OnceLock};
 

@@ -1,4 +1,5 @@
-//! Reading one text in every way that there is: what tests and fuzzing compare.
+//! Differential test helpers: read one CSV input through every code path, so that tests and fuzz
+//! targets can compare the results.
 
 use std::io::Read;
 use std::sync::Arc;

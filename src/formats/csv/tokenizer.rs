@@ -1,8 +1,9 @@
-//! Records: where each field of one CSV record begins and ends.
+//! CSV tokenizer: finds the start and end of each field in one record.
 //!
-//! The grammar is RFC 4180 with what real files do: a quote opens a quoted field only as the first
-//! byte of a field, elsewhere it is text; blanks may follow a closing quote; a record may end with
-//! `\n`, `\r\n` or, where the dialect says so, `\r`. [`super::split`] relies on just this grammar.
+//! The grammar is RFC 4180 with the deviations found in real files: a quote opens a quoted field
+//! only as the first byte of a field and is an ordinary character elsewhere; spaces may follow a
+//! closing quote; a record ends with `\n`, `\r\n` or, if the dialect says so, `\r`.
+//! [`super::split`] relies on exactly this grammar.
 
 use std::borrow::Cow;
 

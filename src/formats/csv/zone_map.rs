@@ -1,10 +1,12 @@
-//! What a full pass over a file has shown: rows and bounds of each range of it.
+//! Zone maps for CSV: the row count and min/max statistics of each range of a file, collected
+//! during a full scan.
 //!
-//! A range holds the records that begin in one stretch of [`RANGE_LEN_BYTES`]; its bounds depend on
-//! the file alone, so that passes of any number of tasks tell of the same ranges.
+//! A zone map lets later scans skip ranges and count rows without reading them. A range contains
+//! the records that start within one span of [`RANGE_LEN_BYTES`]. Its boundaries depend only on the
+//! file, so scans with any number of tasks describe the same ranges.
 //!
-//! Invariant: only ranges that were read without a note are learned. Whoever counts or skips by what
-//! was learned leaves out no note that reading would have given.
+//! Invariant: only ranges that were read without a note are recorded, so counting or skipping by
+//! the zone map never hides a note that reading would have produced.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

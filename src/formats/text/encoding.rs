@@ -1,14 +1,14 @@
-//! Encodings: everything above this module is UTF-8.
+//! Character encoding detection and transcoding: all code above this module sees UTF-8.
 //!
-//! A byte order mark decides; else valid UTF-8 is UTF-8; else a statistical guess (chardetng, as in
-//! Firefox), which is said in the notes. Bytes that an encoding does not have are errors, never
-//! replacement characters.
+//! A byte order mark takes precedence; otherwise valid UTF-8 is read as UTF-8; otherwise the
+//! encoding is guessed statistically (with chardetng, as in Firefox) and reported in a note.
+//! Invalid byte sequences are errors, never replacement characters.
 
 use std::io::{self, Read};
 
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 
-use crate::common::error::{Error, Place};
+use crate::common::error::{Error, ErrorCode, Place};
 
 const BLOCK_LEN_BYTES: usize = 64 * 1024;
 /// Latin scripts are mostly ASCII: with fewer other bytes than one in so many, the guess is theirs.
@@ -147,10 +147,11 @@ impl<R: Read> Utf8Reader<R> {
 
     fn malformed(&self) -> io::Error {
         let encoding = self.decoder.encoding().name();
-        Error::data(format!("bytes that are not valid {encoding}"))
+        Error::data(format!("invalid byte sequence for encoding {encoding}"))
+            .with_code(ErrorCode::BadFileFormat)
             .at(Place::file(&self.name))
             .hint(format!(
-                "name the encoding: read_csv('{}', encoding => 'windows-1252')",
+                "to specify the encoding: read_csv('{}', encoding => 'windows-1252')",
                 self.name
             ))
             .into()

@@ -1,4 +1,4 @@
-//! What text formats share: character encodings, value parsing and type inference.
+//! Code shared by the text formats: character encodings, value parsing and type inference.
 
 pub(crate) mod encoding;
 pub(crate) mod parse;

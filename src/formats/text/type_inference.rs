@@ -1,8 +1,17 @@
-//! What the values of a column can be read as, and the decision for the narrowest type.
+//! Type inference: finds the narrowest type that represents every value of a column exactly.
 //!
-//! An [`Evidence`] starts by allowing every type and loses those that a value does not fit. Two
-//! pieces of evidence (two samples, two files) merge by keeping what both allow, so that the
-//! decision does not depend on the order in which files are looked at.
+//! An [`Evidence`] starts by allowing every type and drops those that a value does not fit.
+//! Evidence from two samples or files is merged by keeping what both allow, so the result does not
+//! depend on the order in which files are inspected.
+//!
+//! When you change type inference:
+//!
+//! - The fast parsers in `formats/csv/simd/` and `formats/csv/decode.rs` must accept the same
+//!   values. Otherwise a type is inferred that the scan cannot read.
+//! - The JSON reader shares this inference, and Hive partition values
+//!   (`dataset/hive_partitions.rs`) share the parsers in [`super::parse`], so both change too.
+//! - Evidence is cached on disk. Increase `LAYOUTS_VERSION` in `dataset/metadata_cache.rs`, even if
+//!   no struct changes, or the change has no effect on files that are already cached.
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 
@@ -362,17 +371,17 @@ impl Evidence {
         let values = format_counted(self.value_count, "value");
         match (data_type, self.words.first()) {
             _ if self.is_empty() => "has no values".to_string(),
-            _ if ambiguous_order => "could have day or month first".to_string(),
+            _ if ambiguous_order => "has dates that could be day-first or month-first".to_string(),
             (DataType::Utf8View, _) if self.number => {
-                "has too many digits for a number".to_string()
+                "has too many digits for a numeric type".to_string()
             }
-            (DataType::Utf8View, Some(word)) => format!("holds {}", quote_literal(word)),
+            (DataType::Utf8View, Some(word)) => format!("contains {}", quote_literal(word)),
             (DataType::Utf8View, None) => {
-                format!("has {values} that no other type keeps as written")
+                format!("has {values} that only VARCHAR preserves exactly")
             }
             (data_type, _) => match order.first().filter(|_| data_type.is_temporal()) {
-                Some(first) => format!("has {values} of its type with the {first} first"),
-                None => format!("has {values} of its type"),
+                Some(first) => format!("has {values} of the inferred type, with the {first} first"),
+                None => format!("has {values} of the inferred type"),
             },
         }
     }

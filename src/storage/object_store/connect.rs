@@ -1,14 +1,14 @@
-//! Connecting: from `s3://bucket` and settings to a store.
+//! Object store clients: builds the store for a URL such as `s3://bucket` from the settings.
 //!
-//! Without credentials nothing is signed, so that public data needs no account, unless the machine
-//! is one that its owner gives a role.
+//! Without credentials, requests are unsigned, so public data needs no account. The exception is a
+//! machine that is configured to use an instance role.
 
 use std::sync::Arc;
 
 use object_store::ObjectStore;
 
 use super::Settings;
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::storage::sandbox::Sandbox;
 
 /// Whether a URL lies in Azure's store.
@@ -18,16 +18,17 @@ pub(super) fn is_azure(url: &str) -> bool {
 }
 
 /// What to type where a store knows nobody.
-pub(super) fn how_to_sign_in(url: &str) -> &'static str {
+pub(super) fn credentials_hint(url: &str) -> &'static str {
     match url.split_once("://").map(|(scheme, _)| scheme) {
         Some("s3" | "s3a") => {
-            "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE for one of ~/.aws"
+            "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or set AWS_PROFILE to a profile in \
+             ~/.aws"
         }
-        Some("gs") => "set GOOGLE_APPLICATION_CREDENTIALS to the file with the key",
+        Some("gs") => "set GOOGLE_APPLICATION_CREDENTIALS to the path of the key file",
         _ if is_azure(url) => {
             "set AZURE_STORAGE_ACCOUNT_NAME and AZURE_STORAGE_ACCOUNT_KEY, or AZURE_STORAGE_SAS_TOKEN"
         }
-        _ => "the server wants a password, which cannot be given: fetch the file first",
+        _ => "HTTP authentication is not supported; download the file first",
     }
 }
 
@@ -37,8 +38,11 @@ pub(super) fn connect(
     _settings: &Settings,
     _roots: &Sandbox,
 ) -> Result<Arc<dyn ObjectStore>> {
-    Err(Error::sql(format!("this build of swath has no object stores, so {root} cannot be read"))
-        .hint("build it with the feature `cloud`, or copy the files to a local folder"))
+    Err(Error::sql(format!(
+        "cannot read {root}: this build of swath does not support object stores"
+    ))
+    .with_code(ErrorCode::FeatureNotSupported)
+    .hint("build swath with the `cloud` feature, or copy the files to a local directory"))
 }
 
 /// The store of URLs that begin with `root`.
@@ -52,8 +56,9 @@ pub(super) fn connect(
     // These pass for a URL, and object_store (0.13) panics when it makes a request of them.
     let host = root.split(['/', '?', '#']).nth(2).unwrap_or_default();
     if let Some(odd) = host.chars().find(|letter| "\"%`{}".contains(*letter)) {
-        return Err(Error::sql(format!("the name of a host or bucket cannot hold {odd}"))
-            .hint("s3://bucket/path, or https://host/path"));
+        return Err(Error::sql(format!("invalid character '{odd}' in the host or bucket name"))
+            .with_code(ErrorCode::InvalidParameterValue)
+            .hint("use s3://bucket/path or https://host/path"));
     }
     let store = match scheme {
         "s3" | "s3a" => cloud::amazon(root, settings)?,
@@ -61,11 +66,18 @@ pub(super) fn connect(
         _ if is_azure(root) => cloud::microsoft(root, settings),
         "http" | "https" => cloud::web(root, roots),
         _ => {
-            return Err(Error::sql(format!("there are no {scheme}:// locations"))
-                .hint("there are s3://, gs://, az://, abfss://, https://, http:// and file://"));
+            return Err(Error::unsupported(format!("URL scheme {scheme}://")).hint(
+                "supported schemes: s3://, gs://, az://, abfss://, https://, http://, file://",
+            ));
         }
     };
-    store.map_err(|error| Error::sql(format!("cannot use {root}: {}", super::reason(&error))))
+    store.map_err(|error| {
+        Error::sql(format!(
+            "cannot configure the object store for {root}: {}",
+            super::reason(&error)
+        ))
+        .with_code(ErrorCode::InvalidParameterValue)
+    })
 }
 
 #[cfg(feature = "cloud")]
@@ -81,7 +93,7 @@ mod cloud {
     use object_store::{BackoffConfig, ClientOptions, RetryConfig};
 
     use super::*;
-    use crate::storage::object_store::{failed, wait};
+    use crate::storage::object_store::{Action, failed, wait};
 
     const CONNECT_WAIT: Duration = Duration::from_secs(5);
     /// For one request with all its bytes; readers notice sooner that no more bytes come.
@@ -124,8 +136,8 @@ mod cloud {
             let (asked, of) = (bucket.to_string(), root.to_string());
             let region = wait(async move { resolve_bucket_region(&asked, &options).await })?;
             builder = builder.with_region(region.map_err(|error| {
-                failed("find the region of", &of, &error)
-                    .hint("set AWS_REGION, or AWS_ENDPOINT_URL for a store of your own")
+                failed(Action::FindRegion, &of, &error)
+                    .hint("set AWS_REGION, or set AWS_ENDPOINT_URL for an S3-compatible store")
             })?);
         }
         if !SIGNED.iter().any(|name| has(name)) {
@@ -188,7 +200,9 @@ mod cloud {
             let redirects =
                 Policy::custom(move |next| match roots.check_url(next.url().as_str()) {
                     Ok(()) => Policy::default().redirect(next),
-                    Err(error) => next.error(format!("it has moved, and {}", error.message())),
+                    Err(error) => {
+                        next.error(format!("cannot follow the redirect: {}", error.message()))
+                    }
                 });
             let client = reqwest::Client::builder()
                 .redirect(redirects)

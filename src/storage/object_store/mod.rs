@@ -1,16 +1,16 @@
-//! Objects: files that lie in a store at the other end of a network, under `s3://`, `gs://`, `az://`
-//! or `https://`.
+//! Object stores: remote files under `s3://`, `gs://`, `az://` and `https://` URLs.
 //!
 //! ```text
-//! connect   a store for the first part of a URL, from settings that the caller passes in
-//! (here)    finding, listing, and waiting for requests
-//! read      ranges of one state of an object, from front to back ahead of whoever reads
-//! write     an object that appears whole or not at all
-//! trace     a line for each request, if anyone asks
+//! connect   builds the store for a bucket or host from settings that the caller passes in
+//! (here)    the store registry, lookup, listing, and blocking on requests
+//! read      range reads of one version of an object, with read-ahead
+//! write     atomic uploads
+//! trace     optional logging of each request
 //! ```
 //!
-//! Invariant: a request asks for the state of the object that was found; another one is an error that
-//! names the object. Messages hold neither keys nor tokens. No request leaves the roots.
+//! Invariant: a read requests the version of the object that was found; any other version is an
+//! error that names the object. Messages never contain keys or tokens. No request leaves the
+//! sandbox.
 
 mod connect;
 mod read;
@@ -33,7 +33,7 @@ use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 
 use super::sandbox::Sandbox;
-use crate::common::error::{Error, ErrorKind, Place, Result};
+use crate::common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 pub(crate) use read::{Object, ObjectReader, is_same_state};
 use trace::{Trace, Traced};
 
@@ -45,7 +45,7 @@ static REQUESTS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
 /// Nobody waits longer to see what is in a folder.
 const LOOK_WAIT: Duration = Duration::from_secs(2);
 
-/// The stores that locations may name, each connected to when it is first named. Cheap to clone.
+/// A registry of object stores, each connected on first use. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct Objects(Arc<Inner>);
 
@@ -95,9 +95,10 @@ fn split(url: &str) -> Option<(&str, &str)> {
 pub(crate) fn bucket_and_key(url: &str) -> Result<(&str, &str)> {
     let error = match split(url) {
         Some((root, key)) if !root.ends_with("://") => return Ok((root, key)),
-        Some(_) => Error::sql("a bucket is missing")
-            .hint("write it behind the slashes: s3://bucket/folder"),
-        None => Error::sql("this is no URL"),
+        Some(_) => Error::sql("URL has no bucket name")
+            .with_code(ErrorCode::InvalidParameterValue)
+            .hint("add the bucket after the scheme: s3://bucket/directory"),
+        None => Error::sql("invalid URL").with_code(ErrorCode::InvalidParameterValue),
     };
     Err(error.at(Place::file(shown(url))))
 }
@@ -135,18 +136,18 @@ pub struct Folder {
 }
 
 impl Objects {
-    /// Stores with settings: `aws_region`, `aws_access_key_id`, `google_application_credentials`,
-    /// `azure_storage_account_name`, and so on, by the names of the environment's variables.
+    /// Creates a registry with settings such as `aws_region`, `aws_access_key_id`, `google_application_credentials`,
+    /// `azure_storage_account_name`. The names are those of the environment variables.
     pub fn new(settings: impl IntoIterator<Item = (String, String)>) -> Self {
         Objects(Arc::new(Inner { settings: lower(settings).into(), ..Inner::default() }))
     }
 
-    /// Stores whose settings are looked up when one is first named.
+    /// Creates a registry that looks up its settings when a store is first used.
     pub fn with_lookup(lookup: Lookup) -> Self {
         Objects(Arc::new(Inner { lookup: Some(lookup), ..Inner::default() }))
     }
 
-    /// These, with one more setting.
+    /// Returns this registry with one more setting.
     #[must_use]
     pub fn with(self, name: &str, value: &str) -> Self {
         let mut settings = self.settings().clone();
@@ -175,17 +176,17 @@ impl Objects {
         self.0.settings.get_or_init(lookup)
     }
 
-    /// Gives the store of URLs that begin so: `s3://bucket`.
+    /// Registers the store for URLs that start with `root`, such as `s3://bucket`.
     pub fn register(&self, root: &str, store: Arc<dyn ObjectStore>) {
         let root = split(root).map_or(root, |(root, _)| root);
         let store = self.traced(root, store);
         self.0.stores.lock().insert(root.to_string(), store);
     }
 
-    /// The object of a URL, as it is now; None if there is none.
+    /// Finds the current version of the object at a URL; `None` if it does not exist.
     ///
     /// # Errors
-    /// When the store cannot be asked, or refuses.
+    /// When the request fails or is denied.
     pub fn find(&self, url: &str) -> Result<Option<Object>> {
         let (store, key) = self.place(url)?;
         if key.as_ref().is_empty() && !is_web(url) {
@@ -210,14 +211,14 @@ impl Objects {
         match found {
             Ok(meta) => Ok(Some(Object::new(url.to_string(), store, meta))),
             Err(object_store::Error::NotFound { .. }) => Ok(None),
-            Err(error) => Err(failed("look at", url, &error)),
+            Err(error) => Err(failed(Action::ReadMetadata, url, &error)),
         }
     }
 
-    /// All objects in a folder and the folders in it, at most `count_max` of them.
+    /// Lists the objects under a prefix recursively, up to `count_max` of them.
     ///
     /// # Errors
-    /// When the store cannot be asked, or refuses, or there are more.
+    /// When the request fails or is denied, or there are more objects.
     pub fn list(&self, url: &str, count_max: usize) -> Result<Vec<Object>> {
         let (store, prefix) = self.place(url)?;
         let asked = Arc::clone(&store);
@@ -232,11 +233,11 @@ impl Objects {
             }
             Ok(metas)
         })?;
-        let metas = listed.map_err(|error| failed("list", url, &error))?;
+        let metas = listed.map_err(|error| failed(Action::List, url, &error))?;
         if metas.len() > count_max {
-            let message = format!("the location holds more than {count_max} objects");
+            let message = format!("the location contains more than {count_max} objects");
             let error = Error::new(ErrorKind::Limit, message).at(Place::file(shown(url)));
-            return Err(error.hint("name a folder further down"));
+            return Err(error.hint("specify a subdirectory"));
         }
         let root = split(url).map_or("", |(root, _)| root);
         let object = |meta: ObjectMeta| {
@@ -245,11 +246,10 @@ impl Objects {
         Ok(metas.into_iter().map(object).collect())
     }
 
-    /// What lies directly in a folder, as a help to whoever types: it is looked for some seconds at
-    /// most.
+    /// Lists the direct children of a prefix, for completion and suggestions, with a short timeout.
     ///
     /// # Errors
-    /// When the store cannot be asked, or refuses, or takes too long.
+    /// When the request fails, is denied or times out.
     pub fn look_into(&self, url: &str) -> Result<Folder> {
         let (store, prefix) = self.place(url)?;
         let looked = async move {
@@ -258,9 +258,11 @@ impl Objects {
         };
         let listed = wait(looked)?
             .map_err(|_| {
-                Error::data("the store takes too long to answer").at(Place::file(shown(url)))
+                Error::data("the request to the object store timed out")
+                    .with_code(ErrorCode::ConnectionFailure)
+                    .at(Place::file(shown(url)))
             })?
-            .map_err(|error| failed("list", url, &error))?;
+            .map_err(|error| failed(Action::List, url, &error))?;
         let name = |path: &Path| path.filename().unwrap_or_default().to_string();
         Ok(Folder {
             folders: listed.common_prefixes.iter().map(name).collect(),
@@ -268,20 +270,21 @@ impl Objects {
         })
     }
 
-    /// Refuses what cannot be written to.
+    /// Rejects a URL that cannot be written to.
     ///
     /// # Errors
-    /// When it is an address of the web.
+    /// When it is an HTTP(S) URL.
     pub fn check_writable(url: &str) -> Result<()> {
         match is_web(url) {
-            true => Err(Error::sql("files of the web cannot be written")
+            true => Err(Error::sql("writing to HTTP(S) URLs is not supported")
+                .with_code(ErrorCode::FeatureNotSupported)
                 .at(Place::file(shown(url)))
-                .hint("name a file on this machine, or in s3://, gs://, az://")),
+                .hint("write to a local file, or to s3://, gs:// or az://")),
             false => Ok(()),
         }
     }
 
-    /// Has a line written for each request to stores that are named from now on.
+    /// Logs a line for each request to the stores that are connected from now on.
     pub fn set_trace(&self, trace: Trace) {
         let _ = self.0.trace.set(trace);
     }
@@ -299,8 +302,9 @@ impl Objects {
         let (root, key) = bucket_and_key(url)?;
         self.0.roots.check_url(url)?;
         if is_web(url) && root.contains('@') {
-            return Err(at(Error::sql("addresses with a user or a password are not read")
-                .hint("fetch the file first, and name it where it lies then")));
+            return Err(at(Error::sql("URLs with a user name or password are not supported")
+                .with_code(ErrorCode::FeatureNotSupported)
+                .hint("download the file first and query the local copy")));
         }
         // A web address is written with escapes, which may mean something to its server: it is asked for
         // as it is. A key is a key.
@@ -310,8 +314,10 @@ impl Objects {
             (true, false) => (root, Path::from_url_path(key)),
             (false, _) => (root, Path::parse(key.trim_end_matches('/'))),
         };
-        let path =
-            path.map_err(|error| at(Error::sql(format!("this is no key of an object: {error}"))))?;
+        let path = path.map_err(|error| {
+            at(Error::sql(format!("invalid object key: {error}"))
+                .with_code(ErrorCode::InvalidParameterValue))
+        })?;
         if let Some(store) = self.0.stores.lock().get(root) {
             return Ok((Arc::clone(store), path));
         }
@@ -358,9 +364,7 @@ impl<T: Send + 'static> Pending<T> {
     /// Waits, as blocking code may: other tasks of the thread go on elsewhere.
     fn wait(self) -> Result<T> {
         let receive = || {
-            self.receiver.recv().map_err(|_| {
-                Error::new(ErrorKind::Internal, "a request to an object store was lost")
-            })
+            self.receiver.recv().map_err(|_| Error::internal("an object store request was aborted"))
         };
         match Handle::try_current().map(|handle| handle.runtime_flavor()) {
             Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(receive),
@@ -371,31 +375,65 @@ impl<T: Send + 'static> Pending<T> {
 
 fn requests() -> Result<&'static Runtime> {
     REQUESTS.as_ref().map_err(|error| {
-        Error::new(ErrorKind::Limit, format!("cannot start threads for requests: {error}"))
+        Error::new(
+            ErrorKind::Limit,
+            format!("cannot start threads for object store requests: {error}"),
+        )
     })
 }
 
-/// What could not be done with an object, and why, without what is secret.
-fn failed(what: &str, url: &str, error: &object_store::Error) -> Error {
+/// The purpose of a request, for error messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Action {
+    ReadMetadata,
+    List,
+    Read,
+    Write,
+    #[cfg(feature = "cloud")]
+    FindRegion,
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Action::ReadMetadata => "read the metadata of the object",
+            Action::List => "list objects",
+            Action::Read => "read the object",
+            Action::Write => "write the object",
+            #[cfg(feature = "cloud")]
+            Action::FindRegion => "determine the region of the bucket",
+        })
+    }
+}
+
+/// The error for a failed request, without keys or tokens.
+fn failed(action: Action, url: &str, error: &object_store::Error) -> Error {
     use object_store::Error as Store;
     let place = Place::file(shown(url));
     match error {
-        Store::NotFound { .. } if what == "write" || reason(error).contains("NoSuchBucket") => {
-            Error::data(format!("cannot {what} the object: there is no such bucket"))
+        Store::NotFound { .. }
+            if action == Action::Write || reason(error).contains("NoSuchBucket") =>
+        {
+            Error::data(format!("cannot {action}: the bucket does not exist"))
+                .with_code(ErrorCode::UndefinedFile)
                 .at(place)
-                .hint("the bucket is the first part of the address: s3://bucket/folder")
+                .hint("the bucket is the first part of the URL: s3://bucket/directory")
         }
-        Store::NotFound { .. } => {
-            Error::data(format!("cannot {what} the object: there is none")).at(place).transient()
-        }
+        Store::NotFound { .. } => Error::data(format!("cannot {action}: not found"))
+            .with_code(ErrorCode::UndefinedFile)
+            .at(place)
+            .transient(),
         Store::Precondition { .. } => changed(url),
         Store::PermissionDenied { .. } | Store::Unauthenticated { .. } => {
-            let error = Error::data(format!("cannot {what} the object: {}", reason(error)));
-            error.at(place).hint(connect::how_to_sign_in(url))
+            let error = Error::data(format!("cannot {action}: {}", reason(error)))
+                .with_code(ErrorCode::InsufficientPrivilege);
+            error.at(place).hint(connect::credentials_hint(url))
         }
         _ => {
             let reason = reason(error);
-            let refused = Error::data(format!("cannot {what} the object: {reason}")).at(place);
+            let refused = Error::data(format!("cannot {action}: {reason}"))
+                .with_code(ErrorCode::IoError)
+                .at(place);
             if reason.contains("region") {
                 return refused.hint("set AWS_REGION to the region of the bucket");
             }
@@ -405,9 +443,9 @@ fn failed(what: &str, url: &str, error: &object_store::Error) -> Error {
 }
 
 fn changed(url: &str) -> Error {
-    Error::data("the object changed while it was read: it was replaced")
+    Error::data("the object changed while it was read")
         .at(Place::file(shown(url)))
-        .hint("run the statement again once it is complete")
+        .hint("run the statement again after the object has been written")
         .transient()
 }
 

@@ -1,4 +1,4 @@
-//! Reading one state of an object.
+//! Object reads: range requests and sequential read-ahead, pinned to one version of an object.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -14,8 +14,8 @@ use object_store::{GetOptions, GetRange, ObjectMeta, ObjectStore};
 use parking_lot::Mutex;
 
 use super::connect::is_azure;
-use super::{GivenUp, Pending, changed, digest, failed, is_web, reason, shown, wait};
-use crate::common::error::{Error, Place, Result};
+use super::{Action, GivenUp, Pending, changed, digest, failed, is_web, reason, shown, wait};
+use crate::common::error::{Error, ErrorCode, Place, Result};
 
 /// What a reader asks for first; most of what is read to its end is shorter.
 const FIRST_LEN_BYTES: u64 = 1 << 20;
@@ -144,12 +144,7 @@ impl Object {
             object_store::coalesce_ranges(&ranges, fetch, GAP_LEN_MAX_BYTES).await
         });
         let _given_up = GivenUp(read.abort_handle());
-        read.await.map_err(|_| {
-            Error::new(
-                crate::common::error::ErrorKind::Internal,
-                "a request to an object store was lost",
-            )
-        })?
+        read.await.map_err(|_| Error::internal("an object store request was aborted"))?
     }
 
     /// The bytes of a range, a long one with several requests at once: each has to end in time.
@@ -173,9 +168,8 @@ impl Object {
             return Ok(Bytes::new());
         }
         if range.end > self.meta.size {
-            return Err(
-                Error::data("bytes outside the object were asked for").at(Place::file(&self.name))
-            );
+            return Err(Error::data("the requested byte range extends past the end of the object")
+                .at(Place::file(&self.name)));
         }
         if !self.has_state() {
             // Parts of it might belong to different states.
@@ -189,7 +183,7 @@ impl Object {
                 self.fetch().await?;
                 self.of_whole(range)
             }
-            Err(error) => Err(failed("read", &self.url, &error)),
+            Err(error) => Err(failed(Action::Read, &self.url, &error)),
             Ok((meta, mut stream)) => {
                 self.check(&meta)?;
                 let len = range.end - range.start;
@@ -202,7 +196,8 @@ impl Object {
                     parts => parts.concat().into(),
                 };
                 if bytes.len() as u64 != len {
-                    let message = format!("the store gave {} bytes of {len}", bytes.len());
+                    let message =
+                        format!("the object store returned {} bytes, expected {len}", bytes.len());
                     return Err(Error::data(message).at(Place::file(&self.name)).transient());
                 }
                 Ok(bytes)
@@ -229,11 +224,12 @@ impl Object {
     async fn next(&self, parts: &mut Parts) -> Result<Option<Bytes>> {
         let next = tokio::time::timeout(SILENCE_MAX, parts.try_next()).await;
         let next = next.map_err(|_| {
-            Error::data("cannot read the object: the store sends no more of it")
+            Error::data("cannot read the object: timed out waiting for data")
+                .with_code(ErrorCode::ConnectionFailure)
                 .at(Place::file(&self.name))
-                .hint("try again, and look whether the network is slow")
+                .hint("check the network connection and try again")
         })?;
-        next.map_err(|error| failed("read", &self.url, &error))
+        next.map_err(|error| failed(Action::Read, &self.url, &error))
     }
 
     /// Refuses another state than the one that was found: not every server heeds conditions.
@@ -252,14 +248,15 @@ impl Object {
 
     /// Fetches all of it into a file without a name.
     async fn fetch(&self) -> Result<()> {
-        let fail = |error: io::Error| Error::io("keep a copy of", &self.name, &error);
+        let fail =
+            |error: io::Error| Error::io("create a local copy of the object", &self.name, &error);
         // Readers of its parts want it all at once.
         let _one = self.fetching.lock().await;
         if self.whole.get().is_some() {
             return Ok(());
         }
         let (meta, mut stream) =
-            self.get(None).await.map_err(|error| failed("read", &self.url, &error))?;
+            self.get(None).await.map_err(|error| failed(Action::Read, &self.url, &error))?;
         self.check(&meta)?;
         let mut file = tempfile::tempfile().map_err(fail)?;
         let mut len = 0;
@@ -268,7 +265,7 @@ impl Object {
             file.write_all(&bytes).map_err(fail)?;
         }
         if len != self.meta.size {
-            let message = format!("the server gave {len} bytes of {}", self.meta.size);
+            let message = format!("the server returned {len} bytes, expected {}", self.meta.size);
             return Err(Error::data(message).at(Place::file(&self.name)).transient());
         }
         let _ = self.whole.set(Mutex::new(file));
@@ -276,7 +273,8 @@ impl Object {
     }
 
     fn of_whole(&self, range: Range<u64>) -> Result<Bytes> {
-        let fail = |error: io::Error| Error::io("read the copy of", &self.name, &error);
+        let fail =
+            |error: io::Error| Error::io("read the local copy of the object", &self.name, &error);
         let whole = self.whole.get().ok_or_else(|| fail(io::ErrorKind::NotFound.into()))?;
         let mut bytes = vec![0; usize::try_from(range.end - range.start).unwrap_or(usize::MAX)];
         let mut file = whole.lock();

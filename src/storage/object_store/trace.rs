@@ -1,4 +1,4 @@
-//! Requests to object stores, each said on stderr: `--trace-requests`.
+//! Request tracing for object stores: `--trace-requests` logs one line per request to stderr.
 //!
 //! ```text
 //! GET s3://bucket/day=1/a.parquet, bytes 65536 to 131071: 64 kB after 23 ms
@@ -98,7 +98,7 @@ impl ObjectStore for Traced {
         key: &Path,
         options: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
-        let request = self.ask("POST", key, ", in parts");
+        let request = self.ask("POST", key, ", start multipart upload");
         let upload = self.store.put_multipart_opts(key, options).await;
         let upload = request.answered(upload, |_| None)?;
         let (name, trace) = (self.name(key), self.trace);
@@ -139,7 +139,7 @@ impl ObjectStore for Traced {
     }
 
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
-        let request = self.ask("LIST", &prefix.cloned().unwrap_or_default(), ", one level");
+        let request = self.ask("LIST", &prefix.cloned().unwrap_or_default(), ", non-recursive");
         request.answered(self.store.list_with_delimiter(prefix).await, |_| None)
     }
 
@@ -161,12 +161,14 @@ impl MultipartUpload for TracedUpload {
     }
 
     async fn complete(&mut self) -> Result<PutResult> {
-        let request = Request::new(self.trace, format!("POST {}, all parts", self.name));
+        let request =
+            Request::new(self.trace, format!("POST {}, complete multipart upload", self.name));
         request.answered(self.upload.complete().await, |_| None)
     }
 
     async fn abort(&mut self) -> Result<()> {
-        let request = Request::new(self.trace, format!("DELETE {}, its parts", self.name));
+        let request =
+            Request::new(self.trace, format!("DELETE {}, abort multipart upload", self.name));
         request.answered(self.upload.abort().await, |()| None)
     }
 }
@@ -203,7 +205,7 @@ mod tests {
             "COPY s3://bucket/a/b.csv to c.csv: done after ",
             "DELETE s3://bucket/c.csv: done after ",
             "PUT s3://bucket/a/b.csv, part 1: 2 B after ",
-            "POST s3://bucket/a/b.csv, all parts: done after ",
+            "POST s3://bucket/a/b.csv, complete multipart upload: done after ",
         ] {
             assert!(said.contains(request), "{request}: {said}");
         }

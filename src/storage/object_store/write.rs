@@ -1,11 +1,12 @@
-//! Writing an object.
+//! Object uploads: a single PUT or a multipart upload, so that an object appears complete or not at
+//! all.
 
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 
 use object_store::{ObjectStoreExt, PutPayload, WriteMultipart};
 
-use super::{Objects, failed, wait};
+use super::{Action, Objects, failed, wait};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, Result};
 
@@ -21,7 +22,7 @@ impl Objects {
     /// When the file cannot be read, the store fails or refuses, or the statement is stopped.
     pub(crate) fn upload(&self, url: &str, mut file: File, gate: &CommitGate) -> Result<()> {
         let (store, path) = self.place(url)?;
-        let unreadable = |error| Error::io("read what goes into", url, &error);
+        let unreadable = |error| Error::io("read the temporary file for the upload", url, &error);
         let len = file.seek(SeekFrom::End(0)).map_err(unreadable)?;
         file.rewind().map_err(unreadable)?;
         if len <= PART_LEN_BYTES as u64 {
@@ -29,11 +30,11 @@ impl Objects {
             file.read_to_end(&mut bytes).map_err(unreadable)?;
             gate.pass()?;
             let put = wait(async move { store.put(&path, PutPayload::from(bytes)).await })?;
-            return put.map(drop).map_err(|error| failed("write", url, &error));
+            return put.map(drop).map_err(|error| failed(Action::Write, url, &error));
         }
         let (url, gate) = (url.to_string(), gate.clone());
         wait(async move {
-            let fail = |error| failed("write", &url, &error);
+            let fail = |error| failed(Action::Write, &url, &error);
             let upload = store.put_multipart(&path).await.map_err(fail)?;
             let mut parts = WriteMultipart::new_with_chunk_size(upload, PART_LEN_BYTES);
             match send(&url, &mut parts, file, &gate).await.and_then(|()| gate.pass()) {
@@ -58,12 +59,17 @@ async fn send(
         gate.check()?;
         let mut bytes = Vec::with_capacity(PART_LEN_BYTES);
         let read = file.by_ref().take(PART_LEN_BYTES as u64).read_to_end(&mut bytes);
-        if read.map_err(|error| Error::io("read what goes into", url, &error))? == 0 {
+        if read.map_err(|error| Error::io("read the temporary file for the upload", url, &error))?
+            == 0
+        {
             // All have arrived, or what failed is known while parts can still be deleted.
             let arrived = parts.wait_for_capacity(1).await;
-            return arrived.map_err(|error| failed("write", url, &error));
+            return arrived.map_err(|error| failed(Action::Write, url, &error));
         }
-        parts.wait_for_capacity(PARTS_MAX).await.map_err(|error| failed("write", url, &error))?;
+        parts
+            .wait_for_capacity(PARTS_MAX)
+            .await
+            .map_err(|error| failed(Action::Write, url, &error))?;
         parts.put(bytes.into());
     }
 }

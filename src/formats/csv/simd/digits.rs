@@ -1,13 +1,13 @@
-//! Numbers of up to sixteen characters, all of them read at once.
+//! SWAR number parsing: reads a number of up to sixteen characters in one or two 64-bit words.
 //!
 //! ```text
-//! ...|x|1|2|.|5|  -> eight bytes that end with the number, those before it made zeros
-//!                 -> without the decimal mark -> eight digits; of long numbers twice
+//! ...|x|1|2|.|5|  -> the eight bytes that end with the number, with earlier bytes set to zero
+//!                 -> remove the decimal separator -> eight digits (twice for long numbers)
 //! ```
 //!
-//! There is no loop over characters, so nothing depends on how long the number is: of numbers of
-//! changing length, a loop spends most of its time on what the processor guessed wrong. (Eight digits
-//! in three multiplications: Lemire, "Quickly parsing eight digits", 2018.)
+//! There is no loop over characters, so nothing depends on the length of the number. When lengths
+//! vary, such a loop spends most of its time on branch mispredictions. (Eight digits in three
+//! multiplications: Lemire, "Quickly parsing eight digits", 2018.)
 
 /// The most characters that are read at once, the sign not among them.
 pub(crate) const LEN_MAX: usize = 16;

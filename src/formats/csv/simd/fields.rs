@@ -1,4 +1,5 @@
-//! Fields: where those of one column stand in a run of records that the scanner vouches for.
+//! Field offsets: locates the fields of one column in a run of records that the scanner has
+//! validated.
 
 use std::ops::Range;
 

@@ -1,16 +1,18 @@
-//! The structural scanner: delimiters and newlines outside quotes, sixty-four bytes at a time.
+//! SIMD structural scanner: finds delimiters and newlines outside quotes, 64 bytes at a time.
 //!
 //! ```text
-//! 64 bytes -> one bit for each delimiter, newline, quote, return -> quotes paired by prefix XOR
+//! 64 bytes -> bitmasks of delimiters, newlines, quotes and carriage returns
+//!          -> quotes paired by prefix XOR
 //!          -> positions of delimiters and newlines outside quotes
 //! ```
 //!
-//! Pairing quotes is right only where each stands where RFC 4180 allows it. At the first that does
-//! not the scanner stops, and [`super::tokenizer`], which knows what real files do, takes over for
-//! that record. (Bits and prefix XOR as in Langdale and Lemire, "Parsing Gigabytes of JSON per
-//! Second", VLDB Journal 28, 2019.)
+//! Pairing quotes is correct only if every quote is in a position that RFC 4180 allows. The scanner
+//! stops at the first one that is not, and [`super::tokenizer`], which accepts the deviations found
+//! in real files, handles that record. (Bitmasks and prefix XOR as in Langdale and Lemire, "Parsing
+//! Gigabytes of JSON per Second", VLDB Journal 28, 2019.)
 //!
-//! All `unsafe` of swath is in this folder: three places, each with a twin that does without.
+//! Apart from the allocator, all `unsafe` code of swath is in this directory: three places, each
+//! with a safe equivalent.
 
 pub(crate) mod digits;
 pub(crate) mod fields;

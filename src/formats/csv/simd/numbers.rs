@@ -1,12 +1,13 @@
-//! Numbers of up to sixteen characters, a stride of them at once.
+//! Vectorized number parsing: reads several numbers of up to sixteen characters at once.
 //!
 //! ```text
-//! spans -> the first eight bytes of each, of long ones also the last eight
-//!       -> without sign, decimal mark and what is not their own -> digits -> values
+//! spans -> the first eight bytes of each, and the last eight of long ones
+//!       -> remove the sign, the decimal separator and neighboring bytes -> digits -> values
 //! ```
 //!
-//! The second step has no branch and no table, so that the compiler makes vector instructions of it. It reads
-//! what [`super::digits`] reads, which is its oracle, and leaves all else to those who take their time.
+//! The second step has no branches and no lookup tables, so the compiler can vectorize it. It
+//! accepts the same inputs as [`super::digits`], which is its test oracle, and leaves all others to
+//! the slower general parsers.
 
 use super::digits::{ABOVE_NINE, HIGHEST_BITS, LEN_MAX, ZEROS};
 use super::fields::{Lanes, STRIDE, Span};

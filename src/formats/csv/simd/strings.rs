@@ -1,8 +1,10 @@
-//! Texts into Arrow's views: short ones stand in their view, long ones in blocks beside them.
+//! String view builder: builds `Utf8View` arrays, with short strings inline and long ones in data
+//! buffers.
 //!
-//! Arrow's own builder copies each text by a call and looks at it again; here sixteen or sixty-four
-//! bytes are taken at once, whatever the length of the text, and cut in the view. While there are few
-//! long texts, each keeps its view from array to array: whoever groups by them need not look at their bytes.
+//! Arrow's builder makes a call to copy each string and then scans it again. This one copies 16 or
+//! 64 bytes at once, whatever the length, and records the true length in the view. While there are
+//! few distinct long strings, each keeps the same view across arrays, so that grouping by them does
+//! not need to read their bytes.
 
 use datafusion::arrow::array::{MAX_INLINE_VIEW_LEN, NullBufferBuilder, StringViewArray};
 use datafusion::arrow::buffer::Buffer;
@@ -323,7 +325,7 @@ impl TextBuilder {
         if cfg!(any(debug_assertions, fuzzing)) {
             return StringViewArray::new(views.into(), blocks, nulls);
         }
-        #[expect(unsafe_code, reason = "each text would be looked at once more")]
+        #[expect(unsafe_code, reason = "validation would scan each string a second time")]
         // SAFETY: each view was made of bytes that were seen to be ASCII (`plain_views`) or UTF-8 (`view`): of
         // their length, and either of all of them and zeros or of the first four and the place of a copy. Nothing is
         // changed behind a copy, and a dictionary comes and goes between arrays only. Tests and fuzzing, by the

@@ -1,14 +1,17 @@
-//! The reader: bytes of one file, or of one piece of it, into record batches.
+//! CSV reader: decodes one file, or one byte range of it, into record batches.
 //!
 //! ```text
-//! bytes -> buffer -> Scanner (where fields and records end, many at once)
-//!                      -> Prefilter (rows that a filter above will drop)
-//!                      -> the asked columns, one after the other, into their ColumnBuilders
-//!                 -> Tokenizer (fields of one record), wherever the scanner does not vouch for one
+//! bytes -> buffer -> Scanner (finds the boundaries of many fields and records at once)
+//!                      -> Prefilter (drops rows that a later filter would drop)
+//!                      -> the projected columns, one at a time, into their ColumnBuilders
+//!                 -> Tokenizer (one record at a time), for records the scanner cannot handle
 //! ```
 //!
-//! Every record is cut into fields and counted, also for `count(*)`: a row of the wrong length is
-//! an error that names file, line and column, whatever the statement asks for.
+//! Every record is split into fields and its fields are counted, even for `count(*)`: a row of the
+//! wrong length is an error with file, line and column, whichever columns the statement reads.
+
+mod errors;
+mod rejects;
 
 use std::cell::LazyCell;
 use std::io::Read;
@@ -23,17 +26,17 @@ use datafusion::arrow::compute::{concat, filter_record_batch};
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
 
+pub(crate) use self::errors::{too_long, too_wide};
 use super::decode::{ColumnBuilder, Misread};
 use super::dialect::{Dialect, Ragged};
 use super::filter_pushdown::{self, Prefilter};
-use super::reject::{OnError, Reject};
+use super::reject::OnError;
 use super::simd::fields::ColumnFields;
 use super::simd::{Scanner, Structure};
-use super::tokenizer::{FIELDS_MAX, Field, Malformed, Tokenizer};
+use super::tokenizer::{Field, Tokenizer};
 use super::zone_map::{Learner, RangeWalk};
-use crate::common::error::{Detail, ErrorCode};
-use crate::common::error::{Error, ErrorKind, Place, Result, TypeMismatch};
-use crate::common::notes::{Counts, NoteKind};
+use crate::common::error::{Error, Place, Result};
+use crate::common::notes::Counts;
 use crate::formats::{ReadRequest, Wanted};
 
 const BUFFER_LEN_BYTES: usize = 256 * 1024;
@@ -198,7 +201,7 @@ impl CsvReader {
                 is_over = true;
                 break;
             };
-            self.tally_strays(record_len);
+            self.tally_stray_quotes(record_len);
             if self.take_record(row_count)? {
                 row_count += 1;
             }
@@ -252,7 +255,7 @@ impl CsvReader {
             let start = self.scanned.start + field.start - self.position;
             let end = self.scanned.start + field.end - self.position;
             let row = taken + record - first_record;
-            self.take_misread(misread, column_idx, Field { start, end, ..field }, row)?;
+            self.handle_invalid_value(misread, column_idx, Field { start, end, ..field }, row)?;
         }
         self.row_number += records.len() as i64;
         self.scanned.used_count = records.end;
@@ -428,7 +431,7 @@ impl CsvReader {
             } else if !rest.is_empty() {
                 match self.tokenizer.record(rest, self.at_end, &mut self.fields) {
                     Ok(Some(len)) if len > self.input.record_len_max_bytes => {
-                        self.reject_record(self.too_long())?;
+                        self.reject_record(self.too_long_error())?;
                         self.skip_line()?;
                         continue;
                     }
@@ -438,7 +441,7 @@ impl CsvReader {
                         let end = memchr::memchr(self.input.dialect.newline, rest);
                         if end.is_some() || self.at_end {
                             // What its last field is depends on how much of it is here.
-                            let error = self.malformed(malformed);
+                            let error = self.malformed_error(malformed);
                             self.fields.clear();
                             self.reject_record(error)?;
                             // Its quotes say nothing: the next line is the next record.
@@ -449,7 +452,7 @@ impl CsvReader {
                 }
             }
             if self.position == 0 && self.is_too_full() {
-                self.reject_record(self.too_long())?;
+                self.reject_record(self.too_long_error())?;
                 self.skip_line()?;
                 continue;
             }
@@ -493,7 +496,7 @@ impl CsvReader {
         }
         if self.filled == self.buffer.len() {
             if self.is_too_full() {
-                return Err(self.too_long());
+                return Err(self.too_long_error());
             }
             // One byte more than there is shows that nothing follows.
             let first_len = self.input.len_max.map_or(BUFFER_LEN_BYTES, |len| {
@@ -517,7 +520,7 @@ impl CsvReader {
     /// Takes the record in `self.fields` into the columns, as row `row` of the batch; returns false
     /// if it is no row.
     fn take_record(&mut self, row: usize) -> Result<bool> {
-        if self.fields.len() != self.input.width && !self.mend_width()? {
+        if self.fields.len() != self.input.width && !self.handle_ragged_row()? {
             return Ok(false);
         }
         if self.input.width == 1 && self.is_blank() && self.rest_is_blank()? {
@@ -545,72 +548,9 @@ impl CsvReader {
             }
         }
         for (misread, column_idx, field) in misreads {
-            self.take_misread(misread, column_idx, field, row)?;
+            self.handle_invalid_value(misread, column_idx, field, row)?;
         }
         Ok(true)
-    }
-
-    /// Deals with a value that does not fit its column, in the record at `position`.
-    fn take_misread(
-        &mut self,
-        misread: Misread,
-        column_idx: usize,
-        field: Field,
-        row: usize,
-    ) -> Result<()> {
-        let Column::Field { builder, .. } = &self.columns[column_idx] else { return Ok(()) };
-        let spec = builder.spec();
-        let expected = crate::common::sql_type::sql_type_name(&spec.data_type);
-        if self.input.on_error == OnError::Null {
-            let subject = format!("`{}` is no {expected}: read as NULL", spec.name);
-            self.request.notes.tally(NoteKind::Rejected, &subject, 1, || {
-                self.place(self.position, field.start).to_string()
-            });
-            return Ok(());
-        }
-        let record = &self.buffer[self.position..self.filled];
-        let text = String::from_utf8_lossy(&self.tokenizer.value(record, field)).into_owned();
-        let error = self.misread(misread, spec, field, &text);
-        if self.input.on_error == OnError::Error {
-            return Err(error);
-        }
-        self.reject(Reject {
-            column: Some(spec.name.clone()),
-            expected: Some(expected),
-            text: Some(text),
-            ..Reject::of(&self.input.name, &error)
-        });
-        self.bad_rows.push(row);
-        Ok(())
-    }
-
-    /// Counts and keeps what could not be read.
-    fn reject(&self, reject: Reject) {
-        let subject = format!("{}: left out what cannot be read", self.input.name);
-        self.request.notes.tally(NoteKind::Rejected, &subject, 1, || {
-            format!("line {}: {}", reject.line.unwrap_or(0), reject.reason)
-        });
-        self.request.rejects.push(Reject { byte: Some(self.offset()), ..reject });
-    }
-
-    /// Leaves out a whole record, where the user asked for it.
-    fn reject_record(&self, error: Error) -> Result<()> {
-        if self.input.on_error != OnError::Reject {
-            return Err(error);
-        }
-        self.leave_out(&error)
-    }
-
-    fn leave_out(&self, error: &Error) -> Result<()> {
-        let record = &self.buffer[self.position..self.filled];
-        let known_len = self.fields.last().map_or(0, |field| field.end).min(record.len());
-        let rest = memchr::memchr(self.input.dialect.newline, &record[known_len..]);
-        let text = &record[..rest.map_or(record.len(), |len| known_len + len)];
-        self.reject(Reject {
-            text: Some(shorten(String::from_utf8_lossy(text).trim_end_matches('\r'))),
-            ..Reject::of(&self.input.name, error)
-        });
-        self.request.rejects.count_rows(1)
     }
 
     fn is_blank(&self) -> bool {
@@ -628,111 +568,6 @@ impl CsvReader {
                 return Ok(other.is_none());
             }
             self.fill()?;
-        }
-    }
-
-    /// Deals with a record of the wrong width; returns false if it is no row at all.
-    fn mend_width(&mut self) -> Result<bool> {
-        if self.is_blank() {
-            return Ok(false);
-        }
-        let (found, width) = (self.fields.len(), self.input.width);
-        let extra_is_empty = self
-            .fields
-            .get(width..)
-            .is_some_and(|extra| extra.iter().all(|field| field.start == field.end));
-        if found > width && extra_is_empty {
-            let subject =
-                format!("{}: empty fields beyond the last column left out", self.input.name);
-            self.tally_padded(&subject);
-            self.fields.truncate(width);
-            return Ok(true);
-        }
-        if found < width && matches!(self.input.ragged, Ragged::Pad | Ragged::Fit) {
-            let subject = format!("{}: short rows filled with NULL", self.input.name);
-            self.tally_padded(&subject);
-            return Ok(true);
-        }
-        if found > width && self.input.ragged == Ragged::Fit {
-            let subject = format!("{}: fields beyond the last column left out", self.input.name);
-            self.tally_padded(&subject);
-            self.fields.truncate(width);
-            return Ok(true);
-        }
-        let at = self.fields.get(width).map_or(0, |field| field.start);
-        let error = Error::data(format!(
-            "row has {}, the header has {width}",
-            crate::common::units::format_counted(found as u64, "field")
-        ))
-        .at(self.place(self.position, at));
-        let name = &self.input.name;
-        let hint = if self.buffer[self.position..self.filled].starts_with(b"#") {
-            format!("to leave out comments: read_csv('{name}', comment => '#')")
-        } else if found > width && self.line_of(self.position) == 2 {
-            format!(
-                "if line 1 is a title: read_csv('{name}', skip => 1); \
-                 if not, a value that holds the delimiter must be quoted"
-            )
-        } else if found < width {
-            format!("to fill short rows with NULL: read_csv('{name}', ragged => 'pad')")
-        } else {
-            let delimiter = self.input.dialect.delimiter.map_or(' ', char::from);
-            format!(
-                "a value that holds `{delimiter}` must be quoted; \
-                 to leave out such rows: read_csv('{name}', ragged => 'reject')"
-            )
-        };
-        let error = error.hint(hint);
-        if self.input.ragged == Ragged::Reject {
-            self.leave_out(&error)?;
-        } else {
-            self.reject_record(error)?;
-        }
-        Ok(false)
-    }
-
-    /// Counts a record that was padded or cut; only the first one's line is looked for.
-    fn tally_padded(&mut self, subject: &str) {
-        if let Some(ranges) = &mut self.ranges {
-            ranges.spoil();
-        }
-        let line = || format!("line {}", self.line_of(self.position));
-        self.request.notes.tally(NoteKind::Padded, subject, 1, line);
-    }
-
-    /// Counts a record whose quotes do not pair, where that is no error.
-    fn tally_strays(&mut self, record_len: usize) {
-        if self.input.dialect.strict {
-            return;
-        }
-        let record = &self.buffer[self.position..self.position + record_len];
-        if self.tokenizer.has_strays(record, &self.fields) {
-            self.tally_padded(&format!("{}: stray quotes read as text", self.input.name));
-        }
-    }
-
-    fn report_tallies(&mut self) {
-        for (column_idx, column) in self.columns.iter_mut().enumerate() {
-            let Column::Field { builder, .. } = column else { continue };
-            let name = builder.spec().name.clone();
-            let type_name = crate::common::sql_type::sql_type_name(&builder.spec().data_type);
-            let has_note = builder.null_words_seen.is_some() || builder.rounded_count > 0;
-            if let (true, Some(ranges)) = (has_note, &mut self.ranges) {
-                ranges.forget(column_idx);
-            }
-            if let Some((count, word)) = builder.null_words_seen.take() {
-                let subject = format!("`{word}` and the like read as NULL");
-                self.request.notes.tally(NoteKind::NullWord, &subject, count, || {
-                    format!("{}, `{name}`", self.input.name)
-                });
-            }
-            let rounded = std::mem::take(&mut builder.rounded_count);
-            if rounded > 0 {
-                let subject = format!("more digits than {type_name} holds in `{name}`");
-                self.request
-                    .notes
-                    .tally(NoteKind::Rounded, &subject, rounded, || self.input.name.clone());
-            }
         }
     }
 
@@ -796,11 +631,6 @@ impl CsvReader {
         self.buffer_start + self.position as u64
     }
 
-    /// The line, counted from 1, of a position in the buffer.
-    fn line_of(&self, position: usize) -> u64 {
-        *self.input.lines_before + self.lines_dropped + self.newlines_before(position) + 1
-    }
-
     /// Newlines in the buffer before a position.
     fn newlines_before(&self, position: usize) -> u64 {
         let (from, count) = if self.counted.0 <= position { self.counted } else { (0, 0) };
@@ -808,100 +638,6 @@ impl CsvReader {
             + memchr::memchr_iter(self.input.dialect.newline, &self.buffer[from..position]).count()
                 as u64
     }
-
-    /// The place of the byte `at` of the record that starts at `record` in the buffer.
-    fn place(&self, record: usize, at: usize) -> Place {
-        let text = &self.buffer[record..(record + at).min(self.filled)];
-        let line_start =
-            memchr::memrchr(self.input.dialect.newline, text).map_or(0, |found| found + 1);
-        Place::File {
-            path: self.input.name.clone(),
-            line: Some(self.line_of(record + at)),
-            column: Some((at - line_start) as u64 + 1),
-        }
-    }
-
-    fn misread(
-        &self,
-        misread: Misread,
-        spec: &super::decode::ColumnSpec,
-        field: Field,
-        text: &str,
-    ) -> Error {
-        let place = self.place(self.position, field.start);
-        let (name, file) = (&spec.name, &self.input.name);
-        if misread == Misread::NotUtf8 {
-            return Error::data(format!("`{name}` holds bytes that are not UTF-8: {text:?}"))
-                .at(place)
-                .hint(format!("name the encoding: read_csv('{file}', encoding => 'windows-1252')"))
-                .hint("if the rest is UTF-8, leave such rows out: on_error => 'reject'");
-        }
-        let wanted = crate::common::sql_type::sql_type_name(&spec.data_type);
-        let hint = if spec.data_type.is_temporal() && !spec.guessed {
-            format!("to say how it is written: read_csv('{file}', dateformat => '%d/%m/%Y')")
-        } else {
-            format!("to read it as text: read_csv('{file}', types => {{'{name}': 'VARCHAR'}})")
-        };
-        let error =
-            Error::data(format!("cannot read `{name}` as {wanted}: found {:?}", shorten(text)))
-                .with_code(ErrorCode::InvalidTextRepresentation)
-                .with_detail(Detail::RejectableRow)
-                .at(place)
-                .hint(hint);
-        if spec.guessed {
-            error.misfit(TypeMismatch {
-                dataset: self.request.dataset,
-                column: name.clone(),
-                text: text.to_string(),
-            })
-        } else {
-            error
-        }
-    }
-
-    fn malformed(&self, malformed: Malformed) -> Error {
-        let file = &self.input.name;
-        let hint = format!("if quotes are plain text here: read_csv('{file}', quote => '')");
-        match malformed {
-            Malformed::TooWide => return too_wide(file).at(self.place(self.position, 0)),
-            Malformed::UnclosedQuote(at) => Error::data("a quote is opened here and never closed")
-                .at(self.place(self.position, at)),
-            Malformed::TextAfterQuote(at) => {
-                Error::data("text follows a closing quote").at(self.place(self.position, at))
-            }
-        }
-        .hint(hint)
-    }
-
-    fn too_long(&self) -> Error {
-        too_long(&self.input.name, self.input.record_len_max_bytes).at(self.place(self.position, 0))
-    }
-}
-
-/// The error of a record that does not end, without its place.
-pub(crate) fn too_long(name: &str, len_max_bytes: usize) -> Error {
-    let len_max = crate::common::units::format_bytes(len_max_bytes as u64);
-    Error::new(ErrorKind::Limit, format!("a record is longer than {len_max}")).hint(format!(
-        "is a quote missing? if quotes are plain text here: read_csv('{name}', quote => ''); \
-         for longer records: read_csv('{name}', max_line_size => 1000000000)"
-    ))
-}
-
-/// The error of [`Malformed::TooWide`], without its place.
-pub(crate) fn too_wide(file_name: &str) -> Error {
-    Error::data(format!(
-        "a record has more than {} fields",
-        crate::common::units::show_count(FIELDS_MAX as u64)
-    ))
-    .hint(format!("if something else parts them: read_csv('{file_name}', delim => ';')"))
-}
-
-fn shorten(text: &str) -> String {
-    const SHOWN_CHARS_MAX: usize = 60;
-    if text.chars().count() <= SHOWN_CHARS_MAX {
-        return text.to_string();
-    }
-    text.chars().take(SHOWN_CHARS_MAX).chain(['…']).collect()
 }
 
 impl Scanned {
@@ -945,7 +681,7 @@ impl RecordRun {
 }
 
 fn internal(error: ArrowError) -> Error {
-    Error::new(ErrorKind::Internal, error.to_string())
+    Error::internal(error.to_string())
 }
 
 #[cfg(test)]

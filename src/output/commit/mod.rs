@@ -1,43 +1,30 @@
-//! Commits: files that appear in a folder together, or not at all, whoever is killed when.
+//! Atomic multi-file commit: files appear in a directory together or not at all, even if a process
+//! is killed at any point.
 //!
-//! A new folder, or a whole folder in the place of another, is staged beside it and takes its name in
-//! one step. What is added to a folder, or replaces some of its files, goes through a journal:
+//! A new directory, or one that replaces another as a whole, is staged next to the target and
+//! renamed in one step. Adding files to a directory, or replacing some of them, goes through the
+//! [`journal`].
 //!
-//! ```text
-//! <folder>/.swath/stage-ID/    files are written here, locked by their writer
-//!                 lock         held from here on, so that commits form one line, also those into its partitions
-//!                 begin-ID     names what is added and removed; readers leave out what is added
-//!                              ... the staged files are renamed to their places ...
-//!                 commit-ID    begin-ID renamed: THE commit; readers now leave out what is removed
-//!                              ... removed files are deleted, commit-ID goes ...
-//!                 version      changes with each begin and each commit
-//!                 done-BATCH   the batches that are in, for writers that run again
-//! ```
-//!
-//! A reader looks at the journal before and after it lists a folder, and lists again if it changed
-//! ([`State`]). The next writer rolls back what a dead one began, and finishes what it committed.
-//!
-//! Invariant: a reader that follows this sees whole commits only; others see whole files only.
-//! Anybody may have made a folder: whatever its journal says and its links lead to, nothing outside it is changed.
+//! Invariant: a reader that follows the journal sees only complete commits; other readers see only
+//! complete files. The directory is untrusted: whatever its journal says and wherever its symbolic
+//! links point, nothing outside it is modified.
+
+mod journal;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
-use serde::{Deserialize, Serialize};
-
+pub(crate) use self::journal::State;
+use self::journal::{Change, JOURNAL, Journal, check_journal, done_name};
 use super::atomic_file::OutputFile;
 use super::fs_ops::{self, Disk};
 use super::partitioned_writer::{FolderOptions, is_code, key_and_value};
 use crate::common::commit_gate::CommitGate;
-use crate::common::error::{Error, Result};
-use crate::storage::sandbox::without_links;
-
-/// The folder of the journal.
-const JOURNAL: &str = ".swath";
+use crate::common::error::{Error, ErrorCode, Result};
 
 /// In hexadecimal digits, the longest name of a batch fits into that of a file.
 const BATCH_LEN_MAX: usize = 120;
@@ -106,14 +93,6 @@ impl Drop for Stage {
     }
 }
 
-/// What one commit does, as the journal has it. Paths are relative to the folder.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Change {
-    add: Vec<PathBuf>,
-    remove: Vec<PathBuf>,
-    batch: Option<String>,
-}
-
 impl Commit {
     /// Starts to write into a folder; None if this batch is in already.
     ///
@@ -124,14 +103,15 @@ impl Commit {
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         let target = absolute(target).map_err(fail)?;
         if target.exists() && !target.is_dir() {
-            return Err(Error::usage(format!("{} is a file", target.display()))
-                .hint("many files need a folder to go to"));
+            return Err(Error::usage(format!("{} is a file, not a directory", target.display()))
+                .with_code(ErrorCode::DuplicateFile)
+                .hint("to write multiple files, specify a directory"));
         }
         if batch.is_some_and(|batch| batch.len() > BATCH_LEN_MAX) {
             return Err(Error::usage(format!(
-                "a BATCH has a name of {BATCH_LEN_MAX} bytes at most"
+                "BATCH name exceeds the maximum length of {BATCH_LEN_MAX} bytes"
             ))
-            .hint("such as a date, or the id of a run"));
+            .hint("use a short name, such as a date or a run ID"));
         }
         check_journal(&target.join(JOURNAL)).map_err(fail)?;
         if batch.is_some_and(|batch| target.join(JOURNAL).join(done_name(batch)).exists()) {
@@ -139,11 +119,12 @@ impl Commit {
         }
         let is_filled = holds_files(&target).map_err(fail)?;
         if is_filled && if_exists == IfExists::Error {
-            return Err(Error::usage(format!("{} is not empty", target.display()))
-                .hint("say what to do: APPEND, OVERWRITE, or REPLACE_PARTITIONS"));
+            return Err(Error::usage(format!("directory {} is not empty", target.display()))
+                .with_code(ErrorCode::DuplicateFile)
+                .hint("specify APPEND, OVERWRITE or REPLACE_PARTITIONS"));
         }
         if is_filled && if_exists == IfExists::Overwrite {
-            check_dispensable(&target)?;
+            check_safe_to_overwrite(&target)?;
         }
         let (id, disk) = (new_id(), Disk(options.roots.clone()));
         let is_whole = !target.is_dir()
@@ -226,7 +207,7 @@ impl Commit {
             return Ok(true);
         }
         let done = self.lock_dataset().and_then(|_held| {
-            if self.is_beside() { self.take_the_name() } else { self.add_to_the_folder() }
+            if self.is_beside() { self.publish_by_rename() } else { self.publish_through_journal() }
         });
         done.map_err(|error| {
             let failed = Error::cannot_write(&self.target, &error);
@@ -234,7 +215,9 @@ impl Commit {
                 // Another writer has made the folder meanwhile, changed it, or put a new one in its place.
                 io::ErrorKind::DirectoryNotEmpty
                 | io::ErrorKind::ResourceBusy
-                | io::ErrorKind::NotFound => failed.transient(),
+                | io::ErrorKind::NotFound => {
+                    failed.with_code(ErrorCode::SerializationFailure).transient()
+                }
                 _ => failed,
             }
         })
@@ -285,12 +268,12 @@ impl Commit {
     }
 
     /// Waits for the commits before this one; None if one of them has brought its batch.
-    fn take_turn(&self) -> io::Result<Option<Journal>> {
+    fn lock_journal(&self) -> io::Result<Option<Journal>> {
         let journal = Journal::lock(&self.target, &self.disk, &self.gate)?;
         if let Some(read) = &self.made_from
             && !read.is_same(&Version::of(&self.target)?)
         {
-            let message = "another writer has changed it since it was read";
+            let message = "another writer modified the directory after it was read";
             return Err(io::Error::new(io::ErrorKind::ResourceBusy, message));
         }
         journal.recover()?;
@@ -300,7 +283,7 @@ impl Commit {
     }
 
     /// The staged folder becomes the target.
-    fn take_the_name(&self) -> io::Result<bool> {
+    fn publish_by_rename(&self) -> io::Result<bool> {
         let stage = &self.stage.path;
         if let Some(batch) = &self.batch {
             self.stage_batches(&[Path::new(JOURNAL).join(done_name(batch))])?;
@@ -309,7 +292,7 @@ impl Commit {
         let (parent, _) = split(&self.target)?;
         if self.if_exists == IfExists::Overwrite && self.target.is_dir() {
             // Whoever adds to the old folder comes before, or finds that it is another one.
-            let Some(journal) = self.take_turn()? else { return Ok(false) };
+            let Some(journal) = self.lock_journal()? else { return Ok(false) };
             // Rows that are written anew are still those of their batches.
             if self.made_from.is_some() {
                 self.stage_batches(&journal.batches()?)?;
@@ -326,8 +309,8 @@ impl Commit {
     }
 
     /// The staged files go to their places, by the journal.
-    fn add_to_the_folder(&self) -> io::Result<bool> {
-        let Some(journal) = self.take_turn()? else { return Ok(false) };
+    fn publish_through_journal(&self) -> io::Result<bool> {
+        let Some(journal) = self.lock_journal()? else { return Ok(false) };
         let add: Vec<PathBuf> =
             self.files.iter().map(|(folder, name)| Path::new(folder).join(name)).collect();
         let mut remove = Vec::new();
@@ -388,170 +371,6 @@ fn staged_name(name: &str) -> String {
     format!("{name}.tmp")
 }
 
-/// The journal of a folder, while its lock is held.
-struct Journal {
-    disk: Disk,
-    target: PathBuf,
-    folder: PathBuf,
-    _lock: File,
-}
-
-impl Journal {
-    /// Waits for the lock, unless the statement is stopped.
-    fn lock(target: &Path, disk: &Disk, gate: &CommitGate) -> io::Result<Self> {
-        const ASKED_EVERY: Duration = Duration::from_millis(2);
-        let folder = target.join(JOURNAL);
-        check_journal(&folder)?;
-        disk.create_dir_all(&folder)?;
-        let place = folder.join("lock");
-        let lock =
-            disk.0.open_with(&place, File::options().create(true).truncate(false).write(true));
-        // That of another user can be locked all the same.
-        let lock = lock.or_else(|error| disk.0.open(&place).or(Err(error)))?;
-        while let Err(error) = lock.try_lock() {
-            if let fs::TryLockError::Error(error) = error {
-                return Err(error);
-            }
-            gate.check().map_err(io::Error::other)?;
-            std::thread::sleep(ASKED_EVERY);
-        }
-        if !is_same(&lock.metadata()?, &fs::metadata(&place)?) {
-            let message = "another writer has put a new folder in its place";
-            return Err(io::Error::new(io::ErrorKind::NotFound, message));
-        }
-        Ok(Journal { disk: disk.clone(), target: target.to_path_buf(), folder, _lock: lock })
-    }
-
-    fn at(&self, name: &str) -> PathBuf {
-        self.folder.join(name)
-    }
-
-    /// Writes a file of the journal as a whole.
-    fn write(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
-        let staged = self.at("new");
-        self.disk.write(&staged, bytes)?;
-        self.disk.rename(&staged, path)?;
-        self.disk.sync_folder(&self.folder)
-    }
-
-    fn bump(&self, version: &str) -> io::Result<()> {
-        self.write(&self.at("version"), version.as_bytes())
-    }
-
-    /// Ends what dead writers left: the lock says that they are dead.
-    fn recover(&self) -> io::Result<()> {
-        for (name, change) in entries(&self.folder)? {
-            let path = self.at(&name);
-            if name.starts_with("begin-") {
-                self.roll_back(&path, &change)?;
-            } else {
-                self.finish(&path, &change)?;
-            }
-        }
-        Ok(())
-    }
-
-    fn roll_back(&self, begin: &Path, change: &Change) -> io::Result<()> {
-        self.remove(&change.add)?;
-        self.disk.remove_file(begin)
-    }
-
-    fn finish(&self, committed: &Path, change: &Change) -> io::Result<()> {
-        if let Some(batch) = &change.batch {
-            self.write(&self.at(&done_name(batch)), b"")?;
-        }
-        self.remove(&change.remove)?;
-        self.bump(&committed.display().to_string())?;
-        self.disk.remove_file(committed)
-    }
-
-    fn remove(&self, paths: &[PathBuf]) -> io::Result<()> {
-        self.check_within(paths)?;
-        paths.iter().try_for_each(|path| self.disk.remove_file(&self.target.join(path)))
-    }
-
-    /// The files that say which batches are in.
-    fn batches(&self) -> io::Result<Vec<PathBuf>> {
-        let mut files = Vec::new();
-        for entry in fs::read_dir(&self.folder)? {
-            let name = entry?.file_name();
-            if name.to_string_lossy().starts_with(&done_name("")) {
-                files.push(Path::new(JOURNAL).join(name));
-            }
-        }
-        Ok(files)
-    }
-
-    /// Refuses files that lie outside the folder, by their names or by links on the way.
-    fn check_within<'a>(&self, files: impl IntoIterator<Item = &'a PathBuf>) -> io::Result<()> {
-        let target = fs::canonicalize(&self.target)?;
-        let folders: BTreeSet<_> = files.into_iter().filter_map(|file| file.parent()).collect();
-        let is_outside = |folder: &&Path| {
-            folder.components().any(|part| !matches!(part, Component::Normal(_)))
-                || !without_links(&target.join(folder))
-                    .is_some_and(|found| found.starts_with(&target))
-        };
-        folders.into_iter().find(is_outside).map_or(Ok(()), |folder| {
-            let message = format!("{} leads out of {}", folder.display(), target.display());
-            Err(io::Error::other(
-                Error::data(message)
-                    .hint("write to where it leads, or put a folder in the place of the link"),
-            ))
-        })
-    }
-}
-
-/// Refuses a journal that is a link, or holds one.
-fn check_journal(journal: &Path) -> io::Result<()> {
-    let within = fs::read_dir(journal).into_iter().flatten().flatten();
-    let mut kinds = within.filter_map(|entry| entry.file_type().ok());
-    if journal.is_symlink() || kinds.any(|kind| kind.is_symlink()) {
-        let error =
-            Error::data(format!("the journal {} is a link or holds one", journal.display()));
-        return Err(io::Error::other(error.hint("swath makes none: delete the link")));
-    }
-    Ok(())
-}
-
-/// The bytes of a file of a journal; None if it is gone, or is a link or the like.
-fn read_own(path: &Path) -> io::Result<Option<Vec<u8>>> {
-    let read = |kind: fs::Metadata| kind.is_file().then(|| fs::read(path)).transpose();
-    match fs::symlink_metadata(path).and_then(read) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        bytes => bytes,
-    }
-}
-
-/// What the journal of a folder says at one moment; None where there is none.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct State {
-    version: Vec<u8>,
-    changes: Vec<(String, Change)>,
-}
-
-impl State {
-    /// Looks at a folder's journal.
-    ///
-    /// # Errors
-    /// When there is one that cannot be read.
-    pub(crate) fn of(folder: &Path) -> io::Result<Option<Self>> {
-        let journal = folder.join(JOURNAL);
-        if !journal.is_dir() || journal.is_symlink() {
-            return Ok(None);
-        }
-        let version = read_own(&journal.join("version"))?.unwrap_or_default();
-        Ok(Some(State { version, changes: entries(&journal)? }))
-    }
-
-    /// Files below the folder that are not part of it: not yet, or no more.
-    pub(crate) fn left_out(&self) -> impl Iterator<Item = &Path> {
-        self.changes.iter().flat_map(|(name, change)| {
-            let paths = if name.starts_with("begin-") { &change.add } else { &change.remove };
-            paths.iter().map(PathBuf::as_path)
-        })
-    }
-}
-
 /// A folder at one moment: each commit makes it another one.
 #[derive(Debug, Clone)]
 pub(crate) struct Version {
@@ -588,31 +407,6 @@ impl Version {
     }
 }
 
-/// The changes that are under way, in the order of their names.
-fn entries(journal: &Path) -> io::Result<Vec<(String, Change)>> {
-    let mut changes = Vec::new();
-    for entry in fs::read_dir(journal)? {
-        let name = entry?.file_name().to_string_lossy().into_owned();
-        if !name.starts_with("begin-") && !name.starts_with("commit-") {
-            continue;
-        }
-        let path = journal.join(&name);
-        match read_own(&path)? {
-            Some(bytes) => changes.push((name, serde_json::from_slice(&bytes)?)),
-            None if path.is_symlink() => return Err(io::Error::other(format!("{name} is a link"))),
-            // Gone meanwhile: the version tells.
-            None => {}
-        }
-    }
-    changes.sort_by(|a, b| a.0.cmp(&b.0));
-    Ok(changes)
-}
-
-fn done_name(batch: &str) -> String {
-    let name: String = batch.bytes().map(|byte| format!("{byte:02x}")).collect();
-    format!("done-{name}")
-}
-
 /// A name that no other commit has.
 fn new_id() -> String {
     static COUNT: AtomicU64 = AtomicU64::new(0);
@@ -645,7 +439,7 @@ fn absolute(target: &Path) -> io::Result<PathBuf> {
 
 fn split(target: &Path) -> io::Result<(&Path, String)> {
     let name = target.file_name().map(|name| name.to_string_lossy().into_owned());
-    target.parent().zip(name).ok_or_else(|| io::Error::other("it has no parent folder"))
+    target.parent().zip(name).ok_or_else(|| io::Error::other("the path has no parent directory"))
 }
 
 /// Whether there is anything in a folder but its journal.
@@ -728,14 +522,14 @@ fn find_text_keys(folder: &Path, depth: usize, keys: &mut BTreeSet<String>) -> i
 }
 
 /// Refuses to overwrite what is more than a dataset: the folder that the user works in, or one with a `.git` or the like.
-fn check_dispensable(folder: &Path) -> Result<()> {
+fn check_safe_to_overwrite(folder: &Path) -> Result<()> {
     let lost = match std::env::current_dir().is_ok_and(|here| here.starts_with(folder)) {
-        true => Some("the current folder".to_string()),
+        true => Some("the current directory".to_string()),
         false => foreign_folder(folder),
     };
     lost.map_or(Ok(()), |lost| {
-        Err(Error::usage(format!("to overwrite {} would delete {lost}", folder.display()))
-            .hint("write into a folder that holds nothing but the rows, or say REPLACE_PARTITIONS"))
+        Err(Error::usage(format!("overwriting {} would delete {lost}", folder.display()))
+            .hint("write to a directory that contains only data files, or use REPLACE_PARTITIONS"))
     })
 }
 

@@ -1,0 +1,151 @@
+//! CSV read errors: their messages, hints and positions (file, line and column).
+//!
+//! A line number requires counting the newlines before this reader's byte range, so it is computed
+//! only when an error or a note needs it.
+
+use super::CsvReader;
+use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, TypeMismatch};
+use crate::common::sql_type::sql_type_name;
+use crate::common::units::{format_bytes, format_counted, show_count};
+use crate::formats::csv::decode::{ColumnSpec, Misread};
+use crate::formats::csv::tokenizer::{FIELDS_MAX, Field, Malformed};
+
+impl CsvReader {
+    /// The line, counted from 1, of a position in the buffer.
+    pub(super) fn line_of(&self, position: usize) -> u64 {
+        *self.input.lines_before + self.lines_dropped + self.newlines_before(position) + 1
+    }
+
+    /// The place of the byte `at` of the record that starts at `record` in the buffer.
+    pub(super) fn place(&self, record: usize, at: usize) -> Place {
+        let text = &self.buffer[record..(record + at).min(self.filled)];
+        let line_start =
+            memchr::memrchr(self.input.dialect.newline, text).map_or(0, |found| found + 1);
+        Place::File {
+            path: self.input.name.clone(),
+            line: Some(self.line_of(record + at)),
+            column: Some((at - line_start) as u64 + 1),
+        }
+    }
+
+    pub(super) fn value_error(
+        &self,
+        misread: Misread,
+        spec: &ColumnSpec,
+        field: Field,
+        text: &str,
+    ) -> Error {
+        let place = self.place(self.position, field.start);
+        let (name, file) = (&spec.name, &self.input.name);
+        if misread == Misread::NotUtf8 {
+            return Error::data(format!("column `{name}` contains invalid UTF-8: {text:?}"))
+                .with_code(ErrorCode::BadFileFormat)
+                .at(place)
+                .hint(format!(
+                    "to specify the encoding: read_csv('{file}', encoding => 'windows-1252')"
+                ))
+                .hint("if the rest of the file is UTF-8, skip such rows: on_error => 'reject'");
+        }
+        let wanted = sql_type_name(&spec.data_type);
+        let hint = if spec.data_type.is_temporal() && !spec.guessed {
+            format!("to specify the format: read_csv('{file}', dateformat => '%d/%m/%Y')")
+        } else {
+            format!("to read it as VARCHAR: read_csv('{file}', types => {{'{name}': 'VARCHAR'}})")
+        };
+        let error =
+            Error::data(format!("cannot read `{name}` as {wanted}: found {:?}", shorten(text)))
+                .with_code(ErrorCode::InvalidTextRepresentation)
+                .with_detail(Detail::RejectableRow)
+                .at(place)
+                .hint(hint);
+        if spec.guessed {
+            error.misfit(TypeMismatch {
+                dataset: self.request.dataset,
+                column: name.clone(),
+                text: text.to_string(),
+            })
+        } else {
+            error
+        }
+    }
+
+    /// The error for a record with more or fewer fields than the header.
+    pub(super) fn width_error(&self) -> Error {
+        let (found, width) = (self.fields.len(), self.input.width);
+        let at = self.fields.get(width).map_or(0, |field| field.start);
+        let error = Error::data(format!(
+            "row has {}, but the header has {width}",
+            format_counted(found as u64, "field")
+        ))
+        .with_code(ErrorCode::BadFileFormat)
+        .at(self.place(self.position, at));
+        let name = &self.input.name;
+        let hint = if self.buffer[self.position..self.filled].starts_with(b"#") {
+            format!("to skip comment lines: read_csv('{name}', comment => '#')")
+        } else if found > width && self.line_of(self.position) == 2 {
+            format!(
+                "if line 1 is a title: read_csv('{name}', skip => 1); otherwise, values that \
+                 contain the delimiter must be quoted"
+            )
+        } else if found < width {
+            format!("to pad short rows with NULL: read_csv('{name}', ragged => 'pad')")
+        } else {
+            let delimiter = self.input.dialect.delimiter.map_or(' ', char::from);
+            format!(
+                "values that contain '{delimiter}' must be quoted; to skip such rows: \
+                 read_csv('{name}', ragged => 'reject')"
+            )
+        };
+        error.hint(hint)
+    }
+
+    pub(super) fn malformed_error(&self, malformed: Malformed) -> Error {
+        let file = &self.input.name;
+        let hint = format!(
+            "if quotes are ordinary characters in this file: read_csv('{file}', quote => '')"
+        );
+        match malformed {
+            Malformed::TooWide => return too_wide(file).at(self.place(self.position, 0)),
+            Malformed::UnclosedQuote(at) => {
+                Error::data("unterminated quoted field").at(self.place(self.position, at))
+            }
+            Malformed::TextAfterQuote(at) => {
+                Error::data("unexpected character after a closing quote")
+                    .at(self.place(self.position, at))
+            }
+        }
+        .with_code(ErrorCode::BadFileFormat)
+        .hint(hint)
+    }
+
+    pub(super) fn too_long_error(&self) -> Error {
+        too_long(&self.input.name, self.input.record_len_max_bytes).at(self.place(self.position, 0))
+    }
+}
+
+/// The error of a record that does not end, without its place.
+pub(crate) fn too_long(name: &str, len_max_bytes: usize) -> Error {
+    let len_max = format_bytes(len_max_bytes as u64);
+    Error::new(ErrorKind::Limit, format!("record exceeds the maximum size of {len_max}")).hint(
+        format!(
+            "check for a missing quote; if quotes are ordinary characters in this file: \
+             read_csv('{name}', quote => ''); to allow longer records: read_csv('{name}', \
+             max_line_size => 1000000000)"
+        ),
+    )
+}
+
+/// The error of [`Malformed::TooWide`], without its place.
+pub(crate) fn too_wide(file_name: &str) -> Error {
+    Error::data(format!("record has more than {} fields", show_count(FIELDS_MAX as u64)))
+        .with_code(ErrorCode::BadFileFormat)
+        .hint(format!("if the file uses another delimiter: read_csv('{file_name}', delim => ';')"))
+}
+
+pub(super) fn shorten(text: &str) -> String {
+    const SHOWN_CHARS_MAX: usize = 60;
+    if text.chars().count() <= SHOWN_CHARS_MAX {
+        return text.to_string();
+    }
+    text.chars().take(SHOWN_CHARS_MAX).chain(['…']).collect()
+}

@@ -1,0 +1,168 @@
+//! Rejected and ragged rows: applies the `on_error` and `ragged` options to invalid values and to
+//! rows with the wrong number of fields.
+//!
+//! Invariant: whatever is skipped, padded, truncated, rounded or replaced by NULL is counted in a
+//! note.
+
+use super::errors::shorten;
+use super::{Column, CsvReader};
+use crate::common::error::{Error, Result};
+use crate::common::notes::NoteKind;
+use crate::common::sql_type::sql_type_name;
+use crate::formats::csv::decode::Misread;
+use crate::formats::csv::dialect::Ragged;
+use crate::formats::csv::reject::{OnError, Reject};
+use crate::formats::csv::tokenizer::Field;
+
+impl CsvReader {
+    /// Deals with a value that does not fit its column, in the record at `position`.
+    pub(super) fn handle_invalid_value(
+        &mut self,
+        misread: Misread,
+        column_idx: usize,
+        field: Field,
+        row: usize,
+    ) -> Result<()> {
+        let Column::Field { builder, .. } = &self.columns[column_idx] else { return Ok(()) };
+        let spec = builder.spec();
+        let expected = sql_type_name(&spec.data_type);
+        if self.input.on_error == OnError::Null {
+            let subject = format!("treated invalid {expected} values in `{}` as NULL", spec.name);
+            self.request.notes.tally(NoteKind::Rejected, &subject, 1, || {
+                self.place(self.position, field.start).to_string()
+            });
+            return Ok(());
+        }
+        let record = &self.buffer[self.position..self.filled];
+        let text = String::from_utf8_lossy(&self.tokenizer.value(record, field)).into_owned();
+        let error = self.value_error(misread, spec, field, &text);
+        if self.input.on_error == OnError::Error {
+            return Err(error);
+        }
+        self.reject(Reject {
+            column: Some(spec.name.clone()),
+            expected: Some(expected),
+            text: Some(text),
+            ..Reject::of(&self.input.name, &error)
+        });
+        self.bad_rows.push(row);
+        Ok(())
+    }
+
+    /// Counts and keeps what could not be read.
+    fn reject(&self, reject: Reject) {
+        let subject = format!("{}: skipped invalid rows", self.input.name);
+        self.request.notes.tally(NoteKind::Rejected, &subject, 1, || {
+            format!("line {}: {}", reject.line.unwrap_or(0), reject.reason)
+        });
+        self.request.rejects.push(Reject { byte: Some(self.offset()), ..reject });
+    }
+
+    /// Leaves out a whole record, where the user asked for it.
+    pub(super) fn reject_record(&self, error: Error) -> Result<()> {
+        if self.input.on_error != OnError::Reject {
+            return Err(error);
+        }
+        self.skip_record(&error)
+    }
+
+    fn skip_record(&self, error: &Error) -> Result<()> {
+        let record = &self.buffer[self.position..self.filled];
+        let known_len = self.fields.last().map_or(0, |field| field.end).min(record.len());
+        let rest = memchr::memchr(self.input.dialect.newline, &record[known_len..]);
+        let text = &record[..rest.map_or(record.len(), |len| known_len + len)];
+        self.reject(Reject {
+            text: Some(shorten(String::from_utf8_lossy(text).trim_end_matches('\r'))),
+            ..Reject::of(&self.input.name, error)
+        });
+        self.request.rejects.count_rows(1)
+    }
+
+    /// Deals with a record of the wrong width; returns false if it is no row at all.
+    pub(super) fn handle_ragged_row(&mut self) -> Result<bool> {
+        if self.is_blank() {
+            return Ok(false);
+        }
+        let (found, width) = (self.fields.len(), self.input.width);
+        let extra_is_empty = self
+            .fields
+            .get(width..)
+            .is_some_and(|extra| extra.iter().all(|field| field.start == field.end));
+        if found > width && extra_is_empty {
+            let subject =
+                format!("{}: ignored empty fields after the last column", self.input.name);
+            self.tally_padded(&subject);
+            self.fields.truncate(width);
+            return Ok(true);
+        }
+        if found < width && matches!(self.input.ragged, Ragged::Pad | Ragged::Fit) {
+            let subject = format!("{}: padded short rows with NULL", self.input.name);
+            self.tally_padded(&subject);
+            return Ok(true);
+        }
+        if found > width && self.input.ragged == Ragged::Fit {
+            let subject =
+                format!("{}: ignored extra fields after the last column", self.input.name);
+            self.tally_padded(&subject);
+            self.fields.truncate(width);
+            return Ok(true);
+        }
+        let error = self.width_error();
+        if self.input.ragged == Ragged::Reject {
+            self.skip_record(&error)?;
+        } else {
+            self.reject_record(error)?;
+        }
+        Ok(false)
+    }
+
+    /// Counts a record that was padded or cut; only the first one's line is looked for.
+    fn tally_padded(&mut self, subject: &str) {
+        if let Some(ranges) = &mut self.ranges {
+            ranges.spoil();
+        }
+        let line = || format!("line {}", self.line_of(self.position));
+        self.request.notes.tally(NoteKind::Padded, subject, 1, line);
+    }
+
+    /// Counts a record whose quotes do not pair, where that is no error.
+    pub(super) fn tally_stray_quotes(&mut self, record_len: usize) {
+        if self.input.dialect.strict {
+            return;
+        }
+        let record = &self.buffer[self.position..self.position + record_len];
+        if self.tokenizer.has_strays(record, &self.fields) {
+            self.tally_padded(&format!(
+                "{}: treated stray quotes as ordinary characters",
+                self.input.name
+            ));
+        }
+    }
+
+    pub(super) fn report_tallies(&mut self) {
+        for (column_idx, column) in self.columns.iter_mut().enumerate() {
+            let Column::Field { builder, .. } = column else { continue };
+            let name = builder.spec().name.clone();
+            let type_name = sql_type_name(&builder.spec().data_type);
+            let has_note = builder.null_words_seen.is_some() || builder.rounded_count > 0;
+            if let (true, Some(ranges)) = (has_note, &mut self.ranges) {
+                ranges.forget(column_idx);
+            }
+            if let Some((count, word)) = builder.null_words_seen.take() {
+                let subject = format!("treated '{word}' and similar values as NULL");
+                self.request.notes.tally(NoteKind::NullWord, &subject, count, || {
+                    format!("{}, `{name}`", self.input.name)
+                });
+            }
+            let rounded = std::mem::take(&mut builder.rounded_count);
+            if rounded > 0 {
+                let subject = format!(
+                    "rounded values in `{name}` that have more digits than {type_name} can hold"
+                );
+                self.request
+                    .notes
+                    .tally(NoteKind::Rounded, &subject, rounded, || self.input.name.clone());
+            }
+        }
+    }
+}

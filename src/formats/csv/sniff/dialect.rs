@@ -1,0 +1,508 @@
+//! CSV dialect detection: the newline, comment character, delimiter, quote, escape and preamble.
+//!
+//! Each candidate is scored by how consistently it splits the sampled records into the same number
+//! of fields. Options that the user specified are fixed in every candidate. When two delimiters
+//! score about the same, a note says so.
+
+use super::header::begins_with_names;
+use super::sample::{Record, evidence_for, is_text, read_records, skip_lines, walk_records};
+use crate::common::notes::{FileNote, NoteKind, NoteTag};
+use crate::common::units;
+use crate::formats::csv::dialect::{CsvOptions, Dialect};
+
+/// The last is what Hive writes.
+const DELIMITERS: [u8; 6] = [b',', b'\t', b';', b'|', b'^', 1];
+/// How many records a dialect is scored on.
+const SCORED_RECORDS_MAX: usize = 1000;
+/// Preambles longer than this are not looked for.
+const PREAMBLE_RECORDS_MAX: usize = 50;
+/// So many records say whether names stand behind a title.
+const TITLED_RECORDS_MAX: usize = 10;
+
+/// What the first line says that spreadsheets write for each other: `sep=;`.
+pub(super) fn declared_delimiter(body: &[u8], options: &CsvOptions) -> Option<CsvOptions> {
+    let line = body.split(|byte| *byte == b'\n').next()?;
+    let line = line.strip_suffix(b"\r").unwrap_or(line);
+    let [delimiter] = line.strip_prefix(b"sep=")? else { return None };
+    let is_open = options.delimiter.is_none() && options.skip_lines.is_none();
+    is_open.then(|| CsvOptions {
+        delimiter: Some(*delimiter),
+        skip_lines: Some(1),
+        ..options.clone()
+    })
+}
+
+/// How well a dialect cuts the sample.
+#[derive(Debug, Clone, Copy, PartialEq, PartialOrd)]
+struct Score {
+    /// Share of the records behind the preamble that have the usual width.
+    even: f64,
+    width: usize,
+    preamble: usize,
+    /// Whether the quote is ever used.
+    quoted: bool,
+}
+
+pub(super) fn sniff_dialect(
+    body: &[u8],
+    cut: bool,
+    options: &CsvOptions,
+    notes: &mut Vec<FileNote>,
+    file_name: &str,
+) -> Dialect {
+    let newline = sniff_newline(body);
+    let (comment, comment_lines) = match options.comment {
+        Some(comment) => (comment, 0),
+        None => sniff_comment(body, newline),
+    };
+    let usual = Dialect::default();
+    let base = Dialect {
+        newline,
+        comment,
+        delimiter: options.delimiter.or(usual.delimiter),
+        quote: options.quote.unwrap_or(usual.quote),
+        escape: options.escape.unwrap_or(usual.escape),
+        skip_lines: options.skip_lines.unwrap_or(comment_lines),
+        strict: !options.lenient,
+        ..usual
+    };
+    let start = skip_lines(body, base.skip_lines, newline);
+    if options.delimiter.is_none() && is_log(&body[start..]) {
+        notes.push(FileNote::new(
+            NoteKind::Dialect,
+            format!("{file_name}: detected a log file; read as one column"),
+        ));
+        return Dialect { delimiter: None, quote: options.quote.flatten(), ..base };
+    }
+    let Some(Choice { mut dialect, score, rival }) =
+        choose_dialect(body, start, cut, &base, options)
+    else {
+        return base;
+    };
+    report_dialect(&dialect, rival.as_ref(), options, notes, file_name);
+    if score.width == 1 && options.delimiter.is_none() {
+        single_column(&mut dialect, &body[start..], cut, notes, file_name);
+    }
+    let preamble_len = match score.preamble {
+        _ if options.skip_lines.is_some() => 0,
+        0 => title_rows(&dialect, &body[start..], cut),
+        found => found,
+    };
+    if preamble_len > 0 {
+        let preamble = read_records(&dialect, &body[start..], cut, preamble_len);
+        let end = preamble.last().map_or(0, |record| record.end);
+        let title_lines = memchr::memchr_iter(newline, &body[start..start + end]).count();
+        dialect.skip_lines += title_lines;
+        notes.push(FileNote::new(
+            NoteKind::Dialect,
+            format!(
+                "{file_name}: skipped {} before the header",
+                units::format_counted(title_lines as u64, "line")
+            ),
+        ));
+    }
+    dialect
+}
+
+/// The candidate with the best score.
+struct Choice {
+    dialect: Dialect,
+    score: Score,
+    /// A candidate with another delimiter that scores almost as well.
+    rival: Option<Dialect>,
+}
+
+/// Scores each candidate on the records from `start` on; `None` if no candidate can read them.
+fn choose_dialect(
+    body: &[u8],
+    start: usize,
+    cut: bool,
+    base: &Dialect,
+    options: &CsvOptions,
+) -> Option<Choice> {
+    let mut best: Option<(f64, Score, Dialect)> = None;
+    let mut rival: Option<(f64, Dialect)> = None;
+    for (handicap, dialect) in candidates(body, base, options) {
+        let is_guess = options.quote.is_none();
+        let Some(score) = score(&dialect, &body[start..], cut, is_guess) else { continue };
+        if dialect.quote != Some(b'"') && options.quote.is_none() && !score.quoted {
+            continue;
+        }
+        let value = if score.width > 1 { 1.0 + score.even } else { 0.5 }
+            - handicap
+            - 0.01 * score.preamble as f64
+            + 0.0005 * score.width.min(20) as f64;
+        match &best {
+            Some((best_value, best_score, best_dialect)) if value <= *best_value => {
+                let close = *best_value - value < 0.02 && best_score.width > 1;
+                if close && score.width > 1 && best_dialect.delimiter != dialect.delimiter {
+                    rival.get_or_insert((value, dialect));
+                }
+            }
+            _ => {
+                rival = best
+                    .take()
+                    .filter(|(old, old_score, old_dialect)| {
+                        value - old < 0.02
+                            && old_score.width > 1
+                            && old_dialect.delimiter != dialect.delimiter
+                    })
+                    .map(|(old, _, old_dialect)| (old, old_dialect));
+                best = Some((value, score, dialect));
+            }
+        }
+    }
+    if let (Some((_, _, dialect)), Some((_, other))) = (&best, &rival)
+        && dialect.delimiter == Some(b',')
+        && has_decimal_commas_only(&body[start..])
+        && let Some(other_score) = score(other, &body[start..], cut, options.quote.is_none())
+    {
+        // `Ulm;12,50` in each line: a comma that always stands between digits parts no fields.
+        let comma = dialect.clone();
+        best = Some((0.0, other_score, other.clone()));
+        rival = Some((0.0, comma));
+    }
+    let (_, score, dialect) = best?;
+    Some(Choice { dialect, score, rival: rival.map(|(_, other)| other) })
+}
+
+/// Adds a note for each detected setting that is unusual or ambiguous.
+fn report_dialect(
+    dialect: &Dialect,
+    rival: Option<&Dialect>,
+    options: &CsvOptions,
+    notes: &mut Vec<FileNote>,
+    file_name: &str,
+) {
+    if dialect.blank_after_delimiter && options.delimiter.is_none() {
+        let delimiter = show_byte(dialect.delimiter);
+        notes.push(FileNote::new(
+            NoteKind::Dialect,
+            format!("{file_name}: ignored spaces after the delimiter {delimiter}"),
+        ));
+    }
+    if dialect.quote == Some(b'\'') && options.quote.is_none() {
+        notes.push(FileNote::new(
+            NoteKind::Dialect,
+            format!("{file_name}: detected the single quote as the quote character"),
+        ));
+    }
+    if dialect.comment.is_some() && options.comment.is_none() {
+        notes.push(FileNote::new(
+            NoteKind::Dialect,
+            format!(
+                "{file_name}: skipped all lines that start with #; to keep them: comment => ''"
+            ),
+        ));
+    }
+    if let Some(other) = rival {
+        notes.push(FileNote::tagged(
+            NoteKind::Dialect,
+            NoteTag::OtherDelimiter(other.delimiter),
+            format!(
+                "{file_name}: detected the delimiter {}, but {} also fits",
+                show_byte(dialect.delimiter),
+                show_byte(other.delimiter)
+            ),
+        ));
+    }
+}
+
+/// Whether each comma has a digit on both sides.
+fn has_decimal_commas_only(body: &[u8]) -> bool {
+    let is_digit = |at: Option<usize>| {
+        at.and_then(|at| body.get(at)).is_some_and(|byte: &u8| byte.is_ascii_digit())
+    };
+    memchr::memchr_iter(b',', body).all(|at| is_digit(at.checked_sub(1)) && is_digit(Some(at + 1)))
+}
+
+/// Whether lines begin with `2024-01-01 10:00:00,123 `, as Python's logging has them: the comma parts no fields.
+fn is_log(body: &[u8]) -> bool {
+    const LINES_MAX: usize = 100;
+    const START: &[u8] = b"0000-00-00 00:00:00,000 ";
+    let is_digit_or = |(byte, known): (&u8, &u8)| match known {
+        b'0' => byte.is_ascii_digit(),
+        known => byte == known,
+    };
+    let begins =
+        |line: &&[u8]| line.len() >= START.len() && line.iter().zip(START).all(is_digit_or);
+    let lines = body.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
+    let lines: Vec<&[u8]> = lines.take(LINES_MAX).collect();
+    let cuts = |line: &[u8], delimiter: u8| memchr::memchr_iter(delimiter, line).count();
+    // Another delimiter may part the fields of each line.
+    let is_cut = |delimiter: &u8| {
+        let first = lines.first().map_or(0, |line| cuts(line, *delimiter));
+        first > 0 && lines.iter().all(|line| cuts(line, *delimiter) == first)
+    };
+    if DELIMITERS.iter().any(|delimiter| *delimiter != b',' && is_cut(delimiter)) {
+        return false;
+    }
+    // Messages may go on behind their first line.
+    lines.first().is_some_and(begins)
+        && lines.iter().filter(|line| begins(line)).count() * 2 > lines.len()
+}
+
+/// The dialects to try, each with its handicap: all but the most usual must earn their place.
+fn candidates(body: &[u8], base: &Dialect, options: &CsvOptions) -> Vec<(f64, Dialect)> {
+    let delimiters: Vec<u8> = match options.delimiter {
+        Some(delimiter) => vec![delimiter],
+        None => {
+            // What does not occur cuts nothing: a file mostly holds one or two of them.
+            let mut found = DELIMITERS.to_vec();
+            found.retain(|delimiter| memchr::memchr(*delimiter, body).is_some());
+            if found.is_empty() { vec![b','] } else { found }
+        }
+    };
+    let quotes: Vec<Option<u8>> = match options.quote {
+        Some(quote) => vec![quote],
+        // Never no quote at all: then a quote that is not closed would pass as text.
+        None if memchr::memchr(b'\'', body).is_none() => vec![Some(b'"')],
+        None => vec![Some(b'"'), Some(b'\'')],
+    };
+    let escapes: Vec<Option<u8>> = match options.escape {
+        Some(escape) => vec![escape],
+        None if memchr::memmem::find(body, b"\\\"").is_some() => vec![None, Some(b'\\')],
+        None => vec![None],
+    };
+    let mut dialects = Vec::new();
+    for &quote in &quotes {
+        for &escape in &escapes {
+            for &delimiter in &delimiters {
+                let rank = DELIMITERS.iter().position(|known| *known == delimiter).unwrap_or(0);
+                let blanks: &[bool] = match options.delimiter {
+                    Some(_) if options.blank_after_delimiter => &[true],
+                    // Only where it decides what a quote means.
+                    None if has_blank_before_quote(body, delimiter, quote) => &[false, true],
+                    _ => &[false],
+                };
+                let handicap = 0.001 * rank as f64
+                    // A quote that opens fields and pairs everywhere is no accident.
+                    + if quote == Some(b'"') { 0.0 } else { -0.02 }
+                    + if escape.is_none() { 0.0 } else { 0.001 };
+                for &blank_after_delimiter in blanks {
+                    let dialect = Dialect {
+                        delimiter: Some(delimiter),
+                        blank_after_delimiter,
+                        quote,
+                        escape,
+                        ..base.clone()
+                    };
+                    let blank_handicap = if blank_after_delimiter { 0.001 } else { 0.0 };
+                    dialects.push((handicap + blank_handicap, dialect));
+                }
+            }
+        }
+    }
+    dialects
+}
+
+/// Whether a delimiter, a blank and a quote follow each other, as in `a, "b, c"`.
+fn has_blank_before_quote(body: &[u8], delimiter: u8, quote: Option<u8>) -> bool {
+    quote.is_some_and(|quote| memchr::memmem::find(body, &[delimiter, b' ', quote]).is_some())
+}
+
+/// How many records before the header hold a title or nothing, as spreadsheets write them: `Sales,,,`.
+fn title_rows(dialect: &Dialect, body: &[u8], cut: bool) -> usize {
+    let filled = |record: &Record| record.values.iter().filter(|value| !value.is_empty()).count();
+    // Nearly every file: its first record is no title.
+    if read_records(dialect, body, cut, 1).first().is_none_or(|record| filled(record) > 1) {
+        // `Sales, 2024`, a blank line, and the names behind it.
+        let is_title = is_apart(dialect, body, 1)
+            && read_records(dialect, body, cut, TITLED_RECORDS_MAX)
+                .get(1..)
+                .is_some_and(begins_with_names);
+        return usize::from(is_title);
+    }
+    let records = read_records(dialect, body, cut, PREAMBLE_RECORDS_MAX + 1);
+    let width = records.first().map_or(0, |record| record.values.len());
+    let count = records.iter().take_while(|record| filled(record) <= 1).count();
+    let is_header = |record: &Record| record.values.len() == width && filled(record) == width;
+    // Two columns say too little: `name,` over `a,1` may well be a header.
+    if width > 2 && records.get(count).is_some_and(is_header) { count } else { 0 }
+}
+
+/// `\r` alone ends records where it is much more frequent than `\n` (old Macintosh files): outside
+/// quotes, and not counting how the last line ends.
+fn sniff_newline(body: &[u8]) -> u8 {
+    let body = body.trim_ascii_end();
+    let (mut line_feeds, mut returns, mut is_quoted, mut closed_at) = (0, 0, false, None);
+    // Within a field a quote is text: `size 5"`. A doubled one goes on.
+    let is_first = |at: usize| match at.checked_sub(1).map(|before| body[before]) {
+        None | Some(b'\n' | b'\r' | b' ') => true,
+        Some(before) => DELIMITERS.contains(&before),
+    };
+    for at in memchr::memchr3_iter(b'"', b'\n', b'\r', body) {
+        match body[at] {
+            b'"' if is_quoted => (is_quoted, closed_at) = (false, Some(at + 1)),
+            b'"' => is_quoted = is_first(at) || closed_at == Some(at),
+            _ if is_quoted => {}
+            b'\n' => line_feeds += 1,
+            _ => returns += usize::from(body.get(at + 1) != Some(&b'\n')),
+        }
+    }
+    if returns > line_feeds * 10 { b'\r' } else { b'\n' }
+}
+
+/// A file of one column: each line is a value, unless its lines hold quoted commas.
+fn single_column(
+    dialect: &mut Dialect,
+    body: &[u8],
+    cut: bool,
+    notes: &mut Vec<FileNote>,
+    file_name: &str,
+) {
+    *dialect =
+        Dialect { delimiter: Some(b','), quote: Some(b'"'), escape: None, ..dialect.clone() };
+    let records = read_records(dialect, body, cut, SCORED_RECORDS_MAX);
+    let splits = records.iter().filter(|record| record.values.len() > 1).count();
+    if splits > 0 {
+        dialect.delimiter = None;
+        notes.push(FileNote::new(
+            NoteKind::Dialect,
+            format!(
+                "{file_name}: read as one column, although a comma splits {splits} of {} sampled \
+                 lines",
+                records.len()
+            ),
+        ));
+    }
+}
+
+/// Whether a blank line stands behind the first records.
+fn is_apart(dialect: &Dialect, body: &[u8], count: usize) -> bool {
+    let end = read_records(dialect, body, true, count).last().map_or(0, |record| record.end);
+    matches!(body.get(end..), Some([b'\r', b'\n', ..] | [b'\n', ..]))
+}
+
+/// How well a dialect cuts a sample; `None` if its quote is a guess that cannot be.
+fn score(dialect: &Dialect, body: &[u8], cut: bool, guesses_quote: bool) -> Option<Score> {
+    let (mut widths, mut empties, mut quoted) = (Vec::new(), Vec::new(), false);
+    // For each column: texts with quotes, and without.
+    let mut texts: Vec<(usize, usize)> = Vec::new();
+    let is_apostrophe = guesses_quote && dialect.quote == Some(b'\'');
+    let mut is_over_lines = false;
+    let malformed = walk_records(dialect, body, cut, SCORED_RECORDS_MAX, |fields, _, bytes| {
+        if is_apostrophe && !widths.is_empty() {
+            texts.resize(texts.len().max(fields.len()), (0, 0));
+            for (field, counts) in fields.iter().zip(&mut texts) {
+                // Two marks of feet, and no text between them.
+                let text = &bytes[field.start..field.end];
+                is_over_lines |= field.quoted && memchr::memchr(dialect.newline, text).is_some();
+                let is_word = bytes.get(field.start).is_some_and(|byte| !matches!(byte, 0..=b'@'));
+                counts.0 += usize::from(field.quoted);
+                counts.1 += usize::from(!field.quoted && field.end > field.start && is_word);
+            }
+        }
+        widths.push(fields.len());
+        empties.push(fields.iter().all(|field| field.start == field.end));
+        quoted |= fields.iter().any(|field| field.quoted);
+    });
+    let first_width = *widths.first()?;
+    if let Some(preamble) = find_separated_preamble(dialect, body, &widths, &empties) {
+        return Some(Score { even: 1.0, width: widths[preamble], preamble, quoted });
+    }
+    // Who quotes with apostrophes quotes all texts of a column; else they are apostrophes: 'cause.
+    if is_over_lines || texts.iter().any(|(quoted, bare)| *quoted > 0 && *bare > 0) {
+        return None;
+    }
+    // The width of most records; ties go to the width of the first one, which is the header.
+    let mut counts = std::collections::BTreeMap::new();
+    for &width in &widths {
+        *counts.entry(width).or_insert(0_usize) += 1;
+    }
+    let share = |width: usize| counts.get(&width).copied().unwrap_or(0);
+    let width = widths
+        .iter()
+        .copied()
+        .max_by_key(|&width| (share(width), width == first_width, width))
+        .unwrap_or(1);
+    // A header that splits, over ragged rows, is still a header.
+    let width = if first_width > 1 && (width == 1 || share(width) * 10 < widths.len() * 6) {
+        first_width
+    } else {
+        width
+    };
+    let preamble =
+        widths.iter().take(PREAMBLE_RECORDS_MAX).position(|&found| found == width).unwrap_or(0);
+    // A preamble is short lines before wide ones; wider lines are ragged rows.
+    let is_preamble = width > 1
+        && preamble * 2 < widths.len()
+        && widths[..preamble].iter().all(|&found| {
+            found < width && (found == 1 || found * 2 <= width || is_apart(dialect, body, preamble))
+        });
+    let preamble = if is_preamble { preamble } else { 0 };
+    let body = &widths[preamble..];
+    let mut even = body.iter().filter(|&&found| found == width).count() as f64 / body.len() as f64;
+    if malformed.is_some() {
+        // Quotes that do not pair are a sign against the dialect, not proof.
+        even *= 0.5;
+    }
+    Some(Score { even, width, preamble, quoted })
+}
+
+/// How many records stand before a table of names over wider records, parted from it by a line without values: bank
+/// statements begin like that.
+fn find_separated_preamble(
+    dialect: &Dialect,
+    body: &[u8],
+    widths: &[usize],
+    empties: &[bool],
+) -> Option<usize> {
+    let width = *widths.last()?;
+    let start = widths.iter().rposition(|found| *found != width)? + 1;
+    let is_table = width > 2
+        && start <= PREAMBLE_RECORDS_MAX
+        && widths.len() - start >= 2
+        && widths[..start].iter().all(|found| *found < width);
+    if !is_table || !(empties[start - 1] || is_apart(dialect, body, start)) {
+        return None;
+    }
+    // Not a few lines about the table, but another one, with more rows.
+    let before = read_records(dialect, body, true, start);
+    let is_other =
+        widths[0] > 1 && widths[..start].iter().all(|found| *found == widths[0] || *found == 1);
+    if is_other && start > widths.len() - start && begins_with_names(&before) {
+        return None;
+    }
+    let names = read_records(dialect, body, true, start + 1).pop()?;
+    let is_name = |value: &String| value.is_empty() || is_text(&evidence_for(value));
+    (names.values.len() == width && names.values.iter().all(is_name)).then_some(start)
+}
+
+/// Lines that start with `#` before the header are comments: how many there are, and the byte if there
+/// are more of them further down. A line that is cut as the records are is none: it may name the columns
+/// (`#id,name`), or hold data (`#N/A,1`).
+fn sniff_comment(body: &[u8], newline: u8) -> (Option<u8>, usize) {
+    let mut lines = body.split(|byte| *byte == newline);
+    let ahead: Vec<&[u8]> = lines.by_ref().take_while(|line| line.starts_with(b"#")).collect();
+    // The line that ended the walk.
+    let Some(record) = body.split(|byte| *byte == newline).nth(ahead.len()) else {
+        return (None, 0);
+    };
+    let Some(last) = ahead.last().filter(|_| !record.is_empty() || lines.next().is_some()) else {
+        return (None, 0);
+    };
+    // Within quotes a delimiter is text.
+    let cuts = |line: &[u8], delimiter: u8| {
+        let outside = line.split(|byte| *byte == b'"').step_by(2);
+        outside.map(|part| memchr::memchr_iter(delimiter, part).count()).sum::<usize>()
+    };
+    let is_cut_alike = |line: &[u8]| {
+        let mut cutting = DELIMITERS.iter().filter(|delimiter| cuts(record, **delimiter) > 0);
+        cutting.any(|delimiter| cuts(line, *delimiter) == cuts(record, *delimiter))
+    };
+    let is_number = last.get(1).is_some_and(u8::is_ascii_digit);
+    let comment_lines = ahead.len() - usize::from(is_cut_alike(last) && !is_number);
+    let mut below = body.split(|byte| *byte == newline).skip(ahead.len() + 1);
+    let has_more = below.clone().any(|line| line.starts_with(b"#"))
+        && !below.any(|line| line.starts_with(b"#") && is_cut_alike(line));
+    if has_more && comment_lines == ahead.len() { (Some(b'#'), 0) } else { (None, comment_lines) }
+}
+
+pub(super) fn show_byte(byte: Option<u8>) -> String {
+    match byte {
+        Some(b'\t') => "tab".to_string(),
+        Some(byte) => format!("`{}`", char::from(byte)),
+        None => "none".to_string(),
+    }
+}

@@ -1,0 +1,198 @@
+//! CSV header detection: decides whether the first record contains column names, by comparing it
+//! with the records below it, and makes the names non-empty and unique.
+
+use datafusion::arrow::datatypes::DataType;
+
+use super::sample::{Record, evidence_for, gather_evidence, is_text, values_of};
+use crate::common::notes::{FileNote, NoteKind};
+use crate::common::units;
+use crate::formats::csv::dialect::CsvOptions;
+use crate::formats::text::parse::{DateOrder, parse_date};
+use crate::formats::text::type_inference::Evidence;
+
+/// Survey questions serve as names; longer text is prose.
+const NAME_LEN_MAX_BYTES: usize = 1000;
+
+/// Whether a text stands over a column of something else.
+fn is_over_values((name, column): (&Evidence, &Evidence)) -> bool {
+    is_text(name) && !name.is_empty() && !column.is_empty() && !is_text(column)
+}
+
+/// Whether records begin with names, over at least one column that holds no texts.
+pub(super) fn begins_with_names(records: &[Record]) -> bool {
+    let Some((first, below)) = records.split_first() else { return false };
+    let kinds: Vec<Evidence> = first.values.iter().map(|value| evidence_for(value)).collect();
+    let below = gather_evidence(below, first.values.len(), &CsvOptions::default());
+    kinds.iter().all(|kind| is_text(kind) && !kind.is_empty())
+        && kinds.iter().zip(&below).any(is_over_values)
+}
+
+/// Whether the first record names the columns.
+///
+/// Its values must all be text; that is a header if a typed column stands below one of them, or if
+/// all columns are text and the names are distinct. Years as names over numbers count as text.
+pub(super) fn has_header(records: &[Record]) -> bool {
+    let Some(first) = records.first() else { return true };
+    let first_kinds: Vec<Evidence> = first.values.iter().map(|value| evidence_for(value)).collect();
+    let text_count = first_kinds.iter().filter(|evidence| is_text(evidence)).count();
+    let has_names = first.values.iter().any(|value| !value.trim().is_empty());
+    if !has_names || first.values.iter().any(|value| is_no_name(value)) || is_alike(records) {
+        return false;
+    }
+    if records.len() == 1 {
+        return text_count == first.values.len();
+    }
+    let below = gather_evidence(&records[1..], first.values.len(), &CsvOptions::default());
+    let contrast = first_kinds.iter().zip(&below).any(is_over_values);
+    // `state,2018` over `Alabama,R+27`: a number over a column that holds none.
+    let holds_others =
+        |idx: usize| values_of(&records[1..], idx).any(|value| !is_text(&evidence_for(value)));
+    let number_over_text =
+        first_kinds.iter().zip(&below).enumerate().any(|(idx, (name, column))| {
+            !is_text(name) && !column.is_empty() && is_text(column) && !holds_others(idx)
+        });
+    if number_over_text && text_count > 0 {
+        return true;
+    }
+    if text_count == first.values.len() {
+        let distinct: std::collections::BTreeSet<_> =
+            first.values.iter().map(|value| value.as_str()).collect();
+        let short = first.values.iter().all(|value| value.len() <= NAME_LEN_MAX_BYTES);
+        // Names that come again as values in their own columns are none; one of many may be (`from,to`
+        // over `Rome,to`), and a whole header that comes again (files put together) is still one.
+        let width = first.values.len();
+        let is_header_again = |record: &&Record| {
+            let pairs = first.values.iter().zip(&record.values);
+            pairs.filter(|(name, value)| name == value).count() * 2 > width.max(2)
+        };
+        let rows: Vec<&Record> =
+            records[1..].iter().filter(|record| !is_header_again(record)).collect();
+        let comes_again = |(idx, name): &(usize, &String)| {
+            !name.is_empty() && rows.iter().any(|row| row.values.get(*idx) == Some(name))
+        };
+        // A long list of different words has the name among them by chance.
+        let is_list = width == 1 && rows.len() >= 100 && {
+            let values = rows.iter().filter_map(|row| row.values.first());
+            values.collect::<std::collections::HashSet<_>>().len() == rows.len()
+        };
+        let again_count = first.values.iter().enumerate().filter(comes_again).count();
+        let repeats = again_count * 2 > width && !is_list;
+        return contrast || (short && !repeats && (distinct.len() > 1 || first.values.len() == 1));
+    }
+    // `Country,2024-01-01` over `Italy,3`: a date over numbers.
+    let is_date = |evidence: &Evidence| {
+        matches!(evidence.decide().data_type, DataType::Date32 | DataType::Timestamp(..))
+    };
+    let mut typed = first_kinds.iter().zip(&below).filter(|(name, _)| !is_text(name)).peekable();
+    if typed.peek().is_some()
+        && typed.all(|(name, column)| {
+            let is_other = !is_date(column) && (text_count > 0 || !is_text(column));
+            is_date(name) && !column.is_empty() && is_other
+        })
+    {
+        return true;
+    }
+    // Some values are no text: only years that are no values of their column are still names.
+    let is_year =
+        |text: &str| text.trim().parse::<u32>().is_ok_and(|year| (1500..=2200).contains(&year));
+    let mut years = Vec::new();
+    for (idx, (name, kind)) in first.values.iter().zip(&first_kinds).enumerate() {
+        if is_text(kind) {
+            continue;
+        }
+        let below = || records[1..].iter().filter_map(|record| record.values.get(idx));
+        // One value in five may look like a year by chance.
+        let alike = below().filter(|value| is_year(value)).count();
+        if !is_year(name) || alike * 5 > below().count() {
+            return false;
+        }
+        years.push(name.as_str());
+    }
+    let distinct: std::collections::BTreeSet<_> = years.iter().collect();
+    // `2023,2024` alone must be years that follow each other.
+    let is_row = |pair: &[&str]| {
+        let year = |text: &str| text.trim().parse::<u32>().unwrap_or(0);
+        year(pair[0]).abs_diff(year(pair[1])) == 1
+    };
+    distinct.len() == years.len()
+        && (text_count > 0 || years.len() > 1 && years.windows(2).all(is_row))
+}
+
+/// Whether all records are written alike, digits among their letters: `line 1` over `line 2` is no name.
+fn is_alike(records: &[Record]) -> bool {
+    const RECORDS_MIN: usize = 4;
+    let shape = |record: &Record| -> Vec<String> {
+        let kind = |c: char| {
+            if c.is_ascii_digit() {
+                '0'
+            } else if c.is_alphabetic() {
+                'a'
+            } else {
+                c
+            }
+        };
+        let shape = |value: &String| {
+            let mut kinds: Vec<char> = value.chars().map(kind).collect();
+            kinds.dedup();
+            kinds.into_iter().collect()
+        };
+        record.values.iter().map(shape).collect()
+    };
+    let first = shape(&records[0]);
+    records.len() >= RECORDS_MIN
+        && first.iter().any(|shape| shape.contains('0'))
+        && records[1..].iter().all(|record| shape(record) == first)
+}
+
+/// Whether a text is a value wherever it stands: an address, or a line that begins with a time.
+fn is_no_name(text: &str) -> bool {
+    let text = text.trim_start_matches(['[', ' ']);
+    let first = text.split(' ').next().unwrap_or_default();
+    let begins_with_date = text.get(..10).is_some_and(|date| {
+        text.len() > 10 && parse_date(date.as_bytes(), DateOrder::Iso).is_some()
+    });
+    // `12,50`
+    let is_number = text.contains(',')
+        && text.bytes().all(|byte| byte.is_ascii_digit() || matches!(byte, b',' | b'.'));
+    begins_with_date
+        || is_number
+        || ["http://", "https://", "ftp://", "s3://"].iter().any(|start| text.starts_with(start))
+        || first.parse::<std::net::IpAddr>().is_ok()
+        || first.split_once('@').is_some_and(|(name, host)| !name.is_empty() && host.contains('.'))
+}
+
+/// Names for all columns, none twice, also not when case is ignored.
+pub(super) fn unique_names(
+    names: Vec<String>,
+    header: bool,
+    file_name: &str,
+    notes: &mut Vec<FileNote>,
+) -> Vec<String> {
+    let wanted = names.iter().enumerate().map(|(idx, name)| match name.is_empty() {
+        true => format!("column{}", idx + 1),
+        false => name.clone(),
+    });
+    let unique = units::unique_names(wanted);
+    let renamed = names.iter().zip(&unique).enumerate();
+    let renamed = renamed.filter(|(_, (name, candidate))| header && candidate != name);
+    let (nameless, doubled): (Vec<_>, Vec<_>) = renamed.partition(|(_, (name, _))| name.is_empty());
+    let mut note =
+        |text: String| notes.push(FileNote::new(NoteKind::Renamed, format!("{file_name}: {text}")));
+    match &nameless[..] {
+        [] => {}
+        [(idx, (_, candidate))] => {
+            note(format!("column {} has no name; named it `{candidate}`", idx + 1));
+        }
+        [(_, (_, first)), .., (_, (_, last))] => note(format!(
+            "{} columns have no name; named them `{first}` to `{last}`",
+            nameless.len()
+        )),
+    }
+    for (idx, (name, candidate)) in doubled {
+        note(format!(
+            "column {} has the duplicate name `{name}`; renamed it to `{candidate}`",
+            idx + 1
+        ));
+    }
+    unique
+}

@@ -1,0 +1,392 @@
+//! CSV sniffer: detects the encoding, dialect, header and column types of a file from a sample.
+//!
+//! ```text
+//! start of the file -> encoding -> dialect (newline, comment, delimiter, quote, preamble)
+//!                   -> header -> type evidence for each column -> notes about suspicious values
+//! ```
+//!
+//! Invariant: an option that the user specified is never overridden.
+
+mod dialect;
+mod header;
+mod notes;
+mod sample;
+
+use datafusion::arrow::datatypes::DataType;
+
+use self::dialect::{declared_delimiter, sniff_dialect};
+use self::header::{begins_with_names, has_header, unique_names};
+use self::notes::{
+    check_numbers_with_commas, report_offsets, report_prose, report_repeated_header,
+    report_short_years, report_thousands_periods,
+};
+use self::sample::{gather_evidence, read_records, skip_lines, walk_records};
+pub(crate) use self::sample::{sniff_piece, sniff_records};
+use super::dialect::{CsvOptions, Dialect};
+use super::reader::too_wide;
+use super::tokenizer::Malformed;
+use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::notes::{FileNote, NoteKind, NoteTag};
+use crate::formats::text::encoding::{self, Detected};
+use crate::formats::text::parse::Notation;
+use crate::formats::text::type_inference::Evidence;
+
+/// What a sample of one file says.
+#[derive(Debug, Clone)]
+pub struct Sniffed {
+    /// How the file is written.
+    pub dialect: Dialect,
+    /// The columns' names in file order.
+    pub names: Vec<String>,
+    /// What the sampled values allow, one for each column.
+    pub evidence: Vec<Evidence>,
+    /// Records of the sample, with the header.
+    pub record_count: usize,
+    /// Where the first data record begins, in decoded bytes (a byte order mark counts).
+    pub data_start: u64,
+    /// What was guessed.
+    pub notes: Vec<FileNote>,
+}
+
+/// Finds the encoding of the head of a file.
+pub fn encoding_of(head: &[u8], cut: bool, options: &CsvOptions) -> Detected {
+    let detected = encoding::detect(head, cut);
+    match options.encoding {
+        Some(encoding) => Detected { encoding, guessed: false, ..detected },
+        None => detected,
+    }
+}
+
+/// Sniffs decoded text; `cut` if the file goes on behind it.
+///
+/// # Errors
+/// When the options contradict the file: `names` of another count than its columns, for one.
+pub fn sniff(
+    file_name: &str,
+    text: &[u8],
+    cut: bool,
+    encoding: Detected,
+    options: &CsvOptions,
+) -> Result<Sniffed> {
+    let mut notes = Vec::new();
+    if encoding.guessed {
+        let name = encoding.encoding.name();
+        notes.push(FileNote::new(
+            NoteKind::Encoding,
+            format!("{file_name}: not valid UTF-8; guessed the encoding {name}"),
+        ));
+    }
+    let body =
+        &text[if encoding.encoding == encoding_rs::UTF_8 { encoding.mark_len_bytes } else { 0 }..];
+    let mark_len_bytes = text.len() - body.len();
+    let declared = declared_delimiter(body, options);
+    let options = declared.as_ref().unwrap_or(options);
+    let mut dialect = sniff_dialect(body, cut, options, &mut notes, file_name);
+    dialect.encoding = encoding.encoding;
+    let skipped = skip_lines(body, dialect.skip_lines, dialect.newline);
+    let records = read_records(&dialect, &body[skipped..], cut, usize::MAX);
+    let first = records.first();
+    if first.is_none() {
+        check_first_record(file_name, &dialect, body, skipped, cut)?;
+    }
+    dialect.header = options.header.unwrap_or_else(|| has_header(&records));
+    let width = first.map_or(0, |record| record.values.len());
+    let names_nothing = |names: &[String]| {
+        let is_own = |own: &String| names.iter().any(|name| own.trim().eq_ignore_ascii_case(name));
+        first.is_some_and(|record| !record.values.iter().any(is_own))
+    };
+    if let Some(names) = &options.names_without_header
+        && options.header.is_none()
+        && names.len() == width
+        && names_nothing(names)
+        && !begins_with_names(&records)
+    {
+        // Texts over texts that are named otherwise are a row.
+        dialect.header = false;
+    }
+    let data_start = match first {
+        Some(record) if dialect.header => skipped + record.end,
+        _ => skipped,
+    };
+    let names = match &options.names_without_header {
+        // Other names than those of the header replace them, where they are as many.
+        Some(names)
+            if options.names.is_none()
+                && (!dialect.header || names.len() == width && names_nothing(names)) =>
+        {
+            &Some(names.clone())
+        }
+        _ => &options.names,
+    };
+    let raw_names: Vec<String> = match (names, first) {
+        (Some(names), _) if width == 0 || names.len() == width || options.takes_any_width() => {
+            names.clone()
+        }
+        (Some(names), _) => {
+            return Err(Error::sql(format!(
+                "the number of column names ({}) does not match the number of columns in the file \
+                 ({width})",
+                names.len()
+            ))
+            .with_code(ErrorCode::InvalidParameterValue)
+            .at(Place::file(file_name))
+            .hint("to rename only some columns, use AS or SELECT * RENAME (a AS b)"));
+        }
+        (None, Some(record)) if dialect.header => {
+            record.values.iter().map(|value| value.trim().to_string()).collect()
+        }
+        _ => vec![String::new(); width],
+    };
+    let names = unique_names(raw_names, dialect.header, file_name, &mut notes);
+    let data = if dialect.header { records.get(1..).unwrap_or_default() } else { &records[..] };
+    let mut evidence = gather_evidence(data, names.len(), options);
+    if let (Some(given), Some(header)) = (&options.names, first)
+        && dialect.header
+        && options.header.is_none()
+        && names_nothing(given)
+        && evidence.iter().all(|column| column.decide().data_type == DataType::Utf8View)
+    {
+        notes.push(FileNote::new(
+            NoteKind::Dialect,
+            format!(
+                "{file_name}: treated `{}` as the header; if it is data: header => false",
+                header.values.join(", ")
+            ),
+        ));
+    }
+    if options.notation == Notation::default() {
+        let is_split_by_commas = dialect.delimiter == Some(b',');
+        check_numbers_with_commas(
+            data,
+            &names,
+            &mut evidence,
+            is_split_by_commas,
+            file_name,
+            &mut notes,
+        );
+    } else if options.notation.decimal == b',' {
+        notes.retain(|note| note.tag != Some(NoteTag::OtherDelimiter(Some(b','))));
+    }
+    if options.notation == Notation::default() && dialect.delimiter == Some(b';') {
+        report_thousands_periods(data, &names, &evidence, file_name, &mut notes);
+    }
+    if options.delimiter.is_none() && dialect.delimiter == Some(b',') {
+        report_prose(&records, &evidence, file_name, &mut notes);
+    }
+    report_offsets(data, &names, &evidence, file_name, &mut notes);
+    if options.notation.date_format.is_none() {
+        report_short_years(data, &names, &evidence, file_name, &mut notes);
+    }
+    if dialect.header
+        && let Some(header) = first
+        && header.values.len() > 1
+        // Over numbers it is a word that is named anyway.
+        && evidence.iter().all(|column| column.words_among_others().is_empty())
+    {
+        report_repeated_header(header, data, &names, file_name, &mut notes);
+    }
+    Ok(Sniffed {
+        dialect,
+        names,
+        evidence,
+        record_count: records.len(),
+        data_start: (mark_len_bytes + data_start) as u64,
+        notes,
+    })
+}
+
+/// Nothing can be known of a file whose first record cannot be read.
+fn check_first_record(
+    file_name: &str,
+    dialect: &Dialect,
+    body: &[u8],
+    start: usize,
+    cut: bool,
+) -> Result<()> {
+    let Some(malformed) = walk_records(dialect, &body[start..], cut, 1, |_, _, _| {}) else {
+        return Ok(());
+    };
+    let line = memchr::memchr_iter(dialect.newline, &body[..start]).count() as u64 + 1;
+    let error = match malformed {
+        Malformed::TooWide => too_wide(file_name),
+        _ => Error::data("cannot read the first record: unmatched quote")
+            .with_code(ErrorCode::BadFileFormat)
+            .hint(format!(
+                "if quotes are ordinary characters in this file: read_csv('{file_name}', quote => \
+                 '')"
+            )),
+    };
+    Err(error.at(Place::File { path: file_name.to_string(), line: Some(line), column: Some(1) }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::dialect::show_byte;
+    use super::*;
+
+    fn check(text: &str, expected: &str) {
+        let options = CsvOptions::default();
+        let encoding = encoding_of(text.as_bytes(), false, &options);
+        let sniffed = sniff("f", text.as_bytes(), false, encoding, &options).expect("sniffs");
+        let types: Vec<_> = sniffed
+            .names
+            .iter()
+            .zip(&sniffed.evidence)
+            .map(|(name, evidence)| format!("{name} {}", evidence.decide().data_type))
+            .collect();
+        let found = format!(
+            "{} header={} skip={}: {}",
+            show_byte(sniffed.dialect.delimiter),
+            sniffed.dialect.header,
+            sniffed.dialect.skip_lines,
+            types.join(", ")
+        );
+        assert_eq!(found, expected, "{text:?}");
+    }
+
+    #[test]
+    fn dialects() {
+        check("a|b\n1|2\n", "`|` header=true skip=0: a Int64, b Int64");
+        check("a;b\n1,5;2,5\n3,5;4\n", "`;` header=true skip=0: a Utf8View, b Utf8View");
+        check("a\tb\n1\tx,y\n", "tab header=true skip=0: a Int64, b Utf8View");
+        check("a,b,c\n1,2\n1,2,3\n1,2,3,4\n", "`,` header=true skip=0: a Int64, b Int64, c Int64");
+        check("'a,1','b'\n'c,2','d'\n", "`,` header=true skip=0: a,1 Utf8View, b Utf8View");
+        check(
+            "n,word,m\n1,'n,a\n2,dog,b\n3,n',c\n",
+            "`,` header=true skip=0: n Int64, word Utf8View, m Utf8View",
+        );
+        check("a;b\n1.000;2,50\n2.500;3\n", "`;` header=true skip=0: a Utf8View, b Utf8View");
+        check("code\n12E4\n", "`,` header=true skip=0: code Utf8View");
+        check("v\n9.5\n1e20\n", "`,` header=true skip=0: v Float64");
+        check("word\nhello\nworld\n", "`,` header=true skip=0: word Utf8View");
+        check("text\nHello, world\nfoo\nbar\n", "none header=true skip=0: text Utf8View");
+        check("len,unit\n5,'\n6,'\n", "`,` header=true skip=0: len Int64, unit Utf8View");
+        check(
+            "Ulm\t12,50\nBonn\t13,70\nRom\t1,00\n",
+            "tab header=false skip=0: column1 Utf8View, column2 Utf8View",
+        );
+    }
+
+    #[test]
+    fn what_is_given_is_never_second_guessed() {
+        let text = "id;name\n1;'a;b'\n2;X\n";
+        let options =
+            CsvOptions { delimiter: Some(b';'), quote: Some(Some(b'\'')), ..CsvOptions::default() };
+        let encoding = encoding_of(text.as_bytes(), false, &options);
+        let sniffed = sniff("f", text.as_bytes(), false, encoding, &options).expect("sniffs");
+        let dialect = (sniffed.dialect.delimiter, sniffed.dialect.quote);
+        assert_eq!(dialect, (Some(b';'), Some(b'\'')));
+    }
+
+    #[test]
+    fn old_macintosh_files() {
+        let expected = "`,` header=true skip=0: a Int64, b Int64";
+        for text in ["a,b\r1,5\r2,7\r", "a,b\r1,5\r2,7\r\n", "a,b\r1,5\r2,7\n"] {
+            check(text, expected);
+        }
+        let returns = "x\r".repeat(40);
+        check(&format!("a,b\n1,\"{returns}\"\n"), "`,` header=true skip=0: a Int64, b Utf8View");
+    }
+
+    #[test]
+    fn preambles_and_comments() {
+        check(
+            "Report of today\n\nfrom here on\na,b,c\n1,2,3\n4,5,6\n7,8,9\n",
+            "`,` header=true skip=3: a Int64, b Int64, c Int64",
+        );
+        check("# made by x\na,b\n1,2\n", "`,` header=true skip=1: a Int64, b Int64");
+        check("# x\na,b\n1,2\n# y\n3,4\n", "`,` header=true skip=0: a Int64, b Int64");
+        check("# x\na,b\n1,2\n#fff,4\n", "`,` header=true skip=1: a Utf8View, b Int64");
+        check("#,b\n1,2\n", "`,` header=true skip=0: # Int64, b Int64");
+        check(
+            "#who,city\n\"Smith, John\",Ulm\n\"Doe, Jane\",Rom\n",
+            "`,` header=true skip=0: #who Utf8View, city Utf8View",
+        );
+        check("## x\n#id,b\n1,2\n", "`,` header=true skip=1: #id Int64, b Int64");
+        check("sep=\t\na\tb\n1\t2\n", "tab header=true skip=1: a Int64, b Int64");
+        check("sep=;\r\na;b\r\n1;2\r\n", "`;` header=true skip=1: a Int64, b Int64");
+        check("Sales, 2024\n\nid,v\n1,2\n3,4\n", "`,` header=true skip=1: id Int64, v Int64");
+        check("id,v\n\na,2\nb,4\n", "`,` header=true skip=0: id Utf8View, v Int64");
+        check(
+            "\"Konto:\";\"DE12\"\n\n\"Tag\";\"Betrag\";\"Text\"\n\"01.02.2024\";\"5\";\"x\"\n\
+             \"13.02.2024\";\"6\";\"y\"\n",
+            "`;` header=true skip=1: Tag Date32, Betrag Int64, Text Utf8View",
+        );
+    }
+
+    #[test]
+    fn statements_of_banks_and_logs() {
+        check(
+            "\"Konto:\";\"DE12\";\n\n\"Von:\";\"01.01.2024\";\n\n\"Tag\";\"Wert\";\"Text\";\"Name\"\n\
+             \"02.01.2024\";\"7\";\"A\";\"x\"\n\"13.01.2024\";\"8\";\"B\";\"y\"\n",
+            "`;` header=true skip=3: Tag Date32, Wert Int64, Text Utf8View, Name Utf8View",
+        );
+        check(
+            "\"Girokonto\";\"DE12\"\n\"Stand:\";\"1,5 EUR\"\n\"\"\n\"Tag\";\"Art\";\"Betrag\"\n\
+             \"31.01.24\";\"X\";\"7\"\n\"30.01.24\";\"Y\";\"8\"\n",
+            "`;` header=true skip=3: Tag Utf8View, Art Utf8View, Betrag Int64",
+        );
+        check(
+            "2024-01-01 10:00:00,123 | INFO | start\n2024-01-01 10:00:01,456 | WARN | x, y\n",
+            "`|` header=false skip=0: column1 Utf8View, column2 Utf8View, column3 Utf8View",
+        );
+        check("name\nAnn\n\nMiller, Carl\nSmith, Dora\n", "none header=true skip=0: name Utf8View");
+        check(
+            "2024-01-01 10:00:00,123 INFO start\n2024-01-01 10:00:01,456 WARN x, y\n",
+            "none header=false skip=0: column1 Utf8View",
+        );
+    }
+
+    #[test]
+    fn blanks_behind_delimiters_and_title_rows() {
+        check("a, b\n1, \"x, y\"\n2, \"z\"\n", "`,` header=true skip=0: a Int64, b Utf8View");
+        check("Sales,,\n,,\na,b,c\n1,2,3\n", "`,` header=true skip=2: a Int64, b Int64, c Int64");
+        check("a,,\n1,2,\n", "`,` header=true skip=0: a Int64, column2 Int64, column3 Utf8View");
+    }
+
+    #[test]
+    fn headers() {
+        check("1,2\n3,4\n", "`,` header=false skip=0: column1 Int64, column2 Int64");
+        check("a,b\n", "`,` header=true skip=0: a Utf8View, b Utf8View");
+        check(
+            "1,ulm,5\n2,bonn,n/k\n3,rom,7\n",
+            "`,` header=false skip=0: column1 Int64, column2 Utf8View, column3 Utf8View",
+        );
+        check("a,a,\n1,2,3\n", "`,` header=true skip=0: a Int64, a_1 Int64, column3 Int64");
+        check(
+            "land,1990,1991\nx,1.5,2\n",
+            "`,` header=true skip=0: land Utf8View, 1990 Float64, 1991 Int64",
+        );
+        check(
+            "from,to\nBerlin,Rome\nRome,to\n",
+            "`,` header=true skip=0: from Utf8View, to Utf8View",
+        );
+        check(
+            "red,apple\nblue,apple\nred,pear\n",
+            "`,` header=false skip=0: column1 Utf8View, column2 Utf8View",
+        );
+        check(
+            "land,2024-01-01,2024-02-01\nx,0,3\n",
+            "`,` header=true skip=0: land Utf8View, 2024-01-01 Int64, 2024-02-01 Int64",
+        );
+        check(
+            "2024-01-01,2024-02-01\n5,6\n",
+            "`,` header=true skip=0: 2024-01-01 Int64, 2024-02-01 Int64",
+        );
+        let words: String = (0..200).map(|word| format!("w{word}\n")).collect();
+        check(&format!("word\n{words}word\n"), "`,` header=true skip=0: word Utf8View");
+        check("2023,2024\n5,6\n", "`,` header=true skip=0: 2023 Int64, 2024 Int64");
+        check(
+            "2024-01-01 10:00:00 INFO start\n2024-01-01 10:00:01 WARN stop\n",
+            "`,` header=false skip=0: column1 Utf8View",
+        );
+        check(
+            "10.0.0.1,x\n10.0.0.2,y\n",
+            "`,` header=false skip=0: column1 Utf8View, column2 Utf8View",
+        );
+        check(
+            "x,2020-01-01\ny,2020-01-02\n",
+            "`,` header=false skip=0: column1 Utf8View, column2 Date32",
+        );
+    }
+}

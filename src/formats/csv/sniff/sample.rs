@@ -1,0 +1,202 @@
+//! CSV sampling: splits a sample into records and collects type inference evidence from them.
+//!
+//! A sample can end inside a record (`cut`); only complete records are used. A sample from the
+//! middle of a file can start inside a quoted field, so it counts only if most of its records have
+//! the expected number of fields.
+
+use datafusion::arrow::datatypes::DataType;
+
+use crate::formats::csv::dialect::{CsvOptions, Dialect};
+use crate::formats::csv::tokenizer::{Field, Malformed, Tokenizer};
+use crate::formats::text::parse::Notation;
+use crate::formats::text::type_inference::Evidence;
+
+/// Evidence from a piece in the middle or at the end of a file.
+///
+/// `text` begins with a record, as far as can be told. Records of another width than `width` say nothing.
+pub(crate) fn sniff_piece(
+    dialect: &Dialect,
+    text: &[u8],
+    cut: bool,
+    width: usize,
+    options: &CsvOptions,
+) -> Vec<Evidence> {
+    let piece = sample_piece(dialect, text, cut, width, options);
+    // Inside quotes the fields are nonsense: take the piece only if it looks like the file.
+    if piece.fitting_count * 10 < piece.record_count * 9 {
+        return vec![Evidence::default(); width];
+    }
+    piece.evidence
+}
+
+/// Evidence from text that begins with a record, and how much of it whole records make up.
+pub(crate) fn sniff_records(
+    dialect: &Dialect,
+    text: &[u8],
+    cut: bool,
+    width: usize,
+    options: &CsvOptions,
+) -> (Vec<Evidence>, usize) {
+    let piece = sample_piece(dialect, text, cut, width, options);
+    (piece.evidence, if cut { piece.end } else { text.len() })
+}
+
+/// What a piece of a file shows.
+#[derive(Default)]
+struct Piece {
+    /// Of the records that have the file's width.
+    evidence: Vec<Evidence>,
+    fitting_count: usize,
+    record_count: usize,
+    /// Offset behind the last record.
+    end: usize,
+}
+
+fn sample_piece(
+    dialect: &Dialect,
+    text: &[u8],
+    cut: bool,
+    width: usize,
+    options: &CsvOptions,
+) -> Piece {
+    let tokenizer = Tokenizer::new(dialect);
+    let mut piece = Piece { evidence: gather_evidence(&[], width, options), ..Piece::default() };
+    walk_records(dialect, text, cut, usize::MAX, |fields, end, bytes| {
+        (piece.record_count, piece.end) = (piece.record_count + 1, end);
+        if fields.len() != width {
+            return;
+        }
+        piece.fitting_count += 1;
+        for (column, field) in piece.evidence.iter_mut().zip(fields) {
+            observe(column, &String::from_utf8_lossy(&tokenizer.value(bytes, *field)), options);
+        }
+    });
+    piece
+}
+
+pub(super) struct Record {
+    pub(super) values: Vec<String>,
+    /// Offset after the record.
+    pub(super) end: usize,
+}
+
+/// Reads the complete records of a sample, without blank and comment lines.
+pub(super) fn read_records(
+    dialect: &Dialect,
+    text: &[u8],
+    cut: bool,
+    count_max: usize,
+) -> Vec<Record> {
+    let tokenizer = Tokenizer::new(dialect);
+    let mut records = Vec::new();
+    walk_records(dialect, text, cut, count_max, |fields, end, bytes| {
+        let values = fields
+            .iter()
+            .map(|&field| String::from_utf8_lossy(&tokenizer.value(bytes, field)).into_owned())
+            .collect();
+        records.push(Record { values, end });
+    });
+    records
+}
+
+/// Shows the complete records of a sample one by one, without blank and comment lines: the fields,
+/// where the record ends in the sample, and the bytes in which the fields stand. Returns what keeps
+/// the rest of the sample from being cut into records, if anything does.
+pub(super) fn walk_records(
+    dialect: &Dialect,
+    text: &[u8],
+    cut: bool,
+    count_max: usize,
+    mut visit: impl FnMut(&[Field], usize, &[u8]),
+) -> Option<Malformed> {
+    let mut tokenizer = Tokenizer::new(dialect);
+    let mut fields: Vec<Field> = Vec::new();
+    let (mut position, mut count) = (0, 0);
+    while position < text.len() && count < count_max {
+        let rest = &text[position..];
+        if dialect.comment.is_some() && rest.first().copied() == dialect.comment {
+            position += memchr::memchr(dialect.newline, rest).map_or(rest.len(), |at| at + 1);
+            continue;
+        }
+        let used = match tokenizer.record(rest, !cut, &mut fields) {
+            Ok(Some(used)) => used,
+            // The sample ends inside a record.
+            Ok(None) => break,
+            Err(malformed) => return Some(malformed),
+        };
+        position += used;
+        let is_blank =
+            matches!(fields[..], [Field { start, end, quoted: false, .. }] if start == end);
+        if !is_blank {
+            if count == 0 {
+                tokenizer = Tokenizer::for_width(dialect, fields.len());
+            }
+            visit(&fields, position, rest);
+            count += 1;
+        }
+    }
+    None
+}
+
+/// Whether a text only looks like a number with an exponent: programs write 1.2E+05 and 1e20, but `12E4` is
+/// the code of something.
+fn is_code(text: &str) -> bool {
+    let len = text.bytes().take_while(u8::is_ascii_digit).count();
+    let [b'E', exponent @ ..] = &text.as_bytes()[len..] else { return false };
+    len > 0 && !exponent.is_empty() && exponent.iter().all(u8::is_ascii_digit)
+}
+
+fn observe(column: &mut Evidence, value: &str, options: &CsvOptions) {
+    let is_null =
+        options.null_words.as_ref().is_some_and(|words| words.iter().any(|word| word == value));
+    if is_code(value) {
+        column.force_text();
+    } else if !is_null {
+        column.observe(value, &options.notation);
+    }
+}
+
+pub(super) fn gather_evidence(
+    records: &[Record],
+    width: usize,
+    options: &CsvOptions,
+) -> Vec<Evidence> {
+    let mut evidence = vec![Evidence::default(); width];
+    for record in records {
+        for (column, value) in evidence.iter_mut().zip(&record.values) {
+            observe(column, value, options);
+        }
+    }
+    if options.all_varchar {
+        evidence.iter_mut().for_each(Evidence::force_text);
+    }
+    evidence
+}
+
+/// The values of a column that are not blank, without blanks around them.
+pub(super) fn values_of(records: &[Record], idx: usize) -> impl Iterator<Item = &str> {
+    let values = records.iter().filter_map(move |record| record.values.get(idx));
+    values.map(|value| value.trim()).filter(|value| !value.is_empty())
+}
+
+pub(super) fn skip_lines(body: &[u8], count: usize, newline: u8) -> usize {
+    if count == 0 {
+        return 0;
+    }
+    memchr::memchr_iter(newline, body).nth(count - 1).map_or(body.len(), |at| at + 1)
+}
+
+/// What one value alone allows.
+pub(super) fn evidence_for(value: &str) -> Evidence {
+    let mut evidence = Evidence::default();
+    evidence.observe(value, &Notation::default());
+    evidence
+}
+
+pub(super) fn is_text(evidence: &Evidence) -> bool {
+    let is_text = || {
+        let decision = evidence.decide();
+        decision.data_type == DataType::Utf8View && !decision.ambiguous_order
+    };
+    evidence.is_empty() || is_text()
+}

@@ -1,0 +1,380 @@
+//! Date and time parsing: dates in each [`DateOrder`], times of day, timestamps, UTC offsets and
+//! `strftime` formats.
+//!
+//! A timestamp with an offset is converted to UTC. A value that would lose its time of day or
+//! fractional digits in the target type is rejected.
+
+use chrono::format::{Parsed, StrftimeItems};
+use chrono::{DateTime, NaiveDate};
+use datafusion::arrow::datatypes::TimeUnit;
+use serde::{Deserialize, Serialize};
+
+use crate::formats::csv::simd::digits;
+
+/// The order of day, month and year in a date.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Hash, Serialize, Deserialize)]
+pub enum DateOrder {
+    /// `2024-12-31` or `2024/12/31`.
+    #[default]
+    Iso,
+    /// `31/12/2024`, `31.12.2024` or `31-12-2024`.
+    DayFirst,
+    /// `12/31/2024` or `12-31-2024`.
+    MonthFirst,
+    /// As the user's format says.
+    Given,
+    /// `31/12/99`, of the years 1970 to 2039.
+    DayFirstShort,
+    /// `12/31/99`, of the years 1970 to 2039.
+    MonthFirstShort,
+}
+
+impl DateOrder {
+    /// What comes first, where that had to be found out.
+    pub(crate) fn first(self) -> Option<&'static str> {
+        match self {
+            DateOrder::DayFirst | DateOrder::DayFirstShort => Some("day"),
+            DateOrder::MonthFirst | DateOrder::MonthFirstShort => Some("month"),
+            DateOrder::Iso | DateOrder::Given => None,
+        }
+    }
+
+    /// All orders.
+    pub const ALL: [DateOrder; 6] = [
+        DateOrder::Iso,
+        DateOrder::DayFirst,
+        DateOrder::MonthFirst,
+        DateOrder::Given,
+        DateOrder::DayFirstShort,
+        DateOrder::MonthFirstShort,
+    ];
+    pub(crate) const ALL_MASK: u8 = 0b11_1111;
+
+    pub(crate) fn mask(self) -> u8 {
+        1 << self as u8
+    }
+
+    /// Whether years have two digits, so that their century is a guess.
+    pub(crate) fn is_short(self) -> bool {
+        matches!(self, DateOrder::DayFirstShort | DateOrder::MonthFirstShort)
+    }
+}
+
+/// A date as days since 1970-01-01.
+#[inline]
+pub(crate) fn parse_date(text: &[u8], order: DateOrder) -> Option<i32> {
+    let (days, rest) = date_prefix(text, order)?;
+    rest.is_empty().then_some(days)
+}
+
+#[inline(always)]
+fn date_prefix(text: &[u8], order: DateOrder) -> Option<(i32, &[u8])> {
+    if order == DateOrder::Iso
+        && let Some(found) = iso_prefix(text)
+    {
+        return Some(found);
+    }
+    any_date_prefix(text, order)
+}
+
+fn any_date_prefix(text: &[u8], order: DateOrder) -> Option<(i32, &[u8])> {
+    let (first, separator, second, third, rest) = three_numbers(text)?;
+    let (year, month, day) = match order {
+        DateOrder::Iso => (first, second, third),
+        DateOrder::DayFirst | DateOrder::DayFirstShort => (third, second, first),
+        DateOrder::MonthFirst | DateOrder::MonthFirstShort => (third, first, second),
+        DateOrder::Given => return None,
+    };
+    let (separators, digits): (&[u8], _) = match order {
+        DateOrder::Iso | DateOrder::MonthFirst => (b"-/", 4),
+        DateOrder::DayFirst | DateOrder::Given => (b"-/.", 4),
+        // With other marks it may be a version or a score.
+        DateOrder::DayFirstShort | DateOrder::MonthFirstShort => (b"/", 2),
+    };
+    if !separators.contains(&separator) || year.1 != digits || month.1 > 2 || day.1 > 2 {
+        return None;
+    }
+    let century = match year.0 {
+        _ if digits == 4 => 0,
+        70.. => 1900,
+        0..40 => 2000,
+        // Who was born in 45, and which lease ends then?
+        _ => return None,
+    };
+    Some((days_of(century + year.0, month.0, day.0)?, rest))
+}
+
+/// A number and how many digits it was written in.
+type Counted = (u32, usize);
+
+/// Three numbers with one separator twice, and what follows.
+fn three_numbers(text: &[u8]) -> Option<(Counted, u8, Counted, Counted, &[u8])> {
+    let (first, rest) = number_prefix(text, 4)?;
+    let (&separator, rest) = rest.split_first()?;
+    let (second, rest) = number_prefix(rest, 2)?;
+    let rest = rest.strip_prefix(&[separator])?;
+    let (third, rest) = number_prefix(rest, 4)?;
+    Some((first, separator, second, third, rest))
+}
+
+/// `2024-12-31`, as nearly all dates are written, and what follows.
+#[inline(always)]
+fn iso_prefix(text: &[u8]) -> Option<(i32, &[u8])> {
+    let (&[y1, y2, y3, y4, b'-', m1, m2, b'-', d1, d2], rest) = text.split_first_chunk()? else {
+        return None;
+    };
+    let [century, year, month, day] = digits::pairs([y1, y2, y3, y4, m1, m2, d1, d2])?;
+    let is_whole = !rest.first().is_some_and(u8::is_ascii_digit);
+    is_whole.then_some((days_of(century * 100 + year, month, day)?, rest))
+}
+
+#[inline(always)]
+fn days_of(year: u32, month: u32, day: u32) -> Option<i32> {
+    Some(NaiveDate::from_ymd_opt(i32::try_from(year).ok()?, month, day)?.to_epoch_days())
+}
+
+/// One to `len_max` digits, their number and count, and what follows.
+fn number_prefix(text: &[u8], len_max: usize) -> Option<(Counted, &[u8])> {
+    let len = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    if len == 0 || len > len_max {
+        return None;
+    }
+    let number = text[..len].iter().fold(0, |sum, byte| sum * 10 + u32::from(byte - b'0'));
+    Some(((number, len), &text[len..]))
+}
+
+/// A point in time, in nanoseconds; see [`Moment::in_unit`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Moment {
+    nanos: i128,
+    pub(crate) fraction_digits: u32,
+    /// The text named a zone or offset; the moment is in UTC then.
+    pub(crate) zoned: bool,
+}
+
+impl Moment {
+    /// The moment in a unit since 1970, if it is whole in that unit and fits 64 bits.
+    pub(crate) fn in_unit(self, unit: TimeUnit) -> Option<i64> {
+        let divisor = match unit {
+            TimeUnit::Second => 1_000_000_000,
+            TimeUnit::Millisecond => 1_000_000,
+            TimeUnit::Microsecond => 1_000,
+            TimeUnit::Nanosecond => 1,
+        };
+        let ticks = self.nanos / divisor;
+        i64::try_from(ticks).ok().filter(|_| ticks.wrapping_mul(divisor) == self.nanos)
+    }
+}
+
+/// A date, or a date with a time: `2024-12-31 23:59[:59[.999999999]][Z|+01:00]`, also with `T`.
+pub(super) fn parse_timestamp(text: &[u8], order: DateOrder) -> Option<Moment> {
+    const SECOND: i128 = 1_000_000_000;
+    let (days, rest) = date_prefix(text, order)?;
+    let midnight = i128::from(days) * 86_400 * SECOND;
+    if rest.is_empty() {
+        return Some(Moment { nanos: midnight, fraction_digits: 0, zoned: false });
+    }
+    let rest = rest.strip_prefix(b"T").or_else(|| rest.strip_prefix(b" "))?;
+    let (clock, fraction_digits, rest) = clock_prefix(rest)?;
+    let offset_seconds = if rest.is_empty() { None } else { Some(parse_offset(rest)?) };
+    let nanos = midnight + i128::from(clock) - i128::from(offset_seconds.unwrap_or(0)) * SECOND;
+    Some(Moment { nanos, fraction_digits, zoned: offset_seconds.is_some() })
+}
+
+/// `2024/1/5 9:30+02` as `2024-01-05 09:30:00`: what a clock there shows; `None` if it is no such text.
+pub(crate) fn with_all_parts(text: &str) -> Option<String> {
+    let (days, rest) = date_prefix(text.as_bytes(), DateOrder::Iso)?;
+    let (clock, rest) = match rest.strip_prefix(b"T").or_else(|| rest.strip_prefix(b" ")) {
+        Some(rest) => clock_prefix(rest).map(|(clock, _, rest)| (clock, rest))?,
+        None => (0, rest),
+    };
+    if !rest.is_empty() {
+        parse_offset(rest)?;
+    }
+    let midnight = DateTime::from_timestamp(i64::from(days) * 86_400, 0)?;
+    let time = midnight + chrono::TimeDelta::nanoseconds(clock);
+    Some(time.format("%Y-%m-%d %H:%M:%S%.f").to_string())
+}
+
+/// A time of day in nanoseconds: `9:30`, `23:59:59.999`, `3:04 PM`.
+pub(crate) fn parse_time(text: &[u8]) -> Option<i64> {
+    let (clock, _, rest) = clock_prefix(text)?;
+    rest.is_empty().then_some(clock)
+}
+
+/// A time of day in nanoseconds, the digits of its fraction of a second, and what follows.
+fn clock_prefix(text: &[u8]) -> Option<(i64, u32, &[u8])> {
+    // As nearly all are written.
+    if let &[h1, h2, b':', m1, m2, b':', s1, s2] = text
+        && let Some([_, hour @ ..24, minute @ ..60, second @ ..60]) =
+            digits::pairs([b'0', b'0', h1, h2, m1, m2, s1, s2])
+    {
+        return Some((i64::from(hour * 3600 + minute * 60 + second) * 1_000_000_000, 0, &[]));
+    }
+    let (hours, rest) = number_prefix(text, 2)?;
+    let (minutes, rest) = number_prefix(rest.strip_prefix(b":")?, 2)?;
+    let (seconds, rest) = match rest.strip_prefix(b":") {
+        Some(rest) => number_prefix(rest, 2)?,
+        // `1:23.456` is a lap, and no time of day.
+        None if rest.starts_with(b".") => return None,
+        None => ((0, 2), rest),
+    };
+    let (fraction, fraction_digits, rest) = match rest.strip_prefix(b".") {
+        Some(rest) => {
+            let ((number, digits), rest) = number_prefix(rest, 9)?;
+            (i64::from(number) * 10_i64.pow(9 - digits as u32), digits as u32, rest)
+        }
+        None => (0, 0, rest),
+    };
+    let (hour, rest) = match half_day(rest) {
+        Some((half, rest)) if (1..=12).contains(&hours.0) => (hours.0 % 12 + 12 * half, rest),
+        Some(_) => return None,
+        None => (hours.0, rest),
+    };
+    if hour > 23 || minutes.0 > 59 || seconds.0 > 59 || minutes.1 != 2 || seconds.1 != 2 {
+        return None;
+    }
+    let clock = i64::from(hour * 3600 + minutes.0 * 60 + seconds.0);
+    Some((clock * 1_000_000_000 + fraction, fraction_digits, rest))
+}
+
+/// ` AM` as 0, ` PM` as 1, and what follows.
+fn half_day(text: &[u8]) -> Option<(u32, &[u8])> {
+    let [half, b'M' | b'm', rest @ ..] = text.strip_prefix(b" ").unwrap_or(text) else {
+        return None;
+    };
+    match half {
+        b'A' | b'a' => Some((0, rest)),
+        b'P' | b'p' => Some((1, rest)),
+        _ => None,
+    }
+}
+
+/// `Z`, `+01:00`, `-0530` or `+01`, in seconds east of Greenwich.
+fn parse_offset(text: &[u8]) -> Option<i32> {
+    let text = text.strip_prefix(b" ").unwrap_or(text);
+    let (sign, rest) = match text {
+        b"Z" | b"z" | b"UTC" => return Some(0),
+        [b'+', rest @ ..] => (1, rest),
+        [b'-', rest @ ..] => (-1, rest),
+        _ => return None,
+    };
+    let (hours, minutes) = match rest {
+        [a, b] => ([*a, *b], [b'0', b'0']),
+        [a, b, c, d] | [a, b, b':', c, d] => ([*a, *b], [*c, *d]),
+        _ => return None,
+    };
+    let two = |digits: [u8; 2]| {
+        number_prefix(&digits, 2).filter(|((_, len), _)| *len == 2).map(|((number, _), _)| number)
+    };
+    let (hours, minutes) = (two(hours)?, two(minutes)?);
+    (hours <= 18 && minutes <= 59).then_some(sign * (hours * 3600 + minutes * 60) as i32)
+}
+
+/// A date in the user's format, as days since 1970-01-01.
+pub(super) fn formatted_date(text: &[u8], format: &str) -> Option<i32> {
+    let parts = parts_by(std::str::from_utf8(text).ok()?, format)?;
+    // A time of day would be lost.
+    let time = [
+        parts.hour_div_12(),
+        parts.hour_mod_12(),
+        parts.minute(),
+        parts.second(),
+        parts.nanosecond(),
+    ];
+    let date =
+        parts.to_naive_date().ok().filter(|_| time.iter().flatten().all(|part| *part == 0))?;
+    i32::try_from(date.signed_duration_since(NaiveDate::default()).num_days()).ok()
+}
+
+/// The parts of a date or time in a format. Years of two digits are those from 1969 to 2068, as in POSIX.
+pub(crate) fn parts_by(text: &str, format: &str) -> Option<Parsed> {
+    let mut parts = Parsed::new();
+    chrono::format::parse(&mut parts, text, StrftimeItems::new(format)).ok()?;
+    if let (None, None, Some(69)) = (parts.year(), parts.year_div_100(), parts.year_mod_100()) {
+        parts.set_year_div_100(19).ok()?;
+    }
+    Some(parts)
+}
+
+/// Whether times in a format have an offset from UTC.
+pub(crate) fn names_offset(format: &str) -> bool {
+    ["%z", "%:z", "%::z", "%#z", "%+"].iter().any(|code| format.contains(code))
+}
+
+/// A moment in the user's format, which may also be one of dates.
+pub(super) fn formatted_moment(text: &[u8], format: &str) -> Option<Moment> {
+    let text = std::str::from_utf8(text).ok()?;
+    let zoned = names_offset(format);
+    let parts = parts_by(text, format)?;
+    let moment = if zoned {
+        parts.to_datetime().ok()?.to_utc()
+    } else {
+        let midnight = |date: NaiveDate| date.and_time(chrono::NaiveTime::MIN);
+        parts
+            .to_naive_datetime_with_offset(0)
+            .or_else(|_| parts.to_naive_date().map(midnight))
+            .ok()?
+            .and_utc()
+    };
+    let fraction = moment.timestamp_subsec_nanos();
+    // A leap second has no place on this scale.
+    if fraction >= 1_000_000_000 {
+        return None;
+    }
+    let mut fraction_digits = 9;
+    while fraction_digits > 0 && fraction.is_multiple_of(10_u32.pow(10 - fraction_digits)) {
+        fraction_digits -= 1;
+    }
+    let nanos = i128::from(moment.timestamp()) * 1_000_000_000 + i128::from(fraction);
+    Some(Moment { nanos, fraction_digits, zoned })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dates_are_the_same_at_once_and_in_parts() {
+        for year in ["0000", "1900", "1969", "2000", "2024", "9999", "20:4"] {
+            for (month, day) in (0..14).flat_map(|month| (0..33).map(move |day| (month, day))) {
+                for rest in ["", "1", " 1"] {
+                    let text = format!("{year}-{month:02}-{day:02}{rest}").into_bytes();
+                    assert_eq!(iso_prefix(&text), any_date_prefix(&text, DateOrder::Iso));
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn moments_in_utc() {
+        let micros = |text: &str| {
+            parse_timestamp(text.as_bytes(), DateOrder::Iso)?.in_unit(TimeUnit::Microsecond)
+        };
+        assert_eq!(micros("1970-01-01T00:00:01Z"), Some(1_000_000));
+        assert_eq!(micros("1970-01-01 01:00:00+01:00"), Some(0));
+        assert_eq!(micros("1970-01-01 00:00:00.0000001"), None);
+        assert_eq!(micros("1970-01-01 24:00:00"), None);
+        assert_eq!(parse_time(b"9:30"), Some(34_200_000_000_000));
+        assert_eq!(parse_time(b"00:00:01.5"), Some(1_500_000_000));
+        assert_eq!([b"24:00", b"12:5 ", b"12:60"].map(|text| parse_time(text)), [None; 3]);
+        assert_eq!(parse_time(b"3:04:05 PM"), parse_time(b"15:04:05"));
+        assert_eq!(
+            [b"12:00 AM", b"12:00 pm"].map(|text| parse_time(text)),
+            [Some(0), parse_time(b"12:00")]
+        );
+        assert_eq!([b"13:00 PM", b"00:30 AM", b"10:00 XM"].map(|text| parse_time(text)), [None; 3]);
+        assert_eq!(parse_date(b"31.12.1969", DateOrder::DayFirst), Some(-1));
+        let short = |text: &str| parse_date(text.as_bytes(), DateOrder::MonthFirstShort);
+        assert_eq!(
+            ["1/2/70", "1/2/45", "1-2-70", "1/2/1970"].map(short),
+            [Some(1), None, None, None]
+        );
+        let formatted = |text: &str, format: &str| {
+            formatted_moment(text.as_bytes(), format)?.in_unit(TimeUnit::Microsecond)
+        };
+        assert_eq!(formatted("1.1.1970 0:01", "%d.%m.%Y %H:%M"), Some(60_000_000));
+        assert_eq!(formatted("1970-01-01 01:00 +0100", "%Y-%m-%d %H:%M %z"), Some(0));
+        assert_eq!(formatted("1970-01-01 0:0:0.0000001", "%Y-%m-%d %H:%M:%S%.f"), None);
+    }
+}

@@ -1,0 +1,149 @@
+//! Value parsing: converts one string to a number, date, time or boolean, exactly or not at all.
+//!
+//! Invariant: the result represents the whole string; nothing is rounded to fit, truncated or
+//! guessed. Only DOUBLE rounds, to the nearest value, as IEEE 754 requires.
+//!
+//! These parsers define which values each type accepts, so the cautions in
+//! [`super::type_inference`] apply to any change here.
+
+mod datetime;
+mod number;
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::DataType;
+
+pub(crate) use self::datetime::{
+    DateOrder, names_offset, parse_date, parse_time, parts_by, with_all_parts,
+};
+use self::datetime::{Moment, formatted_date, formatted_moment, parse_timestamp};
+use self::number::ungroup;
+pub(crate) use self::number::{
+    DecimalShape, decimal_within, loses_digits, number_shape, parse_decimal, parse_double,
+    parse_integer,
+};
+
+/// How numbers, dates and timestamps are written in a file; what is `None` is found or not used.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Notation {
+    /// The decimal mark.
+    pub decimal: u8,
+    /// The byte between groups of three digits.
+    pub thousands: Option<u8>,
+    /// What may stand before or behind a number, such as `$` or `%`.
+    pub units: Vec<String>,
+    /// The format of dates, with `%d`, `%m`, `%Y` and the like.
+    pub date_format: Option<Arc<str>>,
+    /// The format of timestamps, with `%H`, `%M`, `%S` and the like.
+    pub timestamp_format: Option<Arc<str>>,
+}
+
+impl Default for Notation {
+    fn default() -> Self {
+        Notation {
+            decimal: b'.',
+            thousands: None,
+            units: Vec::new(),
+            date_format: None,
+            timestamp_format: None,
+        }
+    }
+}
+
+impl Notation {
+    /// The order for a column whose type the user named.
+    pub fn order_of(&self, data_type: &DataType) -> DateOrder {
+        let (date, timestamp) = (self.date_format.is_some(), self.timestamp_format.is_some());
+        match data_type {
+            DataType::Date32 if date => DateOrder::Given,
+            DataType::Timestamp(..) if date || timestamp => DateOrder::Given,
+            _ => DateOrder::Iso,
+        }
+    }
+
+    /// A date as days since 1970-01-01.
+    pub(crate) fn date(&self, text: &[u8], order: DateOrder) -> Option<i32> {
+        match order {
+            DateOrder::Given => formatted_date(text, self.date_format.as_deref()?),
+            _ => parse_date(text, order),
+        }
+    }
+
+    /// A date, or a date with a time.
+    pub(crate) fn moment(&self, text: &[u8], order: DateOrder) -> Option<Moment> {
+        if order != DateOrder::Given {
+            return parse_timestamp(text, order);
+        }
+        let formats = [&self.timestamp_format, &self.date_format];
+        formats.into_iter().flatten().find_map(|format| formatted_moment(text, format))
+    }
+
+    /// Whether numbers may hold more than their sign, digits and decimal mark.
+    pub(crate) fn adorns_numbers(&self) -> bool {
+        self.thousands.is_some() || !self.units.is_empty()
+    }
+
+    /// A number without its unit and the bytes between its groups: `-$1,200` is -1200, `5 %` is 5.
+    pub(crate) fn bare<'a>(&self, text: &'a [u8]) -> Option<Cow<'a, [u8]>> {
+        let (sign, rest) = text.split_at(usize::from(text.starts_with(b"-")));
+        let mut units = self.units.iter().map(String::as_bytes);
+        match units.find_map(|unit| rest.strip_prefix(unit).or_else(|| rest.strip_suffix(unit))) {
+            Some(number) => Some([sign, &self.ungrouped(number.trim_ascii())?].concat().into()),
+            None => self.ungrouped(text),
+        }
+    }
+
+    /// A number without the bytes between its groups; `None` if they do not part groups of three.
+    #[inline]
+    pub(crate) fn ungrouped<'a>(&self, text: &'a [u8]) -> Option<Cow<'a, [u8]>> {
+        match self.thousands {
+            Some(mark) if text.contains(&mark) => ungroup(text, mark, self.decimal).map(Cow::Owned),
+            // Spreadsheets write blanks at which no line breaks.
+            Some(b' ') if !text.is_ascii() => {
+                let text = std::str::from_utf8(text).ok()?.replace(['\u{a0}', '\u{202f}'], " ");
+                ungroup(text.as_bytes(), b' ', self.decimal).map(Cow::Owned)
+            }
+            _ => Some(Cow::Borrowed(text)),
+        }
+    }
+}
+
+/// `true` and `false` in three spellings; where the user named the type, all words that SQL casts.
+pub(crate) fn parse_boolean(text: &[u8], guessed: bool) -> Option<bool> {
+    match text {
+        b"true" | b"True" | b"TRUE" => Some(true),
+        b"false" | b"False" | b"FALSE" => Some(false),
+        _ if guessed => None,
+        _ => match text.to_ascii_lowercase().as_slice() {
+            b"true" | b"t" | b"yes" | b"y" | b"on" | b"1" => Some(true),
+            b"false" | b"f" | b"no" | b"n" | b"off" | b"0" => Some(false),
+            _ => None,
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn groups_have_three_digits() {
+        let notation = Notation { thousands: Some(b','), ..Notation::default() };
+        let check = |text: &str, expected: Option<&str>| {
+            let found = notation.ungrouped(text.as_bytes());
+            assert_eq!(found.as_deref(), expected.map(str::as_bytes), "{text}");
+        };
+        check("1,234,567.89", Some("1234567.89"));
+        check("-12,345", Some("-12345"));
+        check("1234", Some("1234"));
+        check("1,23", None);
+        check("1234,567", None);
+        check(",123", None);
+        check("1.234,567", None);
+        let notation = Notation { thousands: Some(b' '), ..Notation::default() };
+        for text in ["1 234.5", "1\u{a0}234.5", "1\u{202f}234.5"] {
+            assert_eq!(notation.ungrouped(text.as_bytes()).as_deref(), Some(&b"1234.5"[..]));
+        }
+    }
+}
