@@ -1,9 +1,10 @@
-//! How many rows a plan may give: guesses from file footers, good enough to choose between plans.
+//! Cardinality estimation: row counts and selectivities from file footers, accurate enough to
+//! choose between plans.
 //!
-//! What is known are row counts and bounds of columns. A column of whole numbers or dates has at most
-//! as many values as lie between its bounds; one with as many possible values as rows may be a key.
-//! Filters whose share cannot be told are given the customary ones (Selinger et al., SIGMOD 1979).
-//! Nothing here may decide what an answer is.
+//! The inputs are row counts and column min/max statistics. An integer or date column has at most
+//! as many distinct values as lie between its minimum and maximum; a column with as many possible
+//! values as rows may be a key. Predicates of unknown selectivity get the customary defaults
+//! (Selinger et al., SIGMOD 1979). An estimate must never affect a result.
 
 use std::collections::HashMap;
 

@@ -1,7 +1,8 @@
-//! Puts checked functions in the place of operators on whole numbers.
+//! Checked integer arithmetic: replaces operators by functions that fail on overflow.
 //!
-//! Runs after type coercion, so that both sides have their final type. Operators stay where no value
-//! of the columns' types can overflow: the sum of an INTEGER, read as BIGINT, and a small literal.
+//! Runs after type coercion, so that both operands have their final type. An operator is kept where
+//! no value of the column types can overflow, such as the sum of an INTEGER cast to BIGINT and a
+//! small literal.
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::Transformed;
@@ -9,11 +10,11 @@ use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator};
 
 use crate::functions::math::checked_arithmetic;
-use crate::optimizer::Rewriting;
+use crate::optimizer::rule::ExprRule;
 
 /// The rule.
-pub(crate) const RULE: Rewriting =
-    Rewriting { name: "checked_arithmetic", is_wanted: may_overflow, change: checked };
+pub(crate) const RULE: ExprRule =
+    ExprRule { name: "checked_arithmetic", is_wanted: may_overflow, change: rewrite_arithmetic };
 
 fn may_overflow(expr: &Expr) -> bool {
     match expr {
@@ -25,7 +26,7 @@ fn may_overflow(expr: &Expr) -> bool {
     }
 }
 
-fn checked(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+fn rewrite_arithmetic(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     Ok(match replace(&expr, schema) {
         Some(checked) => Transformed::yes(checked),
         None => Transformed::no(expr),

@@ -1,5 +1,8 @@
-//! Numbers beyond their type are errors, and those between whole ones are rounded: DataFusion keeps decimals of
-//! 39 digits, makes infinity of a DOUBLE that REAL does not reach, and casts 3.7 to 3.
+//! Checked numeric casts: a number that is out of range for its type is an error, and a cast to an
+//! integer rounds.
+//!
+//! DataFusion keeps decimals of 39 digits, casts a DOUBLE that is too large for REAL to infinity,
+//! and truncates 3.7 to 3.
 
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
 use datafusion::common::tree_node::Transformed;
@@ -8,13 +11,13 @@ use datafusion::logical_expr::expr::{Cast, TryCast};
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast};
 
 use crate::functions::math::range_check;
-use crate::optimizer::Rewriting;
+use crate::optimizer::rule::ExprRule;
 
 /// The rule.
-pub(crate) const RULE: Rewriting =
-    Rewriting { name: "number_bounds", is_wanted: may_leave, change: bounded };
+pub(crate) const RULE: ExprRule =
+    ExprRule { name: "checked_casts", is_wanted: needs_check, change: add_check };
 
-fn may_leave(expr: &Expr) -> bool {
+fn needs_check(expr: &Expr) -> bool {
     match expr {
         Expr::BinaryExpr(both) => {
             matches!(both.op, Operator::Plus | Operator::Minus | Operator::Multiply)
@@ -33,7 +36,7 @@ fn is_list_of(list: &DataType, is_it: fn(&DataType) -> bool) -> bool {
     matches!(list, DataType::List(item) if is_it(item.data_type()))
 }
 
-fn bounded(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+fn add_check(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     if let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr)
         && is_list_of(into, DataType::is_integer)
     {
@@ -70,7 +73,7 @@ fn bounded(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
             Ok(Transformed::yes(range_check::real().call(vec![*inner])))
         }
         expr if matches!(expr, Expr::BinaryExpr(_))
-            && may_leave(&expr)
+            && needs_check(&expr)
             && matches!(
                 expr.get_type(schema),
                 Ok(DataType::Decimal128(DECIMAL128_MAX_PRECISION, _))

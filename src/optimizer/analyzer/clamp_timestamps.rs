@@ -1,7 +1,9 @@
-//! Comparisons with times that TIMESTAMP does not reach: `valid_to > now()` of a DATE that is 9999-12-31.
+//! Timestamp clamping in comparisons, for values outside the nanosecond range: `valid_to > now()`
+//! where the DATE is 9999-12-31.
 //!
-//! DataFusion casts both sides to nanoseconds since 1970, which end in 2262, and fails. Beside a timestamp
-//! all times beyond are as good as the last one. Runs behind type coercion, which makes the casts.
+//! DataFusion casts both sides to nanoseconds since 1970, which end in 2262, and fails. Compared
+//! with a timestamp, every value beyond that range behaves like the last one in it. Runs after type
+//! coercion, which inserts the casts.
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::tree_node::{Transformed, TreeNode};
@@ -10,13 +12,13 @@ use datafusion::logical_expr::expr::Cast;
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, cast, lit};
 
 use crate::functions::datetime::temporal;
-use crate::optimizer::Rewriting;
+use crate::optimizer::rule::ExprRule;
 
 /// The rule.
-pub(crate) const RULE: Rewriting =
-    Rewriting { name: "far_times", is_wanted: compares, change: within_reach };
+pub(crate) const RULE: ExprRule =
+    ExprRule { name: "clamp_timestamps", is_wanted: is_comparison, change: clamp_comparison };
 
-fn compares(expr: &Expr) -> bool {
+fn is_comparison(expr: &Expr) -> bool {
     match expr {
         Expr::BinaryExpr(both) => crate::optimizer::compares(both.op),
         Expr::Between(_) => true,
@@ -24,8 +26,8 @@ fn compares(expr: &Expr) -> bool {
     }
 }
 
-fn within_reach(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
-    if !compares(&expr) {
+fn clamp_comparison(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    if !is_comparison(&expr) {
         return Ok(Transformed::no(expr));
     }
     let sides = match &mut expr {

@@ -1,11 +1,12 @@
-//! Where DOUBLE and DECIMAL meet, the DECIMAL becomes a DOUBLE.
+//! Type coercion overrides: DECIMAL with DOUBLE gives DOUBLE, and DATE with TIMESTAMP gives
+//! TIMESTAMP.
 //!
-//! DataFusion takes DECIMAL(30,15) for both: then 1e-20 = 0.0 holds, and 1e30 > 1.0 fails. Literals
-//! such as `1.5` are DECIMAL, so that sums of them are exact, and turn into the nearest DOUBLE here.
+//! DataFusion coerces DOUBLE and DECIMAL to DECIMAL(30,15), so that `1e-20 = 0.0` is true and
+//! `1e30 > 1.0` fails. Literals such as `1.5` are DECIMAL, so that their sums are exact; next to a
+//! DOUBLE they become the nearest DOUBLE here. DataFusion coerces TIMESTAMP and DATE to
+//! nanoseconds, which end in 2262.
 //!
-//! Where TIMESTAMP and DATE meet, the DATE becomes a TIMESTAMP: DataFusion takes nanoseconds for both, which end in 2262.
-//!
-//! Runs before type coercion.
+//! Runs before DataFusion's type coercion.
 
 use std::sync::Arc;
 
@@ -30,7 +31,7 @@ pub(crate) struct CoerceTypes;
 
 impl AnalyzerRule for CoerceTypes {
     fn name(&self) -> &str {
-        "doubles_stay"
+        "coercion"
     }
 
     fn analyze(&self, plan: LogicalPlan, _config: &ConfigOptions) -> Result<LogicalPlan> {
@@ -40,7 +41,7 @@ impl AnalyzerRule for CoerceTypes {
                 plan => plan,
             };
             let schema = crate::optimizer::schema_within(&plan)?;
-            let met = crate::optimizer::with_expressions(plan, |expr| meet(expr, &schema))?;
+            let met = crate::optimizer::with_expressions(plan, |expr| coerce_expr(expr, &schema))?;
             // What is above must see the types that the columns have now.
             let plan = if met.transformed { met.data.recompute_schema()? } else { met.data };
             match plan {
@@ -58,7 +59,7 @@ impl AnalyzerRule for CoerceTypes {
 }
 
 /// Makes the parts of one expression agree.
-fn meet(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+fn coerce_expr(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     let changed = match &mut expr {
         Expr::BinaryExpr(BinaryExpr { left, op, right }) => match crate::optimizer::compares(*op) {
             true => agree(&mut [left, right], schema),

@@ -1,8 +1,8 @@
-//! What lies between two timestamps is days and a time of day: `extract(hour FROM a - b)` is less than 24, also where it has
-//! become an interval.
+//! EXTRACT from a timestamp difference: the difference is days plus a time of day, so
+//! `extract(hour FROM a - b)` is less than 24, even after it has become an interval.
 //!
-//! DataFusion gives all hours, minutes and seconds of it. `extract(day ...)` and `extract(epoch ...)` are
-//! of the whole in SQL as well; of the latter it drops the fraction.
+//! DataFusion returns the total hours, minutes and seconds. `extract(day ...)` and
+//! `extract(epoch ...)` are totals in SQL too, but DataFusion drops the fraction of the latter.
 
 use datafusion::arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
 use datafusion::common::tree_node::Transformed;
@@ -10,13 +10,16 @@ use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
 
 use crate::functions::operators;
-use crate::optimizer::Rewriting;
+use crate::optimizer::rule::ExprRule;
 
 /// The rule.
-pub(crate) const RULE: Rewriting =
-    Rewriting { name: "elapsed_parts", is_wanted: is_about_spans, change: within_day };
+pub(crate) const RULE: ExprRule = ExprRule {
+    name: "interval_extract",
+    is_wanted: may_extract_from_duration,
+    change: rewrite_extract,
+};
 
-fn is_about_spans(expr: &Expr) -> bool {
+fn may_extract_from_duration(expr: &Expr) -> bool {
     match expr {
         Expr::ScalarFunction(call) => call.name() == "date_part",
         Expr::Cast(cast) => matches!(cast.field.data_type(), DataType::Interval(_)),
@@ -24,7 +27,7 @@ fn is_about_spans(expr: &Expr) -> bool {
     }
 }
 
-fn within_day(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+fn rewrite_extract(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     if let Expr::Cast(given) = &expr {
         return Ok(match given.expr.get_type(schema)? {
             DataType::Duration(_) => {

@@ -1,20 +1,21 @@
-//! A whole number beside a DECIMAL has the digits that it is written with.
+//! Decimal precision of integer literals: next to a DECIMAL, an integer literal has only the digits
+//! that it is written with.
 //!
-//! DataFusion takes DECIMAL(20,0) for every BIGINT. With that, `price * (1 - discount)` could have more than 38 digits, and each
-//! row would have to be looked at. Runs before type coercion.
+//! DataFusion coerces every BIGINT to DECIMAL(20,0). Then `price * (1 - discount)` could exceed 38
+//! digits, and every row would need an overflow check. Runs before type coercion.
 
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator, lit};
 
-use crate::optimizer::Rewriting;
+use crate::optimizer::rule::ExprRule;
 
 /// The rule.
-pub(crate) const RULE: Rewriting = Rewriting {
-    name: "short_literals",
+pub(crate) const RULE: ExprRule = ExprRule {
+    name: "literal_precision",
     is_wanted: is_sum_with_literal,
-    change: |expr, schema| Ok(shortened(expr, schema)),
+    change: |expr, schema| Ok(narrow_literal(expr, schema)),
 };
 
 fn is_sum_with_literal(expr: &Expr) -> bool {
@@ -24,7 +25,7 @@ fn is_sum_with_literal(expr: &Expr) -> bool {
             && (is_literal(left) || is_literal(right)))
 }
 
-fn shortened(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
+fn narrow_literal(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
     if let Expr::BinaryExpr(BinaryExpr { left, op, right }) = &mut expr {
         let other = match (left.as_ref(), right.as_ref()) {
             (Expr::Literal(ScalarValue::Int64(Some(value)), _), other) => {

@@ -1,4 +1,20 @@
 //! Analyzer rules: they define what expressions mean, so they always run.
+//!
+//! | Rule | Effect |
+//! |---|---|
+//! | `checked_arithmetic` | Integer overflow is an error |
+//! | `checked_casts` | Overflow of decimal sums and of casts to REAL is an error |
+//! | `clamp_timestamps` | Values outside the nanosecond range can be compared |
+//! | `coercion` | DOUBLE wins over DECIMAL, and TIMESTAMP over DATE |
+//! | `decorrelate` | Correlated subqueries become joins; IN and EXISTS work anywhere |
+//! | `interval_extract` | The hours of a timestamp difference are those within a day |
+//! | `literal_precision` | An integer literal does not widen a DECIMAL needlessly |
+//! | `nested_comparison` | Lists and structs compare as in ORDER BY |
+//! | `normalize_intervals` | Intervals are compared, sorted and grouped by length |
+//! | `normalize_nan` | All NaNs are one value (also has a physical rule) |
+//! | `normalize_zero` | -0.0 and 0.0 are one value |
+//! | `string_casts` | Casts between strings and timestamps use the SQL format |
+//! | `time_zones` | TIMESTAMPTZ uses the session time zone, and casts apply its offset |
 
 pub(crate) mod checked_arithmetic;
 pub(crate) mod checked_casts;

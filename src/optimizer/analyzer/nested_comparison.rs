@@ -1,20 +1,22 @@
-//! `<` and `greatest` of lists and structs keep to the order of ORDER BY: NULL within them comes last.
+//! Comparison of nested types: `<` and `greatest` on lists and structs follow ORDER BY, where a
+//! nested NULL sorts last.
 //!
-//! DataFusion (55) compares them with NULL first. Runs behind type coercion, which makes both sides one type.
-//! What `count(DISTINCT (a, b))` remembers of each value is its bytes: a struct holds on to the batch that it came in.
+//! DataFusion (55) compares them with NULL first. The rule also makes `count(DISTINCT (a, b))`
+//! store each value as bytes, because a stored struct keeps its whole batch alive. Runs after type
+//! coercion, which gives both sides one type.
 
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator};
 
 use crate::functions::list::compare::{self, OPERATORS};
-use crate::optimizer::Rewriting;
+use crate::optimizer::rule::ExprRule;
 
 /// The rule.
-pub(crate) const RULE: Rewriting =
-    Rewriting { name: "nested_order", is_wanted: orders, change: ordered };
+pub(crate) const RULE: ExprRule =
+    ExprRule { name: "nested_comparison", is_wanted: is_candidate, change: rewrite_comparison };
 
-fn orders(expr: &Expr) -> bool {
+fn is_candidate(expr: &Expr) -> bool {
     match expr {
         Expr::BinaryExpr(both) => OPERATORS.contains(&both.op),
         Expr::Between(_) => true,
@@ -24,8 +26,8 @@ fn orders(expr: &Expr) -> bool {
     }
 }
 
-fn ordered(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
-    if !orders(&expr) {
+fn rewrite_comparison(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    if !is_candidate(&expr) {
         return Ok(Transformed::no(expr));
     }
     let compared = |left: Expr, op, right: Expr| compare::function(op).call(vec![left, right]);

@@ -1,11 +1,14 @@
-//! Intervals are compared, ordered and grouped by their length: `1 day` and `24 hours` are equal, and a month has 30 days, as in
-//! PostgreSQL and DuckDB. DataFusion (55) takes them by their bits.
+//! Interval normalization: intervals are compared, sorted and grouped by their length.
+//!
+//! `1 day` equals `24 hours` and a month has 30 days, as in PostgreSQL and DuckDB. DataFusion (55)
+//! compares their bit patterns.
 //!
 //! ```text
 //! ORDER BY i, PARTITION BY i        by length(i)
-//! GROUP BY i, DISTINCT              by length(i), with the first i of each group
-//! max(i), count(DISTINCT i)         the last i by its length, count(DISTINCT length(i))
-//! i BETWEEN a AND b, i IN (a, b)    of lengths, as are CASE i WHEN a, nullif(i, a), USING (i) and INTERSECT
+//! GROUP BY i, DISTINCT              by length(i), keeping the first i of each group
+//! max(i), count(DISTINCT i)         the last i by length, count(DISTINCT length(i))
+//! i BETWEEN a AND b, i IN (a, b)    on lengths; so are CASE i WHEN a, nullif(i, a),
+//!                                   USING (i) and INTERSECT
 //! ```
 
 use std::sync::Arc;
@@ -36,13 +39,13 @@ pub(crate) struct NormalizeIntervals;
 
 impl AnalyzerRule for NormalizeIntervals {
     fn name(&self) -> &str {
-        "interval_keys"
+        "normalize_intervals"
     }
 
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
         plan.transform_up_with_subqueries(|node| {
             let schema = schema_within(&node)?;
-            by_length(node, &schema)
+            normalize_plan(node, &schema)
         })
         .data()
     }
@@ -80,7 +83,7 @@ fn length(expr: Expr, schema: &DFSchema) -> Expr {
     length_of_interval().call(vec![expr])
 }
 
-fn by_length(plan: LogicalPlan, schema: &DFSchema) -> Result<Transformed<LogicalPlan>> {
+fn normalize_plan(plan: LogicalPlan, schema: &DFSchema) -> Result<Transformed<LogicalPlan>> {
     let plan = match plan {
         LogicalPlan::Distinct(Distinct::All(input))
             if input.schema().fields().iter().any(|field| has_intervals(field.data_type())) =>
@@ -111,7 +114,7 @@ fn by_length(plan: LogicalPlan, schema: &DFSchema) -> Result<Transformed<Logical
             let names = NamePreserver::new(&plan);
             plan.map_expressions(|expr| {
                 let name = names.save(&expr);
-                let expr = expr.transform_up(|part| compared(part, schema))?;
+                let expr = expr.transform_up(|part| normalize_expr(part, schema))?;
                 Ok(expr.update_data(|expr| name.restore(expr)))
             })?
         }
@@ -148,14 +151,14 @@ fn by_length(plan: LogicalPlan, schema: &DFSchema) -> Result<Transformed<Logical
         LogicalPlan::Aggregate(aggregate)
             if aggregate.group_expr.iter().any(|key| is_interval(key, schema)) =>
         {
-            grouped(aggregate, schema).map(Transformed::yes)
+            group_by_length(aggregate, schema).map(Transformed::yes)
         }
         LogicalPlan::Aggregate(aggregate)
             if grouping_set_to_exprlist(&aggregate.group_expr)?
                 .iter()
                 .any(|key| is_interval(key, schema)) =>
         {
-            refused("a grouping set")
+            unsupported_on_intervals("a grouping set")
         }
         other if is_changed => other.recompute_schema().map(Transformed::yes),
         other => Ok(Transformed::no(other)),
@@ -172,7 +175,7 @@ fn keys_by_length(keys: &mut [SortKey], schema: &DFSchema) -> bool {
 }
 
 /// An expression that compares intervals, itself or in its clauses.
-fn compared(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+fn normalize_expr(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     Ok(match expr {
         Expr::BinaryExpr(mut both)
             if compares(both.op)
@@ -221,7 +224,7 @@ fn compared(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
             if picks(call.name()) && call.args.iter().any(|arg| is_interval(arg, schema)) =>
         {
             let ("array_max" | "array_min", [list]) = (call.name(), &call.args[..]) else {
-                return refused(&call.name().replace("array", "list"));
+                return unsupported_on_intervals(&call.name().replace("array", "list"));
             };
             let lengths = length(list.clone(), schema);
             let place = array_position(lengths.clone(), call.func.call(vec![lengths]), lit(1_i64));
@@ -242,8 +245,8 @@ fn compared(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
             if tells_apart(&call)
                 && call.params.args.iter().any(|arg| is_interval(arg, schema)) =>
         {
-            return refused(if call.params.distinct {
-                "list(DISTINCT ..)"
+            return unsupported_on_intervals(if call.params.distinct {
+                "list(DISTINCT ...)"
             } else {
                 call.func.name()
             });
@@ -253,7 +256,7 @@ fn compared(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
                 || ["histogram", "max", "min", "mode"].contains(&call.fun.name()))
                 && call.params.args.iter().any(|arg| is_interval(arg, schema)) =>
         {
-            return refused(&format!("{}(..) OVER", call.fun.name()));
+            return unsupported_on_intervals(&format!("{}(...) OVER", call.fun.name()));
         }
         Expr::InSubquery(mut within) if is_interval(&within.expr, schema) => {
             let rows = &within.subquery.subquery;
@@ -290,9 +293,9 @@ fn picks(function: &str) -> bool {
 }
 
 /// What would take intervals by their bits.
-fn refused<T>(what: &str) -> Result<T> {
-    let error = Error::sql(format!("{what} of intervals is not supported"));
-    Err(error.hint("take their lengths in seconds: epoch(i)").into())
+fn unsupported_on_intervals<T>(what: &str) -> Result<T> {
+    let error = Error::unsupported(format!("{what} on intervals"));
+    Err(error.hint("to convert an interval to seconds: epoch(i)").into())
 }
 
 /// Whether an aggregate keeps each of its values once.
@@ -325,7 +328,7 @@ fn aggregated(mut call: AggregateFunction, schema: &DFSchema) -> Transformed<Exp
 }
 
 /// Groups by the length of intervals; each shows the first one of its group.
-fn grouped(aggregate: Aggregate, schema: &DFSchema) -> Result<LogicalPlan> {
+fn group_by_length(aggregate: Aggregate, schema: &DFSchema) -> Result<LogicalPlan> {
     let (mut groups, mut aggregates) = (Vec::new(), aggregate.aggr_expr);
     let mut items: Vec<Expr> = aggregate.schema.columns().into_iter().map(Expr::Column).collect();
     for (place, key) in aggregate.group_expr.into_iter().enumerate() {

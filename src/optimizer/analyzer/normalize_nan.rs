@@ -1,12 +1,14 @@
-//! What is computed has one NaN, and scans prune by filters that know of it.
+//! NaN canonicalization: computed values have a single NaN bit pattern, and scans can still prune
+//! by the filters that this affects.
 //!
-//! [`crate::formats::canonical_nan`] says why. Columns come with one NaN from the readers; this rule puts the
-//! function around what makes new ones: arithmetic, functions, casts from text. Within arithmetic and
-//! under sums it makes no difference and is left out. Runs behind type coercion.
+//! [`crate::formats::canonical_nan`] explains why. The readers already produce canonical NaNs; this
+//! rule wraps the expressions that can create others: arithmetic, functions and casts from strings.
+//! The wrapper is omitted inside arithmetic and sums, where it makes no difference. Runs after type
+//! coercion.
 //!
-//! The bounds that files keep do not count NaN, so `x < 5`, asked of a column as it lies in the file,
-//! leaves out no row that it should keep; [`RELAXED`] asks it so. Rows with a negative NaN that it keeps too
-//! many are left out by the filter above the scan.
+//! The min/max statistics of files ignore NaN, so evaluating `x < 5` on the column as stored drops
+//! no row that it should keep. [`PRUNING_RULE`] gives scans the filter in that form. It may keep
+//! extra rows with a negative NaN, which the filter above the scan removes.
 
 use std::sync::Arc;
 
@@ -29,7 +31,7 @@ use datafusion::physical_plan::ExecutionPlan;
 
 use crate::formats::canonical_nan;
 use crate::functions::registry::{Property, has_property};
-use crate::optimizer::Replacing;
+use crate::optimizer::rule::OperatorRule;
 
 /// The rule for statements.
 #[derive(Debug, Default)]
@@ -37,7 +39,7 @@ pub(crate) struct NormalizeNan;
 
 impl AnalyzerRule for NormalizeNan {
     fn name(&self) -> &str {
-        "one_nan"
+        "normalize_nan"
     }
 
     fn analyze(&self, plan: LogicalPlan, _config: &ConfigOptions) -> Result<LogicalPlan> {
@@ -149,7 +151,8 @@ fn bare(expr: &mut Expr) -> bool {
 }
 
 /// The rule for the filters of Parquet scans.
-pub(crate) const RELAXED: Replacing = Replacing { name: "relaxed_bounds", replacement };
+pub(crate) const PRUNING_RULE: OperatorRule =
+    OperatorRule { name: "normalize_nan_pruning", replacement };
 
 fn replacement(
     plan: &Arc<dyn ExecutionPlan>,

@@ -1,8 +1,8 @@
-//! Where DataFusion tells -0.0 from 0.0 although they are equal, both become 0.0.
+//! Negative zero normalization: -0.0 becomes 0.0 wherever DataFusion would distinguish the two.
 //!
-//! `=`, GROUP BY, DISTINCT and joins take them for one value; counting distinct values, `nullif`,
-//! `CASE x WHEN`, long lists behind IN, windows and all but the last key of a sort compare bits instead. Adding 0.0 leaves
-//! every other value as it is (IEEE 754). Runs behind type coercion.
+//! `=`, GROUP BY, DISTINCT and joins treat them as one value. Distinct counts, `nullif`,
+//! `CASE x WHEN`, long IN lists, windows and all sort keys but the last compare bits instead. The
+//! rule adds 0.0, which leaves every other value unchanged (IEEE 754). Runs after type coercion.
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
@@ -18,7 +18,7 @@ pub(crate) struct NormalizeZero;
 
 impl AnalyzerRule for NormalizeZero {
     fn name(&self) -> &str {
-        "one_zero"
+        "normalize_zero"
     }
 
     fn analyze(&self, plan: LogicalPlan, _config: &ConfigOptions) -> Result<LogicalPlan> {

@@ -1,7 +1,8 @@
-//! Timestamps and lists as texts, and texts as dates and timestamps, as SQL writes them.
+//! String casts in SQL format: timestamps and lists to strings, and strings to dates and
+//! timestamps.
 //!
-//! Arrow writes `2024-01-01T10:00:00` and reads no `2024-01-01 10:00`. Runs behind type coercion, so that
-//! comparisons and `||` have their casts.
+//! Arrow writes `2024-01-01T10:00:00` and cannot parse `2024-01-01 10:00`. Runs after type
+//! coercion, so that the implicit casts of comparisons and `||` are present.
 
 use std::borrow::Cow;
 use std::sync::LazyLock;
@@ -14,7 +15,7 @@ use regex::Regex;
 
 use crate::functions::cast::nested_to_string;
 use crate::functions::datetime::temporal;
-use crate::optimizer::Rewriting;
+use crate::optimizer::rule::ExprRule;
 
 /// A timestamp to the minute, and a zone.
 static TO_THE_MINUTE: LazyLock<Option<Regex>> = LazyLock::new(|| {
@@ -22,13 +23,13 @@ static TO_THE_MINUTE: LazyLock<Option<Regex>> = LazyLock::new(|| {
 });
 
 /// The rule.
-pub(crate) const RULE: Rewriting = Rewriting {
-    name: "timestamp_texts",
+pub(crate) const RULE: ExprRule = ExprRule {
+    name: "string_casts",
     is_wanted: crate::optimizer::is_cast,
-    change: |expr, schema| Ok(spelled(expr, schema)),
+    change: |expr, schema| Ok(rewrite_cast(expr, schema)),
 };
 
-fn spelled(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
+fn rewrite_cast(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
     let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr) else {
         return Transformed::no(expr);
     };

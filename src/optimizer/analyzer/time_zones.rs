@@ -1,11 +1,13 @@
-//! Times with a zone other than UTC, from and to times without one.
+//! Time zone conversion: casts between TIMESTAMP and TIMESTAMPTZ in zones other than UTC.
 //!
-//! DataFusion compares `CAST(x AS TIMESTAMPTZ) = literal` as `x = literal`, which forgets the zone's offset,
-//! and casts an instant to what clocks show in UTC, while its date and its hour are those of its zone. Here
-//! such casts are calls of [`temporal::at_time_zone`]. Runs behind type coercion, which makes most of them.
+//! DataFusion simplifies `CAST(x AS TIMESTAMPTZ) = literal` to `x = literal`, which loses the
+//! offset. It also casts a TIMESTAMPTZ to the wall-clock time in UTC, although it extracts the date
+//! and hour in the value's zone. This rule turns such casts into calls of
+//! [`temporal::at_time_zone`]. It runs after type coercion, which inserts most of them.
 //!
-//! An instant is shown in the zone of the session, whichever zone it was written in, and its seconds since 1970 are the
-//! same in all. DataFusion counts them by the clocks of its zone, as it does those between it and a time without one.
+//! A TIMESTAMPTZ is displayed in the session time zone, whichever zone it was written in, and its
+//! epoch seconds are the same in every zone. DataFusion computes them from the wall-clock time of
+//! the zone, as it does the difference between a TIMESTAMPTZ and a TIMESTAMP.
 
 use std::sync::Arc;
 
@@ -17,11 +19,11 @@ use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Operator, cast,
 use datafusion::optimizer::AnalyzerRule;
 
 use crate::functions::datetime::temporal;
-use crate::optimizer::Rewriting;
+use crate::optimizer::rule::ExprRule;
 
 /// The rule.
-pub(crate) const RULE: Rewriting =
-    Rewriting { name: "zones", is_wanted: is_about_zones, change: with_zones };
+pub(crate) const RULE: ExprRule =
+    ExprRule { name: "time_zones", is_wanted: may_involve_time_zone, change: rewrite_expr };
 
 /// Puts instants that a statement makes into the zone of the session. Runs before type coercion, which looks at their types.
 #[derive(Debug, Default)]
@@ -29,12 +31,12 @@ pub(crate) struct SessionZone;
 
 impl AnalyzerRule for SessionZone {
     fn name(&self) -> &str {
-        "session_zone"
+        "time_zones_session"
     }
 
     fn analyze(&self, plan: LogicalPlan, config: &ConfigOptions) -> Result<LogicalPlan> {
         let zone = config.execution.time_zone.as_deref().unwrap_or("+00:00");
-        crate::optimizer::rewritten(plan, makes_instants, |expr, schema| {
+        crate::optimizer::tree::rewrite_exprs(plan, makes_instants, |expr, schema| {
             Ok(match makes_instants(&expr) {
                 true => in_session(expr, schema, zone),
                 false => Transformed::no(expr),
@@ -47,7 +49,7 @@ fn makes_instants(expr: &Expr) -> bool {
     matches!(expr, Expr::ScalarFunction(call) if call.name() == "at_time_zone")
 }
 
-fn is_about_zones(expr: &Expr) -> bool {
+fn may_involve_time_zone(expr: &Expr) -> bool {
     match expr {
         Expr::ScalarFunction(call) => ["date_part", "age"].contains(&call.name()),
         Expr::BinaryExpr(both) => matches!(both.op, Operator::Plus | Operator::Minus),
@@ -55,7 +57,7 @@ fn is_about_zones(expr: &Expr) -> bool {
     }
 }
 
-fn with_zones(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+fn rewrite_expr(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     Ok(match &expr {
         Expr::ScalarFunction(call) if call.name() == "age" => by_clocks(expr, schema),
         Expr::ScalarFunction(_) => epoch(expr, schema),

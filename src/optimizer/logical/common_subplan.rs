@@ -1,8 +1,10 @@
-//! Aggregates that are computed apart from the rest of a statement: found here, computed once by `exec::shared`.
+//! Common subplan elimination: finds aggregates to plan separately from the rest of a statement.
+//! [`crate::exec::shared_subplan`] computes each of them once.
 //!
-//! They are those that it uses more than once, as a CTE that is named twice, and those of very many values: each is
-//! constant without keys, and DataFusion (55) would look for each within all that stands above, which for SUMMARIZE
-//! over 70 columns takes ten seconds.
+//! Two kinds qualify: aggregates that are used more than once, as in a CTE that is referenced
+//! twice, and very wide aggregates without GROUP BY. Every output of the latter is a constant, and
+//! DataFusion (55) searches for each constant in all operators above, which takes ten seconds for
+//! SUMMARIZE over 70 columns.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -24,7 +26,7 @@ pub(crate) fn is_wide(plan: &LogicalPlan) -> bool {
         if aggregate.group_expr.is_empty() && aggregate.aggr_expr.len() > CONSTANTS_MAX)
 }
 
-/// The largest aggregates of an optimised plan that stand in it more than once, or are wide.
+/// The largest aggregates of an optimized plan that appear more than once, or are wide.
 ///
 /// # Errors
 /// Those of walking a plan.
@@ -69,7 +71,7 @@ fn depends_on_its_place(plan: &LogicalPlan) -> Result<bool> {
     })
 }
 
-/// A plan that reads a table wherever `aggregate` stood.
+/// Replaces each occurrence of `aggregate` by a scan of a table.
 ///
 /// # Errors
 /// Those of building a plan.

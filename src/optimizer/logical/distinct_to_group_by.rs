@@ -1,11 +1,14 @@
-//! What is counted once is a key first: `count(DISTINCT x)` beside other aggregates, without a set of values for each group.
+//! DISTINCT aggregate to GROUP BY: computes `count(DISTINCT x)` next to other aggregates in two
+//! steps, without a hash set for each group.
 //!
 //! ```text
 //! GROUP BY k: count(DISTINCT x), count(*), avg(y)
-//! GROUP BY k, x: count(*) AS n, sum(y) AS s, count(y) AS m  ->  GROUP BY k: count(x), sum(n), sum(s) / sum(m)
+//!   becomes
+//! GROUP BY k, x: count(*) AS n, sum(y) AS s, count(y) AS m
+//! GROUP BY k: count(x), sum(n), sum(s) / sum(m)
 //! ```
 //!
-//! DataFusion does so only beside sums, minima and maxima.
+//! DataFusion does this only if the other aggregates are `sum`, `min` or `max`.
 
 use std::sync::{Arc, LazyLock};
 
@@ -19,15 +22,16 @@ use datafusion::logical_expr::{
 };
 
 use crate::functions::aggregate::sum;
-use crate::optimizer::Regrouping;
+use crate::optimizer::rule::AggregateRule;
 
 /// The rule.
-pub(crate) const RULE: Regrouping = Regrouping { name: "distinct_keys", replacement: in_two_steps };
+pub(crate) const RULE: AggregateRule =
+    AggregateRule { name: "distinct_to_group_by", replacement: split_aggregate };
 
 /// The value that is counted once, as a key.
 const VALUE: &str = "distinct value";
 
-fn in_two_steps(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
+fn split_aggregate(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
     let calls = aggregate.aggr_expr.iter().map(|expr| match expr {
         Expr::AggregateFunction(call) => {
             let params = &call.params;

@@ -1,4 +1,5 @@
-//! Keys that others decide are computed of each group and not of each row: `GROUP BY day, year(day)`.
+//! Elimination of functionally dependent group keys: in `GROUP BY day, year(day)`, the second key
+//! is computed once per group instead of once per row.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -8,13 +9,13 @@ use datafusion::common::{Column, ExprSchema, Result};
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Projection};
 
 use crate::dataset::provider::contains_subquery;
-use crate::optimizer::Regrouping;
+use crate::optimizer::rule::AggregateRule;
 
 /// The rule.
-pub(crate) const RULE: Regrouping =
-    Regrouping { name: "dependent_keys", replacement: without_dependent };
+pub(crate) const RULE: AggregateRule =
+    AggregateRule { name: "eliminate_group_keys", replacement: remove_dependent_keys };
 
-fn without_dependent(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
+fn remove_dependent_keys(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
     let input = aggregate.input.schema();
     let is_exact = |column: &Column| input.data_type(column).is_ok_and(has_one_form);
     let columns: HashSet<&Column> = aggregate

@@ -1,15 +1,15 @@
-//! Inner joins are ordered by what is estimated of their inputs, semi joins among them.
+//! Cost-based join reordering of inner, semi and anti joins.
 //!
 //! DataFusion joins tables in the order in which the statement names them, and applies `IN` and
-//! `EXISTS` last. Here a tree of inner, semi and anti joins is taken apart: into the inputs, classes
-//! of columns that are equal, other conditions, and semi and anti joins as inputs that only reduce.
-//! All orders of up to `ALL_ORDERS_MAX` inputs are weighed (dynamic programming over sets, as in
-//! Moerkotte and Neumann, VLDB 2006), more of them greedily, by rows that are built, probed and
-//! given. The smaller input becomes the left one, of which the hash table is built.
+//! `EXISTS` last. This rule flattens a join tree into its inputs, equivalence classes of columns,
+//! other predicates, and semi and anti joins, which only reduce rows. Up to `ALL_ORDERS_MAX`
+//! inputs, it considers every order (dynamic programming over subsets, as in Moerkotte and Neumann,
+//! VLDB 2006); beyond that it is greedy. The cost counts the rows that are built, probed and
+//! produced. The smaller input goes on the left, which is the build side.
 //!
-//! Classes make new joins possible: where a = b and b = c, a and c can be joined first. Rows are the
-//! same in any order; columns are put back into theirs. Where an input says nothing of its size,
-//! or the order written is about as good, the tree stays as it is.
+//! Equivalence classes allow new joins: given `a = b` and `b = c`, `a` and `c` can be joined first.
+//! Every order gives the same rows, and the column order is restored. The tree is kept if an input
+//! has no size estimate, or if the written order is about as good.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -40,7 +40,7 @@ pub(crate) struct JoinReorder;
 
 impl OptimizerRule for JoinReorder {
     fn name(&self) -> &str {
-        "join_order"
+        "join_reorder"
     }
 
     fn supports_rewrite(&self) -> bool {
@@ -85,7 +85,7 @@ fn rewrite_inputs(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
 
 /// The tree in a better order, if there is one.
 fn reordered(plan: &LogicalPlan) -> Result<Option<LogicalPlan>> {
-    let mut joins = Joins::default();
+    let mut joins = JoinGraph::default();
     let shape = joins.take_apart(plan);
     let Some(weighed) = joins.weigh() else { return Ok(None) };
     let old = weighed.cost_of(&shape);
@@ -130,16 +130,16 @@ type Set = u64;
 
 /// How a tree of joins is made.
 #[derive(Debug, Clone)]
-enum Shape {
+enum JoinTree {
     Input(usize),
-    Join(Arc<Shape>, Arc<Shape>),
+    Join(Arc<JoinTree>, Arc<JoinTree>),
     /// A semi or anti join with the reducer of that number.
-    Reduced(Arc<Shape>, usize),
+    Reduced(Arc<JoinTree>, usize),
 }
 
 /// A tree of joins, taken apart.
 #[derive(Default)]
-struct Joins {
+struct JoinGraph {
     inputs: Vec<Arc<LogicalPlan>>,
     /// Semi and anti joins; their left sides are of no use any more.
     reducers: Vec<Join>,
@@ -147,21 +147,21 @@ struct Joins {
     conditions: Vec<Expr>,
 }
 
-impl Joins {
-    fn take_apart(&mut self, plan: &LogicalPlan) -> Shape {
+impl JoinGraph {
+    fn take_apart(&mut self, plan: &LogicalPlan) -> JoinTree {
         match plan {
             LogicalPlan::Join(join) if is_of_tree(plan) => {
                 let left = Arc::new(self.take_apart(&join.left));
                 if join.join_type != JoinType::Inner {
                     self.reducers.push(join.clone());
-                    return Shape::Reduced(left, self.reducers.len() - 1);
+                    return JoinTree::Reduced(left, self.reducers.len() - 1);
                 }
                 let right = Arc::new(self.take_apart(&join.right));
                 self.equalities.extend(join.on.iter().cloned());
                 if let Some(filter) = &join.filter {
                     self.conditions.extend(split_conjunction_owned(filter.clone()));
                 }
-                Shape::Join(left, right)
+                JoinTree::Join(left, right)
             }
             LogicalPlan::Projection(projection) if is_of_tree(plan) => {
                 self.take_apart(&projection.input)
@@ -172,13 +172,13 @@ impl Joins {
             }
             other => {
                 self.inputs.push(Arc::new(other.clone()));
-                Shape::Input(self.inputs.len() - 1)
+                JoinTree::Input(self.inputs.len() - 1)
             }
         }
     }
 
     /// Estimates all inputs; None if one says nothing, or a column is not of one input.
-    fn weigh(self) -> Option<Weighed> {
+    fn weigh(self) -> Option<CostModel> {
         if self.inputs.len() + self.reducers.len() > INPUTS_MAX {
             return None;
         }
@@ -190,7 +190,7 @@ impl Joins {
                 }
             }
         }
-        let mut weighed = Weighed {
+        let mut weighed = CostModel {
             estimates: self
                 .inputs
                 .iter()
@@ -226,7 +226,12 @@ impl Joins {
                 return None;
             }
             let share = weighed.share_left(&join, &estimate);
-            weighed.reducers.push(Reducing { row_count: estimate.row_count, join, needs, share });
+            weighed.reducers.push(EstimatedReducer {
+                row_count: estimate.row_count,
+                join,
+                needs,
+                share,
+            });
         }
         Some(weighed)
     }
@@ -236,13 +241,13 @@ impl Joins {
 type Member = (usize, Column);
 
 /// Columns that are equal in the result, at most one of each input.
-struct Class {
+struct EquivalenceClass {
     members: Vec<Member>,
     set: Set,
 }
 
 /// A semi or anti join with what is estimated of it.
-struct Reducing {
+struct EstimatedReducer {
     join: Join,
     needs: Set,
     row_count: f64,
@@ -251,22 +256,22 @@ struct Reducing {
 }
 
 /// A tree of joins, taken apart, with all that an order is chosen by.
-struct Weighed {
+struct CostModel {
     inputs: Vec<Arc<LogicalPlan>>,
     estimates: Vec<Estimate>,
     owners: HashMap<Column, usize>,
-    classes: Vec<Class>,
+    classes: Vec<EquivalenceClass>,
     /// Equalities of expressions that are not columns, with the inputs that each needs.
     edges: Vec<(Set, Expr, Set, Expr)>,
     conditions: Vec<(Set, Expr)>,
-    reducers: Vec<Reducing>,
+    reducers: Vec<EstimatedReducer>,
 }
 
 /// An order of a set of inputs and reducers.
 #[derive(Debug, Clone)]
 struct Order {
     set: Set,
-    shape: Arc<Shape>,
+    shape: Arc<JoinTree>,
     row_count: f64,
     cost: f64,
 }
@@ -277,7 +282,7 @@ struct Built {
     set: Set,
 }
 
-impl Weighed {
+impl CostModel {
     fn needs(&self, expr: &Expr) -> Option<Set> {
         expr.column_refs()
             .into_iter()
@@ -305,14 +310,14 @@ impl Weighed {
         };
         let (one_owner, other_owner) = (*self.owners.get(&one)?, *self.owners.get(&other)?);
         let same_type = self.type_of(one_owner, &one)? == self.type_of(other_owner, &other)?;
-        let find = |classes: &[Class], owner: usize, column: &Column| {
+        let find = |classes: &[EquivalenceClass], owner: usize, column: &Column| {
             classes.iter().position(|class| {
                 class.members.iter().any(|(of, name)| *of == owner && name == column)
             })
         };
         let mut take = |owner: usize, column: Column| match find(&self.classes, owner, &column) {
             Some(idx) => self.classes.swap_remove(idx),
-            None => Class { members: vec![(owner, column)], set: 1 << owner },
+            None => EquivalenceClass { members: vec![(owner, column)], set: 1 << owner },
         };
         let mut class = take(one_owner, one.clone());
         if class.members.iter().any(|(of, name)| *of == other_owner && *name == other) {
@@ -360,7 +365,7 @@ impl Weighed {
         let share: f64 =
             own.map(|(_, condition)| cardinality::share(condition, &self.estimates[idx])).product();
         let row_count = (self.estimates[idx].row_count * share).max(1.0);
-        Order { set, shape: Arc::new(Shape::Input(idx)), row_count, cost: 0.0 }
+        Order { set, shape: Arc::new(JoinTree::Input(idx)), row_count, cost: 0.0 }
     }
 
     fn is_connected(&self, one: Set, other: Set) -> bool {
@@ -380,7 +385,7 @@ impl Weighed {
 
     /// Of each class on both sides a column of each, the one with the fewest values.
     fn links(&self, one: Set, other: Set) -> Vec<(&Member, &Member)> {
-        let pick = |class: &'_ Class, set: Set| -> Option<usize> {
+        let pick = |class: &'_ EquivalenceClass, set: Set| -> Option<usize> {
             let count = |idx: &usize| {
                 let (owner, column) = &class.members[*idx];
                 self.estimates[*owner].distinct_max(column)
@@ -427,7 +432,7 @@ impl Weighed {
             if one.row_count <= other.row_count { (one, other) } else { (other, one) };
         Order {
             set: one.set | other.set,
-            shape: Arc::new(Shape::Join(Arc::clone(&build.shape), Arc::clone(&probe.shape))),
+            shape: Arc::new(JoinTree::Join(Arc::clone(&build.shape), Arc::clone(&probe.shape))),
             cost: one.cost
                 + other.cost
                 + BUILD_COST * build.row_count
@@ -444,21 +449,21 @@ impl Weighed {
             (order.row_count.min(reducer.row_count), order.row_count.max(reducer.row_count));
         Order {
             set: order.set | self.reducer_bit(idx),
-            shape: Arc::new(Shape::Reduced(Arc::clone(&order.shape), idx)),
+            shape: Arc::new(JoinTree::Reduced(Arc::clone(&order.shape), idx)),
             cost: order.cost + BUILD_COST * build + probe + row_count,
             row_count,
         }
     }
 
     /// What a given shape costs; None if it joins what nothing connects.
-    fn cost_of(&self, shape: &Shape) -> Option<Order> {
+    fn cost_of(&self, shape: &JoinTree) -> Option<Order> {
         match shape {
-            Shape::Input(idx) => Some(self.input_order(*idx)),
-            Shape::Join(left, right) => {
+            JoinTree::Input(idx) => Some(self.input_order(*idx)),
+            JoinTree::Join(left, right) => {
                 let (left, right) = (self.cost_of(left)?, self.cost_of(right)?);
                 self.is_connected(left.set, right.set).then(|| self.joined(&left, &right))
             }
-            Shape::Reduced(input, idx) => Some(self.reduced(&self.cost_of(input)?, *idx)),
+            JoinTree::Reduced(input, idx) => Some(self.reduced(&self.cost_of(input)?, *idx)),
         }
     }
 
@@ -544,9 +549,9 @@ impl Weighed {
     }
 
     /// The plan of a shape.
-    fn plan(&self, shape: &Shape) -> Result<Built> {
+    fn plan(&self, shape: &JoinTree) -> Result<Built> {
         match shape {
-            Shape::Input(idx) => {
+            JoinTree::Input(idx) => {
                 let set = 1 << idx;
                 let own = self.conditions.iter().filter(|(needs, _)| *needs == set);
                 let plan = match conjunction(own.map(|(_, condition)| condition.clone())) {
@@ -557,7 +562,7 @@ impl Weighed {
                 };
                 Ok(Built { plan, set })
             }
-            Shape::Reduced(input, idx) => {
+            JoinTree::Reduced(input, idx) => {
                 let input = self.plan(input)?;
                 let join = &self.reducers[*idx].join;
                 let reduced = Join::try_new(
@@ -572,7 +577,7 @@ impl Weighed {
                 )?;
                 Ok(Built { plan: LogicalPlan::Join(reduced), set: input.set })
             }
-            Shape::Join(left, right) => {
+            JoinTree::Join(left, right) => {
                 let (left, right) = (self.plan(left)?, self.plan(right)?);
                 let links = self.links(left.set, right.set).into_iter();
                 let mut on: Vec<(Expr, Expr)> = links

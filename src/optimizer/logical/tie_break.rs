@@ -1,7 +1,9 @@
-//! Rows that ORDER BY does not tell apart go by their other columns.
+//! Deterministic tie-breaking: rows that are equal under ORDER BY are sorted by their other
+//! columns.
 //!
-//! Tasks hand their groups over as they get done: of those with the same count, `ORDER BY count(*) DESC LIMIT 10` would
-//! take others each time. SQL allows any of them; here they are those with the least keys.
+//! Tasks emit their groups as they finish, so among groups with the same count,
+//! `ORDER BY count(*) DESC LIMIT 10` would return different ones on each run. SQL allows any of
+//! them; this rule picks those with the smallest keys.
 
 use std::sync::Arc;
 
@@ -20,7 +22,7 @@ pub(crate) enum Ties {
     All,
 }
 
-/// The same plan, as it was written, with such ties broken.
+/// Adds sort keys to an unoptimized plan to break the given ties.
 ///
 /// # Errors
 /// Those of putting the plan together.
@@ -40,7 +42,7 @@ pub(crate) fn broken(plan: LogicalPlan, ties: Ties) -> Result<LogicalPlan> {
     if ties == Ties::All { in_one_order(plan, ties).data() } else { Ok(plan) }
 }
 
-/// Whether ties are left that only a single task breaks the same way each time, and should.
+/// Whether all ties must be broken and some remain that only a single task breaks repeatably.
 pub(crate) fn need_one_task(plan: &LogicalPlan, ties: Ties) -> bool {
     ties == Ties::All && are_left(plan)
 }

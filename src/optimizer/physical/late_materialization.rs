@@ -1,4 +1,5 @@
-//! A top-n over wide Parquet files reads the other columns of just its rows; see `exec::late_columns`.
+//! Late materialization: a top-N over wide Parquet files reads the remaining columns only for the
+//! rows that it returns. The operator is in [`crate::exec::late_materialization`].
 
 use std::sync::Arc;
 
@@ -26,10 +27,10 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use parquet::arrow::RowNumber;
 
 use super::parquet_filter_pushdown::first_layout;
-use crate::exec::late_materialization::{Late, LateMaterializationExec};
-use crate::exec::over_kept;
+use crate::exec::late_materialization::{LateColumns, LateMaterializationExec};
+use crate::exec::remap_columns;
 use crate::formats::parquet::compressed_len;
-use crate::optimizer::Replacing;
+use crate::optimizer::rule::OperatorRule;
 
 /// More rows than this lie in so many pages that nothing is spared.
 const COUNT_MAX: usize = 256;
@@ -44,7 +45,7 @@ const ROW: &str = "swath_row";
 type Expr = Arc<dyn PhysicalExpr>;
 
 /// The rule; it comes before exchanges are put in, and before a top-n tells its bound to the scan.
-pub(crate) const RULE: Replacing = Replacing { name: "late_columns", replacement };
+pub(crate) const RULE: OperatorRule = OperatorRule { name: "late_materialization", replacement };
 
 fn replacement(
     plan: &Arc<dyn ExecutionPlan>,
@@ -140,7 +141,7 @@ fn late(sort: &SortExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     let Some(narrow) = narrow else { return Ok(None) };
     let mut plan: Arc<dyn ExecutionPlan> = DataSourceExec::from_data_source(narrow.build());
     if !chain.filters.is_empty() {
-        let filters = chain.filters.iter().map(|filter| over_kept(filter, &deciding));
+        let filters = chain.filters.iter().map(|filter| remap_columns(filter, &deciding));
         let filters = filters.collect::<Result<Vec<Expr>>>()?;
         plan = Arc::new(FilterExec::try_new(conjunction(filters), plan)?);
     }
@@ -149,7 +150,7 @@ fn late(sort: &SortExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     for (nth, (key, sorted)) in keys.iter().zip(sort.expr().iter()).enumerate() {
         let alias = format!("swath_key_{nth}");
         order.push(PhysicalSortExpr::new(Arc::new(Column::new(&alias, nth)), sorted.options));
-        columns.push(ProjectionExpr { expr: over_kept(key, &deciding)?, alias });
+        columns.push(ProjectionExpr { expr: remap_columns(key, &deciding)?, alias });
     }
     for (nth, name) in [FILE, ROW].into_iter().enumerate() {
         let expr = Arc::new(Column::new(name, deciding.len() + nth));
@@ -160,8 +161,8 @@ fn late(sort: &SortExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     let first = SortExec::new(order.clone(), Arc::new(named)).with_fetch(sort.fetch());
     // The columns of these.
     let Some(wide) = scan_of(&chain, &given, false)? else { return Ok(None) };
-    let columns = chain.columns.iter().map(|column| over_kept(column, &given));
-    let late = Late {
+    let columns = chain.columns.iter().map(|column| remap_columns(column, &given));
+    let late = LateColumns {
         scan: wide.with_file_groups(Vec::new()).build(),
         files,
         columns: columns.collect::<Result<_>>()?,

@@ -1,4 +1,5 @@
-//! What takes long of a text is computed once for texts that come again; see `exec::once`.
+//! Expression memoization: expensive string functions are evaluated once for repeated strings. The
+//! expression is in [`crate::exec::expr::memoize`].
 
 use std::sync::Arc;
 
@@ -8,18 +9,18 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 
-use crate::exec::expr::memoize::long_parts_once;
-use crate::optimizer::Replacing;
+use crate::exec::expr::memoize::memoize_expensive_parts;
+use crate::optimizer::rule::OperatorRule;
 
 /// The rule; it comes last, as others look into expressions. (Groups see to their own.)
-pub(crate) const RULE: Replacing = Replacing { name: "texts_once", replacement };
+pub(crate) const RULE: OperatorRule = OperatorRule { name: "memoize_expr", replacement };
 
 fn replacement(
     plan: &Arc<dyn ExecutionPlan>,
     _: &ConfigOptions,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     if let Some(filter) = plan.downcast_ref::<FilterExec>() {
-        let predicate = long_parts_once(filter.predicate(), &filter.input().schema())?;
+        let predicate = memoize_expensive_parts(filter.predicate(), &filter.input().schema())?;
         if Arc::ptr_eq(&predicate, filter.predicate()) {
             return Ok(None);
         }
@@ -30,7 +31,7 @@ fn replacement(
     let schema = projection.input().schema();
     let mut is_changed = false;
     let columns = projection.expr().iter().map(|column| {
-        let expr = long_parts_once(&column.expr, &schema)?;
+        let expr = memoize_expensive_parts(&column.expr, &schema)?;
         is_changed |= !Arc::ptr_eq(&expr, &column.expr);
         Ok(ProjectionExpr { expr, alias: column.alias.clone() })
     });

@@ -1,4 +1,16 @@
 //! Physical optimizer rules.
+//!
+//! | Rule | Only for speed | Effect |
+//! |---|---|---|
+//! | `late_materialization` | yes | A top-N reads its other columns only for its rows |
+//! | `memoize_expr` | yes | Expensive functions run once per distinct string |
+//! | `parquet_filter_pushdown` | yes | Selective filters are applied while decoding Parquet |
+//! | `partition_wise_aggregate` | yes | GROUP BY a Hive partition key needs no exchange |
+//! | `partitioned_top_n` | yes | `row_number() <= n` sorts only the top rows of each group |
+//! | `predicate_reorder` | no | Cheap conjuncts run first, and those that can fail last |
+//! | `spill_plan` | no | A statement that exceeded the memory limit sorts and spills |
+//!
+//! The planner calls `spill_plan` directly, after all other rules.
 
 pub(crate) mod late_materialization;
 pub(crate) mod memoize_expr;

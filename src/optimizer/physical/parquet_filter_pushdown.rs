@@ -1,14 +1,14 @@
-//! Filters are tried while Parquet is decoded, and dropped for a while where they keep most rows.
+//! Adaptive filter pushdown into the Parquet decoder.
 //!
-//! DataFusion gives a Parquet scan its filters only for leaving out row groups and pages. Here the
-//! columns of a filter are decoded first, and the others only for the rows that it keeps; `exec::trial`
-//! sees to it that a filter which keeps most rows is not asked for long.
+//! DataFusion uses the filters of a Parquet scan only to prune row groups and pages. With this rule
+//! the columns of a filter are decoded first, and the other columns only for the rows that pass.
+//! [`crate::exec::expr::adaptive_filter`] switches a filter off while it is not selective.
 //!
-//! Letting rows pass is sound: what the statement filters by stays above the scan, and filters that a
-//! join or a top-n sets while it runs only spare work.
+//! Letting extra rows through is correct: the statement's own filter stays above the scan, and the
+//! dynamic filters of joins and top-N only save work.
 //!
-//! A top-n learns its bound from the first rows that it sees, so a filter below it does not keep them back
-//! until there are enough for a batch.
+//! A top-N derives its dynamic filter from the first rows that it sees, so a filter below it emits
+//! rows at once instead of collecting a full batch.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use crate::exec::expr::adaptive_filter::AdaptiveFilterExpr;
 use crate::formats::file_source::FilePlan;
 use crate::formats::parquet::{ParquetLayout, compressed_len};
-use crate::optimizer::Replacing;
+use crate::optimizer::rule::OperatorRule;
 
 /// The other columns must be so many times as long as the filter's: decoding scattered rows takes
 /// longer than decoding all of them (measured in benches/README.md).
@@ -40,7 +40,7 @@ const REST_SHARE_MIN: f64 = 8.0;
 const GIVEN_AT_ONCE: usize = 32;
 
 /// The rule.
-pub(crate) const RULE: Replacing = Replacing { name: "early_filters", replacement };
+pub(crate) const RULE: OperatorRule = OperatorRule { name: "parquet_filter_pushdown", replacement };
 
 fn replacement(
     plan: &Arc<dyn ExecutionPlan>,

@@ -1,11 +1,12 @@
-//! Group keys that are Hive keys need no exchange.
+//! Partition-wise aggregation: GROUP BY a Hive partition key needs no exchange.
 //!
-//! All rows of a file share its partition values. If a GROUP BY names a partition key, the files
-//! are dealt to tasks by that key, and the scan declares that it is partitioned so: DataFusion then
-//! leaves out the exchange and aggregates in one phase. The deal uses DataFusion's own hash, so that
-//! the declaration is true for everything above (a join on the same key included).
+//! All rows of a file share its partition values. If a GROUP BY includes a partition key, the files
+//! are assigned to tasks by that key and the scan declares hash partitioning, so DataFusion omits
+//! the exchange and aggregates in a single phase. The assignment uses DataFusion's own hash
+//! function, so that the declaration holds for every operator above, including a join on the same
+//! key.
 //!
-//! Skew decides: where one task would get much more than its share, the exchange stays.
+//! The exchange stays if the data is so skewed that one task would get much more than its share.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -26,7 +27,7 @@ use datafusion::physical_plan::repartition::BatchPartitioner;
 use datafusion::physical_plan::union::{InterleaveExec, UnionExec};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 
-use crate::optimizer::Replacing;
+use crate::optimizer::rule::OperatorRule;
 
 /// A task may get this much more than its share before an exchange is the better way.
 const SKEW_MAX: f64 = 1.5;
@@ -34,7 +35,8 @@ const SKEW_MAX: f64 = 1.5;
 const ALWAYS_DEALT_LEN_MAX_BYTES: u64 = 16 * 1024 * 1024;
 
 /// The rule.
-pub(crate) const RULE: Replacing = Replacing { name: "partition_keys", replacement };
+pub(crate) const RULE: OperatorRule =
+    OperatorRule { name: "partition_wise_aggregate", replacement };
 
 fn replacement(
     plan: &Arc<dyn ExecutionPlan>,

@@ -1,8 +1,10 @@
-//! `row_number() ... <= n` reads only the first rows of each group; see `exec::group_top`.
+//! Per-group top-N: `row_number() ... <= n` keeps only the first rows of each group before sorting.
+//! The operator is in [`crate::exec::partitioned_top_n`].
 //!
-//! DataFusion has a rule for this, which is off by default and stays so: it takes any column behind
-//! those of the window's input for the row number (55.2: an index that is not mapped through the
-//! projection), and drops rows that another function of the same window, such as `lead`, looks at.
+//! DataFusion has a rule for this, which is off by default and must stay off. It mistakes any
+//! column after those of the window's input for the row number (55.2: an index is not mapped
+//! through the projection), and it drops rows that another function of the same window, such as
+//! `lead`, needs.
 
 use std::sync::Arc;
 
@@ -19,13 +21,13 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowUDFExpr};
 
 use crate::exec::partitioned_top_n::{PartitionedTopNExec, is_ordered_by_bits};
-use crate::optimizer::Replacing;
+use crate::optimizer::rule::OperatorRule;
 
 /// More rows than this of each group are better sorted.
 const COUNT_MAX: usize = 64;
 
 /// The rule; it comes before exchanges are put in.
-pub(crate) const RULE: Replacing = Replacing { name: "first_of_groups", replacement };
+pub(crate) const RULE: OperatorRule = OperatorRule { name: "partitioned_top_n", replacement };
 
 fn replacement(
     plan: &Arc<dyn ExecutionPlan>,

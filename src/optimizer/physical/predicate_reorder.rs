@@ -1,6 +1,8 @@
-//! The conditions of a filter are decided in the order of what they cost; see `exec::all_of`.
+//! Predicate reordering: the conjuncts of a filter are evaluated in order of cost. The expression
+//! is in [`crate::exec::expr::conjunction`].
 //!
-//! Windows rely on what a filter below them holds constant, which DataFusion no longer sees then.
+//! DataFusion cannot see which columns the rewritten filter makes constant. Windows above the
+//! filter rely on that, so it has to be declared for them.
 
 use std::sync::Arc;
 
@@ -19,7 +21,7 @@ pub(crate) struct PredicateReorder;
 
 impl PhysicalOptimizerRule for PredicateReorder {
     fn name(&self) -> &str {
-        "ordered_conditions"
+        "predicate_reorder"
     }
 
     fn schema_check(&self) -> bool {
@@ -32,7 +34,7 @@ impl PhysicalOptimizerRule for PredicateReorder {
         _: &ConfigOptions,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let has_windows = crate::optimizer::has_windows(&plan)?;
-        crate::optimizer::replaced(plan, |plan| {
+        crate::optimizer::tree::replace_operators(plan, |plan| {
             let Some(filter) = plan.downcast_ref::<FilterExec>() else { return Ok(None) };
             let all = ConjunctionExpr::new(filter.predicate(), &filter.input().schema())?;
             let Some(all) = all else { return Ok(None) };

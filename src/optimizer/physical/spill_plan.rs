@@ -1,10 +1,10 @@
-//! Plans for statements that have outgrown memory: slower, and by way of the disk.
+//! The spilling plan: slower, disk-based operators for a statement that exceeded the memory limit.
 //!
 //! ```text
-//! the first n of an order      all rows sorted, and a limit
-//! a sort                       `exec::disk_sort`
-//! list(x), median(x) of groups rows sorted by their keys, so that one group at a time is in memory
-//! median(x), percentiles       values in a file (`functions::disk_percentile`)
+//! top-N                          a full sort and a limit
+//! sort                           an external sort (`exec::external_sort`)
+//! list(x), median(x) per group   input sorted by key, so that one group at a time is in memory
+//! median(x), percentiles         values in a file (`functions::aggregate::percentile_external`)
 //! ```
 
 use std::sync::Arc;
@@ -32,27 +32,27 @@ use crate::exec::external_sort::ExternalSortExec;
 use crate::exec::ordered_coalesce::{has_ordered_states, in_turn, with_own_files};
 use crate::functions::aggregate::percentile_external;
 use crate::functions::registry::{Property, has_property};
-use crate::optimizer::{Plan, replaced};
+use crate::optimizer::tree::{Plan, replace_operators};
 
-/// A plan that sorts all rows, and can spill them, where it would have kept the first ones in memory: all of this rule
-/// that a cluster has operators for.
+/// Replaces each in-memory top-N by a full sort, which can spill, and a limit. This is the only part
+/// of the spilling plan that a cluster has operators for.
 ///
 /// # Errors
 /// Those of putting the plan together.
 pub(crate) fn whole_sorts(plan: Plan) -> Result<Plan> {
-    replaced(plan, |node| {
+    replace_operators(plan, |node| {
         let head = node.downcast_ref::<SortExec>().and_then(|sort| Some((sort, sort.fetch()?)));
         let Some((sort, count)) = head else { return Ok(None) };
         Ok(Some(Arc::new(LocalLimitExec::new(Arc::new(sort.with_fetch(None)), count))))
     })
 }
 
-/// The same plan in little memory.
+/// Rewrites a plan to run in little memory.
 ///
 /// # Errors
 /// Those of putting the plan together.
 pub(crate) fn frugal(plan: Plan, disk: &Arc<DiskManager>) -> Result<Plan> {
-    replaced(whole_sorts(plan)?, |node| {
+    replace_operators(whole_sorts(plan)?, |node| {
         if let Some(sort) = node.downcast_ref::<SortExec>() {
             return Ok(Some(ExternalSortExec::plan(sort.expr().clone(), Arc::clone(sort.input()))));
         }

@@ -1,4 +1,4 @@
-//! Nodes of plans and expressions, in fewer words.
+//! Shorthand constructors for the plan nodes and expressions that decorrelation builds.
 
 use std::sync::Arc;
 

@@ -1,16 +1,20 @@
-//! Subqueries that use columns from outside, as joins: each is computed for all the different values that it takes from
-//! there at once, and joined by them.
+//! Subquery decorrelation with dependent joins: a correlated subquery is computed once for all
+//! distinct values of its outer references (its domain) and joined on them.
 //!
 //! ```text
 //! t, LATERAL (SELECT u.x FROM u WHERE u.at < t.at ORDER BY u.x LIMIT 2) l
-//!   t JOIN (SELECT u.x, d.at, row_number() OVER (PARTITION BY d.at ORDER BY u.x) AS place
-//!           FROM u, (SELECT DISTINCT at FROM t) d WHERE u.at < d.at) l ON t.at IS NOT DISTINCT FROM l.at AND l.place <= 2
+//!   becomes
+//! t JOIN (SELECT u.x, d.at, row_number() OVER (PARTITION BY d.at ORDER BY u.x) AS place
+//!         FROM u, (SELECT DISTINCT at FROM t) d WHERE u.at < d.at) l
+//!   ON t.at IS NOT DISTINCT FROM l.at AND l.place <= 2
 //! ```
 //!
-//! As in Neumann and Kemper, "Unnesting Arbitrary Queries" (BTW 2015). DataFusion (55) joins the simple ones in a shorter way:
-//! those whose filters alone name such columns, below inner joins and at most one aggregate of all rows. They are left to it.
+//! The method is that of Neumann and Kemper, "Unnesting Arbitrary Queries" (BTW 2015). Simple
+//! subqueries are left to DataFusion (55), which has a shorter plan for them: those with outer
+//! references only in filters, below inner joins and at most one aggregate without GROUP BY.
 //!
-//! Here is also decided what IN and EXISTS mean where DataFusion knows them in a condition only, and NULL for false.
+//! This rule also gives IN and EXISTS their SQL semantics. DataFusion supports them only in
+//! predicates, and treats NULL as false.
 
 mod builders;
 mod outer_refs;
@@ -52,7 +56,7 @@ pub(crate) struct Decorrelate;
 
 impl AnalyzerRule for Decorrelate {
     fn name(&self) -> &str {
-        "dependent_joins"
+        "decorrelate"
     }
 
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
@@ -62,7 +66,7 @@ impl AnalyzerRule for Decorrelate {
         if !any_node(&plan, |node| any_expr(node, is_any))? {
             return Ok(plan);
         }
-        let mut joiner = Joiner { made_count: 0 };
+        let mut joiner = Decorrelator { made_count: 0 };
         plan.transform_up_with_subqueries(|node| joiner.node(node.recompute_schema()?)).data()
     }
 }
@@ -129,12 +133,12 @@ impl Domain {
     }
 }
 
-struct Joiner {
+struct Decorrelator {
     /// How many names are given.
     made_count: usize,
 }
 
-impl Joiner {
+impl Decorrelator {
     fn node(&mut self, plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
         match plan {
             LogicalPlan::Join(join) => match self.lateral(join, false)? {
@@ -302,8 +306,10 @@ impl Joiner {
             return Ok(Domain { rows, keys: Vec::new() });
         }
         if any_node(base, |node| any_expr(node, |part| Ok(part.is_volatile_node())))? {
-            let error = "a subquery that uses columns of rows that are random is not supported";
-            return Err(Error::sql(error).hint("CREATE TABLE t AS .. keeps them").into());
+            let error = Error::unsupported(
+                "a correlated subquery over rows computed with a volatile function",
+            );
+            return Err(error.hint("store the outer rows first: CREATE TABLE t AS ...").into());
         }
         let name = self.name("outer");
         let keys: Vec<(Column, String)> = given
@@ -368,7 +374,7 @@ impl Joiner {
                     aggregate.group_expr.iter().map(put_named).collect::<Result<Vec<_>>>()?;
                 let input = Arc::new(self.dependent(&aggregate.input, domain)?);
                 if groups.iter().any(|group| matches!(group, Expr::GroupingSet(_))) {
-                    return Err(refused("GROUPING SETS"));
+                    return Err(unsupported_in_subquery("GROUPING SETS"));
                 }
                 let is_of_all = groups.is_empty();
                 groups.extend(domain.columns());
@@ -432,8 +438,14 @@ impl Joiner {
                     _ => LogicalPlan::Union(Union::try_new_with_loose_types(rows)?),
                 }
             }
-            LogicalPlan::RecursiveQuery(_) => return Err(refused("WITH RECURSIVE")),
-            other => return Err(refused(other.display().to_string().trim_end_matches(':'))),
+            LogicalPlan::RecursiveQuery(_) => {
+                return Err(unsupported_in_subquery("WITH RECURSIVE"));
+            }
+            other => {
+                return Err(unsupported_in_subquery(
+                    other.display().to_string().trim_end_matches(':'),
+                ));
+            }
         };
         let rows = in_order(rows, plan.schema(), domain)?;
         // Subqueries within it that only it could join know its columns now.
@@ -699,7 +711,8 @@ fn in_order(rows: LogicalPlan, schema: &DFSchemaRef, domain: &Domain) -> Result<
     }
 }
 
-fn refused(what: &str) -> DataFusionError {
-    let error = format!("{what} in a subquery that uses columns from outside is not supported yet");
-    Error::sql(error).hint("compute it for all rows in a FROM, and join by these columns").into()
+fn unsupported_in_subquery(what: &str) -> DataFusionError {
+    Error::unsupported(format!("{what} in a correlated subquery"))
+        .hint("compute it for all rows in the FROM clause, and join on the correlated columns")
+        .into()
 }

@@ -1,4 +1,5 @@
-//! What subqueries take from outside, and whether DataFusion (55) joins them rightly by itself.
+//! Outer references of correlated subqueries: finding them, and deciding whether DataFusion (55)
+//! decorrelates a subquery correctly by itself.
 
 use std::sync::Arc;
 

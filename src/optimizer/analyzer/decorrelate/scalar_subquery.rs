@@ -1,4 +1,5 @@
-//! Subqueries that stand for values: that they have one row, and what IN and EXISTS are.
+//! Scalar, IN and EXISTS subqueries: the check for at most one row, and rewrites that follow SQL's
+//! three-valued logic.
 
 use std::sync::Arc;
 

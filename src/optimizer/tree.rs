@@ -1,0 +1,124 @@
+//! Plan and expression traversal helpers that the rules share.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::{DFSchema, Result};
+use datafusion::logical_expr::expr::{Cast, TryCast};
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::utils::merge_schema;
+use datafusion::logical_expr::{Expr, LogicalPlan, Operator};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
+
+pub(super) type Plan = Arc<dyn ExecutionPlan>;
+
+/// Whether a plan computes window functions.
+pub(super) fn has_windows(plan: &Plan) -> Result<bool> {
+    plan.exists(|plan| Ok(plan.is::<WindowAggExec>() || plan.is::<BoundedWindowAggExec>()))
+}
+
+/// Replaces, bottom-up, each operator for which `replacement` returns a plan.
+pub(super) fn replace_operators(
+    plan: Arc<dyn ExecutionPlan>,
+    replacement: impl Fn(&Arc<dyn ExecutionPlan>) -> Result<Option<Arc<dyn ExecutionPlan>>>,
+) -> Result<Arc<dyn ExecutionPlan>> {
+    plan.transform_up(|plan| {
+        Ok(match replacement(&plan)? {
+            Some(new) => Transformed::yes(new),
+            None => Transformed::no(plan),
+        })
+    })
+    .data()
+}
+
+/// Rewrites the expressions of one plan node bottom-up, preserving its column names.
+pub(super) fn with_expressions(
+    plan: LogicalPlan,
+    change: impl Fn(Expr) -> Result<Transformed<Expr>>,
+) -> Result<Transformed<LogicalPlan>> {
+    let names = NamePreserver::new(&plan);
+    plan.map_expressions(|expr| {
+        let name = names.save(&expr);
+        Ok(expr.transform_up(&change)?.update_data(|expr| name.restore(expr)))
+    })
+}
+
+/// Whether an operator is a comparison.
+pub(crate) fn compares(op: Operator) -> bool {
+    use Operator::{Eq, Gt, GtEq, IsDistinctFrom, IsNotDistinctFrom, Lt, LtEq, NotEq};
+    matches!(op, Eq | NotEq | Lt | LtEq | Gt | GtEq | IsDistinctFrom | IsNotDistinctFrom)
+}
+
+pub(super) fn is_cast(expr: &Expr) -> bool {
+    matches!(expr, Expr::Cast(_) | Expr::TryCast(_))
+}
+
+/// The operand and target type of a CAST or TRY_CAST.
+pub(super) fn cast_parts(expr: &mut Expr) -> Option<(&mut Expr, &DataType)> {
+    match expr {
+        Expr::Cast(Cast { expr, field }) | Expr::TryCast(TryCast { expr, field }) => {
+            Some((expr, field.data_type()))
+        }
+        _ => None,
+    }
+}
+
+/// Rewrites the expressions of a plan and its subqueries, and recomputes the schemas of changed
+/// nodes. Nodes in which no expression matches `is_wanted` are skipped, which avoids building their
+/// input schema.
+pub(super) fn rewrite_exprs(
+    plan: LogicalPlan,
+    is_wanted: fn(&Expr) -> bool,
+    change: impl Fn(Expr, &DFSchema) -> Result<Transformed<Expr>>,
+) -> Result<LogicalPlan> {
+    plan.transform_up_with_subqueries(|plan| {
+        if !any_expr(&plan, |expr| Ok(is_wanted(expr)))? {
+            return Ok(Transformed::no(plan));
+        }
+        let schema = schema_within(&plan)?;
+        let changed = with_expressions(plan, |expr| change(expr, &schema))?;
+        match changed.transformed {
+            true => Ok(Transformed::yes(changed.data.recompute_schema()?)),
+            false => Ok(changed),
+        }
+    })
+    .data()
+}
+
+/// Whether any node of a plan or of its subqueries matches.
+pub(crate) fn any_node(
+    plan: &LogicalPlan,
+    mut is_it: impl FnMut(&LogicalPlan) -> Result<bool>,
+) -> Result<bool> {
+    let mut is_found = false;
+    plan.apply_with_subqueries(|node| {
+        is_found = is_found || is_it(node)?;
+        Ok(if is_found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+    })?;
+    Ok(is_found)
+}
+
+/// Whether any expression or subexpression of one plan node matches.
+pub(crate) fn any_expr(
+    node: &LogicalPlan,
+    mut is_it: impl FnMut(&Expr) -> Result<bool>,
+) -> Result<bool> {
+    let mut is_found = false;
+    node.apply_expressions(|expr| {
+        is_found = is_found || expr.exists(&mut is_it)?;
+        Ok(if is_found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+    })?;
+    Ok(is_found)
+}
+
+/// The columns that the expressions of a plan node can refer to.
+pub(crate) fn schema_within(plan: &LogicalPlan) -> Result<DFSchema> {
+    let mut schema = merge_schema(&plan.inputs());
+    if let LogicalPlan::TableScan(scan) = plan {
+        let name = scan.table_name.clone();
+        schema.merge(&DFSchema::try_from_qualified_schema(name, &scan.source.schema())?);
+    }
+    Ok(schema)
+}
