@@ -1,8 +1,9 @@
-//! A sort that ends in any memory: runs of rows are sorted and written to disk, then merged, a few at a time.
-//! (Knuth, The Art of Computer Programming, volume 3, section 5.4.)
+//! External merge sort that completes under any memory limit: sorted runs are written to disk and
+//! then merged a few at a time (Knuth, The Art of Computer Programming, volume 3, section 5.4).
 //!
-//! DataFusion's (55) is faster, but asks for more memory in order to give some back, and fails where rows are long or other
-//! operators have taken theirs. Here a refusal only ends a run. Rows of equal keys keep their order.
+//! DataFusion's sort (55) is faster, but it needs more memory in order to spill, and fails if rows
+//! are wide or other operators hold the memory. Here a refused allocation only ends the current
+//! run. The sort is stable.
 
 use std::fmt;
 use std::sync::Arc;
@@ -31,7 +32,7 @@ use datafusion::physical_plan::{
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryFutureExt, TryStreamExt};
 
-use super::Pace;
+use super::YieldTimer;
 use super::spill_files::MERGED_RUNS_MAX;
 use crate::common::string_view::compact_batch;
 
@@ -94,7 +95,9 @@ impl ExecutionPlan for ExternalSortExec {
         self: Arc<Self>,
         mut children: Vec<Arc<dyn ExecutionPlan>>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let Some(input) = children.pop() else { return internal_err!("a sort without input") };
+        let Some(input) = children.pop() else {
+            return internal_err!("ExternalSortExec requires one input");
+        };
         Ok(ExternalSortExec::plan(self.order().clone(), input))
     }
 
@@ -114,7 +117,7 @@ impl ExecutionPlan for ExternalSortExec {
             order: self.order().clone(),
             converter: RowConverter::new(fields.collect::<Result<_>>()?)?,
             files: SpillManager::new(context.runtime_env(), spilled, self.schema()),
-            memory: MemoryConsumer::new("DiskSort")
+            memory: MemoryConsumer::new("ExternalSortExec")
                 .with_can_spill(true)
                 .register(context.memory_pool()),
             metrics: metrics.intermediate(),
@@ -239,7 +242,8 @@ impl Sorter {
 
     /// Writes sorted rows, whose memory is free then; None if there are none.
     async fn write(&self, mut batches: Batches) -> Result<Option<Arc<dyn SpillFile>>> {
-        let (mut file, mut pace) = (self.files.create_in_progress_file("a sort")?, Pace::new());
+        let (mut file, mut pace) =
+            (self.files.create_in_progress_file("ExternalSortExec")?, YieldTimer::new());
         while let Some(batch) = batches.try_next().await? {
             file.append_batch(&batch)?;
             pace.rest().await;
@@ -259,7 +263,7 @@ impl Sorter {
             .with_metrics(self.metrics.intermediate())
             .with_batch_size(self.batch_rows)
             .with_round_robin_tie_breaker(false)
-            .with_reservation(MemoryConsumer::new("DiskSort").register(&uncounted));
+            .with_reservation(MemoryConsumer::new("ExternalSortExec").register(&uncounted));
         Ok(merge.build()?.boxed())
     }
 }

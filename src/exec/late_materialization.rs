@@ -1,11 +1,13 @@
-//! The other columns of a few rows, read once it is known which rows these are.
+//! Late materialization: reads the remaining columns of a few rows once it is known which rows they
+//! are.
 //!
 //! ```text
-//! LateColumns <- first n rows <- filter <- scan: columns of the order and the filter, and where a row is
+//! LateMaterializationExec <- top-N <- filter <- scan: sort and filter columns, row positions
 //! ```
 //!
-//! A top-n over a wide file decodes hardly anything but what decides; of the rows that are left, each page
-//! that holds one is read again. (Late materialization; the rule is `plan::rules::late_columns`.)
+//! A top-N over a wide file then decodes little more than its sort and filter columns; afterwards
+//! only the pages that contain one of its rows are read. The rule is
+//! `optimizer::physical::late_materialization`.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -34,11 +36,12 @@ use datafusion::physical_plan::{
 use futures::TryStreamExt;
 use parquet::arrow::arrow_reader::RowSelection;
 
+use crate::common::units::format_counted;
 use crate::formats::file_source::FilePlan;
 
 /// What is read of the rows that are left, and how.
 #[derive(Debug)]
-pub(crate) struct Late {
+pub(crate) struct LateColumns {
     /// A scan of all columns that are wanted, then the number of the file and that of the row in it.
     pub scan: FileScanConfig,
     /// All files, by number.
@@ -57,7 +60,7 @@ pub(crate) struct LateMaterializationExec {
     input: Arc<dyn ExecutionPlan>,
     /// The order of the input.
     input_order: LexOrdering,
-    late: Arc<Late>,
+    late: Arc<LateColumns>,
     properties: Arc<PlanProperties>,
     metrics: ExecutionPlanMetricsSet,
 }
@@ -67,7 +70,7 @@ impl LateMaterializationExec {
     pub(crate) fn new(
         input: Arc<dyn ExecutionPlan>,
         input_order: LexOrdering,
-        late: Arc<Late>,
+        late: Arc<LateColumns>,
     ) -> Self {
         let orders = [late.order.clone()];
         let properties = PlanProperties::new(
@@ -81,7 +84,7 @@ impl LateMaterializationExec {
     }
 }
 
-impl Late {
+impl LateColumns {
     /// The columns of rows, each named by its file and its number there.
     async fn read(&self, named: &RecordBatch, context: Arc<TaskContext>) -> Result<RecordBatch> {
         let rows = places_of(named)?;
@@ -107,7 +110,9 @@ impl Late {
         let found = concat_batches(&schema, found.iter().flatten())?;
         let at: HashMap<(u32, u64), u32> = places_of(&found)?.into_iter().zip(0..).collect();
         let order = rows.iter().map(|place| at.get(place).copied()).collect::<Option<Vec<u32>>>();
-        let Some(order) = order else { return internal_err!("a row was not found again") };
+        let Some(order) = order else {
+            return internal_err!("late materialization could not read a selected row");
+        };
         let evaluate =
             |column: &Arc<dyn PhysicalExpr>| column.evaluate(&found)?.into_array(found.num_rows());
         let columns = self.columns.iter().map(evaluate).collect::<Result<Vec<ArrayRef>>>()?;
@@ -122,7 +127,7 @@ impl Late {
             .and_then(|file| file.extension::<FilePlan>())
             .and_then(|plan| plan.layout.parquet());
         let (Some(file), Some(layout)) = (file, layout) else {
-            return internal_err!("rows of a file that is not there");
+            return internal_err!("a selected row refers to an unknown file");
         };
         rows.sort_unstable();
         let mut start = 0;
@@ -152,12 +157,16 @@ impl Late {
 /// The file and the row in it that each row of a batch is, from the last two columns.
 fn places_of(batch: &RecordBatch) -> Result<Vec<(u32, u64)>> {
     let [.., files, rows] = batch.columns() else {
-        return internal_err!("rows without their places");
+        return internal_err!("the file index and row number columns are missing");
     };
     let (Some(files), Some(rows)) =
         (files.as_primitive_opt::<UInt32Type>(), rows.as_primitive_opt::<Int64Type>())
     else {
-        return internal_err!("places of {} and {}", files.data_type(), rows.data_type());
+        return internal_err!(
+            "unexpected types of the file index and row number: {} and {}",
+            files.data_type(),
+            rows.data_type()
+        );
     };
     let rows = rows.values().iter().map(|row| *row as u64);
     Ok(files.values().iter().copied().zip(rows).collect())
@@ -165,7 +174,11 @@ fn places_of(batch: &RecordBatch) -> Result<Vec<(u32, u64)>> {
 
 impl DisplayAs for LateMaterializationExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Columns of the rows that are left: {}", self.late.columns.len())
+        write!(
+            f,
+            "Late materialization: {}",
+            format_counted(self.late.columns.len() as u64, "column")
+        )
     }
 }
 
@@ -209,7 +222,9 @@ impl ExecutionPlan for LateMaterializationExec {
         self: Arc<Self>,
         mut children: Vec<Arc<dyn ExecutionPlan>>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let Some(input) = children.pop() else { return internal_err!("an operator without input") };
+        let Some(input) = children.pop() else {
+            return internal_err!("LateMaterializationExec requires one input");
+        };
         let (order, late) = (self.input_order.clone(), Arc::clone(&self.late));
         Ok(Arc::new(LateMaterializationExec::new(input, order, late)))
     }

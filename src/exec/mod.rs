@@ -1,4 +1,4 @@
-//! Execution: the operators of our own, and what keeps a running statement within its bounds.
+//! Execution: our physical operators and expressions, spilling, resource limits and progress.
 
 /// An expression around another one is equal to, and shown as, what that one is.
 macro_rules! as_wrapped {
@@ -49,12 +49,12 @@ use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateInputMode, AggregateMode};
 
-/// An expression over rows of which only some columns are kept, given in order. (By number: two columns
-/// may share a name.)
+/// Remaps the columns of an expression to a projection; `kept` lists its columns in ascending order.
+/// Columns are matched by index, because two may share a name.
 ///
 /// # Errors
 /// Those of rebuilding the expression.
-pub(crate) fn over_kept(
+pub(crate) fn remap_columns(
     expr: &Arc<dyn PhysicalExpr>,
     kept: &[usize],
 ) -> Result<Arc<dyn PhysicalExpr>> {
@@ -70,11 +70,11 @@ pub(crate) fn over_kept(
 const POLLED_MAX: Duration = Duration::from_millis(10);
 
 /// Keeps a task from holding its thread for long.
-struct Pace(Instant);
+struct YieldTimer(Instant);
 
-impl Pace {
+impl YieldTimer {
     fn new() -> Self {
-        Pace(Instant::now())
+        YieldTimer(Instant::now())
     }
 
     async fn rest(&mut self) {

@@ -1,7 +1,9 @@
-//! Partitions one after the other, so that rows come in the order in which they lie in files and tables.
+//! Order-preserving coalesce: emits partitions one after another, so that rows keep the order that
+//! they have in files and tables.
 //!
-//! DataFusion merges partitions as they come: each run would give another order, and `LIMIT 1` another row.
-//! Those of a head may be read beside each other all the same: each gives its first rows, and waits for its turn.
+//! DataFusion merges partitions as their batches arrive, so each run would give a different order,
+//! and `LIMIT 1` a different row. Under a LIMIT the partitions can still be read in parallel: each
+//! produces its first rows and waits for its turn.
 
 use std::fmt;
 use std::sync::Arc;
@@ -25,7 +27,7 @@ use datafusion::physical_plan::{
 };
 use futures::{StreamExt, TryStreamExt, stream};
 
-/// The same plan with all of its partitions read in turn.
+/// Makes a plan emit its partitions one after another wherever it coalesces them.
 ///
 /// # Errors
 /// Those of putting the plan together.
@@ -60,8 +62,8 @@ fn waits_for_all(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
     plan.exists(|node| Ok(node.is::<HashJoinExec>()))
 }
 
-/// The same plan with rows as they lie in files where DataFusion would take whichever come first: in heads, and in
-/// aggregates such as `list` and `first`.
+/// Preserves file order where DataFusion would take whichever rows arrive first: under a LIMIT, and
+/// in order-sensitive aggregates such as `list` and `first`.
 ///
 /// # Errors
 /// Those of putting the plan together.
@@ -122,8 +124,8 @@ pub(crate) fn with_own_files(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn Ex
 
 /// The partitions that an operator of ours reads beside each other.
 pub(crate) fn gathered(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<dyn ExecutionPlan>> {
-    let in_turn = plan.downcast_ref::<OrderedCoalesceExec>()?;
-    in_turn.is_side_by_side.then_some(&in_turn.input)
+    let coalesce = plan.downcast_ref::<OrderedCoalesceExec>()?;
+    coalesce.is_side_by_side.then_some(&coalesce.input)
 }
 
 /// Whether each partition has its rows as they lie in its files.
@@ -172,7 +174,7 @@ impl OrderedCoalesceExec {
 
 impl DisplayAs for OrderedCoalesceExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("One after the other")
+        f.write_str("Gather in order")
     }
 }
 
@@ -202,7 +204,7 @@ impl ExecutionPlan for OrderedCoalesceExec {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match <[_; 1]>::try_from(children) {
             Ok([input]) => Ok(Arc::new(OrderedCoalesceExec::new(input, self.is_side_by_side))),
-            Err(_) => internal_err!("partitions in turn are those of one input"),
+            Err(_) => internal_err!("OrderedCoalesceExec requires one input"),
         }
     }
 

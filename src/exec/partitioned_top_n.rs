@@ -1,11 +1,11 @@
-//! The first rows of each group, without sorting the others.
+//! Partitioned top-N: keeps the first rows of each group without sorting the others.
 //!
-//! `row_number() OVER (PARTITION BY keys ORDER BY x) <= n` needs n rows of each group. Rows come in any
-//! order and go out in any: those that are kept are sorted and numbered by the operators above. It
-//! runs before the exchange and behind it, as an aggregate does.
+//! `row_number() OVER (PARTITION BY keys ORDER BY x) <= n` needs `n` rows of each group. Input and
+//! output are unordered; the operators above sort and number the rows that are kept. Like an
+//! aggregate, the operator runs both before and after the exchange.
 //!
-//! Keeping more rows than the first n is sound, as what is above decides. So where memory is short, or
-//! hardly a row is left out, all rows go through.
+//! Keeping more than `n` rows is correct, because the filter above decides. So the operator passes
+//! all rows through when memory is short or when it removes hardly any.
 
 use std::fmt;
 use std::sync::Arc;
@@ -111,12 +111,12 @@ impl PartitionedTopNExec {
 impl DisplayAs for PartitionedTopNExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let keys: Vec<String> = self.keys.iter().map(ToString::to_string).collect();
-        let when = if self.is_final { "final" } else { "partial" };
+        let mode = if self.is_final { "final" } else { "partial" };
         write!(
             f,
-            "First {} of each group ({when}): {} by {}",
-            self.count,
+            "Partitioned top-N ({mode}): {}, top {} by {}",
             self.order,
+            self.count,
             keys.join(", ")
         )
     }
@@ -153,7 +153,9 @@ impl ExecutionPlan for PartitionedTopNExec {
         self: Arc<Self>,
         mut children: Vec<Arc<dyn ExecutionPlan>>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let Some(input) = children.pop() else { return internal_err!("an operator without input") };
+        let Some(input) = children.pop() else {
+            return internal_err!("PartitionedTopNExec requires one input");
+        };
         let (keys, order) = (self.keys.clone(), self.order.clone());
         Ok(Arc::new(PartitionedTopNExec::new(input, keys, order, self.count, self.is_final)))
     }
@@ -166,8 +168,8 @@ impl ExecutionPlan for PartitionedTopNExec {
         let schema = self.schema();
         let metrics = BaselineMetrics::new(&self.metrics, partition);
         let input = self.input.execute(partition, Arc::clone(&context))?;
-        let booked = MemoryConsumer::new("first rows of groups").register(context.memory_pool());
-        let top = Top::new(self, booked, context.session_config().batch_size())?;
+        let booked = MemoryConsumer::new("PartitionedTopNExec").register(context.memory_pool());
+        let top = TopNState::new(self, booked, context.session_config().batch_size())?;
         let rows =
             futures::stream::try_unfold((Some(input), Some(top), metrics), step).try_flatten();
         Ok(Box::pin(RecordBatchStreamAdapter::new(schema, rows)))
@@ -180,7 +182,7 @@ impl ExecutionPlan for PartitionedTopNExec {
 
 type Batches = futures::stream::Iter<std::vec::IntoIter<Result<RecordBatch>>>;
 /// The input until it has ended, and the rows that are kept until all go through.
-type Work = (Option<SendableRecordBatchStream>, Option<Top>, BaselineMetrics);
+type Work = (Option<SendableRecordBatchStream>, Option<TopNState>, BaselineMetrics);
 
 /// Takes all input and gives the rows that are kept, or all once there is no use in keeping.
 async fn step((input, top, metrics): Work) -> Result<Option<(Batches, Work)>> {
@@ -223,7 +225,7 @@ struct RowRef {
 }
 
 /// The first rows of each group so far.
-struct Top {
+struct TopNState {
     keys: Vec<Arc<dyn PhysicalExpr>>,
     order: PhysicalSortExpr,
     count: usize,
@@ -245,7 +247,7 @@ struct Top {
 
 const NOTHING: RowRef = RowRef { order: u128::MAX, batch: 0, row: 0 };
 
-impl Top {
+impl TopNState {
     fn new(
         plan: &PartitionedTopNExec,
         booked: MemoryReservation,
@@ -257,7 +259,7 @@ impl Top {
             .iter()
             .map(|key| Ok(Field::new(key.to_string(), key.data_type(&schema)?, true)))
             .collect::<Result<Vec<_>>>()?;
-        Ok(Top {
+        Ok(TopNState {
             keys: plan.keys.clone(),
             order: plan.order.clone(),
             count: plan.count,

@@ -1,4 +1,4 @@
-//! Progress: how far a running statement has come, read from the metrics that its operators keep
+//! Progress reporting for a running statement, derived from the metrics that its operators record
 //! anyway.
 
 use std::fmt;
@@ -13,44 +13,44 @@ use crate::common::units::{format_bytes, format_counted, show_count, show_second
 
 const BAR_LEN: usize = 24;
 
-/// How far a statement has come.
+/// A snapshot of the progress of a running statement.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Progress {
-    /// Time since the start, in seconds.
+    /// Elapsed time in seconds.
     pub seconds: f64,
-    /// Stages that have ended.
+    /// The number of finished stages.
     pub stages_done: usize,
-    /// All stages.
+    /// The total number of stages.
     pub stage_count: usize,
-    /// Tasks that have ended.
+    /// The number of finished tasks.
     pub tasks_done: usize,
-    /// All tasks of all stages.
+    /// The total number of tasks in all stages.
     pub task_count: usize,
-    /// Rows that have come out of files.
+    /// The number of rows read from files so far.
     pub rows_read: u64,
-    /// Bytes of files that have been passed, as they lie on disk.
+    /// Bytes of the files processed so far, as stored on disk.
     pub bytes_read: u64,
-    /// Bytes of files that are to be read.
+    /// The total size of the files to read.
     pub bytes_total: u64,
-    /// Files that are to be read.
+    /// The number of files to read.
     pub file_count: u64,
-    /// Partitions that are to be read.
+    /// The number of Hive partitions to read, after pruning.
     pub partition_count: u64,
-    /// Partitions that the locations hold; none if they have no partitions.
+    /// The number of Hive partitions in the locations; 0 if they are not partitioned.
     pub partition_total: u64,
-    /// Memory that operators hold.
+    /// Memory currently reserved by operators.
     pub memory_bytes: u64,
-    /// What was written to disk for want of memory.
+    /// Bytes spilled to disk.
     pub spilled_bytes: u64,
 }
 
-/// How far a statement has come that runs elsewhere; cheap to clone.
+/// The progress of a statement that runs on a cluster; cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct RemoteProgress(Arc<Mutex<Told>>);
+pub(crate) struct RemoteProgress(Arc<Mutex<RemoteState>>);
 
-/// What is known of it here.
+/// The latest figures reported by the cluster.
 #[derive(Debug, Default)]
-struct Told {
+struct RemoteState {
     /// By stage the tasks that are done, and all of them.
     stages: Vec<(usize, usize)>,
     rows_read: u64,
@@ -82,28 +82,28 @@ impl RemoteProgress {
 
     /// Takes in what was read so far.
     pub(crate) fn set_read(&self, rows: u64, bytes: u64) {
-        let mut told = self.0.lock();
-        (told.rows_read, told.bytes_read) = (rows, bytes);
+        let mut state = self.0.lock();
+        (state.rows_read, state.bytes_read) = (rows, bytes);
     }
 
     /// Takes in what is to be read.
     pub(crate) fn set_total(&self, files: u64, bytes: u64) {
-        let mut told = self.0.lock();
-        (told.file_count, told.bytes_total) = (files, bytes);
+        let mut state = self.0.lock();
+        (state.file_count, state.bytes_total) = (files, bytes);
     }
 
     /// Puts what is known of it in the place of what was counted here, if anything is.
     pub(crate) fn put_into(&self, progress: &mut Progress) {
-        let told = self.0.lock();
-        let stages = &told.stages;
+        let state = self.0.lock();
+        let stages = &state.stages;
         if stages.is_empty() {
             return;
         }
         // Tasks that have ended were counted here, too.
-        progress.rows_read = progress.rows_read.max(told.rows_read);
-        progress.bytes_read = progress.bytes_read.max(told.bytes_read);
-        progress.bytes_total = progress.bytes_total.max(told.bytes_total);
-        progress.file_count = progress.file_count.max(told.file_count);
+        progress.rows_read = progress.rows_read.max(state.rows_read);
+        progress.bytes_read = progress.bytes_read.max(state.bytes_read);
+        progress.bytes_total = progress.bytes_total.max(state.bytes_total);
+        progress.file_count = progress.file_count.max(state.file_count);
         progress.stage_count = stages.len();
         progress.stages_done = stages.iter().filter(|(done, all)| done == all).count();
         progress.tasks_done = stages.iter().map(|(done, _)| done).sum();
@@ -112,12 +112,12 @@ impl RemoteProgress {
 }
 
 impl Progress {
-    /// The share of the files that has been read, from 0 to 1, if there are any.
+    /// The fraction of the bytes read so far, from 0 to 1; `None` if there is nothing to read.
     pub fn share(&self) -> Option<f64> {
         (self.bytes_total > 0).then(|| (self.bytes_read as f64 / self.bytes_total as f64).min(1.0))
     }
 
-    /// What is to be read: `340 files, 12.3 GB (3 of 12 partitions)`.
+    /// Describes the input, such as `340 files, 12.3 GB (3 of 12 partitions)`.
     pub fn scan(&self) -> String {
         let partitions = match self.partition_total {
             0 => String::new(),
@@ -131,7 +131,7 @@ impl Progress {
         format!("{files}, {}{partitions}", format_bytes(self.bytes_total))
     }
 
-    /// The time that reading the rest will take if it goes on like this.
+    /// The estimated time to read the rest of the input at the average rate so far.
     pub fn remaining(&self) -> Option<Duration> {
         const SHARE_MIN: f64 = 0.02;
         let share = self.share().filter(|share| (SHARE_MIN..1.0).contains(share))?;
@@ -139,7 +139,7 @@ impl Progress {
     }
 }
 
-/// The line that a terminal shows.
+/// The progress line shown in a terminal.
 impl fmt::Display for Progress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(share) = self.share() {
@@ -152,7 +152,7 @@ impl fmt::Display for Progress {
             write!(f, "{} left  ", show_seconds(Duration::from_secs(remaining.as_secs().max(1))))?;
         }
         if self.spilled_bytes > 0 {
-            write!(f, "{} on disk  ", format_bytes(self.spilled_bytes))?;
+            write!(f, "{} spilled  ", format_bytes(self.spilled_bytes))?;
         }
         write!(
             f,

@@ -1,12 +1,14 @@
-//! An input of a join, a union or an aggregate: what is the same in all of its rows is not the same in all rows
-//! above.
+//! Plan property barrier: stops constants and orderings from propagating out of an input of a join,
+//! union or aggregate.
 //!
-//! DataFusion (55) takes a column that a filter holds constant below an outer join, a union or ROLLUP for
-//! constant above it, leaves out sorts by it, and gives groups by it as soon as its value changes. This
-//! operator hands rows on, and does not say what is constant in them, nor how they are ordered.
+//! If a filter makes a column constant below an outer join, a union or ROLLUP, DataFusion (55)
+//! assumes that it is constant above too. It then removes sorts on that column, and emits groups as
+//! soon as its value changes. This operator passes rows through and reports neither constants nor
+//! an ordering.
 //!
-//! Above an OFFSET it asks for the order instead by which rows were left out: a sort further up must not take the
-//! place of that one. Above a filter whose condition DataFusion cannot look into, it says what is constant.
+//! It has two other modes. Above an OFFSET it requires the ordering by which rows were skipped, so
+//! that a sort higher up cannot replace that one. Above a filter whose predicate is opaque to
+//! DataFusion, it reports which columns are constant.
 
 use std::fmt;
 use std::sync::Arc;
@@ -32,12 +34,12 @@ use datafusion::physical_plan::{
 pub(crate) struct PropertyBarrierExec {
     input: Arc<dyn ExecutionPlan>,
     properties: Arc<PlanProperties>,
-    says: Says,
+    says: Reported,
 }
 
 /// What it says of its rows.
 #[derive(Debug, Clone)]
-enum Says {
+enum Reported {
     Nothing,
     Order(LexOrdering),
     All(Arc<PlanProperties>),
@@ -52,7 +54,7 @@ impl PropertyBarrierExec {
             input.pipeline_behavior(),
             input.boundedness(),
         );
-        PropertyBarrierExec { input, properties: Arc::new(properties), says: Says::Nothing }
+        PropertyBarrierExec { input, properties: Arc::new(properties), says: Reported::Nothing }
     }
 
     /// Stands above an input that has an order and keeps it.
@@ -60,7 +62,7 @@ impl PropertyBarrierExec {
         PropertyBarrierExec {
             properties: Arc::clone(input.properties()),
             input,
-            says: Says::Order(order),
+            says: Reported::Order(order),
         }
     }
 
@@ -69,7 +71,7 @@ impl PropertyBarrierExec {
         PropertyBarrierExec {
             input,
             properties: Arc::clone(other),
-            says: Says::All(Arc::clone(other)),
+            says: Reported::All(Arc::clone(other)),
         }
     }
 }
@@ -77,8 +79,8 @@ impl PropertyBarrierExec {
 impl DisplayAs for PropertyBarrierExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self.says {
-            Says::All(_) => "Input with its constants",
-            Says::Nothing | Says::Order(_) => "Input without constants",
+            Reported::All(_) => "Property barrier: keeps constants",
+            Reported::Nothing | Reported::Order(_) => "Property barrier: hides constants",
         })
     }
 }
@@ -109,21 +111,21 @@ impl ExecutionPlan for PropertyBarrierExec {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match <[_; 1]>::try_from(children) {
             Ok([input]) => Ok(Arc::new(match &self.says {
-                Says::Nothing => PropertyBarrierExec::new(input),
-                Says::Order(order) => PropertyBarrierExec::in_order(input, order.clone()),
-                Says::All(properties) => PropertyBarrierExec::like(input, properties),
+                Reported::Nothing => PropertyBarrierExec::new(input),
+                Reported::Order(order) => PropertyBarrierExec::in_order(input, order.clone()),
+                Reported::All(properties) => PropertyBarrierExec::like(input, properties),
             })),
-            Err(_) => internal_err!("it has one input"),
+            Err(_) => internal_err!("PropertyBarrierExec requires one input"),
         }
     }
 
     fn required_input_ordering(&self) -> Vec<Option<OrderingRequirements>> {
-        let Says::Order(order) = &self.says else { return vec![None] };
+        let Reported::Order(order) = &self.says else { return vec![None] };
         vec![Some(OrderingRequirements::from(order.clone()))]
     }
 
     fn maintains_input_order(&self) -> Vec<bool> {
-        vec![!matches!(self.says, Says::Nothing)]
+        vec![!matches!(self.says, Reported::Nothing)]
     }
 
     fn benefits_from_input_partitioning(&self) -> Vec<bool> {
@@ -149,7 +151,7 @@ impl ExecutionPlan for PropertyBarrierExec {
     ) -> Result<Arc<Statistics>> {
         match inputs {
             [input] => Ok(Arc::clone(input)),
-            _ => internal_err!("it has one input"),
+            _ => internal_err!("PropertyBarrierExec requires one input"),
         }
     }
 

@@ -1,7 +1,7 @@
-//! Limits: how much memory and disk a session may use.
+//! Resource limits: the memory pool and the spill directory of an engine.
 //!
-//! Invariant: there is always a memory limit. DataFusion's default is none, and a statement that
-//! outgrows the machine then takes everything down with it.
+//! Invariant: there is always a memory limit. DataFusion has none by default, and then one
+//! statement that exhausts the machine's memory takes everything else down with it.
 
 use std::fmt;
 use std::fs::{File, TryLockError};
@@ -63,7 +63,7 @@ pub(crate) fn default_threads() -> usize {
     std::thread::available_parallelism().map_or(1, NonZeroUsize::get)
 }
 
-/// What statements run in.
+/// The memory pool, column cache and spill directory that the statements of an engine share.
 pub(crate) struct Limited {
     /// A bounded memory pool, and a place to spill.
     pub environment: Arc<RuntimeEnv>,
@@ -80,7 +80,7 @@ pub(crate) struct Limited {
 pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<Limited> {
     if let Some(dir) = spill_dir {
         std::fs::create_dir_all(dir).map_err(|error| {
-            Error::usage(format!("cannot use {} to spill: {error}", dir.display()))
+            Error::usage(format!("cannot create the spill directory {}: {error}", dir.display()))
         })?;
     }
     let folder = SpillFolder::below(spill_dir.unwrap_or(&std::env::temp_dir()));
@@ -89,7 +89,7 @@ pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<L
     let pool = TrackConsumersPool::new(FairSpillPool::new(memory_bytes), CONSUMERS_NAMED);
     let pool: Arc<dyn MemoryPool> = Arc::new(pool);
     let column_cache = ColumnCache::new(memory_bytes / COLUMN_CACHE_PART, Arc::clone(&pool));
-    let pool = Yielding { pool, column_cache: column_cache.clone() };
+    let pool = EvictingPool { pool, column_cache: column_cache.clone() };
     let environment = RuntimeEnvBuilder::new()
         .with_memory_pool(Arc::new(pool))
         .with_disk_manager_builder(disk.with_mode(mode))
@@ -98,7 +98,8 @@ pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<L
     Ok(Limited { environment, column_cache, spill_folder: folder })
 }
 
-/// Files are opened by our readers and writers alone, which know the roots: DataFusion's find no disk.
+/// Hides the local file system from DataFusion. Only our readers and writers, which enforce the
+/// sandbox, may open files.
 pub(crate) fn hide_disk(environment: &RuntimeEnv) {
     environment.register_object_store(
         ObjectStoreUrl::local_filesystem().as_ref(),
@@ -106,20 +107,20 @@ pub(crate) fn hide_disk(environment: &RuntimeEnv) {
     );
 }
 
-/// A pool that takes back what is only kept before it says that memory is short.
+/// A memory pool that evicts the column cache before it refuses an allocation.
 #[derive(Debug)]
-struct Yielding {
+struct EvictingPool {
     pool: Arc<dyn MemoryPool>,
     column_cache: ColumnCache,
 }
 
-impl fmt::Display for Yielding {
+impl fmt::Display for EvictingPool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.pool.fmt(f)
     }
 }
 
-impl MemoryPool for Yielding {
+impl MemoryPool for EvictingPool {
     fn name(&self) -> &str {
         self.pool.name()
     }
@@ -160,7 +161,7 @@ impl MemoryPool for Yielding {
     }
 }
 
-/// The folder that an engine spills into: `swath-spill-PROCESS-NUMBER`, gone with the engine.
+/// The spill directory of an engine, `swath-spill-PROCESS-NUMBER`; deleted when dropped.
 #[derive(Debug)]
 pub(crate) struct SpillFolder {
     path: PathBuf,

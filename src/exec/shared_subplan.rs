@@ -1,8 +1,9 @@
-//! An aggregate that a statement uses more than once, computed once.
+//! Shared subplan materialization: an aggregate that a statement uses more than once is computed
+//! once.
 //!
-//! The first who asks starts it, on tasks of its own, so that it comes to its end whoever of those that
-//! wait is asked for rows; the batches are kept until the statement is done. Where they do not fit into
-//! the memory limit, each use computes them for itself.
+//! The first consumer starts it on separate tasks, so that it finishes regardless of which consumer
+//! is polled. The batches are kept until the statement ends. If they do not fit in the memory
+//! limit, each consumer computes them for itself.
 
 use std::fmt;
 use std::sync::Arc;
@@ -162,14 +163,15 @@ impl SharedSubplanExec {
 }
 
 pub(super) async fn finished<T: Send + 'static>(task: SpawnedTask<Result<T>>) -> Result<T> {
-    task.await.unwrap_or_else(|error| Err(exec_datafusion_err!("a task died: {error}")))
+    task.await
+        .unwrap_or_else(|error| Err(exec_datafusion_err!("a task ended unexpectedly: {error}")))
 }
 
 async fn compute(
     plan: Arc<dyn ExecutionPlan>,
     context: Arc<TaskContext>,
 ) -> Result<Option<Arc<Materialized>>> {
-    let consumer = || MemoryConsumer::new("shared aggregate").register(context.memory_pool());
+    let consumer = || MemoryConsumer::new("SharedSubplanExec").register(context.memory_pool());
     let tasks: Vec<_> = execute_stream_partitioned(plan, Arc::clone(&context))?
         .into_iter()
         .map(|mut stream| {
@@ -197,7 +199,7 @@ async fn compute(
 
 impl DisplayAs for SharedSubplanExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Shared {}", self.id)
+        write!(f, "Shared subplan {}", self.id)
     }
 }
 

@@ -1,4 +1,5 @@
-//! Spill files that hold no descriptor while they wait: a large sort has hundreds, and DataFusion's own stay open.
+//! Spill files that hold no file descriptor while idle. A large sort has hundreds of them, and
+//! DataFusion's own stay open.
 
 use std::fs::File;
 use std::io::{self, Write};

@@ -1,64 +1,63 @@
-//! Stages: a plan cut at its exchanges, as plain data.
+//! The stage graph: a physical plan split at its exchanges, as plain data.
 //!
-//! One graph serves EXPLAIN, EXPLAIN ANALYZE, the progress of a running statement and whoever runs
-//! the stages elsewhere.
+//! The same graph serves EXPLAIN, EXPLAIN ANALYZE, progress reporting and cluster execution.
 
 use serde::{Deserialize, Serialize};
 
-/// The stages of a plan, in an order in which each comes behind those that it reads.
+/// The stages of a plan in topological order: each comes after the stages that it reads.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct StageGraph {
-    /// The stages; the last one gives the answer.
+    /// The stages; the last one produces the result.
     pub stages: Vec<Stage>,
-    /// What all of them took, once they have run here.
+    /// Totals for the statement, once it has run in this process.
     pub run: Option<Run>,
 }
 
-/// What a statement took.
+/// The time and memory that a statement used.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 pub struct Run {
-    /// From the first task to the last row.
+    /// Wall-clock time from the start of the first task to the last row.
     pub seconds: f64,
-    /// The most memory that its operators held at once.
+    /// Peak memory reserved by its operators.
     pub memory_bytes: u64,
 }
 
-/// What tasks do between two exchanges, each on its part of the rows.
+/// The part of a plan between exchanges. Each of its tasks processes one partition of the rows.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Stage {
-    /// The number, from 1.
+    /// The stage number, starting at 1.
     pub id: usize,
-    /// How many tasks there are.
+    /// The number of tasks.
     pub task_count: usize,
-    /// Stages whose rows it reads.
+    /// The numbers of the stages that it reads.
     pub inputs: Vec<usize>,
-    /// What it reads from files.
+    /// Its file scans.
     pub scans: Vec<Scan>,
-    /// Operators in the order in which rows pass them. A pipeline that is not the last one ends
-    /// where a join or a union takes it in.
+    /// Descriptions of its operators, in the order in which rows flow through them. Every pipeline
+    /// but the last ends as an input of a join or a union.
     pub pipelines: Vec<Vec<String>>,
-    /// How its rows leave.
+    /// How its output is distributed.
     pub exchange: Exchange,
-    /// Rows that it is expected to give.
+    /// The estimated number of output rows.
     pub row_estimate: Option<u64>,
-    /// How long these rows are expected to be.
+    /// The estimated size of the output.
     pub len_estimate_bytes: Option<u64>,
-    /// What it did, once it has run.
+    /// Its runtime metrics, once it has run.
     pub measured: Option<Measured>,
 }
 
-/// What a stage reads from files.
+/// A file scan within a stage.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Scan {
     /// The format, as EXPLAIN names it.
     pub format: String,
-    /// The file, or the folder that all files are in.
+    /// The file, or the directory that contains all the files.
     pub location: String,
-    /// Files that are read.
+    /// The number of files to read, after pruning.
     pub file_count: usize,
-    /// Files that the location holds.
+    /// The number of files in the location.
     pub file_total: usize,
-    /// What is read at most, in bytes on disk.
+    /// An upper bound on the bytes to read, as stored on disk.
     pub len_bytes: u64,
     /// The columns that are read.
     pub columns: Vec<String>,
@@ -68,69 +67,70 @@ pub struct Scan {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum Exchange {
-    /// They are the answer.
+    /// The rows are the result of the statement.
     Answer,
-    /// They are written, or change what is there.
+    /// The rows are written to a file or a table, or modify a table.
     Write {
-        /// What becomes of them, in a line.
+        /// A one-line description of the write.
         into: String,
     },
-    /// Rows with equal keys meet in one task.
+    /// Hash partitioning: rows with equal keys go to the same task.
     Hash {
-        /// The keys.
+        /// The partitioning expressions.
         keys: Vec<String>,
-        /// Tasks of the next stage.
+        /// The number of tasks in the next stage.
         into: usize,
     },
-    /// Rows are dealt evenly.
+    /// Round-robin partitioning: rows are distributed evenly.
     Deal {
-        /// Tasks of the next stage.
+        /// The number of tasks in the next stage.
         into: usize,
     },
     /// All rows go to one task.
     Gather,
-    /// All rows go to one task, which keeps their order.
+    /// All rows go to one task, which preserves their sort order.
     Merge {
-        /// The order.
+        /// The sort order, as in ORDER BY.
         order: String,
     },
     /// All rows go to every task.
     Broadcast,
 }
 
-/// What the tasks of a stage did.
+/// The runtime metrics of a stage.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Measured {
-    /// Tasks that have ended.
+    /// The number of finished tasks.
     pub task_done_count: usize,
-    /// Rows that left the stage.
+    /// The number of output rows.
     pub row_count: u64,
-    /// Time that the operators worked, over all tasks, in seconds.
+    /// The compute time of the operators, summed over all tasks, in seconds.
     pub work_seconds: f64,
-    /// The slowest task's time over the median, if there are several.
+    /// The time of the slowest task divided by the median; see [`Measured::skew_of`].
     pub skew: Option<f64>,
-    /// What was read from files.
+    /// Bytes read from files.
     pub read_bytes: u64,
-    /// Files that were not read, since their partial aggregates were kept.
+    /// The number of files that were not read because their partial aggregates were cached.
     pub reused_file_count: u64,
-    /// What was written to disk for want of memory.
+    /// Bytes spilled to disk.
     pub spilled_bytes: u64,
 }
 
 impl StageGraph {
-    /// All tasks.
+    /// The number of tasks in all stages.
     pub fn task_count(&self) -> usize {
         self.stages.iter().map(|stage| stage.task_count).sum()
     }
 }
 
 impl Measured {
-    /// Measures from the time that each task worked.
+    /// The time of the slowest task divided by the median, given the time of each task. `None` if
+    /// there are fewer than two tasks or the times are too short to be meaningful.
     pub fn skew_of(mut seconds: Vec<f64>) -> Option<f64> {
         seconds.sort_by(f64::total_cmp);
         let slowest = *seconds.last()?;
         let median = f64::midpoint(seconds[(seconds.len() - 1) / 2], seconds[seconds.len() / 2]);
-        // Below that it is chance.
+        // Shorter times are mostly noise.
         const WORTH_SAYING_SECONDS: f64 = 0.01;
         (seconds.len() > 1 && median > 0.0 && slowest > WORTH_SAYING_SECONDS)
             .then(|| slowest / median)

@@ -1,4 +1,5 @@
-//! What DataFusion calls expressions, as one would write them.
+//! Expression formatting for EXPLAIN: turns DataFusion's display names of expressions back into
+//! SQL.
 
 use std::borrow::Cow;
 use std::sync::LazyLock;
@@ -49,9 +50,9 @@ const WORDS: [(&str, &str); 15] = [
     ("__datafusion_extracted_", "#"),
     ("__always_true", "true"),
     ("__grouping_id", "grouping"),
-    ("scalar_subquery(<pending>)", "(value of a subquery)"),
-    ("DynamicFilter [ empty ]", "what is found while it runs"),
-    ("DynamicFilter [", "[found while it runs:"),
+    ("scalar_subquery(<pending>)", "(scalar subquery)"),
+    ("DynamicFilter [ empty ]", "(dynamic filter)"),
+    ("DynamicFilter [", "[dynamic filter:"),
     (crate::common::units::HIDDEN, ""),
 ];
 
@@ -62,8 +63,8 @@ fn regex(pattern: &str) -> Regex {
     Regex::new(pattern).expect("a pattern of ours")
 }
 
-/// An expression, or the name that DataFusion gives one, in the words of SQL.
-pub(crate) fn plain(text: &str) -> String {
+/// Rewrites DataFusion's display form or name of an expression as SQL.
+pub(crate) fn to_sql(text: &str) -> String {
     let text = as_operators(&INDEXES.replace_all(text, ""));
     let text = TABLES.replace_all(&text, "");
     let text = DISTINCT.replace_all(&text, "#distinct");
@@ -101,7 +102,7 @@ pub(crate) fn plain(text: &str) -> String {
 
 /// Several expressions.
 pub(crate) fn list<T: ToString>(exprs: impl IntoIterator<Item = T>) -> String {
-    let texts: Vec<_> = exprs.into_iter().map(|expr| plain(&expr.to_string())).collect();
+    let texts: Vec<_> = exprs.into_iter().map(|expr| to_sql(&expr.to_string())).collect();
     texts.join(", ")
 }
 
@@ -194,7 +195,7 @@ mod tests {
             ("a@0 = swath_+(b", "a = swath_+(b"),
             ("swath_x(1, 2) swath_", "swath_x(1, 2) swath_"),
         ] {
-            assert_eq!(plain(text), shown);
+            assert_eq!(to_sql(text), shown);
         }
     }
 
@@ -224,7 +225,7 @@ mod tests {
                 "count(*) OVER ()",
             ),
         ] {
-            assert_eq!(plain(name), shown);
+            assert_eq!(to_sql(name), shown);
         }
     }
 }

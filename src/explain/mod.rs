@@ -1,4 +1,4 @@
-//! EXPLAIN: the physical plan as a tree that people read.
+//! EXPLAIN: renders a physical plan as a readable tree.
 //!
 //! ```text
 //! Sort: total DESC
@@ -24,7 +24,7 @@ pub(crate) mod expr;
 pub(crate) mod operator;
 pub(crate) mod stages;
 
-/// Draws a plan, below what becomes of its rows if they are not the answer.
+/// Renders a plan as a tree, below the description of its write if it has one.
 pub(crate) fn draw(plan: &Arc<dyn ExecutionPlan>, written: Option<&str>) -> String {
     let mut text = String::new();
     let (own_prefix, child_prefix) = match written {
@@ -45,7 +45,7 @@ fn draw_node(
     shown: &mut HashSet<usize>,
     text: &mut String,
 ) {
-    let plan = operator::working(plan);
+    let plan = operator::skip_wrappers(plan);
     let _ = writeln!(text, "{own_prefix}{}", operator::describe(plan));
     let shared = plan.downcast_ref::<SharedSubplanExec>();
     let children = match shared.filter(|shared| shown.insert(shared.id())) {
@@ -72,8 +72,8 @@ fn draw_node(
     }
 }
 
-/// Puts the query of a statement that writes in its place: its plan is what EXPLAIN shows. Returns what the
-/// statement does with the rows, or None for one that only asks.
+/// Replaces a statement that writes by its query, whose plan EXPLAIN shows. Returns a description of
+/// the write, or `None` for a statement that only reads.
 ///
 /// # Errors
 /// When the statement has no query.
@@ -96,16 +96,17 @@ pub(crate) fn take_written(statement: &mut Statement) -> Result<Option<String>> 
             }
             _ => {
                 let change = crate::sql::statement::dml::as_query(statement)?;
-                return Ok(change.map(|change| format!("Change rows: {}", change.table)));
+                return Ok(change.map(|change| format!("Modify table: {}", change.table)));
             }
         },
         // What stands within it would be left to DataFusion, which writes wherever it is told.
         Statement::Explain(_) => {
-            return Err(Error::sql("an EXPLAIN cannot be explained").hint("leave one of them out"));
+            return Err(Error::unsupported("nested EXPLAIN").hint("remove one EXPLAIN"));
         }
         _ => return Ok(None),
     };
-    let query = query.ok_or_else(|| Error::sql("there is no query to explain"))?;
+    let query =
+        query.ok_or_else(|| Error::sql("cannot explain a statement that contains no query"))?;
     *statement = Statement::Statement(Box::new(SqlStatement::Query(query)));
     Ok(Some(written))
 }

@@ -1,4 +1,4 @@
-//! Operators, each in a line.
+//! One-line descriptions of physical operators for EXPLAIN.
 
 use std::collections::HashSet;
 use std::fmt::Write;
@@ -63,21 +63,21 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
             format!("{}; columns {columns}", format_counted(row_count as u64, "row")),
         )
     } else if let Some(reuse) = plan.downcast_ref::<AggregateCacheExec>() {
-        return describe_reuse(reuse);
+        return describe_aggregate_cache(reuse);
     } else if let Some(shared) = plan.downcast_ref::<SharedSubplanExec>() {
-        return format!("Shared {}, computed once", shared.id());
+        return format!("Shared subplan {}, computed once", shared.id());
     } else if let Some(aggregate) = plan.downcast_ref::<AggregateExec>() {
         return describe_aggregate(aggregate, mode_of(aggregate));
     } else if let Some(groups) = plan.downcast_ref::<HashAggregateExec>() {
-        let mode = if groups.exchange().is_some() { "final" } else { "in one phase" };
+        let mode = if groups.exchange().is_some() { "final" } else { "single" };
         return describe_aggregate(groups.aggregate(), mode);
     } else if let Some(groups) = plan.downcast_ref::<PartialHashAggregateExec>() {
         return describe_aggregate(groups.aggregate(), "partial");
     } else if let Some(exchange) = plan.downcast_ref::<RepartitionExec>() {
         return describe_exchange(exchange.partitioning());
     } else if let Some(filter) = plan.downcast_ref::<FilterExec>() {
-        let first = filter.fetch().map_or_else(String::new, |count| format!(", first {count}"));
-        ("Filter".into(), expr::plain(&filter.predicate().to_string()) + &first)
+        let first = filter.fetch().map_or_else(String::new, |count| format!(", limit {count}"));
+        ("Filter".into(), expr::to_sql(&filter.predicate().to_string()) + &first)
     } else if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
         let columns =
             projection.expr().iter().map(|item| match item.alias.starts_with("__common") {
@@ -89,27 +89,30 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
         let top = sort.fetch().map_or_else(String::new, |count| format!(", top {count}"));
         ("Sort".into(), expr::order(sort.expr()) + &top)
     } else if let Some(sort) = plan.downcast_ref::<ExternalSortExec>() {
-        ("Sort on disk".into(), expr::order(sort.order()))
+        ("External sort".into(), expr::order(sort.order()))
     } else if let Some(sort) = plan.downcast_ref::<PartialSortExec>() {
-        ("Sort what is sorted in part".into(), expr::order(sort.expr()))
+        ("Partial sort".into(), expr::order(sort.expr()))
     } else if let Some(merge) = plan.downcast_ref::<SortPreservingMergeExec>() {
-        ("Merge".into(), expr::order(merge.expr()))
+        ("Sort-preserving merge".into(), expr::order(merge.expr()))
     } else if let Some(join) = plan.downcast_ref::<HashJoinExec>() {
         (format!("Hash join ({})", join.join_type()), joined_on(join.on(), join.filter()))
     } else if let Some(join) = plan.downcast_ref::<SortMergeJoinExec>() {
-        (format!("Merge join ({})", join.join_type()), joined_on(join.on(), join.filter().as_ref()))
+        (
+            format!("Sort-merge join ({})", join.join_type()),
+            joined_on(join.on(), join.filter().as_ref()),
+        )
     } else if let Some(join) = plan.downcast_ref::<NestedLoopJoinExec>() {
-        (format!("Join of all pairs ({})", join.join_type()), joined_on(&[], join.filter()))
+        (format!("Nested loop join ({})", join.join_type()), joined_on(&[], join.filter()))
     } else if let Some(window) = plan.downcast_ref::<BoundedWindowAggExec>() {
         ("Window".into(), expr::list(window.window_expr().iter().map(|expr| expr.name())))
     } else if let Some(window) = plan.downcast_ref::<WindowAggExec>() {
         ("Window".into(), expr::list(window.window_expr().iter().map(|expr| expr.name())))
     } else if let Some(limit) = plan.downcast_ref::<GlobalLimitExec>() {
         let skipped = Some(limit.skip()).filter(|count| *count > 0);
-        let parts = [limit.fetch().map(show_rows), skipped.map(|count| format!("skip {count}"))];
+        let parts = [limit.fetch().map(show_rows), skipped.map(|count| format!("offset {count}"))];
         ("Limit".into(), parts.into_iter().flatten().collect::<Vec<_>>().join(", "))
     } else if let Some(limit) = plan.downcast_ref::<LocalLimitExec>() {
-        ("Limit".into(), format!("{} of each task", show_rows(limit.fetch())))
+        ("Limit".into(), format!("{} per task", show_rows(limit.fetch())))
     } else if let Some(gather) = plan.downcast_ref::<CoalescePartitionsExec>() {
         ("Gather".into(), gather.fetch().map(show_rows).unwrap_or_default())
     } else if let Some(series) = plan.downcast_ref::<LazyMemoryExec>() {
@@ -118,9 +121,9 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
         let bare = |text: String| text.split(", batch_size").next().unwrap_or_default().to_string();
         ("Generate".into(), texts.map(bare).collect::<Vec<_>>().join("; "))
     } else if let Some(repeated) = plan.downcast_ref::<RecursiveQueryExec>() {
-        ("Repeat until nothing is new".into(), repeated.name().to_string())
+        ("Recursive CTE".into(), repeated.name().to_string())
     } else if let Some(last) = plan.downcast_ref::<WorkTableExec>() {
-        ("Rows of the round before".into(), last.name().to_string())
+        ("Recursive CTE work table".into(), last.name().to_string())
     } else {
         return other(plan);
     };
@@ -131,23 +134,23 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
 fn other(plan: &Arc<dyn ExecutionPlan>) -> String {
     match plan.name() {
         "UnionExec" | "InterleaveExec" => "Union".into(),
-        "PlaceholderRowExec" => "One row".into(),
-        "EmptyExec" => "No rows".into(),
+        "PlaceholderRowExec" => "Single row".into(),
+        "EmptyExec" => "Empty result".into(),
         "UnnestExec" => "Unnest".into(),
         "CrossJoinExec" => "Cross join".into(),
-        "ScalarSubqueryExec" => "With the values of subqueries".into(),
+        "ScalarSubqueryExec" => "Scalar subqueries".into(),
         _ => {
             let text = DisplayableExecutionPlan::new(plan.as_ref()).one_line().to_string();
-            expr::plain(text.trim_end()).replacen("Exec", "", 1)
+            expr::to_sql(text.trim_end()).replacen("Exec", "", 1)
         }
     }
 }
 
 /// The operator itself: what stands above it does nothing to its rows.
-pub(crate) fn working(plan: &Arc<dyn ExecutionPlan>) -> &Arc<dyn ExecutionPlan> {
+pub(crate) fn skip_wrappers(plan: &Arc<dyn ExecutionPlan>) -> &Arc<dyn ExecutionPlan> {
     let is_idle = plan.is::<PropertyBarrierExec>() || plan.is::<CooperativeExec>();
     match plan.children()[..] {
-        [input] if is_idle => working(input),
+        [input] if is_idle => skip_wrappers(input),
         _ => plan,
     }
 }
@@ -155,7 +158,7 @@ pub(crate) fn working(plan: &Arc<dyn ExecutionPlan>) -> &Arc<dyn ExecutionPlan> 
 fn joined_on(on: JoinOnRef<'_>, filter: Option<&JoinFilter>) -> String {
     let keys = on.iter().map(|(left, right)| format!("{left} = {right}"));
     let conditions = keys.chain(filter.map(|filter| filter.expression().to_string()));
-    conditions.map(|text| expr::plain(&text)).collect::<Vec<_>>().join(" and ")
+    conditions.map(|text| expr::to_sql(&text)).collect::<Vec<_>>().join(" and ")
 }
 
 fn show_rows(count: usize) -> String {
@@ -163,14 +166,14 @@ fn show_rows(count: usize) -> String {
 }
 
 /// The partial aggregate of each file, and how many were not read.
-fn describe_reuse(reuse: &AggregateCacheExec) -> String {
+fn describe_aggregate_cache(reuse: &AggregateCacheExec) -> String {
     let aggregate = describe(&reuse.template());
     let files = show_count(reuse.file_count() as u64);
     match reuse.reused_count() {
-        0 => format!("Reuse by file: {aggregate} over {files} files"),
+        0 => format!("Aggregate cache: {aggregate} over {files} files"),
         count => {
             let count = show_count(count as u64);
-            format!("Reuse by file: {aggregate} over {files} files, {count} of them not read")
+            format!("Aggregate cache: {aggregate} over {files} files, {count} cached")
         }
     }
 }
@@ -189,21 +192,21 @@ fn mode_of(aggregate: &AggregateExec) -> &'static str {
     match aggregate.mode() {
         AggregateMode::Partial => "partial",
         AggregateMode::Final | AggregateMode::FinalPartitioned => "final",
-        AggregateMode::Single | AggregateMode::SinglePartitioned => "in one phase",
-        AggregateMode::PartialReduce => "partial, reduced",
+        AggregateMode::Single | AggregateMode::SinglePartitioned => "single",
+        AggregateMode::PartialReduce => "partial reduce",
     }
 }
 
 fn describe_aggregate(aggregate: &AggregateExec, mode: &str) -> String {
     let values: Vec<_> =
-        aggregate.aggr_expr().iter().map(|expr| expr::plain(expr.name())).collect();
+        aggregate.aggr_expr().iter().map(|expr| expr::to_sql(expr.name())).collect();
     let keys: Vec<_> = aggregate
         .group_expr()
         .expr()
         .iter()
         .map(|(expr, name)| {
-            let name = expr::plain(name);
-            match expr::plain(&expr.to_string()) {
+            let name = expr::to_sql(name);
+            match expr::to_sql(&expr.to_string()) {
                 // What is ours is said once, where it is made.
                 expr if name.starts_with('#') && expr != name => format!("{expr} AS {name}"),
                 _ => name,
@@ -228,7 +231,7 @@ pub(crate) fn scan_of(config: &FileScanConfig) -> Scan {
     };
     Scan {
         format: config.file_source().file_type().to_string(),
-        location: common_folder(&names),
+        location: common_directory(&names),
         file_count: names.len(),
         file_total: plans.map(|plan| plan.dataset_file_count).max().unwrap_or(0),
         len_bytes: files.map(|file| file.effective_size()).sum(),
@@ -237,7 +240,7 @@ pub(crate) fn scan_of(config: &FileScanConfig) -> Scan {
 }
 
 /// The only file, or the folder that all are in.
-fn common_folder(names: &HashSet<&str>) -> String {
+fn common_directory(names: &HashSet<&str>) -> String {
     let mut names = names.iter();
     let first = names.next().copied().unwrap_or_default();
     let shared = names.fold(first, |shared, name| {
@@ -278,20 +281,21 @@ fn describe_scan(config: &FileScanConfig) -> String {
     );
     let skipped = skipped_ranges(config);
     if skipped.count > 0 {
-        let _ = write!(text, "; {} of {} ranges skipped as known", skipped.count, skipped.total);
+        let _ =
+            write!(text, "; {} of {} ranges skipped by zone maps", skipped.count, skipped.total);
     }
     if let Some(filter) = config.file_source().filter() {
         let filter = filter.to_string();
         // What a join or a sort will find out is not known yet.
         if filter != NO_FILTER_YET {
-            let _ = write!(text, "; filter {}", shorten(&expr::plain(&filter)));
+            let _ = write!(text, "; filter {}", shorten(&expr::to_sql(&filter)));
         }
     }
     if let Some(limit) = config.limit {
         let _ = write!(text, "; limit {limit}");
     }
     if let Some(Partitioning::Hash(keys, _)) = &config.output_partitioning {
-        let _ = write!(text, "; dealt by {}", expr::list(keys));
+        let _ = write!(text, "; partitioned by {}", expr::list(keys));
     }
     text
 }

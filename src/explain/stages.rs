@@ -1,4 +1,5 @@
-//! Cutting a plan into stages, and drawing them.
+//! EXPLAIN STAGES and EXPLAIN ANALYZE: splits a plan into stages at its exchanges, collects their
+//! metrics, and renders them as text.
 //!
 //! ```text
 //! Stage 1: 2 tasks
@@ -6,7 +7,7 @@
 //!   exchange: hash(region) into 2 tasks
 //! Stage 2: 2 tasks
 //!   stage 1 -> Aggregate (final): sum(amount) by region
-//!   the answer
+//!   output: query result
 //! ```
 
 use std::collections::HashMap;
@@ -27,7 +28,7 @@ use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 
 use super::expr;
-use super::operator::{describe, scan_of, working};
+use super::operator::{describe, scan_of, skip_wrappers};
 use crate::common::units::{format_bytes, format_counted};
 use crate::exec::aggregate_cache::{AggregateCacheExec, FILES_REUSED};
 use crate::exec::hash_aggregate::HashAggregateExec;
@@ -40,12 +41,13 @@ type Plan = Arc<dyn ExecutionPlan>;
 
 /// Cuts a plan at its exchanges; with `measured`, what each stage has done so far.
 pub(crate) fn split(plan: &Plan, measured: bool) -> StageGraph {
-    let mut cutter = Cutter { graph: StageGraph::default(), measured, shared: HashMap::new() };
+    let mut cutter =
+        StageSplitter { graph: StageGraph::default(), measured, shared: HashMap::new() };
     cutter.stage(plan, Exchange::Answer);
     cutter.graph
 }
 
-struct Cutter {
+struct StageSplitter {
     graph: StageGraph,
     measured: bool,
     /// The stages of plans that are used more than once.
@@ -54,17 +56,17 @@ struct Cutter {
 
 /// A stage while its operators are collected.
 #[derive(Default)]
-struct Draft {
+struct StageBuilder {
     inputs: Vec<usize>,
     pipelines: Vec<Vec<String>>,
     nodes: Vec<Plan>,
 }
 
-impl Cutter {
+impl StageSplitter {
     /// Adds the stage whose last operator is `top`, behind those that it reads; returns its number.
     fn stage(&mut self, top: &Plan, exchange: Exchange) -> usize {
-        let top = working(top);
-        let mut draft = Draft::default();
+        let top = skip_wrappers(top);
+        let mut draft = StageBuilder::default();
         self.walk(top, &mut draft, false);
         let scans = draft.nodes.iter().flat_map(scans_below).collect();
         let estimate = StatisticsContext::new().compute(top.as_ref(), &StatisticsArgs::new()).ok();
@@ -95,8 +97,8 @@ impl Cutter {
         describe(node) + &rows.unwrap_or_default()
     }
 
-    fn walk(&mut self, node: &Plan, draft: &mut Draft, is_broadcast: bool) {
-        let node = working(node);
+    fn walk(&mut self, node: &Plan, draft: &mut StageBuilder, is_broadcast: bool) {
+        let node = skip_wrappers(node);
         if let Some((input, exchange)) = exchange_of(node, is_broadcast) {
             let shared = node.downcast_ref::<SharedSubplanExec>().map(SharedSubplanExec::id);
             let known = shared.and_then(|shared| self.shared.get(&shared).copied());
@@ -149,7 +151,7 @@ pub(crate) fn stage_of(
     exchange: Exchange,
     input: &dyn Fn(&Plan) -> Option<usize>,
 ) -> Stage {
-    let mut draft = Draft::default();
+    let mut draft = StageBuilder::default();
     walk_uncut(top, &mut draft, input);
     Stage {
         id,
@@ -164,8 +166,8 @@ pub(crate) fn stage_of(
     }
 }
 
-fn walk_uncut(node: &Plan, draft: &mut Draft, input: &dyn Fn(&Plan) -> Option<usize>) {
-    let node = working(node);
+fn walk_uncut(node: &Plan, draft: &mut StageBuilder, input: &dyn Fn(&Plan) -> Option<usize>) {
+    let node = skip_wrappers(node);
     if let Some(id) = input(node) {
         draft.inputs.push(id);
         draft.pipelines.push(vec![format!("stage {id}")]);
@@ -188,7 +190,7 @@ fn walk_uncut(node: &Plan, draft: &mut Draft, input: &dyn Fn(&Plan) -> Option<us
 
 /// The keys of an exchange, by the names of columns.
 pub(crate) fn keys_of(keys: &[Arc<dyn PhysicalExpr>]) -> Vec<String> {
-    keys.iter().map(|key| expr::plain(&key.to_string())).collect()
+    keys.iter().map(|key| expr::to_sql(&key.to_string())).collect()
 }
 
 /// The order that a merge keeps.
@@ -322,7 +324,7 @@ pub(crate) fn draw(graph: &StageGraph) -> String {
     }
     if let Some(run) = &graph.run {
         let memory = format_bytes(run.memory_bytes);
-        let _ = writeln!(text, "In all: {:.1} ms, {memory} of memory at most", run.seconds * 1e3);
+        let _ = writeln!(text, "Total: {:.1} ms, peak memory {memory}", run.seconds * 1e3);
     }
     text
 }
@@ -333,7 +335,7 @@ pub(crate) fn show_measured(measured: &Measured) -> String {
     if measured.read_bytes > 0 {
         parts.push(format!("{} read", format_bytes(measured.read_bytes)));
     }
-    parts.push(format!("{:.1} ms of work", measured.work_seconds * 1e3));
+    parts.push(format!("{:.1} ms compute time", measured.work_seconds * 1e3));
     if let Some(skew) = measured.skew {
         parts.push(format!("slowest task {skew:.1}x the median"));
     }
@@ -347,14 +349,14 @@ pub(crate) fn show_measured(measured: &Measured) -> String {
 pub(crate) fn show_exchange(exchange: &Exchange) -> String {
     let tasks = |count: &usize| format_counted(*count as u64, "task");
     match exchange {
-        Exchange::Answer => "the answer".into(),
+        Exchange::Answer => "output: query result".into(),
         Exchange::Write { into } => into.clone(),
         Exchange::Hash { keys, into } => {
             format!("exchange: hash({}) into {}", keys.join(", "), tasks(into))
         }
-        Exchange::Deal { into } => format!("exchange: dealt into {}", tasks(into)),
-        Exchange::Gather => "exchange: gathered into 1 task".into(),
-        Exchange::Merge { order } => format!("exchange: merged into 1 task by {order}"),
+        Exchange::Deal { into } => format!("exchange: repartition into {}", tasks(into)),
+        Exchange::Gather => "exchange: gather into 1 task".into(),
+        Exchange::Merge { order } => format!("exchange: merge into 1 task, ordered by {order}"),
         Exchange::Broadcast => "exchange: broadcast to every task".into(),
     }
 }

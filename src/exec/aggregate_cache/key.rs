@@ -1,10 +1,13 @@
-//! The key of a file's states: the state of the file, how it is read, and each expression of the fragment.
+//! Cache keys of partial aggregates: the version of the file, how it is read, every expression of
+//! the fragment, and the versions of the state format and of DataFusion.
 //!
-//! Conjuncts that hold for the whole file are left out of it, so that a window that moves still finds the files inside it.
+//! Conjuncts that are true for a whole file are omitted from its key, so that a query over a
+//! sliding time range still hits the cache for the files inside that range.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use datafusion::DATAFUSION_VERSION;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::pruning::PrunableStatistics;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
@@ -22,35 +25,35 @@ use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 
-use crate::exec::expr::adaptive_filter::untried;
+use crate::exec::expr::adaptive_filter::strip_adaptive_filters;
 use crate::exec::expr::conjunction::written;
 use crate::formats::file_source::{FilePlan, RowSource};
 use crate::functions::registry::{Property, has_property, is_cacheable};
 
-/// Goes up when states are packed differently.
+/// Increment this when the serialized form of our aggregate states changes.
 const STATES_VERSION: u32 = 5;
 
 /// What the states of a fragment depend on.
-pub(super) struct Key {
+pub(super) struct CacheKey {
     /// What is the same for all files.
     pub(super) common: String,
     conjuncts: Vec<(Arc<dyn PhysicalExpr>, SchemaRef)>,
     table: SchemaRef,
 }
 
-impl Key {
+impl CacheKey {
     /// The key of a partial aggregate, and its scan; None if something in it is not known to give the same each time.
     pub(super) fn new<'a>(
         partial: &'a AggregateExec,
         settings: &str,
-    ) -> Option<(Key, &'a FileScanConfig)> {
+    ) -> Option<(CacheKey, &'a FileScanConfig)> {
         if !aggregates_are_known(partial) {
             return None;
         }
         let (Expressions { always, conjuncts }, scan) = fragment_of(partial)?;
-        let common = format!("{STATES_VERSION} {settings}\n{always}\n{}", reading_key(scan));
+        let common = format!("{} {settings}\n{always}\n{}", version_key(), reading_key(scan));
         let table = Arc::clone(scan.file_source().table_schema().table_schema());
-        Some((Key { common, conjuncts, table }, scan))
+        Some((CacheKey { common, conjuncts, table }, scan))
     }
 
     /// The key of what some files give together; None if a state of one cannot be told from its others.
@@ -77,6 +80,12 @@ impl Key {
             file.partition_values
         ))
     }
+}
+
+/// The versions that define what a stored state means. Most states come from DataFusion's
+/// accumulators, which may change them in any release without changing their types.
+fn version_key() -> String {
+    format!("{STATES_VERSION} datafusion-{DATAFUSION_VERSION}")
 }
 
 fn aggregates_are_known(aggregate: &AggregateExec) -> bool {
@@ -214,7 +223,7 @@ fn passes_through(conjunct: &Arc<dyn PhysicalExpr>, projection: &ProjectionExec)
 fn is_plain(config: &FileScanConfig) -> bool {
     let source = config.file_source();
     // Filters of a scan that hold only in this statement, such as those of a join, change with it.
-    let filter = source.filter().map(untried).transpose();
+    let filter = source.filter().map(strip_adaptive_filters).transpose();
     let is_static = filter.is_ok_and(|filter| filter.is_none_or(|filter| is_known(&filter)));
     let projected = source
         .projection()
@@ -274,4 +283,29 @@ fn negate(expr: &Arc<dyn PhysicalExpr>) -> Option<Arc<dyn PhysicalExpr>> {
         return Some(Arc::new(BinaryExpr::new(left, opposite, right)));
     }
     not(Arc::clone(expr)).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::datatypes::{DataType, Field, Schema};
+    use datafusion::datasource::physical_plan::{FileScanConfigBuilder, ParquetSource};
+    use datafusion::execution::object_store::ObjectStoreUrl;
+    use datafusion::physical_plan::aggregates::{AggregateMode, PhysicalGroupBy};
+
+    use super::*;
+
+    #[test]
+    fn the_key_includes_the_datafusion_version() {
+        let schema = Arc::new(Schema::new(vec![Field::new("k", DataType::Int64, true)]));
+        let source = Arc::new(ParquetSource::new(Arc::clone(&schema)));
+        let config = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), source).build();
+        let scan = DataSourceExec::from_data_source(config);
+        let keys = PhysicalGroupBy::new_single(vec![(Arc::new(Column::new("k", 0)), "k".into())]);
+        let partial =
+            AggregateExec::try_new(AggregateMode::Partial, keys, vec![], vec![], scan, schema)
+                .expect("a valid aggregate");
+        let (key, _) = CacheKey::new(&partial, "UTC").expect("cacheable");
+        let version = format!(" datafusion-{DATAFUSION_VERSION} ");
+        assert!(key.common.contains(&version), "{}", key.common);
+    }
 }

@@ -1,18 +1,20 @@
-//! Fragments: the partial aggregate of one file depends on that file alone, so it is kept.
+//! The aggregate cache (`--reuse`): the partial aggregate of a file depends only on that file, so
+//! it can be stored and reused.
 //!
 //! ```text
 //! Aggregate (final) <- exchange <- Aggregate (partial) <- filter, project <- scan of N files
 //!   becomes
-//! Aggregate (final) <- exchange <- Reuse: for each file, the states that were kept,
-//!                                         or the partial aggregate of just that file
+//! Aggregate (final) <- exchange <- AggregateCacheExec: for each file, its cached states
+//!                                                      or its partial aggregate
 //! ```
 //!
-//! `key` says what the states of a file depend on, `bundles` which files have theirs together, `task` loads or computes
-//! them. (As in Presto's fragment result cache, presto#15155.)
+//! The part of the plan that is cached is called a fragment, as in Presto's fragment result cache
+//! (presto#15155). `key` defines what the states of a file depend on, `multi_file` decides which
+//! files share an entry, and `task` loads or computes the states.
 //!
-//! Invariant: an answer is the same with and without. Only functions are kept that are known to give
-//! one state for one input; nothing is kept of a file that gave a note, changed too shortly before,
-//! or whose states are too large to pay.
+//! Invariant: the result is the same with and without the cache. Only functions that are known to
+//! be deterministic are cached. A file is not cached if it produced a note, was modified too
+//! recently, or has states that are too large to be worth storing.
 
 mod key;
 mod multi_file;
@@ -43,7 +45,7 @@ use super::phase;
 use crate::common::notes::Notes;
 use crate::formats::file_source::{FilePlan, SkippedRanges};
 use crate::storage::disk_cache::DiskCache;
-use key::Key;
+use key::CacheKey;
 use multi_file::{Bundle, Index};
 use task::{Queue, Task};
 
@@ -130,7 +132,7 @@ fn rewrite(
         }
         _ => return Ok(None),
     });
-    let Some((key, scan)) = Key::new(&partial, settings) else { return Ok(None) };
+    let Some((key, scan)) = CacheKey::new(&partial, settings) else { return Ok(None) };
     let tasks = whole_files(scan);
     // Fewer files than tasks would leave tasks without work.
     let file_count: usize = tasks.iter().map(Vec::len).sum();
@@ -242,7 +244,7 @@ fn whole(file: &PartitionedFile, plan: &FilePlan) -> PartitionedFile {
 struct Fragment {
     /// The partial aggregate over all files.
     partial: Arc<AggregateExec>,
-    key: Key,
+    key: CacheKey,
     store: DiskCache,
     /// None where each file has its own states.
     index: Option<Index>,

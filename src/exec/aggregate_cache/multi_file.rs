@@ -1,17 +1,19 @@
-//! Bundles: files whose states are kept together.
+//! Multi-file cache entries (bundles): several files whose aggregate states are stored together.
 //!
-//! A sketch is as long for one file as for forty, and to keep and load one for each file costs half of what reading
-//! does. So files are read and kept in bundles where states have sketches that are long beside them. New files leave
-//! bundles as they are. Where one of its files changes or goes, the others are read once more, and kept one by one.
+//! A sketch is as large for one file as for forty, and storing and loading one per file costs half
+//! as much as reading the files. So files are read and cached in bundles when the states contain
+//! sketches that are large relative to the files. New files do not affect existing bundles. If a
+//! file of a bundle changes or is deleted, the others are read again and cached individually.
 //!
-//! Invariant: each file of a statement is in one bundle. The index only proposes: a bundle's key names all its files.
+//! Invariant: each file of a statement is in exactly one bundle. The index is only a hint, because
+//! the key of a bundle names all of its files.
 
 use std::collections::{HashMap, HashSet};
 
 use datafusion::datasource::listing::PartitionedFile;
 use parking_lot::Mutex;
 
-use super::key::Key;
+use super::key::CacheKey;
 use crate::storage::disk_cache::{DiskCache, hash};
 
 /// The index forgets the oldest bundles beyond so many.
@@ -32,13 +34,13 @@ pub(super) struct Index {
 }
 
 impl Index {
-    pub(super) fn load(store: &DiskCache, key: &Key) -> Self {
+    pub(super) fn load(store: &DiskCache, key: &CacheKey) -> Self {
         let name = format!("bundles\n{}", key.common);
         let bundles = store.load(&name).and_then(|bytes| postcard::from_bytes(&bytes).ok());
         Index { name, bundles: Mutex::new(bundles.unwrap_or_default()) }
     }
 
-    pub(super) fn add(&self, files: &[PartitionedFile], key: &Key, store: &DiskCache) {
+    pub(super) fn add(&self, files: &[PartitionedFile], key: &CacheKey, store: &DiskCache) {
         let Some(bundle) = files.iter().map(|file| id(file, key)).collect() else { return };
         let mut bundles = self.bundles.lock();
         bundles.insert(0, bundle);
@@ -49,7 +51,7 @@ impl Index {
     }
 }
 
-fn id(file: &PartitionedFile, key: &Key) -> Option<u128> {
+fn id(file: &PartitionedFile, key: &CacheKey) -> Option<u128> {
     Some(hash(&key.of_file(file)?))
 }
 
@@ -57,7 +59,7 @@ fn id(file: &PartitionedFile, key: &Key) -> Option<u128> {
 pub(super) fn of(
     tasks: &[Vec<PartitionedFile>],
     index: Option<&Index>,
-    key: &Key,
+    key: &CacheKey,
 ) -> Vec<Vec<Bundle>> {
     let known = index.map(|index| index.bundles.lock().clone()).unwrap_or_default();
     let files: Vec<(usize, &PartitionedFile)> = (tasks.iter().enumerate())

@@ -1,4 +1,5 @@
-//! One task of a fragment: the states that were kept, and those of the other files, which it keeps.
+//! One task of the aggregate cache: loads cached states, and computes and stores those of the other
+//! files.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -311,7 +312,7 @@ impl Task {
     fn refuse(&mut self) {
         self.refused_count += 1;
         if self.refused_count == REFUSED_MAX {
-            let message = "what each file adds to the groups is too long to be kept: reuse spares nothing here";
+            let message = "the partial aggregates of these files are too large to cache, so reuse does not speed up this statement";
             self.fragment.notes.add(NoteKind::NotKept, message);
         }
     }
@@ -346,10 +347,9 @@ fn with_leaf(
         return with_leaf(exchange.input(), files, notes);
     }
     if let Some(scan) = node.downcast_ref::<DataSourceExec>() {
-        let config = scan
-            .data_source()
-            .downcast_ref::<FileScanConfig>()
-            .ok_or_else(|| DataFusionError::Internal("a scan of no files".into()))?;
+        let config = scan.data_source().downcast_ref::<FileScanConfig>().ok_or_else(|| {
+            DataFusionError::Internal("the aggregate cache was asked to scan no files".into())
+        })?;
         let mut builder = FileScanConfigBuilder::from(config.clone())
             .with_file_groups(vec![FileGroup::new(files.to_vec())]);
         if let Some(rows) = config.file_source().downcast_ref::<RowSource>() {

@@ -1,9 +1,10 @@
-//! Filters on trial: dropped for a while where they keep most rows.
+//! Adaptive filters: a pushed-down filter is switched off while it is not selective.
 //!
-//! Deciding a filter before everything is decoded can spare nearly all work, or cost more than it
-//! spares: that depends on the share of rows that it keeps, which nobody knows before. So rows are
-//! counted, and where too many are kept, rows pass for a while and then it is tried again, each time
-//! after a longer while. That is sound only for filters that someone else decides as well.
+//! Evaluating a filter before all columns are decoded can save nearly all the work, or cost more
+//! than it saves. That depends on its selectivity, which is not known in advance. So the filter
+//! counts rows, and if it keeps too many, it lets all rows through for a while before it is tried
+//! again, with a longer pause each time. This is correct only for filters that are also evaluated
+//! elsewhere.
 
 use std::fmt;
 use std::sync::Arc;
@@ -26,7 +27,7 @@ const PASSING_ROWS_MIN: u64 = 1 << 19;
 
 /// What a filter has kept so far.
 #[derive(Debug, Default)]
-struct Trial {
+struct SelectivityStats {
     seen: AtomicU64,
     kept: AtomicU64,
     /// Rows that still pass unseen.
@@ -35,7 +36,7 @@ struct Trial {
     passed: AtomicU64,
 }
 
-impl Trial {
+impl SelectivityStats {
     /// Whether these rows pass without a look.
     fn lets_pass(&self, rows: u64) -> bool {
         let passing = self.passing.load(Ordering::Relaxed);
@@ -63,11 +64,11 @@ impl Trial {
     }
 }
 
-/// A filter on trial: true for all rows while it is let be.
+/// An adaptive filter: true for all rows while it is switched off.
 #[derive(Debug)]
 pub(crate) struct AdaptiveFilterExpr {
     filter: Arc<dyn PhysicalExpr>,
-    trial: Arc<Trial>,
+    trial: Arc<SelectivityStats>,
 }
 
 impl AdaptiveFilterExpr {
@@ -77,11 +78,11 @@ impl AdaptiveFilterExpr {
     }
 }
 
-/// An expression with the filters that are on trial in it as they are.
+/// Replaces each adaptive filter in an expression by the filter that it wraps.
 ///
 /// # Errors
 /// Those of rebuilding the expression.
-pub(crate) fn untried(expr: Arc<dyn PhysicalExpr>) -> Result<Arc<dyn PhysicalExpr>> {
+pub(crate) fn strip_adaptive_filters(expr: Arc<dyn PhysicalExpr>) -> Result<Arc<dyn PhysicalExpr>> {
     expr.transform_up(|expr| {
         Ok(match expr.downcast_ref::<AdaptiveFilterExpr>() {
             Some(tried) => Transformed::yes(Arc::clone(&tried.filter)),

@@ -1,8 +1,10 @@
-//! `a AND b AND c` as one filter: what is cheap is decided first, the rest only of the rows that are left.
+//! Short-circuit evaluation of conjunctions: in `a AND b AND c`, cheap conjuncts run first and the
+//! others only on the remaining rows.
 //!
-//! Conditions that cannot fail are decided by cost: comparisons of numbers, of texts, lists, patterns.
-//! Those that can fail (arithmetic, casts, functions) come last, in the order written, and never see a
-//! row that another condition has ruled out: `10 / x > 1 AND x <> 0` is no error where x is 0.
+//! Conjuncts that cannot fail are ordered by cost: numeric comparisons, string comparisons, lists,
+//! patterns. Those that can fail (arithmetic, casts, functions) come last, in the order written,
+//! and never see a row that another conjunct has rejected: `10 / x > 1 AND x <> 0` does not fail
+//! where `x` is 0.
 
 use std::fmt;
 use std::sync::Arc;
@@ -24,7 +26,7 @@ use datafusion::physical_expr::{PhysicalExpr, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 
 use super::memoize::MemoizedExpr;
-use crate::exec::over_kept;
+use crate::exec::remap_columns;
 
 /// Conditions that are not cheap are decided of all rows if more than this share is left.
 const MOST: f64 = 0.7;
@@ -97,7 +99,7 @@ impl Condition {
         let narrow_schema = Arc::new(schema.project(&columns)?);
         Ok(Condition {
             cost: cost(whole, schema),
-            narrow: over_kept(whole, &columns)?,
+            narrow: remap_columns(whole, &columns)?,
             whole: Arc::clone(whole),
             columns,
             schema: narrow_schema,

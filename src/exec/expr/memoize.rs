@@ -1,7 +1,8 @@
-//! An expression over one column of texts, computed once for texts that come again.
+//! Memoization: an expression over one string column is evaluated once per distinct string of a
+//! batch.
 //!
-//! Patterns and the like take far longer than looking whether a batch has had a text before. Where few
-//! come again nothing is gained, and for a while the expression is computed of every row.
+//! Pattern matching and similar functions are far slower than a hash lookup. If few strings repeat,
+//! nothing is gained, and memoization is switched off for a while.
 
 use std::fmt;
 use std::hash::BuildHasher;
@@ -20,7 +21,7 @@ use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 
 use super::conjunction::ConjunctionExpr;
-use crate::exec::over_kept;
+use crate::exec::remap_columns;
 use crate::functions::registry::{Property, has_property};
 
 /// Fewer rows than this are not worth a table.
@@ -39,22 +40,22 @@ pub(crate) struct MemoizedExpr {
     narrow: Arc<dyn PhysicalExpr>,
     column: usize,
     schema: SchemaRef,
-    pace: Pace,
+    pace: HitRate,
 }
 
 /// Whether it is of use; the tasks of a statement find out together.
 #[derive(Debug, Default)]
-struct Pace {
+struct HitRate {
     rows: AtomicUsize,
     again: AtomicUsize,
     pause: AtomicUsize,
 }
 
-/// An expression with those parts computed once for each text that take long.
+/// Wraps the expensive parts of an expression, so that they run once per distinct string.
 ///
 /// # Errors
 /// When a column is not of the schema.
-pub(crate) fn long_parts_once(
+pub(crate) fn memoize_expensive_parts(
     expr: &Arc<dyn PhysicalExpr>,
     schema: &SchemaRef,
 ) -> Result<Arc<dyn PhysicalExpr>> {
@@ -124,15 +125,15 @@ impl MemoizedExpr {
         let narrow_schema = Arc::new(schema.project(&[column])?);
         Ok(Some(MemoizedExpr {
             whole: Arc::clone(expr),
-            narrow: over_kept(expr, &[column])?,
+            narrow: remap_columns(expr, &[column])?,
             column,
             schema: narrow_schema,
-            pace: Pace::default(),
+            pace: HitRate::default(),
         }))
     }
 }
 
-impl Pace {
+impl HitRate {
     /// Whether these rows are to be looked through.
     fn is_on(&self, row_count: usize) -> bool {
         if row_count < ROWS_MIN {
@@ -288,7 +289,7 @@ mod tests {
         let pattern = lit(ScalarValue::Utf8View(Some("%1_b%2".into())));
         let text = || col("text", &schema).expect("there");
         let long = like(false, false, text(), pattern, &schema).expect("typed");
-        let once = long_parts_once(&long, &schema).expect("known");
+        let once = memoize_expensive_parts(&long, &schema).expect("known");
         assert!(once.is::<MemoizedExpr>());
         for batch in [&few, &many, &many, &few, &batch(0, |_| None)] {
             let row_count = batch.num_rows();
@@ -300,11 +301,11 @@ mod tests {
         // What is contained or equal is found faster than a text that was there before.
         let contained = lit(ScalarValue::Utf8View(Some("%b1%".into())));
         let short = like(false, false, text(), contained, &schema).expect("typed");
-        assert!(!long_parts_once(&short, &schema).expect("known").is::<MemoizedExpr>());
+        assert!(!memoize_expensive_parts(&short, &schema).expect("known").is::<MemoizedExpr>());
         // Of two columns there are too many pairs; the part of one is taken by itself.
         let row = binary(col("row", &schema).expect("there"), Operator::Gt, lit(7_i64), &schema);
         let both = binary(row.expect("typed"), Operator::And, long, &schema).expect("typed");
-        let once = long_parts_once(&both, &schema).expect("known");
+        let once = memoize_expensive_parts(&both, &schema).expect("known");
         assert!(!once.is::<MemoizedExpr>() && once.children()[1].is::<MemoizedExpr>());
     }
 }

@@ -1,4 +1,4 @@
-//! Physical expressions that wrap others to evaluate them faster.
+//! Physical expressions that wrap other expressions to evaluate them faster.
 
 pub(crate) mod adaptive_filter;
 pub(crate) mod conjunction;

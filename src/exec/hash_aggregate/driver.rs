@@ -1,9 +1,12 @@
-//! A run of an aggregation: tasks that fill tables of their own, and tables that all of them share.
+//! Two-phase aggregation with adaptive pre-aggregation: task-local hash tables and shared,
+//! partitioned ones.
 //!
-//! A task adds rows to its own table while that makes fewer of them. Once it does not, the table takes only rows whose
-//! groups it has, as long as those are many: they are the frequent ones. All others are dealt to the shared tables, and
-//! wait there until all have come. What a task holds when its input ends is left to the reduce side: all tasks of that
-//! share the work, also if one of the map side has had most rows.
+//! A task aggregates into its local table while that reduces the number of rows. After that the
+//! table stops growing and accepts only rows of groups that it already has, as long as there are
+//! many such rows: these are the frequent keys. All other rows are partitioned to the shared
+//! tables, where they are buffered until the input ends. What a task still holds at that point goes
+//! to the reduce side, whose tasks share the work evenly even if one task of the map side saw most
+//! of the rows.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -19,10 +22,10 @@ use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 
-use super::partitioning::{Parts, chunks, ranges};
-use super::spill::{self, Disk, SpillContext};
+use super::partitioning::{HashPartitions, chunks, ranges};
+use super::spill::{self, SpillContext, SpillWriter};
 use super::table::{Finished, Rows, Table, TableReservation};
-use crate::exec::Pace;
+use crate::exec::YieldTimer;
 
 /// Shared tables, about, where tasks leave the groups that they have made, ...
 const PARTS_LEFT: usize = 32;
@@ -59,7 +62,7 @@ pub(super) struct Aggregation {
     left: Mutex<Vec<Arc<TaskRemainder>>>,
     /// There is too little memory: groups go to disk.
     is_short: AtomicBool,
-    disk: Mutex<Option<Disk>>,
+    disk: Mutex<Option<SpillWriter>>,
 }
 
 /// The last groups of a task of the map side.
@@ -78,21 +81,21 @@ pub(super) enum Done {
 }
 
 /// How the own table of a task has done since it was looked at last.
-struct Trial {
+struct ReductionStats {
     /// With so many groups the next decision is due.
     due: usize,
     rows: usize,
     groups: usize,
 }
 
-impl Trial {
+impl ReductionStats {
     /// Whether the table is of no use any more.
     fn is_lost(&mut self, group_count: usize) -> bool {
         if group_count < self.due {
             return false;
         }
         let is_lost = self.rows < ROWS_PER_GROUP_MIN * (group_count - self.groups);
-        *self = Trial { due: 2 * group_count, rows: 0, groups: group_count };
+        *self = ReductionStats { due: 2 * group_count, rows: 0, groups: group_count };
         is_lost
     }
 }
@@ -124,7 +127,7 @@ impl Frequent {
 
 /// The tables that all tasks share.
 struct Shared {
-    parts: Parts,
+    parts: HashPartitions,
     /// Each until it is taken.
     tables: Vec<Mutex<Option<Part>>>,
     /// Rows of a part wait until they take so many bytes, and more than its table.
@@ -247,7 +250,8 @@ impl Aggregation {
             (false, false) => PARTS_LEFT,
             (false, true) => PARTS_LEFT_OF_TEXTS,
         };
-        let parts = Parts { task_count: self.into, per_task: count.div_ceil(self.into), level: 0 };
+        let parts =
+            HashPartitions { task_count: self.into, per_task: count.div_ceil(self.into), level: 0 };
         let likely = Arc::default();
         let part = |_| Ok(Mutex::new(Some(Part::new(&self.context, &likely)?)));
         let tables = (0..parts.count()).map(part).collect::<Result<_>>()?;
@@ -304,11 +308,11 @@ impl Aggregation {
         metrics: &BaselineMetrics,
     ) -> Result<Table> {
         let mut table = Table::new(&self.context.spec, &self.context.memory)?;
-        let mut trial = Trial { due: GROUPS_NEAR, rows: 0, groups: 0 };
+        let mut trial = ReductionStats { due: GROUPS_NEAR, rows: 0, groups: 0 };
         let mut passes = false;
         let mut frequent = Frequent { are_asked_for: true, rows: 0, found: 0 };
         let mut waiting = Vec::new();
-        let mut pace = Pace::new();
+        let mut pace = YieldTimer::new();
         while let Some(batch) = input.try_next().await? {
             pace.rest().await;
             let _timer = metrics.elapsed_compute().timer();
@@ -376,9 +380,9 @@ impl Aggregation {
         Ok(count)
     }
 
-    fn on_disk(&self, write: impl FnOnce(&mut Disk) -> Result<()>) -> Result<()> {
+    fn on_disk(&self, write: impl FnOnce(&mut SpillWriter) -> Result<()>) -> Result<()> {
         let mut disk = self.disk.lock();
-        write(disk.get_or_insert_with(|| Disk::new(self.into)))
+        write(disk.get_or_insert_with(|| SpillWriter::new(self.into)))
     }
 
     fn take_left(&self) -> Vec<Arc<TaskRemainder>> {
@@ -406,12 +410,19 @@ impl Aggregation {
         }
         self.spill_parts()?;
         let disk = self.disk.lock().take();
-        let Some(disk) = disk else { return internal_err!("groups are nowhere") };
+        let Some(disk) = disk else {
+            return internal_err!("hash aggregation has no spill files after spilling");
+        };
         Ok(Done::OnDisk(disk.finish_tasks().into_iter().map(Mutex::new).collect()))
     }
 
     /// Deals rows to the shared tables.
-    async fn pass(&self, task: usize, waiting: &mut Vec<Rows>, pace: &mut Pace) -> Result<()> {
+    async fn pass(
+        &self,
+        task: usize,
+        waiting: &mut Vec<Rows>,
+        pace: &mut YieldTimer,
+    ) -> Result<()> {
         if waiting.is_empty() {
             return Ok(());
         }
@@ -436,7 +447,9 @@ impl Aggregation {
                     continue;
                 };
                 let Some(part) = part.as_mut() else {
-                    return internal_err!("rows came too late");
+                    return internal_err!(
+                        "rows arrived for a hash partition that was already finalized"
+                    );
                 };
                 let piece = Piece { all: Arc::clone(&rows), range: ranges[idx].clone() };
                 let bytes = row_bytes * piece.range.len();
@@ -495,13 +508,18 @@ impl Aggregation {
     }
 
     /// A shared table with what tasks have left of its part; in parts on disk if it does not fit.
-    fn merged(&self, part: usize, left: &[Arc<TaskRemainder>]) -> Result<(Table, Option<Disk>)> {
+    fn merged(
+        &self,
+        part: usize,
+        left: &[Arc<TaskRemainder>],
+    ) -> Result<(Table, Option<SpillWriter>)> {
         let Some(mut taken) = self.shared(false)?.tables[part].lock().take() else {
-            return internal_err!("groups were asked for twice");
+            return internal_err!("a hash partition was finalized twice");
         };
-        let mut disk: Option<Disk> = None;
-        let mut put =
-            |table: &mut Table| disk.get_or_insert_with(Disk::within).put(table, &self.context);
+        let mut disk: Option<SpillWriter> = None;
+        let mut put = |table: &mut Table| {
+            disk.get_or_insert_with(SpillWriter::within).put(table, &self.context)
+        };
         taken.add_up(&mut put)?;
         let Part { mut table, .. } = taken;
         for left in left {

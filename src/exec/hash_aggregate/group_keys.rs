@@ -1,10 +1,10 @@
-//! Which group a row belongs to.
+//! Group key encoding and lookup: maps each row to the index of its group.
 //!
-//! A key is packed into one to six words of 64 bits: numbers, dates and the like as they are, a text as
-//! the number that a table of texts gave it.
+//! A key is packed into one to six 64-bit words. Numbers, dates and other fixed-width values are
+//! stored directly, and a string as its id in the string interner.
 //!
-//! Equal is what is equal to GROUP BY elsewhere: NULL is one value, -0.0 is 0.0, each pattern of NaN is
-//! itself.
+//! Equality is the same as for GROUP BY elsewhere: all NULLs are equal, -0.0 equals 0.0, and each
+//! NaN bit pattern equals only itself.
 
 use std::hint::{black_box, select_unpredictable};
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{DataType, IntervalUnit};
 use datafusion::common::{Result, internal_err};
 
-use super::hash_index::{STRIDE, Slots, UNKNOWN};
+use super::hash_index::{HashIndex, STRIDE, UNKNOWN};
 use super::partitioning::Exchange;
-use super::perfect_hash::{Bits, Direct};
-use super::string_interner::Texts;
+use super::perfect_hash::{Bits, PerfectHash};
+use super::string_interner::StringInterner;
 use crate::formats::column_cache::dictionary::Codes;
 
 const WORD_BITS: u32 = u64::BITS;
@@ -39,7 +39,7 @@ pub(super) const HASH_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Numbers the groups of rows by their keys, from 0 and about in the order in which they come.
 #[derive(Debug)]
-pub(super) struct Keys {
+pub(super) struct GroupKeys {
     columns: Vec<Column>,
     table: Table,
     /// Of each row that is looked up, a bit for each column of its key that is NULL; empty if there is no
@@ -67,7 +67,7 @@ enum Place {
         word: usize,
     },
     Text {
-        texts: Box<Texts>,
+        texts: Box<StringInterner>,
         word: usize,
         shift: u32,
     },
@@ -76,7 +76,7 @@ enum Place {
 #[derive(Debug)]
 enum Table {
     /// A single column of texts: its table says it all.
-    Texts(Box<Texts>),
+    StringInterner(Box<StringInterner>),
     One(Packed<1>),
     Two(Packed<2>),
     Three(Packed<3>),
@@ -89,7 +89,7 @@ enum Table {
 macro_rules! of_table {
     ($table:expr, $packed:ident => $then:expr, $texts:ident => $other:expr) => {
         match $table {
-            Table::Texts($texts) => $other,
+            Table::StringInterner($texts) => $other,
             Table::One($packed) => $then,
             Table::Two($packed) => $then,
             Table::Three($packed) => $then,
@@ -170,7 +170,7 @@ fn as_views(column: &ArrayRef) -> Result<ArrayRef> {
     })
 }
 
-impl Keys {
+impl GroupKeys {
     /// Whether keys of these types can be packed.
     pub(super) fn can_hold(types: &[DataType]) -> bool {
         layout(types).is_some()
@@ -182,17 +182,19 @@ impl Keys {
     /// If the types cannot be packed.
     pub(super) fn new(types: &[DataType]) -> Result<Self> {
         let Some((columns, word_count)) = layout(types) else {
-            return internal_err!("keys of {types:?} cannot be packed");
+            return internal_err!("cannot pack group keys of types {types:?}");
         };
         let table = match (columns.as_slice(), word_count) {
-            ([Column { place: Place::Text { .. }, .. }], _) => Table::Texts(Box::default()),
+            ([Column { place: Place::Text { .. }, .. }], _) => {
+                Table::StringInterner(Box::default())
+            }
             (_, 1) => Table::One(Packed::default()),
             (_, 2) => Table::Two(Packed::default()),
             (_, 3) => Table::Three(Packed::default()),
             (_, 4) => Table::Four(Packed::default()),
             _ => Table::Six(Packed::default()),
         };
-        Ok(Keys { columns, table, row_nulls: Vec::new() })
+        Ok(GroupKeys { columns, table, row_nulls: Vec::new() })
     }
 
     /// How many groups there are.
@@ -291,7 +293,7 @@ impl Keys {
             }
         }
         match &mut self.table {
-            Table::Texts(texts) => texts.finish(),
+            Table::StringInterner(texts) => texts.finish(),
             _ => Ok(()),
         }
     }
@@ -357,7 +359,7 @@ fn each_value(column: &ArrayRef, word: usize, mut take: impl FnMut(usize, u64)) 
             Some(16) => each!(u16, u64::from),
             Some(32) => each!(u32, u64::from),
             Some(64) => each!(u64, |value: u64| value),
-            _ => return internal_err!("a key of {other} has no bits"),
+            _ => return internal_err!("cannot pack a group key of type {other}"),
         },
     }
     Ok(())
@@ -378,13 +380,13 @@ fn strides<'a, const N: usize>(
 /// A hash table of keys of N words.
 #[derive(Debug, Default)]
 struct Packed<const N: usize> {
-    slots: Slots,
+    slots: HashIndex,
     /// Of each group.
     keys: Vec<[u64; N]>,
     /// Which columns of a group's key are NULL; empty until there is a NULL.
     nulls: Vec<u64>,
     row_keys: Vec<[u64; N]>,
-    direct: Direct,
+    direct: PerfectHash,
     /// Rows that were looked up, and with how many of them it is seen whether positions would do.
     row_count: usize,
     direct_due: usize,
@@ -492,7 +494,7 @@ impl<const N: usize> Packed<N> {
             if self.keys.len() * DIRECT_ROWS_PER_GROUP_MIN <= self.row_count {
                 let columns: Vec<Bits> = columns.iter().flat_map(Column::bits).collect();
                 let is_plain = |group: usize| self.nulls.get(group).is_none_or(|nulls| *nulls == 0);
-                self.direct = Direct::new(&columns, &self.keys, is_plain).unwrap_or_default();
+                self.direct = PerfectHash::new(&columns, &self.keys, is_plain).unwrap_or_default();
             }
         }
         match self.direct.is_on() {
@@ -527,7 +529,7 @@ impl<const N: usize> Packed<N> {
             }
         }
         if outside > row_keys.len() / DIRECT_OUTSIDE_MAX {
-            self.direct = Direct::default();
+            self.direct = PerfectHash::default();
         }
         Ok(())
     }
@@ -745,7 +747,7 @@ mod tests {
             };
             let types: Vec<DataType> =
                 pick(0).iter().map(|column| column.data_type().clone()).collect();
-            let mut keys = Keys::new(&types).expect("these can be packed");
+            let mut keys = GroupKeys::new(&types).expect("these can be packed");
             let exchange = Exchange::new(None, types.len()).expect("by all of them");
             let (mut known, mut groups) = (HashMap::new(), Vec::new());
             let mut hash_of = HashMap::new();
@@ -803,7 +805,7 @@ mod tests {
             let codes: Vec<_> = columns.iter().map(|one| Codes::of(one).map(Arc::new)).collect();
             assert!(codes.iter().any(Option::is_some));
             let [with, without] = [&codes[..], &[]].map(|codes| {
-                let (mut keys, mut groups) = (Keys::new(&types).expect("keys"), Vec::new());
+                let (mut keys, mut groups) = (GroupKeys::new(&types).expect("keys"), Vec::new());
                 // Often enough for groups to have positions.
                 for _ in 0..12 {
                     keys.intern(&columns, codes, &mut groups).expect("groups");
@@ -816,7 +818,7 @@ mod tests {
 
     #[test]
     fn numbers_of_a_dense_range_keep_their_groups() {
-        let mut keys = Keys::new(&[DataType::Int64]).expect("keys");
+        let mut keys = GroupKeys::new(&[DataType::Int64]).expect("keys");
         let (mut known, mut groups) = (HashMap::new(), Vec::new());
         for start in (0..800_000).step_by(8_000) {
             let numbers = start..start + 8_000;
@@ -833,10 +835,10 @@ mod tests {
     #[test]
     fn what_cannot_be_packed_is_refused() {
         let wide = DataType::Decimal128(38, 0);
-        assert!(!Keys::can_hold(&[]));
-        assert!(!Keys::can_hold(&[wide.clone(), wide.clone(), wide, DataType::Int8]));
-        assert!(!Keys::can_hold(&[DataType::Binary]));
-        assert!(Keys::can_hold(&vec![DataType::Boolean; 64]));
-        assert!(!Keys::can_hold(&vec![DataType::Boolean; 65]));
+        assert!(!GroupKeys::can_hold(&[]));
+        assert!(!GroupKeys::can_hold(&[wide.clone(), wide.clone(), wide, DataType::Int8]));
+        assert!(!GroupKeys::can_hold(&[DataType::Binary]));
+        assert!(GroupKeys::can_hold(&vec![DataType::Boolean; 64]));
+        assert!(!GroupKeys::can_hold(&vec![DataType::Boolean; 65]));
     }
 }

@@ -1,8 +1,8 @@
-//! The slots of a hash table whose entries lie elsewhere, by number.
+//! An open-addressing hash index over entries that are stored elsewhere and identified by number.
 //!
-//! A slot is half of a hash and the number of an entry, so that hardly ever an entry is looked at that is
-//! not the one, and a table grows without a look at its entries. Looking up many at once goes in steps,
-//! each over all of them: the processor waits for the memory of many at the same time.
+//! A slot holds half of a hash and an entry number, so that a probe rarely touches the wrong entry
+//! and the index can grow without reading any. Lookups are vectorized: each step runs over many
+//! rows, so that their cache misses overlap.
 
 use std::hint::select_unpredictable;
 
@@ -25,7 +25,7 @@ const UPPER: u64 = !(u32::MAX as u64);
 
 /// A hash table with open addressing; at most half of the slots are taken, of few ones a quarter.
 #[derive(Debug, Default)]
-pub(super) struct Slots {
+pub(super) struct HashIndex {
     /// The upper half is that of a hash, the lower one the number of an entry and one. 0 is an empty
     /// slot.
     slots: Vec<u64>,
@@ -35,7 +35,7 @@ pub(super) struct Slots {
 /// The numbers of entries with one added; 0 if there is none.
 pub(super) type Candidates = [u32; STRIDE];
 
-impl Slots {
+impl HashIndex {
     /// Bytes that are held.
     pub(super) fn size(&self) -> usize {
         self.slots.capacity() * size_of::<u64>()
@@ -106,7 +106,7 @@ impl Slots {
         // Of a hash there is no more than 32 bits to say where its slot is.
         let Some(entry) = u32::try_from(number + 1).ok().filter(|_| self.slots.len() <= COUNT_MAX)
         else {
-            return exec_err!("more than four billion groups in one task");
+            return exec_err!("an aggregation has more than four billion groups in one task");
         };
         self.put((hash & UPPER) | u64::from(entry));
         self.taken += 1;

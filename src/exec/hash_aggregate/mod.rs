@@ -1,13 +1,15 @@
-//! Grouping within one process: the partial aggregate, the exchange and the final one, hand in hand.
+//! Parallel hash aggregation within one process: the partial aggregate, the exchange and the final
+//! aggregate work as one unit.
 //!
 //! ```text
-//! Aggregate (final)   <- HashAggregateExec: the groups of the shared tables that fall to this task
-//!   exchange          <- tables that all tasks share, each with the groups of some hashes
-//! Aggregate (partial) <- PartialHashAggregateExec: a table for each task, emptied into those
+//! Aggregate (final)   <- HashAggregateExec: emits this task's share of the shared tables
+//!   exchange          <- shared hash tables, one for each hash partition
+//! Aggregate (partial) <- PartialHashAggregateExec: a table per task, flushed into those
 //! ```
 //!
-//! Groups go from table to table without an exchange of batches. Where memory is short, they go to disk
-//! in parts. Aggregates are added up by DataFusion's accumulators and ours, as in its own operators.
+//! Groups move from table to table without an exchange of batches. Under memory pressure they spill
+//! to disk by hash partition. Aggregate states are held by DataFusion's accumulators and ours, as
+//! in DataFusion's own operator.
 
 use std::fmt;
 use std::sync::Arc;
@@ -44,10 +46,10 @@ mod spill;
 mod string_interner;
 mod table;
 
-use super::{Pace, phase};
+use super::{YieldTimer, phase};
 use crate::functions::registry::{Property, has_property};
 use driver::{Aggregation, Done};
-use group_keys::Keys;
+use group_keys::GroupKeys;
 use partitioning::Exchange;
 use spill::SpillContext;
 use table::{GroupingSpec, Table};
@@ -146,7 +148,7 @@ pub(crate) fn partial_states(
     let by = partial.and_then(|partial| Exchange::new(None, partial.group_expr().expr().len()));
     let Some((partial, by)) = partial.zip(by) else { return plan.execute(0, context) };
     let spec = Arc::new(GroupingSpec::new(partial, by));
-    let consumer = MemoryConsumer::new("groups").with_can_spill(true);
+    let consumer = MemoryConsumer::new("HashAggregateExec").with_can_spill(true);
     let memory = Arc::new(consumer.register(context.memory_pool()));
     let batch_size = context.session_config().batch_size();
     let input = partial.input().execute(0, context)?.fuse();
@@ -154,7 +156,7 @@ pub(crate) fn partial_states(
     let tables = futures::stream::try_unfold(input, move |mut input| {
         let (spec, memory) = (Arc::clone(&spec), Arc::clone(&memory));
         async move {
-            let (mut table, mut pace) = (Table::new(&spec, &memory)?, Pace::new());
+            let (mut table, mut pace) = (Table::new(&spec, &memory)?, YieldTimer::new());
             while let Some(batch) = input.try_next().await? {
                 pace.rest().await;
                 table.groups.update(&spec.look_at(&batch, None)?)?;
@@ -192,7 +194,7 @@ fn can_group(aggregate: &AggregateExec) -> bool {
     let types: Vec<DataType> = keys.map(|field| field.data_type().clone()).collect();
     let mut aggregates = aggregate.aggr_expr().iter();
     is_plain(aggregate)
-        && Keys::can_hold(&types)
+        && GroupKeys::can_hold(&types)
         && aggregates.all(|one| {
             (has_property(one.fun().name(), Property::OrderInsensitive)
                 || one.fun().name() == "median")
@@ -207,7 +209,7 @@ fn over(aggregate: &Arc<AggregateExec>, input: Plan) -> Result<AggregateExec> {
     let plan = replace_children_if_necessary(plan, vec![input])?;
     match plan.downcast_ref::<AggregateExec>() {
         Some(aggregate) => Ok(aggregate.clone()),
-        None => internal_err!("an aggregate over another input is none"),
+        None => internal_err!("replacing the input of an AggregateExec returned another operator"),
     }
 }
 
@@ -230,7 +232,7 @@ impl Template {
         let whole = over(&self.whole, self.exchanged(below)?)?;
         match Template::new(whole, partial, self.exchange.clone()) {
             Some(template) => Ok(template),
-            None => internal_err!("groups over another input have other keys"),
+            None => internal_err!("the new input of a hash aggregation has different group keys"),
         }
     }
 
@@ -275,7 +277,7 @@ impl HashAggregateExec {
     }
 
     fn spill_context(&self, partition: usize, context: &TaskContext) -> Arc<SpillContext> {
-        let consumer = MemoryConsumer::new("groups").with_can_spill(true);
+        let consumer = MemoryConsumer::new("HashAggregateExec").with_can_spill(true);
         let metrics = SpillMetrics::new(&self.metrics, partition);
         let schema = self.template.partial.schema();
         let files = SpillManager::new(context.runtime_env(), metrics, schema)
@@ -335,14 +337,14 @@ impl HashAggregateExec {
 
 impl DisplayAs for PartialHashAggregateExec {
     fn fmt_as(&self, kind: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("PartialGroups: ")?;
+        f.write_str("PartialHashAggregateExec: ")?;
         self.template.partial.fmt_as(kind, f)
     }
 }
 
 impl DisplayAs for HashAggregateExec {
     fn fmt_as(&self, kind: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Groups: ")?;
+        f.write_str("HashAggregateExec: ")?;
         self.template.whole.fmt_as(kind, f)
     }
 }
@@ -368,7 +370,9 @@ impl ExecutionPlan for PartialHashAggregateExec {
     }
 
     fn with_new_children(self: Arc<Self>, mut children: Vec<Plan>) -> Result<Plan> {
-        let Some(input) = children.pop() else { return internal_err!("an operator without input") };
+        let Some(input) = children.pop() else {
+            return internal_err!("a hash aggregation requires one input");
+        };
         let template = Arc::new(self.template.over(Arc::clone(&input))?);
         let metrics = ExecutionPlanMetricsSet::new();
         Ok(Arc::new(PartialHashAggregateExec { template, input, metrics }))
@@ -421,13 +425,15 @@ impl ExecutionPlan for HashAggregateExec {
     }
 
     fn with_new_children(self: Arc<Self>, mut children: Vec<Plan>) -> Result<Plan> {
-        let Some(input) = children.pop() else { return internal_err!("an operator without input") };
+        let Some(input) = children.pop() else {
+            return internal_err!("a hash aggregation requires one input");
+        };
         let template = match input.downcast_ref::<PartialHashAggregateExec>() {
             Some(below) if self.template.exchange.is_some() => Arc::clone(&below.template),
             None if self.template.exchange.is_none() => {
                 Arc::new(self.template.over(Arc::clone(&input))?)
             }
-            _ => return internal_err!("half of a grouping"),
+            _ => return internal_err!("HashAggregateExec is separated from its partial phase"),
         };
         let metrics = ExecutionPlanMetricsSet::new();
         Ok(Arc::new(HashAggregateExec { template, input, state: Arc::default(), metrics }))

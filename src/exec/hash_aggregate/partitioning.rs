@@ -1,7 +1,8 @@
-//! Which part a group falls into.
+//! Hash partitioning of groups.
 //!
-//! Parts are shared among tasks as `RepartitionExec` shares rows: what is above relies on it, such as a
-//! join whose other side is exchanged by that operator. Within a task, other bits of the hash decide.
+//! Partitions are assigned to tasks exactly as `RepartitionExec` assigns rows. Operators above rely
+//! on this, such as a join whose other side is repartitioned by that operator. Within a task, other
+//! bits of the hash select the partition.
 
 use std::ops::Range;
 
@@ -23,7 +24,7 @@ pub(super) struct Exchange {
 
 /// A number of parts, as many for each task.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Parts {
+pub(super) struct HashPartitions {
     pub(super) task_count: usize,
     pub(super) per_task: usize,
     /// Parts within parts are cut by other bits at each level.
@@ -51,7 +52,7 @@ impl Exchange {
     pub(super) fn hash(&self, keys: &[ArrayRef]) -> Result<Vec<u64>> {
         let columns = self.columns.iter().map(|column| keys.get(*column));
         let columns: Vec<&ArrayRef> = columns.collect::<Option<_>>().ok_or_else(|| {
-            internal_datafusion_err!("an exchange by more columns than the key has")
+            internal_datafusion_err!("the exchange has more columns than the group key")
         })?;
         let mut hashes = vec![0; columns.first().map_or(0, |column| column.len())];
         create_hashes(columns, REPARTITION_RANDOM_STATE.random_state(), &mut hashes)?;
@@ -59,7 +60,7 @@ impl Exchange {
     }
 }
 
-impl Parts {
+impl HashPartitions {
     pub(super) fn count(self) -> usize {
         self.task_count * self.per_task
     }
@@ -153,7 +154,7 @@ mod tests {
             let ours = Exchange::new(Some(&exchange), 3).expect("by all of them");
             let hashes = ours.hash(batch.columns()).expect("hashes");
             for (per_task, level) in [(1, 0), (4, 0), (5, 3)] {
-                let parts = Parts { task_count, per_task, level };
+                let parts = HashPartitions { task_count, per_task, level };
                 let dealt = parts.deal(&hashes);
                 let mut theirs =
                     BatchPartitioner::try_new(exchange.clone(), Time::new(), 0, 1).expect("one");

@@ -1,7 +1,8 @@
-//! Groups by position, for keys of few values: numbers of a short range or of a dense one, few texts, flags.
+//! Perfect hashing: an array indexed directly by the key, for integers in a small or dense range,
+//! few distinct strings, and booleans.
 //!
-//! Such keys need neither a hash nor a comparison. The positions follow the keys that a table has after a
-//! while; a key beyond them is looked up as ever.
+//! Such keys need neither a hash nor a comparison. The array layout is derived from the keys that a
+//! table has seen after a while; a key outside it falls back to the normal lookup.
 
 use super::hash_index::STRIDE;
 use crate::formats::column_cache::dictionary::CODES_MAX;
@@ -37,9 +38,9 @@ struct Axis {
 /// What each code of a column is of a position, and the codes of rows.
 pub(super) type Coded<'a> = ([u32; CODES_MAX], &'a [u8]);
 
-/// Groups by position.
+/// Maps keys to groups by direct indexing.
 #[derive(Debug, Default)]
-pub(super) struct Direct {
+pub(super) struct PerfectHash {
     axes: Vec<Axis>,
     /// With one added; the last is the place of all keys outside, and always empty.
     groups: Groups,
@@ -84,7 +85,7 @@ impl Bits {
     }
 }
 
-impl Direct {
+impl PerfectHash {
     /// Positions for the keys of groups, if their columns have few values. Those that `is_plain` denies are
     /// without one.
     pub(super) fn new<const N: usize>(
@@ -116,7 +117,7 @@ impl Direct {
             }
             _ => return None,
         };
-        let mut direct = Direct { axes, groups };
+        let mut direct = PerfectHash { axes, groups };
         for (group, key) in keys.iter().enumerate().filter(|(group, _)| is_plain(*group)) {
             direct.put(direct.position(key), group);
         }

@@ -1,7 +1,9 @@
-//! Groups that do not fit into memory, on disk in parts by their hash.
+//! Spilling for hash aggregation: groups that do not fit in memory are written to disk by hash
+//! partition.
 //!
-//! Each part is read again by itself; one that still does not fit is cut into parts by another hash.
-//! (Graefe, Query evaluation techniques for large databases, 1993, section 4.3: hybrid hashing.)
+//! Each partition is read back separately; one that still does not fit is partitioned again with
+//! another hash. This is hybrid hashing (Graefe, "Query Evaluation Techniques for Large Databases",
+//! 1993, section 4.3).
 
 use std::sync::Arc;
 
@@ -14,7 +16,7 @@ use datafusion::physical_plan::SpillManager;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 
-use super::partitioning::{Parts, chunks};
+use super::partitioning::{HashPartitions, chunks};
 use super::table::{Finished, GroupingSpec, Table};
 use crate::formats::column_cache::ColumnCache;
 
@@ -34,8 +36,8 @@ pub(super) struct SpillContext {
 }
 
 /// Parts that are written.
-pub(super) struct Disk {
-    parts: Parts,
+pub(super) struct SpillWriter {
+    parts: HashPartitions,
     /// Of each part.
     files: Vec<Vec<Arc<dyn SpillFile>>>,
 }
@@ -46,20 +48,20 @@ pub(super) struct Part {
     files: Vec<Arc<dyn SpillFile>>,
 }
 
-impl Disk {
+impl SpillWriter {
     /// For parts of a whole, to be shared among so many tasks.
     pub(super) fn new(task_count: usize) -> Self {
-        Disk::of_level(0, task_count)
+        SpillWriter::of_level(0, task_count)
     }
 
     /// For parts of a part.
     pub(super) fn within() -> Self {
-        Disk::of_level(1, 1)
+        SpillWriter::of_level(1, 1)
     }
 
     fn of_level(level: u32, task_count: usize) -> Self {
-        let parts = Parts { task_count, per_task: PARTS_MIN.div_ceil(task_count), level };
-        Disk { parts, files: vec![Vec::new(); parts.count()] }
+        let parts = HashPartitions { task_count, per_task: PARTS_MIN.div_ceil(task_count), level };
+        SpillWriter { parts, files: vec![Vec::new(); parts.count()] }
     }
 
     /// Writes the groups of a table, which is empty then and has given its memory back.
@@ -77,7 +79,9 @@ impl Disk {
                 Ok(RecordBatch::try_new(Arc::clone(context.spec.states()), columns)?)
             });
             let batches = batches.collect::<Result<Vec<_>>>()?;
-            files.extend(context.files.spill_record_batch_and_finish(&batches, "groups")?);
+            files.extend(
+                context.files.spill_record_batch_and_finish(&batches, "HashAggregateExec")?,
+            );
         }
         Ok(())
     }
@@ -90,7 +94,7 @@ impl Disk {
 
     /// The parts of each task.
     pub(super) fn finish_tasks(self) -> Vec<Vec<Part>> {
-        let Parts { task_count, per_task, .. } = self.parts;
+        let HashPartitions { task_count, per_task, .. } = self.parts;
         let mut parts = self.finish().into_iter();
         (0..task_count).map(|_| parts.by_ref().take(per_task).collect()).collect()
     }
@@ -117,17 +121,19 @@ impl Part {
     /// Adds up the groups of a part: as a table, or in smaller parts if they do not fit.
     async fn read(self, context: &SpillContext) -> Result<(Table, Vec<Part>)> {
         let mut table = Table::new(&context.spec, &context.memory)?;
-        let mut disk: Option<Disk> = None;
+        let mut disk: Option<SpillWriter> = None;
         for file in self.files {
             let mut groups = context.files.read_spill_as_stream_unbuffered(file, None)?;
             while let Some(states) = groups.try_next().await? {
                 table.groups.merge(states.columns())?;
                 if !table.book() {
                     if self.level > LEVEL_MAX {
-                        return resources_err!("a group does not fit into memory");
+                        return resources_err!(
+                            "a single group of an aggregation exceeds the memory limit"
+                        );
                     }
                     let level = self.level;
-                    let disk = disk.get_or_insert_with(|| Disk::of_level(level, 1));
+                    let disk = disk.get_or_insert_with(|| SpillWriter::of_level(level, 1));
                     disk.put(&mut table, context)?;
                 }
             }

@@ -1,4 +1,5 @@
-//! Texts, each once, by number.
+//! String interning: stores each distinct string of a group key once and identifies it by an
+//! integer.
 
 use std::hash::BuildHasher;
 use std::hint::{black_box, select_unpredictable};
@@ -9,7 +10,7 @@ use datafusion::common::hash_utils::RandomState;
 use datafusion::common::{Result, exec_err};
 
 use super::group_keys::{HASH_FACTOR, HASH_START, mix};
-use super::hash_index::{STRIDE, Slots, UNKNOWN};
+use super::hash_index::{HashIndex, STRIDE, UNKNOWN};
 use crate::formats::column_cache::dictionary::{CODES_MAX, Codes};
 
 /// The longest text that stands in its view.
@@ -34,10 +35,10 @@ const RECENT_PAUSE: usize = 1 << 19;
 /// A block of texts up to this length is held on to, in case that the next rows have it too.
 const SHARED_LEN_MAX: usize = 64 * 1024;
 
-/// A table of texts; NULL is one of them.
+/// A table of distinct strings, including NULL.
 #[derive(Debug)]
-pub(super) struct Texts {
-    slots: Slots,
+pub(super) struct StringInterner {
+    slots: HashIndex,
     /// As in an array of texts: of long ones where they lie in the blocks.
     views: Vec<u128>,
     blocks: Vec<Vec<u8>>,
@@ -147,10 +148,10 @@ impl Recent {
     }
 }
 
-impl Default for Texts {
+impl Default for StringInterner {
     fn default() -> Self {
-        Texts {
-            slots: Slots::default(),
+        StringInterner {
+            slots: HashIndex::default(),
             views: Vec::new(),
             blocks: Vec::new(),
             finished: StringViewArray::new_null(0),
@@ -167,7 +168,7 @@ fn look_alike(one: u128, other: u128) -> bool {
     if one as u32 <= INLINE_MAX { one == other } else { one as u64 == other as u64 }
 }
 
-impl Texts {
+impl StringInterner {
     /// Bytes that are held.
     pub(super) fn size(&self) -> usize {
         let views = self.views.capacity() * size_of::<u128>();
@@ -334,7 +335,9 @@ impl Texts {
         // It has no slot: nothing else must be taken for it.
         let number = self.views.len() as u32;
         if number == UNKNOWN {
-            return exec_err!("more than four billion texts in one task");
+            return exec_err!(
+                "an aggregation has more than four billion distinct strings in one task"
+            );
         }
         self.views.push(NULL_VIEW);
         self.null = Some(number);

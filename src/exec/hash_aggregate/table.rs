@@ -1,4 +1,5 @@
-//! Groups with what their aggregates have added up so far.
+//! The aggregate hash table: group keys, their accumulator states, and the memory reserved for
+//! them.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -22,10 +23,10 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 
-use super::group_keys::Keys;
+use super::group_keys::GroupKeys;
 use super::hash_index::UNKNOWN;
 use super::partitioning::Exchange;
-use crate::exec::expr::memoize::long_parts_once;
+use crate::exec::expr::memoize::memoize_expensive_parts;
 use crate::formats::column_cache::ColumnCache;
 use crate::formats::column_cache::dictionary::Codes;
 
@@ -53,7 +54,7 @@ pub(super) struct GroupingSpec {
 /// Groups of a table that has grown to its end, with the states or the values of their aggregates.
 #[derive(Debug)]
 pub(super) struct Finished {
-    keys: Keys,
+    keys: GroupKeys,
     columns: Vec<ArrayRef>,
     _held: TableReservation,
 }
@@ -71,7 +72,7 @@ pub(super) struct Rows {
 
 /// A hash table of groups.
 pub(super) struct Groups {
-    keys: Keys,
+    keys: GroupKeys,
     accumulators: Vec<Box<dyn GroupsAccumulator>>,
     widened: Vec<Vec<Option<DataType>>>,
     /// How many columns the state of each aggregate has.
@@ -122,7 +123,7 @@ impl GroupingSpec {
     pub(super) fn new(partial: &AggregateExec, exchange: Exchange) -> Self {
         let input = partial.input().schema();
         let once = |expr: &Arc<dyn PhysicalExpr>| {
-            long_parts_once(expr, &input).unwrap_or_else(|_| Arc::clone(expr))
+            memoize_expensive_parts(expr, &input).unwrap_or_else(|_| Arc::clone(expr))
         };
         let keys = partial.group_expr().expr().iter().map(|(key, _)| once(key)).collect();
         let aggregates = partial.aggr_expr().to_vec();
@@ -186,7 +187,7 @@ impl GroupingSpec {
         let widths = self.aggregates.iter().map(|one| Ok(one.state_fields()?.len()));
         let accumulators = self.aggregates.iter().map(|one| one.create_groups_accumulator());
         Ok(Groups {
-            keys: Keys::new(&types)?,
+            keys: GroupKeys::new(&types)?,
             accumulators: accumulators.collect::<Result<_>>()?,
             widened: self.widened.clone(),
             state_widths: widths.collect::<Result<_>>()?,
@@ -223,7 +224,7 @@ impl Rows {
 
     /// Many batches as one.
     pub(super) fn concat(batches: &[Rows]) -> Result<Rows> {
-        let [first, rest @ ..] = batches else { return internal_err!("no rows to add up") };
+        let [first, rest @ ..] = batches else { return internal_err!("no batches to aggregate") };
         if rest.is_empty() {
             return Ok(first.clone());
         }
