@@ -1,5 +1,5 @@
--- Which nodes hang together? Each node takes the smallest number that it can reach, either way.
--- Data: an edge list. Notice: UNION drops what was found before, so the recursion ends by itself.
+-- Connected components: labels each node with the smallest node ID that it can reach, following
+-- edges in both directions. UNION discards rows that were already found, which ends the recursion.
 WITH RECURSIVE
     links AS (
         SELECT source AS a, target AS b FROM 'queries/graph/edges.csv' AS edges

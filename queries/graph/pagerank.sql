@@ -1,6 +1,6 @@
--- PageRank: a node's rank is what its sources hand on, in equal shares (damping 0.85, 20 rounds).
--- Notice: the aggregate inside the recursion; each round reads the ranks of the round before. Every node hands
--- itself a share of 0, so that those stay which no other one points to.
+-- PageRank (damping 0.85, 20 iterations): each node splits its rank equally among its targets.
+-- The recursive term aggregates the ranks of the previous iteration. Each node also sends itself a
+-- share of 0, so that nodes without incoming edges stay in the result.
 WITH RECURSIVE
     edges AS (SELECT source, target FROM 'queries/graph/edges.csv' AS e),
     nodes AS (SELECT source AS node FROM edges UNION SELECT target FROM edges),

@@ -1,5 +1,5 @@
--- How many steps from node 1 to every other, along the edges?
--- Notice: the depth bounds the recursion; a shortest path never visits more nodes than there are.
+-- Length of the shortest path from node 1 to every reachable node.
+-- The depth limit ends the recursion: a shortest path cannot visit more nodes than the graph has.
 WITH RECURSIVE steps AS (
     SELECT 1 AS node, 0 AS step
     UNION ALL

@@ -1,2 +1,2 @@
--- All rows.
+-- Count all rows.
 SELECT count(*) FROM 'testdata/hits';

@@ -1,2 +1,2 @@
--- Rows that an advertisement brought.
+-- Count visits that came from an advertisement.
 SELECT count(*) FROM 'testdata/hits' WHERE adv_engine_id <> 0;

@@ -1,2 +1,2 @@
--- The mean of large numbers.
+-- Mean of large integers.
 SELECT avg(user_id) FROM 'testdata/hits';

@@ -1,2 +1,2 @@
--- Distinct large numbers.
+-- Distinct count of large integers.
 SELECT count(DISTINCT user_id) FROM 'testdata/hits';

@@ -1,2 +1,2 @@
--- Distinct texts.
+-- Distinct count of strings.
 SELECT count(DISTINCT search_phrase) FROM 'testdata/hits';

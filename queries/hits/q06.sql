@@ -1,2 +1,2 @@
--- The first and the last day: answered by the folders.
+-- First and last day, computed from the partition directories.
 SELECT min(event_date), max(event_date) FROM 'testdata/hits';

@@ -1,4 +1,4 @@
--- A few groups behind a selective filter.
+-- A few groups after a selective filter.
 SELECT adv_engine_id, count(*) AS hits
 FROM 'testdata/hits'
 WHERE adv_engine_id <> 0

@@ -1,4 +1,4 @@
--- Regions by their visitors.
+-- Top regions by distinct visitors.
 SELECT region_id, count(DISTINCT user_id) AS visitors
 FROM 'testdata/hits'
 GROUP BY region_id

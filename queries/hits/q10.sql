@@ -1,4 +1,4 @@
--- Phones by their owners; an empty text is no phone.
+-- Top phone models by distinct users; an empty string means no phone.
 SELECT phone_model, count(DISTINCT user_id) AS owners
 FROM 'testdata/hits'
 WHERE phone_model <> ''

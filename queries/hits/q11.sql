@@ -1,4 +1,4 @@
--- Phrases that were searched for.
+-- Top search phrases by hits.
 SELECT search_phrase, count(*) AS hits
 FROM 'testdata/hits'
 WHERE search_phrase <> ''

@@ -1,4 +1,4 @@
--- Phrases by those who searched for them.
+-- Top search phrases by distinct users.
 SELECT search_phrase, count(DISTINCT user_id) AS visitors
 FROM 'testdata/hits'
 WHERE search_phrase <> ''

@@ -1,4 +1,4 @@
--- Two keys, a number and a text.
+-- Group by an integer and a string.
 SELECT search_engine_id, search_phrase, count(*) AS hits
 FROM 'testdata/hits'
 WHERE search_phrase <> ''

@@ -1,4 +1,4 @@
--- Many groups, few wanted.
+-- Top 10 of many groups.
 SELECT user_id, count(*) AS hits
 FROM 'testdata/hits'
 GROUP BY user_id

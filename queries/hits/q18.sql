@@ -1,2 +1,2 @@
--- A text within a text.
+-- Substring search.
 SELECT count(*) FROM 'testdata/hits' WHERE url LIKE '%google%';

@@ -1,4 +1,4 @@
--- The same, by groups.
+-- Substring search with grouping.
 SELECT search_phrase, min(url), count(*) AS hits
 FROM 'testdata/hits'
 WHERE url LIKE '%google%' AND search_phrase <> ''

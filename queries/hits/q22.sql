@@ -1,4 +1,4 @@
--- The first phrases in time.
+-- The first search phrases by time.
 SELECT search_phrase
 FROM 'testdata/hits'
 WHERE search_phrase <> ''

@@ -1,2 +1,2 @@
--- The first phrases by letters.
+-- The first search phrases in alphabetical order.
 SELECT search_phrase FROM 'testdata/hits' WHERE search_phrase <> '' ORDER BY search_phrase LIMIT 10;

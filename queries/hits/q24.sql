@@ -1,4 +1,4 @@
--- A mean length, of counters with enough rows.
+-- Mean URL length for counters with more than 20 rows.
 SELECT counter_id, avg(length(url)) AS mean, count(*) AS hits
 FROM 'testdata/hits'
 WHERE url <> ''

@@ -1,4 +1,4 @@
--- A regular expression as the key: the host that sent a visitor.
+-- Group by the referring host, extracted with a regular expression.
 SELECT regexp_replace(referer, '^https?://([^/]+)/.*$', '\1') AS host, avg(length(referer)) AS mean, count(*) AS hits, min(referer)
 FROM 'testdata/hits'
 WHERE referer <> ''

@@ -1,4 +1,4 @@
--- Two numbers as the key.
+-- Group by two integers.
 SELECT search_engine_id, client_ip, count(*) AS hits, sum(is_refresh), avg(resolution_width)
 FROM 'testdata/hits'
 WHERE search_phrase <> ''

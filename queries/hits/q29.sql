@@ -1,2 +1,2 @@
--- Long texts as the key.
+-- Group by a long string.
 SELECT url, count(*) AS hits FROM 'testdata/hits' GROUP BY url ORDER BY hits DESC, url LIMIT 10;

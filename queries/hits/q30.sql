@@ -1,4 +1,4 @@
--- A constant beside the key.
+-- Group by a constant and a column.
 SELECT 1, url, count(*) AS hits
 FROM 'testdata/hits'
 GROUP BY 1, url

@@ -1,4 +1,4 @@
--- A page of an answer.
+-- Pagination with LIMIT and OFFSET.
 SELECT url, count(*) AS views
 FROM 'testdata/hits'
 WHERE counter_id = 1 AND is_refresh = 0 AND is_link = 0

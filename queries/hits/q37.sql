@@ -1,4 +1,4 @@
--- Minutes in time.
+-- Views per hour on one day.
 SELECT date_trunc('hour', event_time) AS hour, count(*) AS views
 FROM 'testdata/hits'
 WHERE event_date = DATE '2013-07-03' AND is_refresh = 0

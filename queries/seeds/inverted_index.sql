@@ -1,5 +1,5 @@
--- An inverted index: for each word the texts that hold it, as a search engine keeps it.
--- Notice: filename is a column of its own as soon as a statement mentions it.
+-- Inverted index: for each word, the documents that contain it.
+-- The virtual column `filename` is available whenever a statement refers to it.
 SELECT word, string_agg(DISTINCT text, ', ' ORDER BY text) AS texts
 FROM (
     SELECT

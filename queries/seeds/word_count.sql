@@ -1,5 +1,5 @@
--- Word count, as MapReduce was introduced: map lines to words, reduce by word.
--- Data: two short texts, a line in each row. Notice: EXPLAIN STAGES shows the map and the reduce side.
+-- Word count, the classic MapReduce example: map lines to words, then reduce by word.
+-- Data: two short documents, one line per row. EXPLAIN STAGES shows the map and reduce stages.
 SELECT word, count(*) AS times
 FROM (
     SELECT unnest(string_to_array(line, ' ')) AS word

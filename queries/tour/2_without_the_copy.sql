@@ -1,5 +1,5 @@
--- The same without the file that repeats another, by a pattern on its name.
--- Notice: `filename` is there when it is asked for, and prunes before files are read.
+-- Tests per region, excluding the duplicate file by its name.
+-- A filter on the virtual column `filename` prunes files before they are read.
 SELECT region_code, sum(tests) AS tests, count(DISTINCT filename) AS days
 FROM 'testdata/regions'
 WHERE filename NOT LIKE '%latest%'

@@ -1,4 +1,4 @@
--- Minimum cost supplier: who sells a part cheapest in a region.
+-- Minimum cost supplier: the cheapest supplier of each part in a region.
 SELECT s_acctbal, s_name, n_name, p_partkey, p_mfgr, s_address, s_phone, s_comment
 FROM
     'testdata/tpch/part.csv' AS part,

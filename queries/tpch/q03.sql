@@ -1,4 +1,4 @@
--- Shipping priority: the open orders that are worth most.
+-- Shipping priority: the unshipped orders with the highest value.
 SELECT l_orderkey, sum(l_extendedprice * (1 - l_discount)) AS revenue, o_orderdate, o_shippriority
 FROM
     'testdata/tpch/customer.csv' AS customer,

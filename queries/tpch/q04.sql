@@ -1,4 +1,4 @@
--- Order priority checking: late orders of a quarter.
+-- Order priority checking: late orders in one quarter.
 SELECT o_orderpriority, count(*) AS order_count
 FROM 'testdata/tpch/orders.csv' AS orders
 WHERE o_orderdate >= DATE '1993-07-01'

@@ -1,4 +1,4 @@
--- Local supplier volume: revenue where customer and supplier are of one nation.
+-- Local supplier volume: revenue where customer and supplier are in the same nation.
 SELECT n_name, sum(l_extendedprice * (1 - l_discount)) AS revenue
 FROM
     'testdata/tpch/customer.csv' AS customer,

@@ -1,4 +1,4 @@
--- Forecasting revenue change: what smaller discounts would have brought.
+-- Forecasting revenue change: the revenue gained by eliminating certain discounts.
 SELECT sum(l_extendedprice * l_discount) AS revenue
 FROM 'testdata/tpch/lineitem.csv' AS lineitem
 WHERE l_shipdate >= DATE '1994-01-01'

@@ -1,4 +1,4 @@
--- Returned items: the customers who sent back most.
+-- Returned item reporting: the customers with the most revenue lost to returns.
 SELECT
     c_custkey,
     c_name,

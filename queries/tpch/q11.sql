@@ -1,4 +1,4 @@
--- Important stock: parts that make up a share of a nation's stock.
+-- Important stock: parts that make up a significant share of a nation's stock value.
 SELECT ps_partkey, sum(ps_supplycost * ps_availqty) AS value
 FROM
     'testdata/tpch/partsupp.csv' AS partsupp,

@@ -1,4 +1,4 @@
--- Customers by the number of their orders.
+-- Customer distribution by number of orders.
 SELECT c_count, count(*) AS custdist
 FROM (
     SELECT c_custkey, count(o_orderkey) AS c_count

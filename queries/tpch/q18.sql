@@ -1,4 +1,4 @@
--- Large volume customers.
+-- Large-volume customers.
 SELECT c_name, c_custkey, o_orderkey, o_orderdate, o_totalprice, sum(l_quantity) AS quantity
 FROM
     'testdata/tpch/customer.csv' AS customer,

@@ -1,4 +1,4 @@
--- Potential part promotion: suppliers with more in stock than a nation needs.
+-- Potential part promotion: suppliers in one nation with excess stock of certain parts.
 SELECT s_name, s_address
 FROM 'testdata/tpch/supplier.csv' AS supplier, 'testdata/tpch/nation.csv' AS nation
 WHERE s_suppkey IN (

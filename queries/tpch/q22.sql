@@ -1,4 +1,4 @@
--- Global sales opportunity: customers with money who do not order.
+-- Global sales opportunity: customers with above-average balances and no orders.
 SELECT cntrycode, count(*) AS numcust, sum(c_acctbal) AS totacctbal
 FROM (
     SELECT substring(c_phone, 1, 2) AS cntrycode, c_acctbal
