@@ -1,7 +1,8 @@
-//! Scans on their way to where they run.
+//! Serialization of file scans for the cluster.
 //!
-//! A scan is sent as a description: who plans stages in between needs no file. On the executor it is
-//! opened when its task begins, and every file must then be the one that the client saw.
+//! A scan is sent as a description, so the scheduler can plan stages without access to the files.
+//! The executor opens it when the task starts, and every file must then be the version that the
+//! client saw.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -36,20 +37,20 @@ use serde::{Deserialize, Serialize};
 use super::compact::pausing;
 use super::distribute;
 use super::executor::Host;
-use crate::common::error::{Error, Place};
+use crate::common::error::{Error, ErrorCode, Place};
 use crate::common::notes::Notes;
 use crate::dataset::provider::CaselessAdapterFactory;
 use crate::formats::compression::Compression;
-use crate::formats::csv::Piece;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::csv::reject::OnError;
 use crate::formats::csv::split::{Cuts, Splits};
-use crate::formats::file_source::{FilePlan, RowSource, reprojected, visit_exprs};
+use crate::formats::csv::{Depth, Piece};
+use crate::formats::file_source::{FilePlan, MIXED_LABEL, RowSource, reprojected, visit_exprs};
 use crate::formats::parquet::{InFlight, Readers};
 use crate::formats::source_file::SourceFile;
 use crate::formats::text::parse::{DateOrder, Notation};
-use crate::formats::{FileLayout, Found, InputFormat, Wanted, arrow_ipc, json, parquet};
+use crate::formats::{FileLayout, FormatOptions, Found, InputFormat, Wanted, parquet};
 use crate::storage::object_store::is_same_state;
 
 /// Layouts of files that are kept in mind; looking at them again is what it costs to forget.
@@ -91,51 +92,56 @@ impl FileVersion {
     /// When it is missing, or is another one.
     pub(super) fn found(&self, host: &Host) -> crate::Result<SourceFile> {
         let file = match self.is_object {
-            true => self.found_object(host)?,
-            false => self.found_local(host)?,
+            true => self.find_object(host)?,
+            false => self.find_local(host)?,
         };
         // Files of a disk have no tags.
         let tag = file.as_object().and_then(|object| object.tag());
         let then = (self.tag.as_deref(), self.modified_ns);
         let is_same = is_same_state(then, (tag, file.identity.modified_ns));
         let other = if file.identity.len != self.len {
-            format!("{} bytes there, {} bytes here", file.identity.len, self.len)
+            format!("{} bytes on the executor, {} bytes on the client", file.identity.len, self.len)
         } else if !is_same {
-            "it was modified at another time".to_string()
+            "the modification time differs".to_string()
         } else {
             return Ok(file);
         };
-        let message = format!("executor {} sees another file {}: {other}", host.name, self.address);
+        let message =
+            format!("executor {} sees a different version of {}: {other}", host.name, self.address);
         let error = Error::data(message).at(Place::file(&self.name)).transient();
         Err(error.hint(match self.is_object {
             true => "run the statement again once the object is complete",
-            false => "copies must be equal, also in their time of modification (cp -p, rsync -t)",
+            false => {
+                "copies must be identical, including their modification time (cp -p, rsync -t)"
+            }
         }))
     }
 
-    fn found_local(&self, host: &Host) -> crate::Result<SourceFile> {
+    fn find_local(&self, host: &Host) -> crate::Result<SourceFile> {
         host.places.roots.check(self.address.as_ref())?;
         let metadata = std::fs::metadata(&self.address).map_err(|error| {
-            Error::data(format!("executor {} cannot see {}: {error}", host.name, self.address))
+            Error::data(format!("executor {} cannot access {}: {error}", host.name, self.address))
+                .with_code(ErrorCode::IoError)
                 .at(Place::file(&self.name))
-                .hint("executors read the same paths as the client: share the folder with them")
+                .hint("executors read the same paths as the client: share the directory with them")
         })?;
         let path = self.address.clone().into();
         Ok(SourceFile::within(host.places.roots.clone(), self.name.clone(), path, &metadata))
     }
 
-    fn found_object(&self, host: &Host) -> crate::Result<SourceFile> {
+    fn find_object(&self, host: &Host) -> crate::Result<SourceFile> {
         host.places.roots.check_url(&self.address)?;
         let cannot_see = |why: &str| {
-            Error::data(format!("executor {} cannot see {}: {why}", host.name, self.address))
+            Error::data(format!("executor {} cannot access {}: {why}", host.name, self.address))
+                .with_code(ErrorCode::IoError)
                 .at(Place::file(&self.name))
-                .hint("executors take the keys of object stores from their own environment")
+                .hint("executors read object store credentials from their own environment")
         };
         match host.places.objects.find(&self.address) {
             Ok(Some(object)) => Ok(SourceFile::object(object)),
-            Ok(None) => Err(cannot_see("there is no such object")),
+            Ok(None) => Err(cannot_see("the object does not exist")),
             Err(error) => Err(cannot_see(error.message())
-                .hint("executors have credentials of their own: set their environment as here")),
+                .hint("set the same environment variables on the executors as on the client")),
         }
     }
 }
@@ -231,7 +237,7 @@ pub(super) struct SentSource {
 pub(super) type Unsent = String;
 
 /// The same groups of files, with something else that goes with each file.
-fn regrouped<T: Send + Sync + 'static, E>(
+fn map_file_groups<T: Send + Sync + 'static, E>(
     groups: &[FileGroup],
     mut with: impl FnMut(&PartitionedFile) -> std::result::Result<T, E>,
 ) -> std::result::Result<Vec<FileGroup>, E> {
@@ -251,12 +257,12 @@ fn regrouped<T: Send + Sync + 'static, E>(
 /// A scan of ours as a description.
 pub(super) fn sent(scan: &DataSourceExec) -> std::result::Result<Arc<dyn ExecutionPlan>, Unsent> {
     let Some(config) = scan.data_source().downcast_ref::<FileScanConfig>() else {
-        return Err("what it reads is in this process only".into());
+        return Err("it reads data that exists only in this process".into());
     };
     let source = config.file_source();
     let (reading, label) = if let Some(rows) = source.downcast_ref::<RowSource>() {
         if rows.max_rejects().is_some() {
-            return Err("max_rejects counts in one process".into());
+            return Err("max_rejects can only be enforced locally".into());
         }
         let columns = rows.wanted().iter().map(|wanted| match wanted {
             Wanted::Column(spec) => Some(SentColumn::of(spec)),
@@ -271,11 +277,11 @@ pub(super) fn sent(scan: &DataSourceExec) -> std::result::Result<Arc<dyn Executi
     };
     let mut files: HashMap<*const SourceFile, Arc<SentFile>> = HashMap::new();
     let mut cuts: HashMap<*const Splits, Arc<Cuts>> = HashMap::new();
-    let groups = regrouped(&config.file_groups, |file| {
-        let plan = file.extension::<FilePlan>().ok_or("a file has no plan")?;
+    let groups = map_file_groups(&config.file_groups, |file| {
+        let plan = file.extension::<FilePlan>().ok_or("a scanned file has no plan")?;
         let known = files.get(&Arc::as_ptr(&plan.file)).cloned();
-        let sent = known.or_else(|| sent_file(plan).map(Arc::new));
-        let sent = sent.ok_or_else(|| format!("{} can be read only here", plan.file.name))?;
+        let sent = known.or_else(|| describe_file(plan).map(Arc::new));
+        let sent = sent.ok_or_else(|| format!("{} can only be read locally", plan.file.name))?;
         files.insert(Arc::as_ptr(&plan.file), Arc::clone(&sent));
         let piece = plan.piece.as_ref().map(|piece| {
             let cuts = cuts
@@ -305,11 +311,11 @@ pub(super) fn sent(scan: &DataSourceExec) -> std::result::Result<Arc<dyn Executi
     Ok(DataSourceExec::from_data_source(config))
 }
 
-fn sent_file(plan: &FilePlan) -> Option<SentFile> {
+fn describe_file(plan: &FilePlan) -> Option<SentFile> {
     let layout = plan.layout.as_ref();
     // What a file says of its types itself is read again where it is opened.
     let says_all = layout.columns.iter().all(|column| matches!(column.found, Found::Sniffed(_)))
-        && !matches!(layout.format, InputFormat::Parquet | InputFormat::Arrow);
+        && !layout.format.capabilities().is_typed;
     Some(SentFile {
         seen: FileVersion::of(&plan.file)?,
         format: layout.format,
@@ -319,11 +325,11 @@ fn sent_file(plan: &FilePlan) -> Option<SentFile> {
     })
 }
 
-/// All files that a plan with described scans reads, each once.
+/// All files that a plan with as_described_scan scans reads, each once.
 pub(super) fn files_of(plan: &Arc<dyn ExecutionPlan>) -> Vec<FileVersion> {
     let mut files: HashMap<String, FileVersion> = HashMap::new();
     let _ = plan.apply(|node| {
-        if let Some((config, _)) = described(node) {
+        if let Some((config, _)) = as_described_scan(node) {
             let all = config.file_groups.iter().flat_map(FileGroup::files);
             for sent in all.filter_map(|file| file.extension::<Sent>()) {
                 files
@@ -338,8 +344,8 @@ pub(super) fn files_of(plan: &Arc<dyn ExecutionPlan>) -> Vec<FileVersion> {
     files
 }
 
-/// The scan that a node is, if it is a described one.
-fn described(node: &Arc<dyn ExecutionPlan>) -> Option<(&FileScanConfig, &SentSource)> {
+/// The scan that a node is, if it is a as_described_scan one.
+fn as_described_scan(node: &Arc<dyn ExecutionPlan>) -> Option<(&FileScanConfig, &SentSource)> {
     let config =
         node.downcast_ref::<DataSourceExec>()?.data_source().downcast_ref::<FileScanConfig>()?;
     Some((config, config.file_source().downcast_ref::<SentSource>()?))
@@ -367,13 +373,13 @@ struct Entry {
     piece: Option<(usize, usize)>,
 }
 
-/// The bytes of a node, if it is a described scan.
+/// The bytes of a node, if it is a as_described_scan scan.
 pub(super) fn encode(
     node: &Arc<dyn ExecutionPlan>,
     codec: &dyn PhysicalExtensionCodec,
     converter: &dyn PhysicalProtoConverterExtension,
 ) -> Result<Option<Vec<u8>>> {
-    let Some((config, source)) = described(node) else { return Ok(None) };
+    let Some((config, source)) = as_described_scan(node) else { return Ok(None) };
     let (mut files, mut cuts) = (Vec::new(), Vec::new());
     let (mut file_idx, mut cuts_idx) = (HashMap::new(), HashMap::new());
     let mut groups = Vec::with_capacity(config.file_groups.len());
@@ -421,11 +427,11 @@ pub(super) fn encode(
     };
     match postcard::to_stdvec(&wire) {
         Ok(bytes) => Ok(Some(bytes)),
-        Err(error) => internal_err!("a scan cannot be described: {error}"),
+        Err(error) => internal_err!("cannot encode a scan: {error}"),
     }
 }
 
-/// The described scan of these bytes.
+/// The as_described_scan scan of these bytes.
 pub(super) fn decode(
     bytes: &[u8],
     context: &TaskContext,
@@ -433,12 +439,12 @@ pub(super) fn decode(
     converter: &dyn PhysicalProtoConverterExtension,
 ) -> Result<Arc<dyn ExecutionPlan>> {
     let Ok(wire) = postcard::from_bytes::<Wire>(bytes) else {
-        return internal_err!("a scan whose description makes no sense");
+        return internal_err!("cannot decode a scan");
     };
     let schema = |bytes: &[u8]| -> Result<datafusion::arrow::datatypes::Schema> {
         match datafusion_proto::protobuf::Schema::decode(bytes) {
             Ok(schema) => Ok((&schema).try_into()?),
-            Err(error) => internal_err!("a schema that makes no sense: {error}"),
+            Err(error) => internal_err!("cannot decode the schema of a scan: {error}"),
         }
     };
     let [own, constant, made_up] = &wire.schemas;
@@ -450,7 +456,7 @@ pub(super) fn decode(
     let decoding = PhysicalPlanDecodeContext::new(context, codec);
     let expr = |bytes: &[u8]| match protobuf::PhysicalExprNode::decode(bytes) {
         Ok(node) => converter.proto_to_physical_expr(&node, table_schema.table_schema(), &decoding),
-        Err(error) => internal_err!("an expression that makes no sense: {error}"),
+        Err(error) => internal_err!("cannot decode the predicate of a scan: {error}"),
     };
     let source = SentSource {
         reading: Arc::new(wire.reading),
@@ -461,19 +467,23 @@ pub(super) fn decode(
         metrics: ExecutionPlanMetricsSet::new(),
     };
     let Ok(config) = protobuf::FileScanExecConf::decode(wire.config.as_slice()) else {
-        return internal_err!("a scan that makes no sense");
+        return internal_err!("cannot decode the configuration of a scan");
     };
     let config = parse_protobuf_file_scan_config(&config, &decoding, converter, Arc::new(source))?;
     let files: Vec<Arc<SentFile>> = wire.files.into_iter().map(Arc::new).collect();
     let cuts: Vec<Arc<Cuts>> = wire.cuts.into_iter().map(Arc::new).collect();
     let mut entries = wire.groups.iter().flatten();
-    let groups = regrouped(&config.file_groups, |_| {
-        let Some(entry) = entries.next() else { return internal_err!("a file without entry") };
-        let Some(sent) = files.get(entry.file) else { return internal_err!("no such file") };
+    let groups = map_file_groups(&config.file_groups, |_| {
+        let Some(entry) = entries.next() else {
+            return internal_err!("an encoded scan has fewer entries than files");
+        };
+        let Some(sent) = files.get(entry.file) else {
+            return internal_err!("an encoded scan refers to an unknown file");
+        };
         let piece = match &entry.piece {
             Some((of, idx)) => match cuts.get(*of) {
                 Some(cuts) => Some((Arc::clone(cuts), *idx)),
-                None => return internal_err!("no such cuts"),
+                None => return internal_err!("an encoded scan refers to unknown splits"),
             },
             None => None,
         };
@@ -483,7 +493,7 @@ pub(super) fn decode(
     Ok(DataSourceExec::from_data_source(config))
 }
 
-/// A plan whose described scans are open, on the machine that runs them.
+/// A plan whose as_described_scan scans are open, on the machine that runs them.
 ///
 /// # Errors
 /// When a file is not the one that the client saw.
@@ -494,22 +504,22 @@ pub(super) fn opened(
     in_flight: &InFlight,
 ) -> Result<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| {
-        if let Some((config, source)) = described(&node) {
-            let scan = opened_scan(config, source, host, notes, in_flight)?;
+        if let Some((config, source)) = as_described_scan(&node) {
+            let scan = open_scan(config, source, host, notes, in_flight)?;
             return Ok(Transformed::yes(pausing(scan)));
         }
         // Whoever reaches an executor can send it any plan: one that writes files, or reads them past the roots.
         let scan = node.downcast_ref::<DataSourceExec>();
         let reads_files = scan.is_some_and(|scan| scan.data_source().is::<FileScanConfig>());
         if reads_files || !distribute::is_known(node.name()) && !node.name().contains("Shuffle") {
-            return plan_err!("{} is nothing that swath sends to a cluster", node.name());
+            return plan_err!("operator {} is not allowed on an executor", node.name());
         }
         Ok(Transformed::no(node))
     })
     .data()
 }
 
-fn opened_scan(
+fn open_scan(
     config: &FileScanConfig,
     sent: &SentSource,
     host: &Host,
@@ -539,8 +549,10 @@ fn opened_scan(
                 None => Wanted::RowNumber,
             });
             let options = CsvOptions { on_error: *on_error, ..CsvOptions::default() };
-            let label = ["csv", "json", "arrow"].into_iter().find(|label| *label == sent.label);
-            let (wanted, label) = (wanted.collect(), label.unwrap_or("rows"));
+            let label = InputFormat::all()
+                .map(|format| format.reader().label())
+                .find(|label| *label == sent.label);
+            let (wanted, label) = (wanted.collect(), label.unwrap_or(MIXED_LABEL));
             let notes = notes.clone();
             let source = RowSource::new(*dataset, schema.clone(), wanted, label, &options, notes);
             Arc::new(source.with_predicate(sent.predicate.clone()))
@@ -552,9 +564,9 @@ fn opened_scan(
     };
     let mut files: HashMap<*const SentFile, FilePlan> = HashMap::new();
     let mut splits: HashMap<*const Cuts, Arc<Splits>> = HashMap::new();
-    let groups = regrouped(&config.file_groups, |file| {
+    let groups = map_file_groups(&config.file_groups, |file| {
         let Some(sent) = file.extension::<Sent>() else {
-            return internal_err!("a file without its plan");
+            return internal_err!("a scanned file has no description");
         };
         let mut plan = match files.get(&Arc::as_ptr(&sent.file)) {
             Some(plan) => plan.clone(),
@@ -564,7 +576,7 @@ fn opened_scan(
                 plan
             }
         };
-        if let (Some((cuts, idx)), Some(csv)) = (&sent.piece, &plan.layout.csv) {
+        if let (Some((cuts, idx)), Some(csv)) = (&sent.piece, plan.layout.csv()) {
             let splits = splits.entry(Arc::as_ptr(cuts)).or_insert_with(|| {
                 let (file, dialect) = (Arc::clone(&plan.file), csv.dialect.clone());
                 Arc::new(Splits::of(file, dialect, cuts.as_ref().clone()))
@@ -595,14 +607,15 @@ impl Layouts {
         if let Some(layout) = known().get(&key) {
             return Ok(Arc::clone(layout));
         }
-        let layout = Arc::new(match sent.format {
-            InputFormat::Parquet => parquet::inspect(file, sent.compression)?,
-            InputFormat::Arrow => arrow_ipc::inspect(file, sent.compression)?,
-            InputFormat::Json => json::inspect(file, sent.compression)?,
-            InputFormat::Csv => {
-                return Err(Error::new(crate::ErrorKind::Internal, "a CSV file without layout"));
-            }
-        });
+        if sent.format.capabilities().takes_csv_options {
+            // The options are not sent, so inspecting the file here could find another dialect.
+            return Err(Error::internal(format!(
+                "a {} file was sent without its layout",
+                sent.format
+            )));
+        }
+        let (reader, options) = (sent.format.reader(), FormatOptions::default());
+        let layout = Arc::new(reader.inspect(file, sent.compression, &options, Depth::Head)?);
         let mut known = known();
         if known.len() >= LAYOUTS_MAX {
             known.clear();
@@ -627,7 +640,7 @@ impl FileSource for SentSource {
         _base_config: &FileScanConfig,
         _partition: usize,
     ) -> Result<Arc<dyn FileOpener>> {
-        internal_err!("a scan runs that was only described")
+        internal_err!("a scan description was executed before it was opened")
     }
 
     fn table_schema(&self) -> &TableSchema {
@@ -695,12 +708,12 @@ mod tests {
         assert!(seen.found(&host).is_ok());
         let other = FileVersion { modified_ns: seen.modified_ns + 1, ..seen.clone() };
         let error = other.found(&host).expect_err("another time").to_string();
-        assert!(error.contains("executor 7 sees another file"), "{error}");
+        assert!(error.contains("executor 7 sees a different version of"), "{error}");
         std::fs::write(&path, "x\n1\n2\n").expect("written");
         let error = seen.found(&host).expect_err("another length").to_string();
-        assert!(error.contains("6 bytes there, 4 bytes here"), "{error}");
+        assert!(error.contains("6 bytes on the executor, 4 bytes on the client"), "{error}");
         std::fs::remove_file(&path).expect("removed");
         let error = seen.found(&host).expect_err("gone").to_string();
-        assert!(error.contains("executor 7 cannot see") && error.contains("a.csv"), "{error}");
+        assert!(error.contains("executor 7 cannot access") && error.contains("a.csv"), "{error}");
     }
 }

@@ -1,12 +1,12 @@
-//! Which files of a large location a statement needs to have looked at.
+//! Lazy file inspection: chooses which files of a large location a statement has to inspect.
 //!
 //! ```text
-//! a sample is looked at -> the statement is planned -> scans ask for the files that they would read
-//!                       -> those are looked at too  -> it is planned again, and now runs
+//! inspect a sample -> plan the statement -> scans request the files that they would read
+//!                  -> inspect those too  -> plan again and execute
 //! ```
 //!
-//! Invariant: a file that was not looked at is never read, and what is looked at depends on the
-//! statement and the listing alone, not on what is remembered.
+//! Invariant: a file that was not inspected is never read. Which files are inspected depends only
+//! on the statement and the listing, not on the contents of a cache.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -109,7 +109,7 @@ impl FileSelection {
 }
 
 /// As many files as are looked at between two keystrokes, evenly apart, the first and the last among them.
-pub(super) fn few_of(files: &[Arc<SourceFile>]) -> Vec<Arc<SourceFile>> {
+pub(super) fn sample_files(files: &[Arc<SourceFile>]) -> Vec<Arc<SourceFile>> {
     const LEN_MAX_BYTES: u64 = 384 * 1024;
     // A file costs as much as its head, and something in any case.
     let len: u64 = files.iter().map(|file| file.identity.len.clamp(12 * 1024, 64 * 1024)).sum();
@@ -121,5 +121,5 @@ pub(super) fn few_of(files: &[Arc<SourceFile>]) -> Vec<Arc<SourceFile>> {
 
 /// What stands for the layout of a file that was not looked at.
 pub(super) fn unseen() -> Error {
-    Error::new(ErrorKind::Internal, "a file would be read that was not looked at")
+    Error::internal("a scan would read a file that was not inspected")
 }

@@ -1,7 +1,7 @@
-//! Hive partitions: folders named `key=value` become typed columns.
+//! Hive partitioning: directories named `key=value` become typed columns.
 //!
-//! Invariant: the keys and their types are decided over all paths of a dataset, before any file is
-//! opened. A file outside the layout has NULL in the keys that its path lacks, and is reported.
+//! Invariant: the keys and their types are inferred from all paths of a dataset before any file is
+//! opened. A file whose path lacks a key has NULL for it, and a note reports that.
 
 use std::collections::BTreeSet;
 
@@ -102,7 +102,7 @@ fn report_outsiders(
         notes.add(
             NoteKind::Layout,
             format!(
-                "{} of {} files lie outside the partition folders {}: NULL there, first {first}",
+                "{} of {} files are outside the partition directories {}; their missing keys are NULL (first: {first})",
                 outside.len(),
                 paths.len(),
                 keys.iter().map(|key| format!("{key}=")).collect::<Vec<_>>().join("/"),
@@ -120,8 +120,9 @@ fn report_stray(key: &str, texts: &[Option<&str>], notes: &Notes) {
     };
     let strays: Vec<_> = values.iter().filter(is_stray).collect();
     if let (Some(first), true) = (strays.first(), 3 * strays.len() <= values.len()) {
-        let note =
-            format!("the folder {key}={first} is unlike the others: `{key}` is read as text");
+        let note = format!(
+            "directory {key}={first} does not match the type of the others; `{key}` is read as VARCHAR"
+        );
         notes.add_tagged(NoteKind::Layout, NoteTag::ReadAsString, note);
     }
 }
@@ -130,7 +131,8 @@ fn report_stray(key: &str, texts: &[Option<&str>], notes: &Notes) {
 fn report_merged(key: &str, texts: &[Option<&str>], notes: &Notes) {
     let values: BTreeSet<&str> = texts.iter().flatten().copied().collect();
     if let Some(short) = values.iter().find_map(|text| values.get(text.strip_prefix('0')?)) {
-        let note = format!("the folders {key}=0{short} and {key}={short} are read as one number");
+        let note =
+            format!("directories {key}=0{short} and {key}={short} are read as the same number");
         notes.add(NoteKind::Layout, note);
     }
 }

@@ -1,8 +1,8 @@
-//! Layouts of files that were looked at before: within a session one by one, between processes all of
-//! a location together.
+//! Layout cache: the results of file inspection, kept per file within a session and per location on
+//! disk.
 //!
-//! Invariant: a layout is of one state of its file, looked at with the same options and depth; so an
-//! answer does not depend on what is known.
+//! Invariant: a cached layout belongs to one version of its file, inspected with the same options
+//! and depth, so results do not depend on the contents of the cache.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -11,6 +11,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
+use super::duplicates::same_content;
 use super::metadata_cache::MetadataCache;
 use crate::common::error::Result;
 use crate::formats::csv::Depth;
@@ -101,14 +102,14 @@ impl<'a> Layouts<'a> {
     /// Whether two files of the same length hold the same; they are read once for each state of theirs.
     pub(super) fn are_twins(&self, one: &Arc<SourceFile>, other: &Arc<SourceFile>) -> bool {
         if !one.has_state() || !other.has_state() {
-            return super::same_content(one, other);
+            return same_content(one, other);
         }
         let key = [one, other].map(|file| (file.name.clone(), file.state()));
         let twins = || self.session.twins.lock();
         if let Some(known) = twins().get(&key) {
             return *known;
         }
-        let are_twins = super::same_content(one, other);
+        let are_twins = same_content(one, other);
         let mut known = twins();
         if known.len() >= REMEMBERED_MAX {
             known.clear();
@@ -144,7 +145,7 @@ impl<'a> Layouts<'a> {
                 now.extend(self.kept(file).cloned());
                 continue;
             };
-            let Some(state) = layout.csv.is_some().then(|| file.state_key()).flatten() else {
+            let Some(state) = layout.csv().is_some().then(|| file.state_key()).flatten() else {
                 continue;
             };
             let known = self.kept.get(&state).filter(|known| known.depth == depth);

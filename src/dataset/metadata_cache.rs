@@ -1,6 +1,6 @@
-//! The cache: what was learned of files, kept from one process to the next.
+//! Metadata cache: zone maps, type mismatches and file layouts, stored on disk for later processes.
 //!
-//! Invariant: an entry is of one state of its file, read with one set of options.
+//! Invariant: an entry belongs to one version of its file, read with one set of options.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -12,7 +12,9 @@ use crate::formats::csv::zone_map::Learned;
 use crate::formats::source_file::SourceFile;
 use crate::storage::disk_cache::DiskCache;
 
-/// Goes up when [`LayoutEntry`] changes: its encoding does not say what it holds.
+/// Must be increased when [`LayoutEntry`] changes, because its encoding is not self-describing. It
+/// must also be increased when type inference or the wording of a cached note changes, because an
+/// entry holds the inferred types and the finished notes.
 const LAYOUTS_VERSION: u32 = 5;
 /// All entries together are not longer than this.
 const LEN_MAX_BYTES: u64 = 256 * 1024 * 1024;

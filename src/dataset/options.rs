@@ -1,10 +1,13 @@
-//! What the user said about a dataset: `read_csv('path', delim => ';', ...)`.
+//! Read options: the named arguments in `read_csv('path', delim => ';', ...)` and similar calls.
+//!
+//! [`OPTIONS`] is the one source for the `--csv-*` flags, completion, suggestions and the table in
+//! `docs/options.md`.
 
 use std::collections::BTreeMap;
 
 use datafusion::arrow::datatypes::DataType;
 
-use crate::common::error::{Error, Result, nearest};
+use crate::common::error::{Error, ErrorCode, Result, nearest};
 use crate::formats::csv::dialect::{Ragged, one_byte};
 use crate::formats::csv::reject::OnError;
 use crate::formats::{FileColumn, FormatOptions, InputFormat};
@@ -108,7 +111,7 @@ pub(crate) struct OptionDoc {
     pub name: &'static str,
     /// The values it takes, as help shows them.
     pub value: &'static str,
-    /// What it does.
+    /// What it does, followed by its default in square brackets if it has one.
     pub help: &'static str,
     /// Whether it is about CSV alone.
     pub csv: bool,
@@ -150,56 +153,97 @@ const SYNONYMS: [(&str, &str); 13] = [
     ("store_rejects", "ignore_errors"),
 ];
 
+/// The options that are an error for a format that cannot skip invalid rows.
+const REJECT_OPTIONS: [&str; 3] = ["on_error", "max_rejects", "ignore_errors"];
+
 fn own_name(lower: &str) -> &str {
     SYNONYMS.iter().find(|(synonym, _)| *synonym == lower).map_or(lower, |(_, name)| name)
 }
 
 /// All options.
 pub(crate) const OPTIONS: [OptionDoc; 32] = [
-    csv("delim", "BYTE", "between two fields, a blank may follow [sniffed]"),
-    csv("quote", "BYTE", "around a field; '' if there is none [sniffed]"),
-    csv("escape", "BYTE", "before a quote inside quotes, where it is not doubled [sniffed]"),
-    csv("comment", "BYTE", "starts a line that is left out [sniffed]"),
-    csv("header", "BOOL", "whether the first record names the columns [sniffed]"),
-    csv("skip", "LINES", "lines before the header [sniffed]"),
-    csv("encoding", "NAME", "as in windows-1252 or utf-16le [sniffed]"),
-    csv("names", "LIST", "the columns' names, in order"),
-    csv("nullstr", "LIST", "texts that are NULL in every column [NA, NULL, - and the like]"),
-    csv("decimal", "BYTE", "the decimal mark, . or , [.]"),
-    csv("thousands", "BYTE", "between groups of three digits [none]"),
-    csv("units", "LIST", "left out before or behind numbers, as in $,%: 5% is 5 [none]"),
-    csv("dateformat", "FORMAT", "of dates, as in %d/%m/%Y [sniffed]"),
-    csv("timestampformat", "FORMAT", "of timestamps, as in %d/%m/%Y %H:%M:%S [sniffed]"),
-    csv("all_varchar", "BOOL", "no types are guessed"),
-    csv("ragged", "WORD", "rows of another length: error, pad or reject [error]"),
-    csv("strict", "BOOL", "false: stray quotes are text, rows are padded and cut [true]"),
-    csv("on_error", "WORD", "what does not fit its type: error, null or reject [error]"),
-    csv("max_rejects", "ROWS", "more rows left out than this are an error"),
-    csv("max_line_size", "BYTES", "longer records are an error [64 MiB]"),
-    csv("sample_size", "ROWS", "looked at for the types; -1 for all [head, middle and end]"),
-    any("types", "MAP", "types of columns by name, or a list of them in order"),
-    any("schema", "WORD", "union: all files' columns; first: those of the first file [union]"),
-    any("filename", "BOOL", "adds the column filename"),
-    any("file_row_number", "BOOL", "adds the column file_row_number"),
-    any("hive_partitioning", "BOOL", "key=value folders become columns [true]"),
-    any("columns", "MAP", "types by name, and the names of a file without a header"),
-    any("union_by_name", "BOOL", "true, which is how files are always read"),
-    any("compression", "WORD", "changes nothing: it is found in the file"),
-    any("auto_detect", "BOOL", "changes nothing: what is said is never guessed"),
-    any("ignore_errors", "BOOL", "on_error => 'reject', in DuckDB's words"),
-    any("null_padding", "BOOL", "ragged => 'pad', in DuckDB's words"),
+    csv("delim", "BYTE", "Field delimiter, optionally followed by a space [detected]"),
+    csv("quote", "BYTE", "Quote character; '' for none [detected]"),
+    csv(
+        "escape",
+        "BYTE",
+        "Character that escapes a quote inside a quoted field, if quotes are not doubled [detected]",
+    ),
+    csv("comment", "BYTE", "Character that starts a comment line [detected]"),
+    csv("header", "BOOL", "Whether the first record contains the column names [detected]"),
+    csv("skip", "LINES", "Number of lines to skip before the header [detected]"),
+    csv("encoding", "NAME", "Character encoding, such as windows-1252 or utf-16le [detected]"),
+    csv("names", "LIST", "Column names, in order"),
+    csv("nullstr", "LIST", "Strings to read as NULL in every column [NA, NULL, - and similar]"),
+    csv("decimal", "BYTE", "Decimal separator: '.' or ',' [.]"),
+    csv("thousands", "BYTE", "Thousands separator [none]"),
+    csv(
+        "units",
+        "LIST",
+        "Prefixes or suffixes to strip from numbers, such as $,% (5% is read as 5) [none]",
+    ),
+    csv("dateformat", "FORMAT", "Date format, such as %d/%m/%Y [detected]"),
+    csv("timestampformat", "FORMAT", "Timestamp format, such as %d/%m/%Y %H:%M:%S [detected]"),
+    csv("all_varchar", "BOOL", "Disable type inference and read every column as VARCHAR [false]"),
+    csv(
+        "ragged",
+        "WORD",
+        "How to handle rows with the wrong number of fields: error, pad or reject [error]",
+    ),
+    csv("strict", "BOOL", "If false, keep stray quotes as data and pad or truncate rows [true]"),
+    csv(
+        "on_error",
+        "WORD",
+        "How to handle values that do not match the column type: error, null or reject [error]",
+    ),
+    csv("max_rejects", "ROWS", "Fail if more than this many rows are rejected [unlimited]"),
+    csv("max_line_size", "BYTES", "Maximum size of a record [64 MiB]"),
+    csv(
+        "sample_size",
+        "ROWS",
+        "Number of rows to sample for type inference; -1 for all [start, middle and end of the file]",
+    ),
+    any("types", "MAP", "Column types, by name or as a list in column order [detected]"),
+    any(
+        "schema",
+        "WORD",
+        "Which columns to read: union (those of all files) or first (those of the first file) [union]",
+    ),
+    any("filename", "BOOL", "Add a filename column with the path of each file [false]"),
+    any(
+        "file_row_number",
+        "BOOL",
+        "Add a file_row_number column that counts the rows of each file from 0 [false]",
+    ),
+    any("hive_partitioning", "BOOL", "Read key=value directory names as columns [true]"),
+    any(
+        "columns",
+        "MAP",
+        "Column types by name; also sets the column names if the file has no header",
+    ),
+    any(
+        "union_by_name",
+        "BOOL",
+        "Accepted for compatibility; columns are always matched by name [true]",
+    ),
+    any(
+        "compression",
+        "WORD",
+        "Accepted for compatibility; compression is always detected from the content",
+    ),
+    any(
+        "auto_detect",
+        "BOOL",
+        "Accepted for compatibility; options that are not specified are always detected",
+    ),
+    any("ignore_errors", "BOOL", "DuckDB's name for on_error => 'reject' [false]"),
+    any("null_padding", "BOOL", "DuckDB's name for ragged => 'pad' [false]"),
 ];
 
 impl ReadOptions {
-    /// Options of a table function: `read_csv`, `read_parquet`, `read_json`, `read_arrow`.
+    /// The initial options of a table function such as `read_csv`, if a format has that function.
     pub(crate) fn for_function(name: &str) -> Option<Self> {
-        let format = match name {
-            "read_csv" | "read_csv_auto" => InputFormat::Csv,
-            "read_parquet" => InputFormat::Parquet,
-            "read_json" | "read_json_auto" | "read_ndjson" => InputFormat::Json,
-            "read_arrow" => InputFormat::Arrow,
-            _ => return None,
-        };
+        let format = InputFormat::for_function(name)?;
         let mut options = ReadOptions::default();
         options.format.format = Some(format);
         Some(options)
@@ -217,12 +261,13 @@ impl ReadOptions {
     ) -> Result<()> {
         let lower = name.to_lowercase();
         let own = own_name(&lower);
-        if matches!(own, "on_error" | "max_rejects" | "ignore_errors")
-            && let Some(format @ (InputFormat::Json | InputFormat::Parquet | InputFormat::Arrow)) =
-                self.format.format
+        if REJECT_OPTIONS.contains(&own)
+            && let Some(format) = self.format.format
+            && !format.capabilities().can_reject_rows
         {
-            return Err(Error::sql(format!("{name} is not supported for {format} files"))
-                .hint("to see what cannot be read: FROM check('path')"));
+            return Err(Error::sql(format!("option `{name}` is not supported for {format} files"))
+                .with_code(ErrorCode::FeatureNotSupported)
+                .hint("to find invalid data: FROM check('path')"));
         }
         let csv = &mut self.format.csv;
         match own {
@@ -333,8 +378,11 @@ impl ReadOptions {
             // This is how swath always reads; the word is for those who come from DuckDB.
             "union_by_name" => {
                 if !flag(name, value)? {
-                    return Err(Error::sql("files are always matched by column name")
-                        .hint("leave union_by_name out"));
+                    return Err(Error::sql(
+                        "`union_by_name` cannot be false: columns are always matched by name",
+                    )
+                    .with_code(ErrorCode::FeatureNotSupported)
+                    .hint("remove the union_by_name option"));
                 }
             }
             _ => return Err(unknown(name)),
@@ -350,11 +398,12 @@ impl ReadOptions {
         let types = std::mem::take(&mut self.types_in_order);
         if types.len() > columns.len() {
             return Err(Error::sql(format!(
-                "{} types are named, but the first file has {}",
+                "{} types were specified, but the first file has {}",
                 types.len(),
                 crate::common::units::format_counted(columns.len() as u64, "column")
             ))
-            .hint("types => {'price': 'DOUBLE'} names columns"));
+            .with_code(ErrorCode::InvalidParameterValue)
+            .hint("to set types by column name: types => {'price': 'DOUBLE'}"));
         }
         let names = columns.iter().map(|column| column.name.to_lowercase());
         self.types.extend(names.zip(types));
@@ -366,7 +415,7 @@ fn text<'a>(name: &str, value: &'a OptionValue) -> Result<&'a str> {
     match value {
         OptionValue::Text(text) => Ok(text),
         OptionValue::Null => Ok(""),
-        _ => Err(wrong(name, "a text", value)),
+        _ => Err(wrong(name, "a string", value)),
     }
 }
 
@@ -394,7 +443,7 @@ fn list(name: &str, value: &OptionValue) -> Result<Vec<String>> {
     match value {
         OptionValue::Text(text) => Ok(vec![text.clone()]),
         OptionValue::List(items) => Ok(items.clone()),
-        _ => Err(wrong(name, "a text or a list of texts", value)),
+        _ => Err(wrong(name, "a string or a list of strings", value)),
     }
 }
 
@@ -407,14 +456,55 @@ fn wrong(name: &str, wanted: &str, found: &OptionValue) -> Error {
         OptionValue::Map(_) => "a map".into(),
         OptionValue::Null => "NULL".into(),
     };
-    Error::sql(format!("option {name} must be {wanted}, found {found}"))
+    Error::sql(format!("option `{name}` must be {wanted}, found {found}"))
+        .with_code(ErrorCode::InvalidParameterValue)
 }
 
 fn unknown(name: &str) -> Error {
-    let error = Error::sql(format!("no option named {name}"));
+    let error =
+        Error::sql(format!("unknown option `{name}`")).with_code(ErrorCode::InvalidParameterValue);
     let names = || OPTIONS.iter().map(|option| option.name);
     match nearest(name, names()) {
         Some(nearest) => error.hint(format!("did you mean {nearest}?")),
-        None => error.hint(format!("there are {}", names().collect::<Vec<_>>().join(", "))),
+        None => error.hint(format!("valid options: {}", names().collect::<Vec<_>>().join(", "))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::common::generated_docs::{check_section, table};
+
+    fn applies_to(option: &OptionDoc, format: InputFormat) -> bool {
+        let capabilities = format.capabilities();
+        if REJECT_OPTIONS.contains(&option.name) {
+            return capabilities.can_reject_rows;
+        }
+        // `null_padding` has no flag, but it only sets the CSV option `ragged`.
+        capabilities.takes_csv_options || !(option.csv || option.name == "null_padding")
+    }
+
+    fn row(option: &OptionDoc) -> [String; 6] {
+        let with_default = option.help.strip_suffix(']').and_then(|help| help.rsplit_once(" ["));
+        let (description, default) = with_default.unwrap_or((option.help, ""));
+        let formats = InputFormat::all().filter(|format| applies_to(option, *format));
+        let formats: Vec<String> = formats.map(|format| format.to_string()).collect();
+        let is_for_all = formats.len() == InputFormat::all().count();
+        let aliases = SYNONYMS.iter().filter(|(_, name)| *name == option.name);
+        let aliases: Vec<String> = aliases.map(|(alias, _)| format!("`{alias}`")).collect();
+        [
+            format!("`{}`", option.name),
+            option.value.to_string(),
+            if is_for_all { "all".to_string() } else { formats.join(", ") },
+            default.to_string(),
+            description.to_string(),
+            aliases.join(", "),
+        ]
+    }
+
+    #[test]
+    fn the_manual_lists_every_read_option() {
+        let header = ["Option", "Value", "Formats", "Default", "Description", "Aliases"];
+        check_section("docs/options.md", "read-options", &table(header, OPTIONS.iter().map(row)));
     }
 }

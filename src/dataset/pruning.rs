@@ -1,4 +1,6 @@
-//! Skipping: what was learned of a file, as ranges that a filter rules out and as statistics.
+//! Min/max pruning: skips the files, row groups and byte ranges in which no row can match a filter.
+//!
+//! It also converts the zone maps of CSV files to DataFusion statistics.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;

@@ -1,11 +1,11 @@
-//! One schema over many files, by column name.
+//! Schema merging (union by name): one schema for all files of a dataset.
 //!
 //! ```text
-//! columns of each file -> same name without regard to case -> evidence merged, types widened
+//! columns of each file -> match names case-insensitively -> merge type evidence, widen types
 //! ```
 //!
-//! Invariant: the result does not depend on the order of files beyond the order of the columns, and
-//! no value of any sampled file is changed by the type that is chosen.
+//! Invariant: the order of the files affects only the order of the columns, and the chosen type
+//! changes no value in any sampled file.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{DataType, Field, Fields, TimeUnit};
 
 use super::options::ReadOptions;
-use crate::common::error::{Error, Place, Result};
+use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::NoteTag;
 use crate::common::notes::{NoteKind, Notes};
 use crate::common::sql_type::sql_type_name;
@@ -21,14 +21,14 @@ use crate::common::units::quote_literal;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use crate::formats::text::parse::DateOrder;
 use crate::formats::text::type_inference::{Decision, Evidence};
-use crate::formats::{FileLayout, Found, InputFormat};
+use crate::formats::{FileLayout, Found};
 
 /// Texts that did not fit a guessed type, by lower-case column name.
 pub(crate) type TypeMismatches = BTreeMap<String, Vec<String>>;
 
 /// What is said of a column whose type had to give way to a text.
 pub(crate) fn read_wider(column: &str, text: &str) -> String {
-    format!("`{column}` read wider: found {text:?}")
+    format!("widened the type of `{column}`: found {text:?}")
 }
 
 /// What all files together say of one column.
@@ -48,7 +48,7 @@ struct Column {
 ///
 /// # Errors
 /// When two files have types that nothing wider holds; both are named.
-pub(crate) fn unify(
+pub(crate) fn merge_schemas(
     files: &[(&str, &FileLayout)],
     options: &ReadOptions,
     misfits: &TypeMismatches,
@@ -82,24 +82,19 @@ pub(crate) fn unify(
             });
             if last_files[idx].replace(file_idx) == Some(file_idx) {
                 return Err(Error::data(format!(
-                    "not supported: columns that differ only by case: {}",
+                    "column names that differ only by case are not supported: `{}`",
                     column.name
                 ))
+                .with_code(ErrorCode::FeatureNotSupported)
                 .at(Place::file(*file))
-                .hint(match layout.format {
-                    InputFormat::Json => {
-                        "read lines as texts, and take keys out of them: read_csv('..', delim => '\\t', \
-                         quote => '', header => false, names => ['line']), line ->> 'key'"
-                    }
-                    _ => "rename one of them where the file is written",
-                }));
+                .hint(layout.format.reader().duplicate_column_hint()));
             }
             columns[idx].add(file, &column.found)?;
         }
     }
     if !left_out.is_empty() {
         let names = shown_names(left_out.into_iter());
-        notes.add(NoteKind::Layout, format!("{names} left out: not in the first file"));
+        notes.add(NoteKind::Layout, format!("skipped {names}: not in the first file"));
     }
     let is_partition =
         |name: &str| partitions.iter().any(|field| field.name().eq_ignore_ascii_case(name));
@@ -115,7 +110,7 @@ pub(crate) fn unify(
     if let Some(format) = notation.date_format.as_ref().or(notation.timestamp_format.as_ref())
         && specs.iter().all(|spec| spec.order != DateOrder::Given)
     {
-        notes.add(NoteKind::DateOrder, format!("no column has dates as in {format}"));
+        notes.add(NoteKind::DateOrder, format!("no column matches the date format {format}"));
     }
     Ok(specs)
 }
@@ -152,12 +147,13 @@ impl Column {
         let before_type =
             self.seen.last().map_or_else(String::new, |(seen, _)| sql_type_name(seen));
         Error::data(format!(
-            "`{}` is {} here and {before_type} in {before}: no type holds both",
+            "`{}` is {} here and {before_type} in {before}, which have no common type",
             self.name,
             sql_type_name(data_type)
         ))
+        .with_code(ErrorCode::DatatypeMismatch)
         .at(Place::file(file))
-        .hint("name fewer files, or read each with its own FROM and combine them with casts")
+        .hint("select fewer files, or read them separately and combine them with casts")
     }
 
     fn decide(
@@ -219,8 +215,7 @@ impl Column {
                 NoteKind::DateOrder,
                 NoteTag::ReadAsString,
                 format!(
-                    "`{}` holds dates, but day and month could be either way: read as text; \
-                     name the order with dateformat => '%d/%m/%{}'",
+                    "`{}` contains dates whose day and month order is ambiguous and is read as VARCHAR; to set the order: dateformat => '%d/%m/%{}'",
                     self.name,
                     if self.evidence.has_short_years() { 'y' } else { 'Y' }
                 ),
@@ -228,7 +223,7 @@ impl Column {
         }
         if let Some(first) = spec.order.first().filter(|_| spec.data_type.is_temporal()) {
             let note = format!(
-                "`{}` is read with the {first} first: no other order fits its dates",
+                "`{}` is read with the {first} first: no other order matches its dates",
                 self.name
             );
             notes.add_tagged(NoteKind::DateOrder, NoteTag::Routine, note);
@@ -237,8 +232,7 @@ impl Column {
             notes.add(
                 NoteKind::DateOrder,
                 format!(
-                    "`{0}` has years of two digits, read as 1970 to 2039; to read it as text: \
-                     types => {{'{0}': 'VARCHAR'}}",
+                    "`{0}` has two-digit years, read as 1970 to 2039; to read it as a string: types => {{'{0}': 'VARCHAR'}}",
                     self.name
                 ),
             );
@@ -284,7 +278,7 @@ impl Column {
         let is_long =
             |(seen, _): &(DataType, String)| matches!(seen, DataType::Int64 | DataType::UInt64);
         let loses = *chosen == DataType::Float64 && self.seen.iter().any(is_long);
-        let loses = if loses { "; whole numbers beyond 2^53 lose digits" } else { "" };
+        let loses = if loses { "; integers beyond 2^53 lose precision" } else { "" };
         notes.add(
             NoteKind::Widened,
             format!(
@@ -305,8 +299,7 @@ impl Column {
             notes.add_tagged(
                 NoteKind::DateOrder, NoteTag::ReadAsString,
                 format!(
-                    "`{}` holds dates that files write in different orders, or with a zone and without: read as text; read each \
-                     with a FROM of its own",
+                    "`{}` is read as VARCHAR because the files use different date orders, or only some have a time zone; read the files separately",
                     self.name
                 ),
             );
@@ -326,7 +319,7 @@ fn report_missing(columns: &[&Column], file_count: usize, notes: &Notes) {
         let names = shown_names(names.into_iter());
         notes.add(
             NoteKind::MissingColumn,
-            format!("{names} missing in {missing} of {file_count} files: NULL there"),
+            format!("{names} missing in {missing} of {file_count} files; filled with NULL"),
         );
     }
 }
@@ -362,7 +355,7 @@ fn report_words(
     let shown = shown.join(", ");
     let cure = if name == word {
         format!(
-            " (a header that comes again?); WHERE \"{name}\" <> {} leaves it out",
+            " (possibly a repeated header); to skip it: WHERE \"{name}\" <> {}",
             quote_literal(word)
         )
     } else if words.len() > WORDS_SHOWN_MAX {
@@ -375,13 +368,13 @@ fn report_words(
     } else {
         format!("; nullstr => {shown} reads it as NULL")
     };
-    let (hold, are) = if names.len() == 1 { ("holds", "is") } else { ("hold", "are") };
+    let (hold, are) = if names.len() == 1 { ("contains", "is") } else { ("contain", "are") };
     let names = shown_names(names.into_iter());
     let others = others.into_iter().collect::<Vec<_>>().join(" or ");
     notes.add_tagged(
         NoteKind::Widened,
         NoteTag::ReadAsString,
-        format!("{names} {hold} {others} but {are} read as text because of {shown}{cure}"),
+        format!("{names} {hold} {others} but {are} read as VARCHAR because of {shown}{cure}"),
     );
 }
 

@@ -1,4 +1,7 @@
-//! Arrow IPC: the file format (`ARROW1`) and the stream format.
+//! Arrow IPC reader, for the file format (`ARROW1`) and the stream format.
+//!
+//! Arrow's decoder allocates as much as a message declares and panics on some malformed input, so
+//! lengths are checked first and panics become errors that name the file.
 
 use std::io::{Cursor, Read};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -15,19 +18,71 @@ use datafusion::arrow::ipc::reader::{FileDecoder, StreamReader, read_footer_leng
 
 use super::canonical_nan::one_nan;
 use super::compression::Compression;
+use super::csv::Depth;
 use super::csv::decode::strict_cast;
 use super::source_file::{OpenFile, SourceFile};
-use super::{FileColumn, FileLayout, Found, InputFormat, ReadRequest, Rows, Wanted};
-use crate::common::error::{Error, Place, Result};
+use super::{
+    Capabilities, Detection, FileColumn, FileFormat, FileLayout, FilePart, FormatDetails,
+    FormatOptions, Found, InputFormat, ReadRequest, Rows, Wanted,
+};
+use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::Counts;
 
 type Batches = Box<dyn Iterator<Item = Result<RecordBatch, ArrowError>> + Send>;
 
+/// The Arrow IPC format.
+pub(super) struct ArrowFormat;
+
+impl FileFormat for ArrowFormat {
+    fn name(&self) -> &'static str {
+        "Arrow"
+    }
+
+    fn label(&self) -> &'static str {
+        "arrow"
+    }
+
+    fn extensions(&self) -> &'static [&'static str] {
+        &["arrow"]
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        Capabilities { is_binary: true, is_typed: true, ..Capabilities::default() }
+    }
+
+    fn detect(&self, head: &[u8], _name: &str) -> Detection {
+        match head.starts_with(b"ARROW1") || head.starts_with(&[0xff; 4]) {
+            true => Detection::Signature,
+            false => Detection::No,
+        }
+    }
+
+    fn inspect(
+        &self,
+        file: &Arc<SourceFile>,
+        compression: Compression,
+        _options: &FormatOptions,
+        _depth: Depth,
+    ) -> Result<FileLayout> {
+        inspect(file, compression)
+    }
+
+    fn open(
+        &self,
+        file: &Arc<SourceFile>,
+        layout: &FileLayout,
+        _part: FilePart<'_>,
+        request: &Arc<ReadRequest>,
+    ) -> Result<Rows> {
+        open(file, layout, request)
+    }
+}
+
 /// Reads the schema of an Arrow file.
 ///
 /// # Errors
-/// When the file is no Arrow IPC.
-pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Result<FileLayout> {
+/// When the file is not Arrow IPC.
+fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Result<FileLayout> {
     let (schema, _) = batches(file, compression)?;
     let columns = schema
         .fields()
@@ -41,21 +96,21 @@ pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Resul
         format: InputFormat::Arrow,
         compression,
         columns,
-        csv: None,
-        parquet: None,
+        details: FormatDetails::None,
         notes: Vec::new(),
     })
 }
 
 fn batches(file: &Arc<SourceFile>, compression: Compression) -> Result<(SchemaRef, Batches)> {
-    let fail = |error: ArrowError| located(&file.name, "not a readable Arrow file: ", &error);
+    let fail = |error: ArrowError| file_error(&file.name, "invalid Arrow file: ", &error);
     let io = |error: std::io::Error| Error::io("read", &file.name, &error);
     let mut bytes = compression.decode(file.read_all()?).map_err(io)?;
     let mut magic = [0; 6];
     bytes.read_exact(&mut magic).map_err(io)?;
     let mut bytes = Cursor::new(magic).chain(bytes);
     if &magic != b"ARROW1" {
-        let reader = guarded(|| StreamReader::try_new(Messages::new(bytes), None)).map_err(fail)?;
+        let reader =
+            catch_panic(|| StreamReader::try_new(Messages::new(bytes), None)).map_err(fail)?;
         return Ok((reader.schema(), Box::new(reader)));
     }
     let blocks = if compression == Compression::None && !file.is_stream() {
@@ -66,19 +121,23 @@ fn batches(file: &Arc<SourceFile>, compression: Compression) -> Result<(SchemaRe
         bytes.read_to_end(&mut all).map_err(io)?;
         Blocks::InMemory(Buffer::from_vec(all))
     };
-    guarded(|| blocks.batches()).map_err(fail)
+    catch_panic(|| blocks.batches()).map_err(fail)
 }
 
 /// The decoder panics over some lengths and types that cannot be.
-fn guarded<T>(decode: impl FnOnce() -> Result<T, ArrowError>) -> Result<T, ArrowError> {
+fn catch_panic<T>(decode: impl FnOnce() -> Result<T, ArrowError>) -> Result<T, ArrowError> {
     catch_unwind(AssertUnwindSafe(decode))
-        .unwrap_or_else(|_| Err(ArrowError::IpcError("its bytes make no sense".into())))
+        .unwrap_or_else(|_| Err(ArrowError::IpcError("malformed data".into())))
 }
 
 /// An error of the decoder as one of a file; ours stay as they are.
-fn located(name: &str, before: &str, error: &ArrowError) -> Error {
+fn file_error(name: &str, before: &str, error: &ArrowError) -> Error {
     let own = std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<Error>());
-    own.cloned().unwrap_or_else(|| Error::data(format!("{before}{error}")).at(Place::file(name)))
+    own.cloned().unwrap_or_else(|| {
+        Error::data(format!("{before}{error}"))
+            .with_code(ErrorCode::BadFileFormat)
+            .at(Place::file(name))
+    })
 }
 
 /// The file format, whose footer says where its messages lie. No room is made for more bytes than it has.
@@ -92,13 +151,14 @@ impl Blocks {
     fn batches(self) -> Result<(SchemaRef, Batches), ArrowError> {
         // The footer, its length, and the magic word.
         let end = self.len() - 10;
-        let tail = self.read(end, 10)?.as_slice().try_into().map_err(|_| wrong())?;
+        let tail = self.read(end, 10)?.as_slice().try_into().map_err(|_| out_of_bounds())?;
         let footer_len = read_footer_length(tail)? as i64;
         let footer = self.read(end - footer_len, footer_len)?;
-        let footer = ipc::root_as_footer(&footer).map_err(flat)?;
-        let (schema, batches) = footer.schema().zip(footer.recordBatches()).ok_or_else(wrong)?;
+        let footer = ipc::root_as_footer(&footer).map_err(ipc_error)?;
+        let (schema, batches) =
+            footer.schema().zip(footer.recordBatches()).ok_or_else(out_of_bounds)?;
         if !schema.endianness().equals_to_target_endianness() {
-            return Err(flat("its numbers have another byte order than this machine's"));
+            return Err(ipc_error("the byte order of the file differs from that of this machine"));
         }
         let schema = Arc::new(ipc::convert::fb_to_schema(schema));
         let mut decoder = FileDecoder::new(Arc::clone(&schema), footer.version());
@@ -107,7 +167,7 @@ impl Blocks {
         }
         let batches: Vec<ipc::Block> = batches.iter().copied().collect();
         let decode = move |block| {
-            decoder.read_record_batch(&block, &self.message(&block)?)?.ok_or_else(wrong)
+            decoder.read_record_batch(&block, &self.message(&block)?)?.ok_or_else(out_of_bounds)
         };
         Ok((schema, Box::new(batches.into_iter().map(decode))))
     }
@@ -121,7 +181,7 @@ impl Blocks {
 
     fn read(&self, start: i64, len: i64) -> Result<Buffer, ArrowError> {
         if start < 0 || len < 0 || len > self.len() - start {
-            return Err(wrong());
+            return Err(out_of_bounds());
         }
         match self {
             Blocks::InFile(file, _) => {
@@ -141,11 +201,12 @@ impl Blocks {
         let bytes =
             self.read(block.offset(), block.bodyLength().saturating_add(head_len.into()))?;
         let parts = usize::try_from(head_len).ok().and_then(|len| bytes.split_at_checked(len));
-        let (head, body) = parts.ok_or_else(wrong)?;
+        let (head, body) = parts.ok_or_else(out_of_bounds)?;
         // Behind its length, which newer files have a mark before.
         let skipped = if head.starts_with(&[0xff; 4]) { 8 } else { 4 };
-        let message = ipc::root_as_message(head.get(skipped..).ok_or_else(wrong)?).map_err(flat)?;
-        check_packed(&message, body)?;
+        let message = ipc::root_as_message(head.get(skipped..).ok_or_else(out_of_bounds)?)
+            .map_err(ipc_error)?;
+        check_compression_ratio(&message, body)?;
         Ok(bytes)
     }
 }
@@ -176,18 +237,22 @@ impl<R: Read> Messages<R> {
         }
         self.read_more(&mut message, i64::from(head_len))?;
         let body_start = message.len();
-        let body_len = ipc::root_as_message(&message[head_start..]).map_err(flat)?.bodyLength();
+        let body_len =
+            ipc::root_as_message(&message[head_start..]).map_err(ipc_error)?.bodyLength();
         self.read_more(&mut message, body_len)?;
         let (head, body) = message.split_at(body_start);
-        check_packed(&ipc::root_as_message(&head[head_start..]).map_err(flat)?, body)?;
+        check_compression_ratio(
+            &ipc::root_as_message(&head[head_start..]).map_err(ipc_error)?,
+            body,
+        )?;
         Ok(message)
     }
 
     /// Reads so many bytes, or none at the end of the stream.
     fn read_more(&mut self, message: &mut Vec<u8>, len: i64) -> Result<(), ArrowError> {
-        let len = u64::try_from(len).map_err(|_| wrong())?;
+        let len = u64::try_from(len).map_err(|_| out_of_bounds())?;
         let read = self.bytes.by_ref().take(len).read_to_end(message)?;
-        if read as u64 == len || message.is_empty() { Ok(()) } else { Err(wrong()) }
+        if read as u64 == len || message.is_empty() { Ok(()) } else { Err(out_of_bounds()) }
     }
 }
 
@@ -200,18 +265,18 @@ impl<R: Read> Read for Messages<R> {
     }
 }
 
-fn wrong() -> ArrowError {
-    ArrowError::IpcError("it tells of bytes that are not there".into())
+fn out_of_bounds() -> ArrowError {
+    ArrowError::IpcError("an offset or length is out of bounds".into())
 }
 
-fn flat(error: impl std::fmt::Display) -> ArrowError {
+fn ipc_error(error: impl std::fmt::Display) -> ArrowError {
     ArrowError::IpcError(error.to_string())
 }
 
 /// Refuses a message whose packed columns claim to be longer than any packing makes them.
-fn check_packed(message: &ipc::Message<'_>, body: &[u8]) -> Result<(), ArrowError> {
+fn check_compression_ratio(message: &ipc::Message<'_>, body: &[u8]) -> Result<(), ArrowError> {
     /// No packing is better than this.
-    const PACKED_SHARE_MAX: i64 = 100_000;
+    const COMPRESSION_RATIO_MAX: i64 = 100_000;
     let dictionary = message.header_as_dictionary_batch().and_then(|batch| batch.data());
     let Some(batch) = message.header_as_record_batch().or(dictionary) else { return Ok(()) };
     if batch.compression().is_none() {
@@ -219,10 +284,10 @@ fn check_packed(message: &ipc::Message<'_>, body: &[u8]) -> Result<(), ArrowErro
     }
     for buffer in batch.buffers().iter().flatten().filter(|buffer| buffer.length() > 0) {
         let start = usize::try_from(buffer.offset()).ok();
-        let packed = start.and_then(|start| body.get(start..)).ok_or_else(wrong)?;
-        let len = i64::from_le_bytes(*packed.first_chunk().ok_or_else(wrong)?);
-        if len > buffer.length().saturating_mul(PACKED_SHARE_MAX) {
-            return Err(wrong());
+        let packed = start.and_then(|start| body.get(start..)).ok_or_else(out_of_bounds)?;
+        let len = i64::from_le_bytes(*packed.first_chunk().ok_or_else(out_of_bounds)?);
+        if len > buffer.length().saturating_mul(COMPRESSION_RATIO_MAX) {
+            return Err(out_of_bounds());
         }
     }
     Ok(())
@@ -232,18 +297,15 @@ fn check_packed(message: &ipc::Message<'_>, body: &[u8]) -> Result<(), ArrowErro
 ///
 /// # Errors
 /// When the file cannot be opened, or changed since it was listed.
-pub(crate) fn open(
-    file: &Arc<SourceFile>,
-    layout: &FileLayout,
-    request: &Arc<ReadRequest>,
-) -> Result<Rows> {
+fn open(file: &Arc<SourceFile>, layout: &FileLayout, request: &Arc<ReadRequest>) -> Result<Rows> {
     let (_, mut batches) = batches(file, layout.compression)?;
-    let batches = std::iter::from_fn(move || guarded(|| batches.next().transpose()).transpose());
+    let batches =
+        std::iter::from_fn(move || catch_panic(|| batches.next().transpose()).transpose());
     let sources: Vec<_> = request.columns.iter().map(|wanted| layout.source_of(wanted)).collect();
     let (name, request) = (file.name.clone(), Arc::clone(request));
     let mut rows_before = 0;
     Ok(Box::new(batches.map(move |batch| {
-        let fail = |error: ArrowError| located(&name, "", &error);
+        let fail = |error: ArrowError| file_error(&name, "", &error);
         let batch = batch.map_err(fail)?;
         let start = rows_before;
         rows_before += batch.num_rows() as i64;
@@ -253,7 +315,7 @@ pub(crate) fn open(
 }
 
 /// The wanted columns of a batch, cast to the wanted types.
-pub(super) fn map_columns(
+fn map_columns(
     batch: &RecordBatch,
     request: &ReadRequest,
     sources: &[Option<usize>],

@@ -1,8 +1,9 @@
-//! One NaN: whatever bits a file or a computation gives it, NaN is one value, the greatest.
+//! NaN canonicalization: every NaN becomes one value, which is greater than all numbers.
 //!
-//! Processors make NaN with either sign (0.0 / 0.0 has one on x86), and writers keep it. DataFusion
-//! compares by IEEE 754's total order, in which a negative NaN is the least of all values, and each
-//! pattern of bits is a group of its own. So what may have made a NaN goes through this function.
+//! Processors produce NaN with either sign (0.0 / 0.0 is negative on x86), and writers preserve the
+//! bits. DataFusion compares by the IEEE 754 total order, in which a negative NaN is the smallest
+//! value and each bit pattern is a separate group. So every value that may be a NaN passes through
+//! this function.
 
 use std::sync::{Arc, LazyLock};
 
@@ -107,7 +108,7 @@ impl ScalarUDFImpl for NormalizeNan {
     fn return_type(&self, arg_types: &[DataType]) -> Result<DataType> {
         match arg_types {
             [data_type] => Ok(data_type.clone()),
-            _ => internal_err!("{NAME} takes one argument"),
+            _ => internal_err!("{NAME} requires exactly one argument"),
         }
     }
 
@@ -115,7 +116,7 @@ impl ScalarUDFImpl for NormalizeNan {
     fn return_field_from_args(&self, args: ReturnFieldArgs) -> Result<FieldRef> {
         match args.arg_fields {
             [field] => Ok(Arc::clone(field)),
-            _ => internal_err!("{NAME} takes one argument"),
+            _ => internal_err!("{NAME} requires exactly one argument"),
         }
     }
 
@@ -129,7 +130,7 @@ impl ScalarUDFImpl for NormalizeNan {
                 ColumnarValue::Scalar(ScalarValue::Float32(Some(f32::NAN)))
             }
             [ColumnarValue::Scalar(scalar)] => ColumnarValue::Scalar(scalar.clone()),
-            _ => return internal_err!("{NAME} takes one argument"),
+            _ => return internal_err!("{NAME} requires exactly one argument"),
         })
     }
 }

@@ -1,13 +1,14 @@
-//! Compression, known by the first bytes of a file and not by its name.
+//! Whole-file compression (gzip, Zstandard, bzip2, xz), detected from the magic bytes of a file and
+//! not from its name.
 
 use std::io::{self, Read};
 
 use serde::{Deserialize, Serialize};
 
-/// How a file's bytes are packed.
+/// How a file is compressed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum Compression {
-    /// Not at all.
+    /// Uncompressed.
     #[default]
     None,
     /// gzip, also of several members (RFC 1952).
@@ -21,7 +22,7 @@ pub enum Compression {
 }
 
 impl Compression {
-    /// Recognises the packing by magic numbers.
+    /// Detects the compression from the magic bytes.
     pub fn detect(head: &[u8]) -> Self {
         match head {
             [0x1f, 0x8b, ..] => Compression::Gzip,
@@ -33,7 +34,12 @@ impl Compression {
         }
     }
 
-    /// Unpacks a stream of bytes.
+    /// A file name without its compression extension, if it has one.
+    pub(super) fn strip_extension(name: &str) -> &str {
+        [".gz", ".zst", ".bz2", ".xz"].iter().find_map(|end| name.strip_suffix(end)).unwrap_or(name)
+    }
+
+    /// Decompresses a stream of bytes.
     ///
     /// # Errors
     /// When the decoder cannot be set up.

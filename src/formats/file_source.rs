@@ -1,7 +1,8 @@
-//! The source of all formats but Parquet: a DataFusion `FileSource` over [`super::open`].
+//! The DataFusion `FileSource` over [`super::FileFormat::open`], used for all formats except
+//! uncached Parquet.
 //!
-//! It decodes the columns that the plan asks for, in the dataset's types; partition columns are
-//! filled in by DataFusion from the values that go with each file.
+//! It decodes the projected columns into the types of the dataset. DataFusion fills in the
+//! partition columns from the values attached to each file.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -37,11 +38,13 @@ use super::csv::reject::{OnError, Rejects};
 use super::csv::zone_map::Learner;
 use super::parquet::RowGroup;
 use super::source_file::SourceFile;
-use super::{FileLayout, ReadRequest, Wanted};
+use super::{FileLayout, FilePart, ReadRequest, Wanted};
 use crate::common::notes::{Counts, Notes};
 
 /// What bytes read are counted as among the metrics of a scan; DataFusion calls them so, too.
 pub(crate) const READ_BYTES: &str = "bytes_scanned";
+/// The name that EXPLAIN shows for a scan over files of several formats.
+pub(crate) const MIXED_LABEL: &str = "rows";
 
 /// One file, or a piece of it, as a task gets it; rides on DataFusion's `PartitionedFile`.
 #[derive(Debug, Clone)]
@@ -379,7 +382,7 @@ impl FileOpener for RowOpener {
         let plan = file
             .extension::<FilePlan>()
             .cloned()
-            .ok_or_else(|| DataFusionError::Internal("a file without its plan".into()))?;
+            .ok_or_else(|| DataFusionError::Internal("a scanned file has no `FilePlan`".into()))?;
         let request = self.request_for(&file)?;
         let read = self.read.clone();
         let ask = self.columns.as_ref().and_then(|columns| columns.ask(&plan, &request));
@@ -403,19 +406,20 @@ impl FileOpener for RowOpener {
             }
             Counts::bump(&counts.bytes_read, len);
             read.add(usize::try_from(len).unwrap_or(usize::MAX));
-            let open = |request: &Arc<ReadRequest>| match plan.row_group {
-                Some(group) => super::parquet::open(&plan.file, &plan.layout, group.idx, request),
-                None => {
-                    let (piece, learner) = (plan.piece.as_ref(), plan.learner.as_ref());
-                    super::open(&plan.file, &plan.layout, piece, learner, request)
-                }
+            let open = |request: &Arc<ReadRequest>| {
+                let part = FilePart {
+                    piece: plan.piece.as_ref(),
+                    row_group: plan.row_group.map(|group| group.idx),
+                    learner: plan.learner.as_ref(),
+                };
+                plan.layout.format.reader().open(&plan.file, &plan.layout, part, request)
             };
             let rows = match ask {
                 Some(ask) => ask.read(open)?,
                 None => open(&request)?,
             };
             // CSV tells as it goes; of others it is known when they end.
-            let rest = if plan.layout.csv.is_some() { 0 } else { len };
+            let rest = if plan.layout.csv().is_some() { 0 } else { len };
             let notes = request.notes.clone();
             let end = std::iter::once_with(move || {
                 Counts::bump(&notes.counts().bytes_passed, rest);

@@ -1,13 +1,17 @@
-//! Formats: the bytes of one file into record batches.
+//! Input formats: decode one file into record batches.
 //!
-//! Invariant: a format sees one file. It knows nothing of datasets, partitions or sessions; what it
-//! is to produce it learns from a [`ReadRequest`], what it found out it tells in a [`FileLayout`].
+//! Each format implements [`FileFormat`] and has a line in [`FORMATS`].
+//!
+//! Invariant: a format sees one file and knows nothing of datasets, partitions or sessions. It
+//! reports what it found in a [`FileLayout`], and a [`ReadRequest`] tells it what to produce.
 
 pub(crate) mod arrow_ipc;
 pub(crate) mod canonical_nan;
 pub(crate) mod column_cache;
 pub(crate) mod compression;
 pub mod csv;
+mod detect;
+mod file_format;
 pub(crate) mod file_source;
 pub(crate) mod json;
 pub(crate) mod parquet;
@@ -20,21 +24,19 @@ use std::sync::Arc;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::physical_expr::PhysicalExpr;
-
 use serde::{Deserialize, Serialize};
+use text::type_inference::Evidence;
 
 use self::compression::Compression;
+use self::csv::CsvLayout;
 use self::csv::decode::ColumnSpec;
 use self::csv::dialect::CsvOptions;
 use self::csv::reject::Rejects;
-use self::csv::{CsvLayout, Depth, Piece};
 use self::parquet::ParquetLayout;
-use crate::common::error::{Error, Place, Result};
-use crate::common::notes::FileNote;
-use crate::common::notes::Notes;
-use csv::zone_map::Learner;
-use source_file::SourceFile;
-use text::type_inference::Evidence;
+use crate::common::error::Result;
+use crate::common::notes::{FileNote, Notes};
+pub(crate) use detect::inspect;
+pub(crate) use file_format::{Capabilities, Detection, FileFormat, FilePart};
 
 /// How the bytes of a file are to be understood.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -49,14 +51,49 @@ pub enum InputFormat {
     Arrow,
 }
 
+/// All input formats, each with its table function and its implementation, in the order of the
+/// function names. A new format needs a module, a variant of [`InputFormat`] and a line here.
+pub(crate) const FORMATS: [(InputFormat, &str, &dyn FileFormat); 4] = [
+    (InputFormat::Arrow, "read_arrow", &arrow_ipc::ArrowFormat),
+    (InputFormat::Csv, "read_csv", &csv::CsvFormat),
+    (InputFormat::Json, "read_json", &json::JsonFormat),
+    (InputFormat::Parquet, "read_parquet", &parquet::ParquetFormat),
+];
+
+impl InputFormat {
+    /// All registered formats.
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
+        FORMATS.iter().map(|(format, ..)| *format)
+    }
+
+    /// The format that a table function such as `read_csv` reads. `name` is in lower case.
+    pub(crate) fn for_function(name: &str) -> Option<Self> {
+        let found = FORMATS.iter().find(|(_, function, reader)| {
+            *function == name || reader.function_aliases().contains(&name)
+        });
+        found.map(|(format, ..)| *format)
+    }
+
+    /// Whether some format has this extension, given in lower case and without the dot.
+    pub(crate) fn is_known_extension(extension: &str) -> bool {
+        Self::all().any(|format| format.reader().extensions().contains(&extension))
+    }
+
+    /// The implementation of the format.
+    pub(crate) fn reader(self) -> &'static dyn FileFormat {
+        let found = FORMATS.iter().find(|(format, ..)| *format == self);
+        found.expect("every variant has a line in FORMATS").2
+    }
+
+    /// What the format can do.
+    pub(crate) fn capabilities(self) -> Capabilities {
+        self.reader().capabilities()
+    }
+}
+
 impl fmt::Display for InputFormat {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            InputFormat::Csv => "CSV",
-            InputFormat::Json => "JSON",
-            InputFormat::Parquet => "Parquet",
-            InputFormat::Arrow => "Arrow",
-        })
+        f.write_str(self.reader().name())
     }
 }
 
@@ -85,37 +122,49 @@ pub enum Found {
 pub struct FileLayout {
     /// The format.
     pub format: InputFormat,
-    /// How it is packed.
+    /// How it is compressed.
     pub compression: Compression,
     /// Its columns in file order.
     pub columns: Vec<FileColumn>,
-    /// For CSV: dialect and start of the data.
-    pub csv: Option<CsvLayout>,
-    /// For Parquet: the footer.
-    #[serde(skip)]
-    pub parquet: Option<ParquetLayout>,
+    /// What only its format needs to read it.
+    pub details: FormatDetails,
     /// What was guessed.
     pub notes: Vec<FileNote>,
+}
+
+/// The format-specific part of a [`FileLayout`].
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum FormatDetails {
+    /// The format needs nothing besides the columns.
+    None,
+    /// The dialect and the start of the data.
+    Csv(CsvLayout),
+    /// The footer, which is never serialized. Skipped variants must come last, because postcard
+    /// numbers only the others when it deserializes.
+    #[serde(skip)]
+    Parquet(ParquetLayout),
 }
 
 impl FileLayout {
     /// The dialect and the start of the data, if this is a CSV file.
     pub(crate) fn csv(&self) -> Option<&CsvLayout> {
-        self.csv.as_ref()
+        match &self.details {
+            FormatDetails::Csv(csv) => Some(csv),
+            _ => None,
+        }
     }
 
     /// The footer, if this is a Parquet file.
     pub(crate) fn parquet(&self) -> Option<&ParquetLayout> {
-        self.parquet.as_ref()
+        match &self.details {
+            FormatDetails::Parquet(parquet) => Some(parquet),
+            _ => None,
+        }
     }
 
     /// Whether tasks may start reading in the middle.
     pub fn is_splittable(&self) -> bool {
-        self.compression == Compression::None
-            && self
-                .csv
-                .as_ref()
-                .is_some_and(|csv| csv.dialect.is_splittable() && csv.dialect.escape.is_none())
+        self.compression == Compression::None && self.format.reader().is_splittable(self)
     }
 
     /// The position in the file of a wanted column.
@@ -186,137 +235,4 @@ pub(crate) struct FormatOptions {
     pub format: Option<InputFormat>,
     /// Options of CSV.
     pub csv: CsvOptions,
-}
-
-/// Looks at a file: its format, packing, columns and what is needed to read it.
-///
-/// # Errors
-/// When it cannot be read or is of no known format.
-pub(crate) fn inspect(
-    file: &Arc<SourceFile>,
-    options: &FormatOptions,
-    depth: Depth,
-) -> Result<FileLayout> {
-    // The end of such a file tells more than its head, and each has to be asked for.
-    if says_parquet(&file.name)
-        && matches!(options.format, None | Some(InputFormat::Parquet))
-        && let Ok(layout) = parquet::inspect(file, Compression::None)
-    {
-        return Ok(layout);
-    }
-    let head = file.head(4096)?;
-    if head.starts_with(b"version https://git-lfs") {
-        return Err(Error::data("this is a pointer of Git LFS, and not the file itself")
-            .at(Place::file(&file.name))
-            .hint("`git lfs pull` fetches the file"));
-    }
-    if let Some(what) = foreign(&head) {
-        return Err(Error::data(format!("this is {what}, and no table that swath reads"))
-            .at(Place::file(&file.name))
-            .hint("save it as CSV or Parquet, or unpack it, and name what comes out"));
-    }
-    let compression = Compression::detect(&head);
-    let head =
-        if compression == Compression::None { head } else { unpacked_head(file, compression)? };
-    let found = detect(&head, &file.name);
-    if let Some(wanted) = options.format
-        && wanted != found
-        && (matches!(found, InputFormat::Parquet | InputFormat::Arrow)
-            || matches!(wanted, InputFormat::Parquet | InputFormat::Arrow))
-    {
-        return Err(Error::data(format!("this is no {wanted} file, it looks like {found}"))
-            .at(Place::file(&file.name))
-            .hint("leave the format to swath: FROM 'path'"));
-    }
-    match options.format.unwrap_or(found) {
-        InputFormat::Csv => csv::inspect(file, compression, &options.csv, depth),
-        InputFormat::Json => json::inspect(file, compression),
-        InputFormat::Arrow => arrow_ipc::inspect(file, compression),
-        InputFormat::Parquet => parquet::inspect(file, compression),
-    }
-}
-
-fn unpacked_head(file: &Arc<SourceFile>, compression: Compression) -> Result<Vec<u8>> {
-    use std::io::Read;
-    let raw = file.head(256 * 1024)?;
-    let mut head = Vec::new();
-    let result = compression
-        .decode(Box::new(std::io::Cursor::new(raw)))
-        .and_then(|reader| reader.take(4096).read_to_end(&mut head));
-    match result {
-        Err(error) if head.is_empty() => {
-            Err(Error::data(format!("cannot decompress: {error}")).at(Place::file(&file.name)))
-        }
-        _ => Ok(head),
-    }
-}
-
-/// What a file is that begins like one of these, and holds no text.
-fn foreign(head: &[u8]) -> Option<&'static str> {
-    const KINDS: [(&[u8], &str); 13] = [
-        (b"PK\x03\x04", "a ZIP archive or an Excel sheet"),
-        (b"\xd0\xcf\x11\xe0", "an old Excel or Word file"),
-        (b"SQLite format 3", "an SQLite database"),
-        (b"FEA1", "a Feather file of version 1"),
-        (b"Obj\x01", "an Avro file"),
-        (b"ORC", "an ORC file"),
-        (b"%PDF", "a PDF"),
-        (b"\x89HDF", "an HDF5 file"),
-        (b"\x89PNG", "a picture"),
-        (b"\xff\xd8\xff", "a picture"),
-        (b"7z\xbc\xaf", "a 7z archive"),
-        (b"Rar!", "a RAR archive"),
-        (b"\x7fELF", "a program"),
-    ];
-    let is_text = !head.contains(&0);
-    KINDS.iter().find(|(start, _)| !is_text && head.starts_with(start)).map(|(_, what)| *what)
-}
-
-fn says_parquet(name: &str) -> bool {
-    name.ends_with(".parquet") || name.ends_with(".parq")
-}
-
-/// Whether a name says JSON; a list of numbers could be a line of CSV otherwise.
-fn says_json(name: &str) -> bool {
-    let packed = [".gz", ".zst", ".bz2", ".xz"].iter().find_map(|end| name.strip_suffix(end));
-    let name = packed.unwrap_or(name);
-    [".json", ".jsonl", ".ndjson"].iter().any(|end| name.ends_with(end))
-}
-
-/// The format by content; the name only helps where text could be two things.
-fn detect(head: &[u8], name: &str) -> InputFormat {
-    if head.starts_with(b"PAR1") || head.starts_with(b"PARE") || says_parquet(name) {
-        return InputFormat::Parquet;
-    }
-    if head.starts_with(b"ARROW1") || head.starts_with(&[0xff, 0xff, 0xff, 0xff]) {
-        return InputFormat::Arrow;
-    }
-    let text = head.strip_prefix(b"\xef\xbb\xbf").unwrap_or(head);
-    let start = text.iter().position(|byte| !byte.is_ascii_whitespace()).unwrap_or(0);
-    if json::looks_like_json(&text[start..]) || says_json(name) && start < text.len() {
-        return InputFormat::Json;
-    }
-    InputFormat::Csv
-}
-
-/// Opens a file, or a piece of it, for reading; Parquet goes through its own source instead.
-///
-/// # Errors
-/// When the file cannot be opened or changed since it was listed.
-pub(crate) fn open(
-    file: &Arc<SourceFile>,
-    layout: &FileLayout,
-    piece: Option<&Piece>,
-    learner: Option<&Arc<Learner>>,
-    request: &Arc<ReadRequest>,
-) -> Result<Rows> {
-    match (layout.format, &layout.csv) {
-        (InputFormat::Csv, Some(csv)) => csv::open(file, layout, csv, piece, learner, request),
-        (InputFormat::Json, _) => json::open(file, layout, request),
-        (InputFormat::Arrow, _) => arrow_ipc::open(file, layout, request),
-        _ => Err(Error::new(
-            crate::common::error::ErrorKind::Internal,
-            format!("{} files are not read as rows", layout.format),
-        )),
-    }
 }

@@ -1,7 +1,8 @@
-//! One file as it was when the statement was planned, and reading it as just that.
+//! File access with change detection, for local files, remote objects and streams.
 //!
-//! Invariant: a file that changed since it was listed is an error that names it, never a mixture of
-//! old and new bytes and never a wait for bytes that are gone.
+//! Invariant: a file is read in the state it had when it was listed. If it has changed since, the
+//! result is an error that names it, never a mix of old and new bytes or a wait for bytes that no
+//! longer exist.
 
 use std::fs::{File, Metadata};
 use std::io::{self, Read};
@@ -245,8 +246,9 @@ impl SourceFile {
             ),
             Bytes::Object(object) => OpenBytes::Object(Arc::clone(object), Mutex::default()),
             Bytes::Stream(_) => {
-                let message = format!("{} can only be read from front to back", self.name);
-                return Err(Error::data(message).hint("save it into a file first"));
+                let message =
+                    format!("{} is a stream and can only be read sequentially", self.name);
+                return Err(Error::data(message).hint("save it to a file first"));
             }
         };
         Ok(OpenFile { bytes, source: Arc::clone(self) })
@@ -336,8 +338,8 @@ impl SourceFile {
     ) -> Result<Box<dyn Read + Send>> {
         match &self.bytes {
             Bytes::Stream(stream) => stream.take().ok_or_else(|| {
-                Error::sql(format!("{} can be read only once in a statement", self.name))
-                    .hint("save it into a file first")
+                Error::sql(format!("{} can be read only once per statement", self.name))
+                    .hint("save it to a file first")
             }),
             _ if self.is_small() && self.small()?.is_some() => {
                 let file = Arc::clone(self);
@@ -421,7 +423,7 @@ impl OpenFile {
         };
         read_exact_at(file, buffer, offset).map_err(|error| {
             if error.kind() == io::ErrorKind::UnexpectedEof {
-                self.changed("it is shorter than it was")
+                self.changed("it was truncated")
             } else {
                 Error::io("read", &self.source.name, &error)
             }
@@ -452,16 +454,16 @@ impl OpenFile {
         let OpenBytes::Local(file) = &self.bytes else { return Ok(()) };
         let metadata = file
             .metadata()
-            .map_err(|error| Error::io("look at file", &self.source.name, &error))?;
+            .map_err(|error| Error::io("read file metadata", &self.source.name, &error))?;
         let now = Identity::of(&metadata);
         if now == self.source.identity {
             return Ok(());
         }
         let then = self.source.identity;
         Err(self.changed(&if now.len != then.len {
-            format!("{} bytes then, {} bytes now", then.len, now.len)
+            format!("its size changed from {} to {} bytes", then.len, now.len)
         } else {
-            "it was written to or replaced".to_string()
+            "it was modified or replaced".to_string()
         }))
     }
 
@@ -598,7 +600,7 @@ impl StreamSource {
         let missing = len_max.saturating_sub(state.head.len()) as u64;
         let StreamState { head, rest } = &mut *state;
         let Some(rest) = rest else {
-            return Err(io::Error::other("it comes only once, and has been read"));
+            return Err(io::Error::other("the stream has already been consumed"));
         };
         rest.take(missing).read_to_end(head)?;
         Ok(head[..len_max.min(head.len())].to_vec())

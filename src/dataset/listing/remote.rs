@@ -1,13 +1,13 @@
-//! Locations in object stores.
+//! Object store listing: glob matching on keys.
 //!
-//! A store has keys and no folders: all keys below the part without globs are listed, and the pattern
-//! says which of them are meant. What is hidden or not data by its name is left out as on a disk.
+//! A store has keys but no directories, so all keys under the prefix without globs are listed and
+//! then matched against the pattern. The skip rules are the same as on a local disk.
 
-use super::{
-    FILES_MAX, Listing, Named, Step, StorageContext, has_glob, is_data_name, is_hidden, nearest_of,
-    steps, why_hidden,
-};
-use crate::common::error::{Error, Place, Result};
+use super::skip::{SkipReason, is_data_name, is_hidden, why_hidden};
+use super::suggest::suggest_entry;
+use super::walk::{Named, Step, has_glob, steps};
+use super::{FILES_MAX, Listing, StorageContext};
+use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::formats::source_file::SourceFile;
 use crate::storage::object_store::{Object, bucket_and_key, is_web, shown};
 
@@ -17,9 +17,12 @@ pub(super) fn walk(pattern: &str, places: &StorageContext, listing: &mut Listing
     if is_web(pattern) {
         let path = pattern.split_once('?').map_or(pattern, |(path, _)| path);
         if has_glob(path) {
-            return Err(Error::sql("a web server does not tell which files it has")
-                .at(Place::file(shown(pattern)))
-                .hint("name each file, or a range of them: https://host/{01..12}.parquet"));
+            return Err(Error::sql(
+                "globs are not supported in HTTP URLs, because a web server cannot list its files",
+            )
+            .with_code(ErrorCode::FeatureNotSupported)
+            .at(Place::file(shown(pattern)))
+            .hint("list each file, or use a range: https://host/{01..12}.parquet"));
         }
         let found = places.objects.find(pattern)?;
         return found.map_or(Ok(()), |object| add(object, Named::ByUser, listing));
@@ -66,7 +69,7 @@ fn follow(key: &[&str], steps: &[Step]) -> Found {
         return match key {
             [] => Found::Meant(Named::ByUser),
             _ if key.iter().any(hides) => Found::Hidden,
-            _ => Found::Meant(Named::ByFolder),
+            _ => Found::Meant(Named::ByDirectory),
         };
     };
     let Some((&part, below)) = key.split_first() else { return Found::Other };
@@ -95,11 +98,11 @@ fn follow(key: &[&str], steps: &[Step]) -> Found {
 
 fn add(object: Object, named: Named, listing: &mut Listing) -> Result<()> {
     if object.len_bytes() == 0 {
-        listing.skip("empty");
+        listing.skip(SkipReason::Empty);
         return Ok(());
     }
-    if named == Named::ByFolder && !is_data_name(&object.url) {
-        listing.skip(super::NOT_DATA);
+    if named == Named::ByDirectory && !is_data_name(&object.url) {
+        listing.skip(SkipReason::NotData);
         return Ok(());
     }
     listing.add(SourceFile::object(object))
@@ -117,7 +120,7 @@ pub(super) fn with_nearest(error: Error, location: &str, places: &StorageContext
         let found = places.objects.look_into(folder).unwrap_or_default();
         let names: Vec<String> = found.folders.into_iter().chain(found.objects).collect();
         if !names.is_empty() {
-            return error.hint(nearest_of(component, folder, &names));
+            return error.hint(suggest_entry(component, folder, &names));
         }
         if folder.ends_with('/') || folder.matches('/').count() <= 2 {
             break;

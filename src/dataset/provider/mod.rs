@@ -1,14 +1,18 @@
-//! The table: a dataset as DataFusion sees it.
+//! The `TableProvider` of a dataset: partition pruning and scan planning.
 //!
 //! ```text
 //! scan: prune files by partition values -> one scan for Parquet files, one for all others
-//!       -> files cut and dealt into tasks -> union
+//!       -> split the files and distribute them over tasks -> union
 //! ```
 //!
-//! Invariant: a pruned file is never opened by a scan, and a file that could not be understood when
-//! it was looked at is an error as soon as it would be read.
+//! Invariant: a scan never opens a pruned file, and a file whose inspection failed causes an error
+//! as soon as it would be read.
 
-use std::any::Any;
+mod adapter;
+mod parquet_scan;
+mod row_scan;
+mod statistics;
+
 use std::collections::HashSet;
 use std::sync::{Arc, OnceLock};
 
@@ -17,60 +21,41 @@ use datafusion::arrow::array::{Array, AsArray, RecordBatch, RecordBatchOptions};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
-use datafusion::common::stats::Precision;
-use datafusion::common::{ColumnStatistics, Statistics, ToDFSchema};
+use datafusion::common::{Statistics, ToDFSchema};
 use datafusion::datasource::TableType;
-use datafusion::datasource::listing::{FileRange, PartitionedFile};
+use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::{FileGroup, FileScanConfigBuilder, FileSource};
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::{DataFusionError, Result};
-use datafusion::execution::memory_pool::MemoryLimit;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::logical_expr::expr_rewriter::unnormalize_col;
 use datafusion::logical_expr::{Expr, Operator, TableProviderFilterPushDown};
-use datafusion::physical_expr::expressions::Column;
-use datafusion::physical_expr::projection::ProjectionExpr;
-use datafusion::physical_expr::{PhysicalExpr, conjunction};
-use datafusion::physical_expr_adapter::{
-    DefaultPhysicalExprAdapterFactory, PhysicalExprAdapter, PhysicalExprAdapterFactory,
-};
+use datafusion::physical_expr::conjunction;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
-use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::union::UnionExec;
 use datafusion::scalar::ScalarValue;
-use parking_lot::Mutex;
-use parquet::arrow::RowNumber;
-use parquet::file::metadata::{ColumnChunkMetaData, RowGroupMetaData};
 
 use super::hive_partitions::Partitions;
 use super::options::ReadOptions;
-use super::pruning::{self, FilePruner};
+use super::pruning::FilePruner;
 use super::{Dataset, DatasetFile};
 use crate::common::error::nearest;
 use crate::common::notes::{Counts, NoteKind};
-use crate::formats::canonical_nan;
-use crate::formats::csv::Piece;
+use crate::formats::Wanted;
 use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::csv::reject::OnError;
-use crate::formats::csv::split::Splits;
-use crate::formats::csv::zone_map::{Learned, Learner, RANGE_LEN_BYTES, range_count};
-use crate::formats::file_source::{FilePlan, RowSource, SkippedRanges};
-use crate::formats::parquet::uuid;
-use crate::formats::parquet::{Readers, RowGroup, source as parquet_source};
-use crate::formats::{FileLayout, InputFormat, Wanted};
+use crate::formats::file_source::{FilePlan, RowSource};
+pub(crate) use adapter::CaselessAdapterFactory;
 
 /// The column that `filename => true` adds.
 pub(crate) const FILENAME: &str = "filename";
 /// The column that `file_row_number => true` adds.
 pub(crate) const FILE_ROW_NUMBER: &str = "file_row_number";
 /// Objects that are shorter on average are read by more tasks than there are cores.
-const FAR_LEN_MAX_BYTES: u64 = 8 * 1024 * 1024;
+const SMALL_OBJECT_LEN_MAX_BYTES: u64 = 8 * 1024 * 1024;
 /// So many, if there are several tasks at all.
-const FAR_TASKS: usize = 16;
-/// Pieces for each task, about: enough to even out.
-const PIECES_FOR_TASK: u64 = 4;
+const SMALL_OBJECT_TASKS: usize = 16;
 
 /// File columns, partition columns, `filename`, `file_row_number`.
 pub(crate) fn table_schema(
@@ -101,9 +86,6 @@ fn partition_fields(partitions: &Partitions, options: &ReadOptions) -> Vec<Field
     }
     fields
 }
-
-/// What a value in text is taken to be long, delimiter included, where rows were never counted.
-const VALUE_LEN_BYTES: usize = 8;
 
 /// A dataset as a table of DataFusion.
 #[derive(Debug)]
@@ -161,7 +143,7 @@ impl DatasetTable {
     }
 
     /// The files for which the filters on partition columns hold.
-    fn survivors(&self, state: &dyn Session, filters: &[Expr]) -> Result<Vec<&DatasetFile>> {
+    fn prune_partitions(&self, state: &dyn Session, filters: &[Expr]) -> Result<Vec<&DatasetFile>> {
         let files: Vec<&DatasetFile> = self.dataset.files.iter().collect();
         let deciding: Vec<&Expr> =
             filters.iter().filter(|filter| self.decides_by_path(filter)).collect();
@@ -193,7 +175,8 @@ impl DatasetTable {
                 let known: HashSet<&str> =
                     rows.iter().filter_map(|row| row[idx].try_as_str().flatten()).collect();
                 if let Some(nearest) = nearest(text, known) {
-                    let found = format!("no folder is {key}={text}: did you mean {nearest}?");
+                    let found =
+                        format!("no partition matches {key}={text}; did you mean {nearest}?");
                     self.dataset.notes.add(NoteKind::Layout, found);
                 }
             }
@@ -205,8 +188,12 @@ impl DatasetTable {
     }
 
     /// What the filters rule out by bounds of columns.
-    fn skipper(&self, state: &dyn Session, filters: &[Expr]) -> Result<Option<FilePruner>> {
-        let has_bounds = |file: &DatasetFile| file.learned.is_some() || is_parquet(file);
+    fn build_pruner(&self, state: &dyn Session, filters: &[Expr]) -> Result<Option<FilePruner>> {
+        let has_bounds = |file: &DatasetFile| {
+            let format = file.layout.as_ref().map(|layout| layout.format);
+            file.learned.is_some()
+                || format.is_ok_and(|format| format.capabilities().has_statistics)
+        };
         if filters.is_empty() || !self.dataset.files.iter().any(has_bounds) {
             return Ok(None);
         }
@@ -223,7 +210,7 @@ impl DatasetTable {
     }
 
     /// A scan over files of one kind, with the table's columns `projection`.
-    fn scan_of(
+    fn build_scan(
         &self,
         source: Arc<dyn FileSource>,
         groups: Vec<FileGroup>,
@@ -247,170 +234,6 @@ impl DatasetTable {
         Ok(DataSourceExec::from_data_source(builder.build()))
     }
 
-    /// A scan over Parquet files; None if no row of them can be in the answer.
-    fn parquet_scan(
-        &self,
-        state: &dyn Session,
-        files: &[&DatasetFile],
-        projection: &[usize],
-        limit: Option<usize>,
-        task_count: usize,
-        skipper: Option<&FilePruner>,
-    ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
-        let parts = self.parquet_parts(files, projection, skipper);
-        if parts.is_empty() {
-            return Ok(None);
-        }
-        let file_schema = Arc::new(Schema::new(file_fields(&self.dataset.columns)));
-        let mut builder = TableSchema::builder(Arc::clone(&file_schema))
-            .with_table_partition_cols(self.file_constants());
-        if self.dataset.options.file_row_number {
-            let field =
-                Field::new(FILE_ROW_NUMBER, DataType::Int64, false).with_extension_type(RowNumber);
-            builder = builder.with_virtual_columns(vec![Arc::new(field)]);
-        }
-        let schema = builder.build();
-        let readers = Arc::new(Readers {
-            notes: self.dataset.notes.clone(),
-            in_flight: self.dataset.in_flight.clone(),
-            columns: self.dataset.column_cache.clone(),
-            counted: Mutex::default(),
-            memory_bytes: match state.runtime_env().memory_pool.memory_limit() {
-                MemoryLimit::Finite(len_bytes) => Some(len_bytes),
-                MemoryLimit::Infinite | MemoryLimit::Unknown => None,
-            },
-        });
-        let source = parquet_source(schema.clone(), readers);
-        let planned = parts
-            .iter()
-            .map(|part| {
-                let plan = FilePlan {
-                    statistics: part.statistics.clone(),
-                    skipped_ranges: part.skipped(),
-                    ..self.plan_of(part.file)?
-                };
-                let mut planned = self.plan_file(part.file, plan);
-                planned.range = part.range();
-                planned.statistics = part.known();
-                Ok(planned)
-            })
-            .collect::<Result<Vec<_>>>()?;
-        let all_known = planned.iter().all(|file| file.statistics.is_some())
-            && !self.dataset.options.file_row_number;
-        let groups = deal(planned, task_count);
-        let (groups, statistics) = if all_known {
-            let schema = Arc::clone(schema.table_schema());
-            let (groups, statistics) =
-                datafusion_datasource::compute_all_files_statistics(groups, schema, true, false)?;
-            (groups, Some(statistics))
-        } else {
-            (groups, None)
-        };
-        let scan = match limit.is_none() && self.is_in_memory(&parts, projection) {
-            true => {
-                let groups = deal(self.row_groups(&parts, projection)?, task_count);
-                let wanted = self.dataset.columns.iter().cloned().map(Wanted::Column).collect();
-                let source = self.row_source(schema, wanted, "parquet");
-                self.scan_of(Arc::new(source), groups, projection, limit, statistics)?
-            }
-            false => self.scan_of(Arc::new(source), groups, projection, limit, statistics)?,
-        };
-        with_one_nan(scan).map(Some)
-    }
-
-    /// What must be read of Parquet files, given the bounds in their footers.
-    fn parquet_parts<'a>(
-        &self,
-        files: &[&'a DatasetFile],
-        projection: &[usize],
-        skipper: Option<&FilePruner>,
-    ) -> Vec<ParquetPart<'a>> {
-        let parts = files.iter().map(|file| ParquetPart {
-            file,
-            statistics: self.file_statistics(file, projection).map(Arc::new),
-            survivors: None,
-        });
-        let mut parts: Vec<ParquetPart<'_>> = parts.collect();
-        let Some(skipper) = skipper else { return parts };
-        let unknown = Arc::new(Statistics::new_unknown(&self.dataset.schema));
-        let known = |part: &ParquetPart<'_>| {
-            part.statistics.clone().unwrap_or_else(|| Arc::clone(&unknown))
-        };
-        let mut keep = skipper.surviving_files(parts.iter().map(known).collect()).into_iter();
-        parts.retain(|_| keep.next().unwrap_or(true));
-        for part in &mut parts {
-            let layout = part.file.layout.as_ref().ok().and_then(|layout| layout.parquet.as_ref());
-            // Bounds of columns that are read as other types say nothing.
-            if let (Some(layout), Some(_)) = (layout, &part.statistics)
-                && layout.metadata.num_row_groups() > 1
-            {
-                part.survivors = Some(skipper.surviving_row_groups(layout));
-            }
-        }
-        parts.retain(|part| {
-            part.survivors.as_ref().is_none_or(|survivors| survivors.contains(&true))
-        });
-        parts
-    }
-
-    /// Whether these columns of Parquet files are kept in memory, or should be from now on: most of them was
-    /// read before, and there is room.
-    fn is_in_memory(&self, parts: &[ParquetPart<'_>], projection: &[usize]) -> bool {
-        let Some(cache) = &self.dataset.column_cache else { return false };
-        let columns: Vec<&ColumnSpec> =
-            projection.iter().filter_map(|&idx| self.dataset.columns.get(idx)).collect();
-        if columns.is_empty() || self.dataset.options.file_row_number || cache.is_new_to_parquet() {
-            return false;
-        }
-        let (mut len_bytes, mut total, mut read) = (0_usize, 0, 0);
-        for ParquetPart { file, survivors, .. } in parts {
-            let Ok(layout) = &file.layout else { return false };
-            let Some(parquet) = &layout.parquet else { return false };
-            let mut chunks = Vec::new();
-            for column in &columns {
-                // Where a file does not have it, there is nothing to read.
-                let Some(idx) = layout.position_of(&column.name) else { continue };
-                let Some(of_column) = parquet.chunks(idx, &column.data_type) else { return false };
-                chunks.extend(surviving(of_column, survivors.as_deref()));
-            }
-            total += chunks.iter().map(|chunk| chunk.end - chunk.start).sum::<u64>();
-            let lens = chunks.iter().map(|chunk| chunk.decoded_len_bytes);
-            len_bytes = len_bytes.saturating_add(lens.sum());
-            read += cache.len_read(&file.source, chunks.into_iter());
-        }
-        // Where less was read, filters spare more than memory would.
-        read > total / 2
-            && cache.has_room_for(parts.iter().map(|part| part.file.source.as_ref()), len_bytes)
-    }
-
-    /// The row groups of Parquet files that are read, each by itself.
-    fn row_groups(
-        &self,
-        parts: &[ParquetPart<'_>],
-        projection: &[usize],
-    ) -> Result<Vec<PartitionedFile>> {
-        let mut planned = Vec::new();
-        for ParquetPart { file, survivors, .. } in parts {
-            let plan = self.plan_of(file)?;
-            let Some(parquet) = &plan.layout.parquet else { continue };
-            let mut lens = vec![0; parquet.metadata.num_row_groups()];
-            for column in projection.iter().filter_map(|&idx| self.dataset.columns.get(idx)) {
-                let idx = plan.layout.position_of(&column.name);
-                let chunks = idx.and_then(|idx| parquet.chunks(idx, &column.data_type));
-                let chunks = chunks.into_iter().flatten();
-                lens.iter_mut()
-                    .zip(chunks)
-                    .for_each(|(len, chunk)| *len += chunk.end - chunk.start);
-            }
-            let lens = surviving(lens.into_iter().enumerate(), survivors.as_deref());
-            planned.extend(lens.enumerate().map(|(nth, (idx, len_bytes))| {
-                let row_group = Some(RowGroup { idx, len_bytes, is_first: nth == 0 });
-                self.plan_file(file, FilePlan { row_group, ..plan.clone() })
-            }));
-        }
-        Ok(planned)
-    }
-
     fn row_source(
         &self,
         schema: TableSchema,
@@ -420,229 +243,6 @@ impl DatasetTable {
         let (id, notes) = (self.dataset.id, self.dataset.notes.clone());
         RowSource::new(id, schema, wanted, label, &self.dataset.options.format.csv, notes)
             .with_column_cache(self.dataset.column_cache.clone())
-    }
-
-    /// Row count of a Parquet file with its partition values, minima and maxima of some of the table's columns:
-    /// files may have hundreds.
-    fn file_statistics(&self, file: &DatasetFile, wanted: &[usize]) -> Option<Statistics> {
-        let layout = file.layout.as_ref().ok()?;
-        let columns = &self.dataset.columns;
-        let wanted: Vec<usize> =
-            wanted.iter().copied().filter(|&idx| idx < columns.len()).collect();
-        let fields = wanted.iter().map(|&idx| Arc::clone(&self.dataset.schema.fields()[idx]));
-        let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
-        let mut statistics = layout.parquet.as_ref()?.statistics(&schema)?;
-        let mut all = vec![ColumnStatistics::new_unknown(); columns.len()];
-        for (idx, known) in wanted.into_iter().zip(statistics.column_statistics) {
-            all[idx] = known;
-        }
-        statistics.column_statistics = all;
-        Some(self.with_constants(file, statistics))
-    }
-
-    /// A scan over files that are read as rows; None if nothing of them need be read.
-    fn row_scan(
-        &self,
-        files: &[&DatasetFile],
-        projection: &[usize],
-        limit: Option<usize>,
-        task_count: usize,
-        skipper: Option<&FilePruner>,
-    ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
-        let mut fields = file_fields(&self.dataset.columns);
-        let mut wanted: Vec<Wanted> =
-            self.dataset.columns.iter().cloned().map(Wanted::Column).collect();
-        if self.dataset.options.file_row_number {
-            fields.push(Field::new(FILE_ROW_NUMBER, DataType::Int64, false));
-            wanted.push(Wanted::RowNumber);
-        }
-        let schema = TableSchema::builder(Arc::new(Schema::new(fields)))
-            .with_table_partition_cols(self.file_constants())
-            .build();
-        let total: u64 = files.iter().map(|file| file.source.identity.len).sum();
-        let piece_len = match task_count {
-            1 => u64::MAX,
-            _ => total.div_ceil(task_count as u64 * PIECES_FOR_TASK).max(RANGE_LEN_BYTES),
-        };
-        let mut planned = Vec::with_capacity(files.len());
-        let mut statistics = Vec::new();
-        for file in files {
-            let reading = Reading::of(file, skipper, &self.dataset.options)?;
-            statistics.extend(match &reading {
-                Reading::Ranges { learned, survivors } if survivors.contains(&false) => {
-                    Some(self.learned_statistics(file, &learned.only(survivors)))
-                }
-                Reading::Nothing => Some(self.learned_statistics(file, &Learned::default())),
-                all => {
-                    all.whole().map(|whole| Statistics::clone(&self.whole_statistics(file, whole)))
-                }
-            });
-            planned.extend(self.plan_rows(file, &reading, projection, piece_len)?);
-        }
-        if planned.is_empty() {
-            return Ok(None);
-        }
-        let statistics = self.merged(&statistics, files.len(), schema.table_schema());
-        // Sides of joins are chosen by guesses, where nothing better is known.
-        let statistics = statistics.or_else(|| self.guessed(files, schema.table_schema()));
-        let source = self.row_source(schema, wanted, label_of(files));
-        let groups = deal(planned, task_count);
-        self.scan_of(Arc::new(source), groups, projection, limit, statistics).map(Some)
-    }
-
-    fn all_that_is_known(&self) -> Statistics {
-        let schema = &self.dataset.schema;
-        let all: Vec<usize> = (0..self.dataset.columns.len()).collect();
-        let mut row_count = 0;
-        let mut known = Vec::with_capacity(self.dataset.files.len());
-        for file in &self.dataset.files {
-            let statistics = match &file.learned {
-                Some(learned) => Some(Statistics::clone(&self.whole_statistics(file, learned))),
-                None => self.file_statistics(file, &all),
-            };
-            row_count += match statistics.as_ref().and_then(|known| known.num_rows.get_value()) {
-                Some(count) => *count,
-                None => self.guessed_row_count(file),
-            };
-            known.extend(statistics);
-        }
-        let merged = self.merged(&known, self.dataset.files.len(), schema);
-        let statistics = merged.unwrap_or_else(|| Statistics::new_unknown(schema));
-        Statistics { num_rows: Precision::Inexact(row_count), ..statistics }
-    }
-
-    /// Statistics of files together; what is known of some of them says nothing of all.
-    fn merged(
-        &self,
-        known: &[Statistics],
-        file_count: usize,
-        schema: &SchemaRef,
-    ) -> Option<Statistics> {
-        (known.len() == file_count && !self.dataset.options.file_row_number)
-            .then(|| Statistics::try_merge_iter(known, schema).ok())
-            .flatten()
-    }
-
-    /// About how many rows there are, by length; None where that says nothing.
-    fn guessed(&self, files: &[&DatasetFile], schema: &SchemaRef) -> Option<Statistics> {
-        let is_known = files.iter().all(|file| !file.source.is_stream());
-        let row_count: usize = files.iter().map(|file| self.guessed_row_count(file)).sum();
-        is_known.then(|| Statistics {
-            num_rows: Precision::Inexact(row_count),
-            ..Statistics::new_unknown(schema)
-        })
-    }
-
-    fn guessed_row_count(&self, file: &DatasetFile) -> usize {
-        let row_len = self.dataset.columns.len().max(1) * VALUE_LEN_BYTES;
-        file.source.identity.len as usize / row_len
-    }
-
-    /// Exact statistics of what is read of a file, with its partition values.
-    fn learned_statistics(&self, file: &DatasetFile, learned: &Learned) -> Statistics {
-        self.with_constants(file, pruning::statistics(learned, self.dataset.columns.iter()))
-    }
-
-    /// The same of all of it.
-    fn whole_statistics(&self, file: &DatasetFile, whole: &Learned) -> Arc<Statistics> {
-        Arc::clone(file.statistics.get_or_init(|| Arc::new(self.learned_statistics(file, whole))))
-    }
-
-    /// Statistics of a file's own columns, and of those whose value is the same throughout it.
-    fn with_constants(&self, file: &DatasetFile, mut statistics: Statistics) -> Statistics {
-        let row_count = statistics.num_rows;
-        let constants = self.constants_of(file).into_iter();
-        statistics.column_statistics.extend(constants.map(|value| constant(value, row_count)));
-        statistics
-    }
-
-    /// Plans what is read of a file, a large one as several pieces.
-    fn plan_rows(
-        &self,
-        file: &DatasetFile,
-        reading: &Reading,
-        projection: &[usize],
-        piece_len: u64,
-    ) -> Result<Vec<PartitionedFile>> {
-        let layout = file.layout.clone()?;
-        let learner = self.learner(file, reading, projection);
-        let splits = match (&layout.csv, reading) {
-            (_, Reading::Nothing) => return Ok(Vec::new()),
-            (Some(csv), Reading::Ranges { learned, survivors }) => {
-                let len = file.source.identity.len;
-                let pieces = known_pieces(learned, survivors, piece_len, len);
-                Some(Splits::known(Arc::clone(&file.source), csv.dialect.clone(), pieces))
-            }
-            (Some(csv), _) if self.is_cut(file, &layout) => {
-                let wanted = (file.source.identity.len + piece_len / 2) / piece_len;
-                let splits = Splits::new(
-                    Arc::clone(&file.source),
-                    csv.dialect.clone(),
-                    csv.data_start,
-                    wanted as usize,
-                    RANGE_LEN_BYTES,
-                );
-                Some(splits).filter(|splits| splits.piece_count() > 1)
-            }
-            _ => None,
-        };
-        let plan = FilePlan {
-            learner,
-            skipped_ranges: reading.skipped(),
-            statistics: reading.whole().map(|whole| self.whole_statistics(file, whole)),
-            ..self.plan_of(file)?
-        };
-        let Some(splits) = splits.map(Arc::new) else {
-            return Ok(vec![self.plan_file(file, plan)]);
-        };
-        let pieces = (0..splits.piece_count()).map(|idx| {
-            let piece = Some(Piece { splits: Arc::clone(&splits), idx });
-            self.plan_file(file, FilePlan { piece, ..plan.clone() })
-        });
-        Ok(pieces.collect())
-    }
-
-    /// Whether tasks may share a file.
-    fn is_cut(&self, file: &DatasetFile, layout: &FileLayout) -> bool {
-        layout.is_splittable()
-            // Where quotes do not pair, only reading from the front tells records apart.
-            && self.dataset.options.format.csv.on_error != OnError::Reject
-            && !file.source.is_stream()
-            && !self.dataset.options.file_row_number
-    }
-
-    /// Where goes what this pass learns of a file, if there is anything to learn.
-    fn learner(
-        &self,
-        file: &DatasetFile,
-        reading: &Reading,
-        projection: &[usize],
-    ) -> Option<Arc<Learner>> {
-        let layout = file.layout.as_ref().ok()?;
-        let cache = self.dataset.cache.clone()?;
-        if !super::is_worth_remembering(&file.source, layout) {
-            return None;
-        }
-        let len = layout.is_splittable().then_some(file.source.identity.len);
-        let range_count = match reading {
-            Reading::Ranges { survivors, .. } => survivors.iter().filter(|keep| **keep).count(),
-            _ => len.map_or(1, range_count),
-        };
-        let (source, options) =
-            (Arc::clone(&file.source), super::options_key(&self.dataset.options));
-        let keep = move |learned: &Learned| {
-            let mut entry = cache.load(&source, &options).unwrap_or_default();
-            entry.learned = learned.clone();
-            cache.keep(&source, &options, &entry);
-        };
-        let learner = Learner::new(file.learned.clone(), len, range_count, Box::new(keep));
-        let columns = &self.dataset.columns;
-        let is_of_use = file.learned.is_none()
-            || projection
-                .iter()
-                .filter_map(|&idx| columns.get(idx))
-                .any(|column| learner.wants(column));
-        is_of_use.then(|| Arc::new(learner))
     }
 
     fn plan_of(&self, file: &DatasetFile) -> Result<FilePlan> {
@@ -660,200 +260,12 @@ impl DatasetTable {
     }
 }
 
-/// A Parquet file of which something must be read.
-struct ParquetPart<'a> {
-    file: &'a DatasetFile,
-    /// What is known of all of it.
-    statistics: Option<Arc<Statistics>>,
-    /// Which of its row groups may have rows of the answer; None if that was not looked at.
-    survivors: Option<Vec<bool>>,
-}
-
-impl ParquetPart<'_> {
-    /// Row groups that are left out.
-    fn skipped(&self) -> SkippedRanges {
-        let survivors = self.survivors.as_deref().unwrap_or_default();
-        let count = survivors.iter().filter(|survives| !**survives).count();
-        SkippedRanges { count, total: survivors.len() }
-    }
-
-    /// Where the row groups lie that are read, if that is not the whole file: tasks share them by length.
-    fn range(&self) -> Option<FileRange> {
-        let layout = self.file.layout.as_ref().ok()?.parquet.as_ref()?;
-        if self.skipped().count == 0 {
-            return None;
-        }
-        let groups = surviving(layout.metadata.row_groups(), self.survivors.as_deref());
-        let columns =
-            groups.flat_map(RowGroupMetaData::columns).map(ColumnChunkMetaData::byte_range);
-        let (start, end) = columns.fold((u64::MAX, 0), |(start, end), (from, len)| {
-            (start.min(from), end.max(from + len))
-        });
-        Some(FileRange { start: i64::try_from(start).ok()?, end: i64::try_from(end).ok()? })
-    }
-
-    /// What is known of that which is read.
-    fn known(&self) -> Option<Arc<Statistics>> {
-        let statistics = self.statistics.clone()?;
-        if self.skipped().count == 0 {
-            return Some(statistics);
-        }
-        let layout = self.file.layout.as_ref().ok()?.parquet.as_ref()?;
-        let groups = surviving(layout.metadata.row_groups(), self.survivors.as_deref());
-        let row_count: i64 = groups.map(RowGroupMetaData::num_rows).sum();
-        let num_rows = Precision::Inexact(usize::try_from(row_count).ok()?);
-        let all = Arc::unwrap_or_clone(statistics).to_inexact();
-        Some(Arc::new(Statistics { num_rows, ..all }))
-    }
-}
-
-/// Those of a file's row groups that are read.
-fn surviving<T>(
-    groups: impl IntoIterator<Item = T>,
-    survivors: Option<&[bool]>,
-) -> impl Iterator<Item = T> {
-    let survives = move |idx: usize| survivors.is_none_or(|survivors| survivors[idx]);
-    groups.into_iter().enumerate().filter(move |(idx, _)| survives(*idx)).map(|(_, group)| group)
-}
-
-/// What must be read of a file, given what was learned of it.
-enum Reading {
-    /// All of it; with what is known of it.
-    All(Option<Arc<Learned>>),
-    /// Some of its ranges.
-    Ranges { learned: Arc<Learned>, survivors: Vec<bool> },
-    /// Nothing: the filter holds for no row.
-    Nothing,
-}
-
-impl Reading {
-    fn of(file: &DatasetFile, skipper: Option<&FilePruner>, options: &ReadOptions) -> Result<Self> {
-        let layout = file.layout.clone()?;
-        let Some(learned) = &file.learned else { return Ok(Reading::All(None)) };
-        let is_cut = layout.is_splittable();
-        let expected = if is_cut { range_count(file.source.identity.len) } else { 1 };
-        if learned.ranges.len() != expected || options.file_row_number {
-            return Ok(Reading::All(None));
-        }
-        let mut survivors = match skipper {
-            Some(skipper) => skipper.survivors(learned),
-            None => vec![true; expected],
-        };
-        for (keep, range) in survivors.iter_mut().zip(&learned.ranges) {
-            *keep &= range.row_count > 0;
-        }
-        let learned = Arc::clone(learned);
-        Ok(match survivors.contains(&true) {
-            false => Reading::Nothing,
-            true if is_cut => Reading::Ranges { learned, survivors },
-            true => Reading::All(Some(learned)),
-        })
-    }
-
-    /// What is known of all of the file.
-    fn whole(&self) -> Option<&Learned> {
-        match self {
-            Reading::All(learned) => learned.as_deref(),
-            Reading::Ranges { learned, .. } => Some(learned),
-            Reading::Nothing => None,
-        }
-    }
-
-    fn skipped(&self) -> SkippedRanges {
-        match self {
-            Reading::Ranges { survivors, .. } => SkippedRanges {
-                count: survivors.iter().filter(|keep| !**keep).count(),
-                total: survivors.len(),
-            },
-            _ => SkippedRanges::default(),
-        }
-    }
-}
-
-/// Surviving ranges that follow each other, as pieces of about this length.
-fn known_pieces(
-    learned: &Learned,
-    survivors: &[bool],
-    piece_len: u64,
-    file_len: u64,
-) -> Vec<(u64, u64)> {
-    let len_max = piece_len.div_ceil(RANGE_LEN_BYTES);
-    let mut pieces: Vec<(u64, u64)> = Vec::new();
-    let mut len = 0;
-    for (idx, range) in learned.ranges.iter().enumerate() {
-        if !survivors[idx] {
-            len = 0;
-            continue;
-        }
-        let end = ((idx as u64 + 1) * RANGE_LEN_BYTES).min(file_len);
-        match pieces.last_mut() {
-            Some(piece) if len > 0 && len < len_max => piece.1 = end,
-            _ => {
-                pieces.push((range.start, end));
-                len = 0;
-            }
-        }
-        len += 1;
-    }
-    pieces
-}
-
-/// The statistics of a column that has one value throughout.
-fn constant(value: ScalarValue, row_count: Precision<usize>) -> ColumnStatistics {
-    if row_count == Precision::Exact(0) {
-        // No row has it.
-        return ColumnStatistics { null_count: row_count, ..ColumnStatistics::default() };
-    }
-    ColumnStatistics {
-        null_count: if value.is_null() { row_count } else { Precision::Exact(0) },
-        min_value: Precision::Exact(value.clone()),
-        max_value: Precision::Exact(value),
-        ..ColumnStatistics::default()
-    }
-}
-
-/// A scan that gives one NaN, whatever bits its files have.
-fn with_one_nan(scan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let schema = scan.schema();
-    if !schema.fields().iter().any(|field| canonical_nan::has_nan(field.data_type())) {
-        return Ok(scan);
-    }
-    let columns = schema.fields().iter().enumerate().map(|(idx, field)| {
-        let column: Arc<dyn PhysicalExpr> = Arc::new(Column::new(field.name(), idx));
-        let expr = match canonical_nan::has_nan(field.data_type()) {
-            true => canonical_nan::physical(column, Arc::clone(field)),
-            false => column,
-        };
-        ProjectionExpr { expr, alias: field.name().clone() }
-    });
-    let columns: Vec<ProjectionExpr> = columns.collect();
-    let Some(source) = scan.downcast_ref::<DataSourceExec>() else { return Ok(scan) };
-    Ok(match source.data_source().try_swapping_with_projection(&columns.clone().into())? {
-        Some(source) => Arc::new(DataSourceExec::new(source)),
-        None => Arc::new(ProjectionExec::try_new(columns, scan)?),
-    })
-}
-
 fn is_parquet(file: &DatasetFile) -> bool {
-    file.layout.as_ref().is_ok_and(|layout| layout.format == InputFormat::Parquet)
-}
-
-/// What EXPLAIN calls a scan of these files.
-fn label_of(files: &[&DatasetFile]) -> &'static str {
-    let formats: HashSet<InputFormat> = files
-        .iter()
-        .filter_map(|file| file.layout.as_ref().ok().map(|layout| layout.format))
-        .collect();
-    match formats.iter().next() {
-        Some(InputFormat::Csv) if formats.len() == 1 => "csv",
-        Some(InputFormat::Json) if formats.len() == 1 => "json",
-        Some(InputFormat::Arrow) if formats.len() == 1 => "arrow",
-        _ => "rows",
-    }
+    file.layout.as_ref().is_ok_and(|layout| layout.parquet().is_some())
 }
 
 /// Deals files into tasks of about the same size, in order.
-fn deal(files: Vec<PartitionedFile>, task_count: usize) -> Vec<FileGroup> {
+fn distribute_files(files: Vec<PartitionedFile>, task_count: usize) -> Vec<FileGroup> {
     let total: u64 = files.iter().map(PartitionedFile::effective_size).sum();
     let task_count = task_count.clamp(1, files.len().max(1)) as u64;
     let mut groups: Vec<Vec<PartitionedFile>> = vec![Vec::new(); task_count as usize];
@@ -915,7 +327,7 @@ impl TableProvider for DatasetTable {
 
     /// What is known without reading: for choosing between plans, not for answers.
     fn statistics(&self) -> Option<Statistics> {
-        Some(self.known.get_or_init(|| self.all_that_is_known()).clone())
+        Some(self.known.get_or_init(|| self.table_statistics()).clone())
     }
 
     async fn scan(
@@ -925,7 +337,7 @@ impl TableProvider for DatasetTable {
         filters: &[Expr],
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let files = self.survivors(state, filters)?;
+        let files = self.prune_partitions(state, filters)?;
         let counts = self.dataset.notes.counts();
         if self.dataset.partitions.count > 0 {
             let distinct: HashSet<&[ScalarValue]> =
@@ -950,24 +362,23 @@ impl TableProvider for DatasetTable {
             (count + 1, len.saturating_add(object.len_bytes()))
         });
         // Of long ones each task has several requests under way anyway.
-        let are_far = count > 0 && len / count < FAR_LEN_MAX_BYTES;
+        let are_small_objects = count > 0 && len / count < SMALL_OBJECT_LEN_MAX_BYTES;
         let task_count = match state.config().target_partitions() {
             // Who waits for a store leaves the core to others.
-            count @ 2.. if are_far => count.max(FAR_TASKS),
+            count @ 2.. if are_small_objects => count.max(SMALL_OBJECT_TASKS),
             count => count,
         };
         let (parquet, rows): (Vec<&DatasetFile>, Vec<&DatasetFile>) =
             files.into_iter().partition(|file| is_parquet(file));
-        let skipper = self.skipper(state, filters)?;
+        let pruner = self.build_pruner(state, filters)?;
         let mut scans = Vec::new();
         if !parquet.is_empty() {
-            let skipper = skipper.as_ref();
-            scans.extend(
-                self.parquet_scan(state, &parquet, projection, limit, task_count, skipper)?,
-            );
+            let pruner = pruner.as_ref();
+            scans
+                .extend(self.parquet_scan(state, &parquet, projection, limit, task_count, pruner)?);
         }
         if !rows.is_empty() {
-            let scan = self.row_scan(&rows, projection, limit, task_count, skipper.as_ref())?;
+            let scan = self.row_scan(&rows, projection, limit, task_count, pruner.as_ref())?;
             // The scan whose files come first stands first, as far as two scans can keep the order.
             let rows_first =
                 parquet.first().is_none_or(|first| rows[0].source.name < first.source.name);
@@ -994,96 +405,5 @@ fn equal_text(filter: &Expr) -> Option<(&str, &str)> {
             Some((column.name(), value.try_as_str().flatten()?))
         }
         _ => None,
-    }
-}
-
-/// Adapts expressions to a Parquet file whose columns differ from the table's by case, or are UUIDs.
-#[derive(Debug)]
-pub(crate) struct CaselessAdapterFactory;
-
-impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
-    fn create(
-        &self,
-        logical_file_schema: SchemaRef,
-        physical_file_schema: SchemaRef,
-    ) -> Result<Arc<dyn PhysicalExprAdapter>> {
-        let fields: Vec<FieldRef> = physical_file_schema
-            .fields()
-            .iter()
-            .map(|field| {
-                let lower = field.name().to_lowercase();
-                let logical = logical_file_schema
-                    .fields()
-                    .iter()
-                    .find(|logical| logical.name() == field.name())
-                    .or_else(|| {
-                        logical_file_schema
-                            .fields()
-                            .iter()
-                            .find(|logical| logical.name().to_lowercase() == lower)
-                    });
-                match logical {
-                    Some(logical) => {
-                        Arc::new(field.as_ref().clone().with_name(logical.name().clone()))
-                    }
-                    None => Arc::clone(field),
-                }
-            })
-            .collect();
-        let renamed =
-            Arc::new(Schema::new_with_metadata(fields, physical_file_schema.metadata().clone()));
-        // DataFusion has no cast for UUIDs: in the table it hears of the very column of the file.
-        let mut uuids = Vec::new();
-        let known = logical_file_schema.fields().iter().map(|field| {
-            let (idx, found) = renamed.column_with_name(field.name())?;
-            let is_uuid = uuid::is_read_as_text(found.data_type(), field.data_type());
-            uuids.extend(is_uuid.then_some(idx));
-            is_uuid.then(|| Arc::new(found.clone()))
-        });
-        let known: Vec<Option<FieldRef>> = known.collect();
-        let fields: Vec<FieldRef> = known
-            .into_iter()
-            .zip(logical_file_schema.fields())
-            .map(|(known, field)| known.unwrap_or_else(|| Arc::clone(field)))
-            .collect();
-        let logical = Schema::new_with_metadata(fields, logical_file_schema.metadata().clone());
-        let inner =
-            DefaultPhysicalExprAdapterFactory.create(Arc::new(logical), Arc::clone(&renamed))?;
-        Ok(Arc::new(CaselessAdapter { inner, physical_file_schema, renamed, uuids }))
-    }
-}
-
-#[derive(Debug)]
-struct CaselessAdapter {
-    inner: Arc<dyn PhysicalExprAdapter>,
-    physical_file_schema: SchemaRef,
-    renamed: SchemaRef,
-    /// Columns of the file that are read as the text of UUIDs.
-    uuids: Vec<usize>,
-}
-
-impl PhysicalExprAdapter for CaselessAdapter {
-    fn rewrite(&self, expr: Arc<dyn PhysicalExpr>) -> Result<Arc<dyn PhysicalExpr>> {
-        use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
-        let adapted = self.inner.rewrite(expr)?;
-        if self.renamed == self.physical_file_schema && self.uuids.is_empty() {
-            return Ok(adapted);
-        }
-        adapted
-            .transform(|expr| {
-                let Some(column) = (expr.as_ref() as &dyn Any).downcast_ref::<Column>() else {
-                    return Ok(Transformed::no(expr));
-                };
-                let Ok(idx) = self.renamed.index_of(column.name()) else {
-                    return Ok(Transformed::no(expr));
-                };
-                let name = self.physical_file_schema.field(idx).name();
-                let column = Arc::new(Column::new(name, idx));
-                Ok(Transformed::yes(match self.uuids.contains(&idx) {
-                    true => uuid::as_text(column, name),
-                    false => column,
-                }))
-            })
-            .data()
     }
 }

@@ -1,7 +1,7 @@
-//! One pass over every byte of a dataset: `FROM rejects('path')` and `FROM check('path')`.
+//! The `check('path')` and `rejects('path')` table functions: full validation of a dataset.
 //!
-//! The pass reads all columns of all files, in parallel over the files, and collects what a
-//! statement would have stopped at.
+//! They read every column of every file, in parallel over the files, and collect the errors at
+//! which a query would have stopped.
 
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -12,13 +12,14 @@ use datafusion::arrow::datatypes::Schema;
 use datafusion::arrow::error::ArrowError;
 
 use super::files::{numbers, texts};
-use crate::common::error::Error;
+use crate::common::error::{Error, ErrorCode};
 use crate::common::notes::NoteKind;
 use crate::common::notes::NoteTag;
+use crate::dataset::duplicates::{fingerprint, same_content};
 use crate::dataset::{Dataset, DatasetFile, provider};
 use crate::formats::compression::Compression;
 use crate::formats::csv::reject::{Reject, Rejects};
-use crate::formats::{InputFormat, ReadRequest, Wanted};
+use crate::formats::{ReadRequest, Wanted};
 
 const BATCH_ROWS: usize = 8192;
 /// Reads all files and returns what could not be read, in the order of files and lines.
@@ -51,15 +52,13 @@ fn read_through(file: &DatasetFile, request: &Arc<ReadRequest>) -> Option<Error>
         Ok(layout) => layout,
         Err(error) => return Some(error.clone()),
     };
-    if layout.format == InputFormat::Parquet {
-        return crate::formats::parquet::diagnose(&file.source);
-    }
-    let read = || {
-        let rows = crate::formats::open(&file.source, layout, None, None, request);
-        rows.and_then(|mut rows| rows.try_for_each(|batch| batch.map(drop))).err()
-    };
-    catch_unwind(AssertUnwindSafe(read))
-        .unwrap_or_else(|_| Some(Error::data("the file makes no sense to its reader")))
+    let read = || layout.format.reader().validate(&file.source, layout, request).err();
+    catch_unwind(AssertUnwindSafe(read)).unwrap_or_else(|_| {
+        Some(
+            Error::data("cannot decode the file: malformed data")
+                .with_code(ErrorCode::BadFileFormat),
+        )
+    })
 }
 
 /// The rejects as a table.
@@ -136,7 +135,7 @@ fn of_its_file(dataset: &Dataset, message: String) -> Reject {
 /// Whether a file is known to hold no more than a header.
 fn is_without_rows(file: &DatasetFile) -> bool {
     let Ok(layout) = &file.layout else { return false };
-    match (&layout.csv, &layout.parquet) {
+    match (layout.csv(), layout.parquet()) {
         (Some(csv), _) => {
             layout.compression == Compression::None && csv.data_start >= file.source.identity.len
         }
@@ -151,11 +150,11 @@ fn twins_across_partitions(dataset: &Dataset) -> Vec<Reject> {
     let mut twins = Vec::new();
     let in_partitions = dataset.files.iter().filter(|file| !file.partition_values.is_empty());
     for file in in_partitions.filter(|file| !is_without_rows(file)) {
-        let Ok(print) = crate::dataset::fingerprint(&file.source) else { continue };
+        let Ok(print) = fingerprint(&file.source) else { continue };
         let alike = by_print.entry((file.source.identity.len, print)).or_default();
         let twin = alike.iter().find(|other| {
             other.partition_values != file.partition_values
-                && crate::dataset::same_content(&other.source, &file.source)
+                && same_content(&other.source, &file.source)
         });
         match twin {
             Some(twin) => twins.push(Reject {

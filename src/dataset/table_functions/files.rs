@@ -1,5 +1,7 @@
-//! What there is at a location: `FROM files('path')`, `FROM partitions('path')` and
-//! `FROM parquet_metadata('path')`. Nothing but heads and footers is read.
+//! The `files('path')`, `partitions('path')` and `parquet_metadata('path')` table functions.
+//!
+//! They describe a location from its listing and the inspection of its files, without scanning
+//! them.
 
 use std::sync::Arc;
 
@@ -12,7 +14,7 @@ use datafusion::error::DataFusionError;
 use datafusion::scalar::ScalarValue;
 use parquet::file::statistics::Statistics;
 
-use crate::common::error::Result;
+use crate::common::error::{Error, Result};
 use crate::dataset::{Dataset, DatasetFile};
 use crate::formats::parquet::ParquetLayout;
 
@@ -49,7 +51,7 @@ pub(crate) fn files_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> 
 
 /// Rows in a file, where its footer or an earlier pass over all of it says.
 fn known_rows(file: &DatasetFile) -> Option<u64> {
-    let footer = file.layout.as_ref().ok()?.parquet.as_ref();
+    let footer = file.layout.as_ref().ok()?.parquet();
     footer.map(ParquetLayout::row_count).or_else(|| Some(file.learned.as_ref()?.row_count()))
 }
 
@@ -70,10 +72,8 @@ fn partition_of(dataset: &Dataset, file: &DatasetFile) -> Option<String> {
 pub(crate) fn partitions_table(dataset: &Dataset) -> Result<RecordBatch, DataFusionError> {
     let fields = &dataset.partitions.fields;
     if fields.is_empty() {
-        let error = crate::common::error::Error::data(
-            "there are no partitions: no folder is named key=value",
-        )
-        .hint("files('path') lists the files");
+        let error = Error::data("the location has no partitions: no directory is named key=value")
+            .hint("to list the files: FROM files('path')");
         return Err(error.into());
     }
     let mut found: Vec<(Vec<ScalarValue>, u64, u64)> = Vec::new();
@@ -112,7 +112,7 @@ pub(crate) fn parquet_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError
     let mut chunks = Vec::new();
     for file in &dataset.files {
         let Ok(layout) = &file.layout else { continue };
-        let Some(footer) = &layout.parquet else { continue };
+        let Some(footer) = layout.parquet() else { continue };
         for (group, of) in footer.metadata.row_groups().iter().enumerate() {
             let (file, group_rows) = (file.source.name.as_str(), of.num_rows());
             let columns = of.columns().iter();

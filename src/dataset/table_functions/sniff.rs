@@ -1,7 +1,8 @@
-//! What was found out about each file of a dataset, as a table: `FROM sniff('path')`.
+//! The `sniff('path')` table function: the detected format, dialect and types of each file.
 //!
-//! One row for each file, and in it the call of `read_csv` that reads the file in just this way. It
-//! names the types where every row was seen; those of a sample stay open, as later rows may widen them.
+//! Each row includes a `read_csv` call that reads the file in the same way. The call specifies the
+//! types only if every row was inspected, because later rows may widen a type inferred from a
+//! sample.
 
 use std::sync::Arc;
 
@@ -30,21 +31,21 @@ pub(crate) fn sniffed(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
         Arc::new(values.collect::<StringArray>())
     };
     let csv = |of: &dyn Fn(&CsvLayout) -> Option<String>| -> ArrayRef {
-        text(&|layout| layout.csv.as_ref().and_then(of))
+        text(&|layout| layout.csv().and_then(of))
     };
     let byte = |byte: Option<u8>| byte.map(|byte| char::from(byte).to_string());
     let header: BooleanArray =
-        rows.iter().map(|(_, layout)| Some(layout.ok()?.csv.as_ref()?.dialect.header)).collect();
+        rows.iter().map(|(_, layout)| Some(layout.ok()?.csv()?.dialect.header)).collect();
     let skip: Int64Array = rows
         .iter()
-        .map(|(_, layout)| Some(layout.ok()?.csv.as_ref()?.dialect.skip_lines as i64))
+        .map(|(_, layout)| Some(layout.ok()?.csv()?.dialect.skip_lines as i64))
         .collect();
     let notes: StringArray = rows.iter().map(|(_, layout)| Some(notes_of(*layout))).collect();
     let calls: StringArray = rows
         .iter()
         .map(|(name, layout)| {
             let layout = layout.ok()?;
-            Some(call(name, layout, layout.csv.as_ref()?, dataset))
+            Some(call(name, layout, layout.csv()?, dataset))
         })
         .collect();
     let columns: Vec<(&str, ArrayRef)> = vec![
@@ -59,7 +60,7 @@ pub(crate) fn sniffed(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
         ("header", Arc::new(header)),
         ("skip", Arc::new(skip)),
         ("columns", text(&|layout| Some(columns_of(layout)))),
-        ("why", text(&|layout| Some(why(layout, layout.csv.as_ref()?, dataset)))),
+        ("why", text(&|layout| Some(why(layout, layout.csv()?, dataset)))),
         ("notes", Arc::new(notes)),
         ("call", Arc::new(calls)),
     ];
@@ -76,31 +77,35 @@ fn why(layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> String {
         Found::Typed(_) => None,
     });
     let encoding = match csv.dialect.encoding {
-        _ if given.encoding.is_some() => "given",
+        _ if given.encoding.is_some() => "specified",
         _ if layout.notes.iter().any(|note| note.kind == NoteKind::Encoding) => {
-            "no UTF-8, and the likeliest other"
+            "not valid UTF-8, so this is the best guess"
         }
-        encoding if encoding == encoding_rs::UTF_8 => "the first bytes are valid",
-        _ => "by the first bytes",
+        encoding if encoding == encoding_rs::UTF_8 => "the first bytes are valid UTF-8",
+        _ => "detected from the first bytes",
     };
     let delimiter = match layout.columns.len() {
-        _ if given.delimiter.is_some() => "given".to_string(),
-        0 | 1 => "none cuts the records evenly".to_string(),
-        width => format!("cuts the records most evenly, into {width} fields"),
+        _ if given.delimiter.is_some() => "specified".to_string(),
+        0 | 1 => "no candidate splits the records consistently".to_string(),
+        width => format!("splits the records most consistently, into {width} fields"),
     };
     let typed = columns.clone().find(|(_, evidence)| !evidence.decide().data_type.is_string());
     let header = match (csv.dialect.header, typed) {
-        _ if given.header.is_some() => "given".to_string(),
-        (true, Some((name, _))) => format!("`{name}` is unlike the values below it"),
-        (true, None) => "all is text, and the first record could be names".to_string(),
-        (false, _) => "the first record does not look like names".to_string(),
+        _ if given.header.is_some() => "specified".to_string(),
+        (true, Some((name, _))) => {
+            format!("`{name}` does not match the type of the values below it")
+        }
+        (true, None) => {
+            "all columns are strings, and the first record looks like column names".to_string()
+        }
+        (false, _) => "the first record does not look like column names".to_string(),
     };
     let sample = if csv.all_seen { "all rows" } else { "a sample" };
     let types: Vec<_> =
         columns.map(|(name, evidence)| format!("`{name}` {}", evidence.why())).collect();
-    let types = if given.all_varchar { "given".to_string() } else { types.join(", ") };
+    let types = if given.all_varchar { "specified".to_string() } else { types.join(", ") };
     format!(
-        "encoding: {encoding}; delim: {delimiter}; header: {header}; types, by {sample}: {types}"
+        "encoding: {encoding}; delim: {delimiter}; header: {header}; types, from {sample}: {types}"
     )
 }
 
@@ -112,11 +117,11 @@ fn notes_of(layout: Result<&FileLayout, &crate::common::error::Error>) -> String
                 let Found::Sniffed(evidence) = &column.found else { continue };
                 if evidence.decide().ambiguous_order {
                     let name = &column.name;
-                    notes.push(format!("`{name}`: dates whose day and month could be either way"));
+                    notes.push(format!("`{name}`: dates whose day and month order is ambiguous"));
                 }
                 if let [word, ..] = evidence.words_among_others() {
                     let (name, others) = (&column.name, evidence.others());
-                    notes.push(format!("`{name}`: {others}, but for {}", quote_literal(word)));
+                    notes.push(format!("`{name}`: {others}, except for {}", quote_literal(word)));
                 }
             }
             notes.join("; ")
@@ -137,7 +142,7 @@ fn columns_of(layout: &FileLayout) -> String {
     columns.collect::<Vec<_>>().join(", ")
 }
 
-/// The call that reads the file as it was sniffed, with the types of the whole dataset where they are sure.
+/// The call that reads the file as it was detected, with the types of the whole dataset where they are sure.
 fn call(name: &str, layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> String {
     let dialect = &csv.dialect;
     let mut options = Vec::new();

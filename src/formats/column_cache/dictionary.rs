@@ -1,5 +1,7 @@
-//! Codes of texts: columns of few values that stay in memory know for each row which of them it has, so that grouping
-//! looks each value up once for a batch, and not once for a row.
+//! Dictionary encoding for low-cardinality string columns in the column cache.
+//!
+//! Each row has a one-byte code, so hash aggregation looks up each distinct value once per batch
+//! instead of once per row.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

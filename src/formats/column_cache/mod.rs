@@ -1,16 +1,16 @@
-//! Columns that stay in memory: what an engine has read twice it does not read a third time.
+//! Column cache: keeps decoded columns in memory after an engine has read them twice.
 //!
 //! ```text
-//! first pass over a file    its columns are read as ever, and remembered as read whole
-//! second pass               all rows are decoded, and the arrays are kept
-//! from then on              the arrays are the answer; what joins ask for is still left out
+//! first scan of a file    reads as usual and records which columns were decoded in full
+//! second scan             decodes all rows and caches the arrays
+//! later scans             return the cached arrays, still applying the dynamic filters of joins
 //! ```
 //!
-//! The unit is a column of one piece of one state of a file. What is kept counts as memory of the engine and
-//! is given back as soon as a statement needs it.
+//! The unit of caching is one column of one split of one version of a file. Cached arrays count
+//! against the memory limit of the engine and are released as soon as a statement needs the memory.
 //!
-//! Invariant: a piece is kept only if it was read to its end and nothing was to be said about it. So what
-//! comes from memory is what the file would give, and no note or error is missing.
+//! Invariant: a split is cached only if it was read to its end without a note or an error. The
+//! cache therefore returns what the file would, and no note or error is lost.
 
 pub(crate) mod dictionary;
 
@@ -126,7 +126,7 @@ impl ColumnCache {
     /// A pass that begins to hold what it decodes.
     fn begin(&self, column_count: usize) -> Arc<Pass> {
         let columns = vec![Vec::new(); column_count];
-        let memory = MemoryConsumer::new("columns in memory").register(&self.0.pool);
+        let memory = MemoryConsumer::new("column cache").register(&self.0.pool);
         let pass = Arc::new(Mutex::new(Some(Held { columns, memory })));
         let mut state = self.state();
         state.passes.retain(|pass| pass.strong_count() > 0);
@@ -208,12 +208,12 @@ impl ColumnCache {
         };
         if request.columns.is_empty()
             || !request.checked.is_empty()
-            || layout.csv.as_ref().is_some_and(leaves_out)
+            || layout.csv().is_some_and(leaves_out)
         {
             return None;
         }
         let file = file_key(&plan.file)?;
-        let reading = format!("{file}\n{:?}", (layout.format, &layout.csv));
+        let reading = format!("{file}\n{:?}", (layout.format, layout.csv()));
         let columns = request.columns.iter().map(|wanted| match wanted {
             Wanted::Column(spec) => {
                 // However a statement spells its name.

@@ -1,10 +1,10 @@
-//! CSV: any delimiter, quote, header, encoding and packing, read exactly or with an error that
-//! names the place.
+//! CSV reader for any delimiter, quote, header, encoding and compression. A file is read exactly,
+//! or the error gives the position of the problem.
 //!
 //! ```text
-//! sniff (dialect, header, types)  ->  Layout of one file
-//! split (where records begin)     ->  pieces for tasks
-//! reader (records -> decode)      ->  batches
+//! sniff (dialect, header, types)  ->  layout of one file
+//! split (record boundaries)       ->  byte ranges for tasks
+//! reader (tokenize, decode)       ->  batches
 //! ```
 
 pub mod decode;
@@ -30,7 +30,10 @@ use self::split::Splits;
 use super::compression::Compression;
 use super::source_file::SourceFile;
 use super::text::encoding::Utf8Reader;
-use super::{FileColumn, FileLayout, Found, InputFormat, ReadRequest, Rows, rows_of};
+use super::{
+    Capabilities, Detection, FileColumn, FileFormat, FileLayout, FilePart, FormatDetails,
+    FormatOptions, Found, InputFormat, ReadRequest, Rows, rows_of,
+};
 use crate::common::error::{Error, Place, Result};
 use zone_map::Learner;
 
@@ -42,6 +45,60 @@ const RECORDS_MIN: usize = 8;
 const FEW_RECORDS_LEN_BYTES: usize = 64 * SAMPLE_LEN_BYTES;
 /// Bytes that are looked at in one go where all of a file is.
 const LOOK_LEN_BYTES: u64 = 1024 * 1024;
+
+/// The CSV format, which stands for all delimited text.
+pub(super) struct CsvFormat;
+
+impl FileFormat for CsvFormat {
+    fn name(&self) -> &'static str {
+        "CSV"
+    }
+
+    fn label(&self) -> &'static str {
+        "csv"
+    }
+
+    fn extensions(&self) -> &'static [&'static str] {
+        &["csv", "tsv"]
+    }
+
+    fn function_aliases(&self) -> &'static [&'static str] {
+        &["read_csv_auto"]
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        Capabilities { takes_csv_options: true, can_reject_rows: true, ..Capabilities::default() }
+    }
+
+    fn detect(&self, _head: &[u8], _name: &str) -> Detection {
+        Detection::Fallback
+    }
+
+    fn inspect(
+        &self,
+        file: &Arc<SourceFile>,
+        compression: Compression,
+        options: &FormatOptions,
+        depth: Depth,
+    ) -> Result<FileLayout> {
+        inspect(file, compression, &options.csv, depth)
+    }
+
+    fn open(
+        &self,
+        file: &Arc<SourceFile>,
+        layout: &FileLayout,
+        part: FilePart<'_>,
+        request: &Arc<ReadRequest>,
+    ) -> Result<Rows> {
+        let csv = layout.csv().ok_or_else(|| Error::internal("a CSV file has no dialect"))?;
+        open(file, layout, csv, part.piece, part.learner, request)
+    }
+
+    fn is_splittable(&self, layout: &FileLayout) -> bool {
+        layout.csv().is_some_and(|csv| csv.dialect.is_splittable() && csv.dialect.escape.is_none())
+    }
+}
 
 /// How one CSV file is laid out.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -116,7 +173,7 @@ pub fn inspect(
         format: InputFormat::Csv,
         compression,
         columns,
-        csv: Some(CsvLayout {
+        details: FormatDetails::Csv(CsvLayout {
             dialect: sniffed.dialect,
             data_start: sniffed.data_start,
             ragged: match options.ragged {
@@ -129,7 +186,6 @@ pub fn inspect(
                 .unwrap_or(reader::RECORD_LEN_MAX_BYTES),
             all_seen,
         }),
-        parquet: None,
         notes: sniffed.notes,
     })
 }

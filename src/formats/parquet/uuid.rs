@@ -1,4 +1,4 @@
-//! UUIDs of Parquet: sixteen bytes in the file, the text that everyone writes in a table.
+//! Parquet UUID columns: converts the 16 bytes in the file to the usual hyphenated string.
 
 use std::sync::{Arc, LazyLock};
 

@@ -1,10 +1,11 @@
-//! Claims: counts in a footer or a page header that the decoder believes before it has seen what they count.
+//! Validation of Parquet metadata: checks the sizes that footers and page headers declare.
 //!
-//! It makes room for as many row groups, columns, bytes and values as are claimed, and calls itself for each level of a
-//! schema. An allocation that fails and a stack that overflows are no panics: they end the process. So these counts are
-//! looked at first. Numbers of fields are those of `parquet.thrift`; the encoding is Thrift's compact protocol.
+//! The decoder allocates for as many row groups, columns, bytes and values as are declared, and
+//! recurses for each level of a schema. A failed allocation or a stack overflow aborts the process
+//! instead of panicking, so these counts are checked first. Field numbers are those of
+//! `parquet.thrift`; the encoding is the Thrift compact protocol.
 
-use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::format_bytes;
 
 /// Groups within groups; a list takes two.
@@ -26,7 +27,7 @@ pub(super) fn check_footer(footer: &[u8]) -> Result<(), String> {
         (1 | 3, I16..=I64) | (4 | 5 | 7, LIST) | (6, BINARY) | (8.., _) => thrift.skip(kind, 0),
         _ => None,
     });
-    walked.ok_or("its footer makes no sense")?;
+    walked.ok_or("malformed footer")?;
     check_schema(&elements)
 }
 
@@ -53,15 +54,15 @@ fn check_schema(elements: &[Element]) -> Result<(), String> {
             count => open.push((count, path_len_bytes)),
         }
         if open.len() > DEPTH_MAX {
-            return Err(format!("its columns are nested more than {DEPTH_MAX} deep"));
+            return Err(format!("its columns are nested more than {DEPTH_MAX} levels deep"));
         }
         if paths_len_bytes > PATHS_LEN_MAX_BYTES {
-            return Err("the names of its columns are too long".to_string());
+            return Err("its column names are too long".to_string());
         }
     }
     match open.iter().all(|(left, _)| *left == 0) {
         true => Ok(()),
-        false => Err("its schema claims more columns than it has".to_string()),
+        false => Err("its schema declares more columns than it contains".to_string()),
     }
 }
 
@@ -75,16 +76,20 @@ pub(super) fn check_pages(bytes: &[u8], row_count: u64, memory_bytes: Option<usi
     let mut thrift = Thrift(bytes);
     while let Some(Page { len_bytes, word_count, value_count }) = thrift.page() {
         if word_count / 8 > len_bytes {
-            let message = format!("a dictionary of {len_bytes} bytes claims {word_count} values");
-            return Err(Error::data(message).hint("the file is damaged: write it anew"));
+            let message = format!("a dictionary of {len_bytes} bytes declares {word_count} values");
+            return Err(Error::data(message)
+                .with_code(ErrorCode::BadFileFormat)
+                .hint("the file is corrupt; write it again"));
         }
         // A row is decoded whole, and each value of its lists has two levels of two bytes.
         let needed_bytes = len_bytes.max((value_count / row_count.max(1)).saturating_mul(4));
         if needed_bytes > room_bytes {
             let needed = format_bytes(needed_bytes);
-            let message = format!("a page takes {needed} or more, which is past the memory limit");
-            let hint = "if the file is sound, give it more with --memory 8GB";
-            return Err(Error::new(ErrorKind::Limit, message).hint(hint));
+            let message = format!("a page needs at least {needed}, which exceeds the memory limit");
+            let hint = "if the file is valid, raise the limit: --memory 8GB";
+            return Err(Error::new(ErrorKind::Limit, message)
+                .with_code(ErrorCode::OutOfMemory)
+                .hint(hint));
         }
     }
     Ok(())

@@ -1,11 +1,12 @@
-//! Binding: every location in a FROM becomes the name of a table that the session then opens.
+//! Table binding: replaces each location in FROM with the name of a table that the session then
+//! opens, and inlines views.
 //!
 //! ```text
 //! FROM 'sales/**/*.csv'              ->  FROM "__swath_1" AS "sales"
 //! FROM read_csv('a.csv', skip => 2)  ->  FROM "__swath_2" AS "a"
 //! ```
 //!
-//! Plain text in, plain text out: nothing is opened here.
+//! This step only rewrites the syntax tree; it opens no file.
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;
@@ -17,9 +18,9 @@ use datafusion::sql::sqlparser::ast::{
     Query, TableFactor, UnaryOperator, Value, VisitorMut,
 };
 
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::options::{OptionValue, ReadOptions};
-use crate::formats::InputFormat;
+use crate::formats::{FORMATS, InputFormat};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::walk_mut;
 use crate::sql::desugar::{flow, result};
@@ -40,20 +41,25 @@ pub(crate) struct Source {
     pub purpose: Purpose,
 }
 
-/// The functions that stand where a table does: those that read, and those about files.
-pub(crate) const TABLE_FUNCTIONS: [&str; 11] = [
-    "check",
-    "files",
-    "generate_series",
-    "parquet_metadata",
-    "partitions",
-    "read_arrow",
-    "read_csv",
-    "read_json",
-    "read_parquet",
-    "rejects",
-    "sniff",
-];
+/// The names of all table functions, in alphabetical order.
+pub(crate) const TABLE_FUNCTIONS: [&str; TABLE_FUNCTION_COUNT] = {
+    let mut names = [""; TABLE_FUNCTION_COUNT];
+    let (before, rest) = names.split_at_mut(BEFORE_READ_FUNCTIONS.len());
+    let (readers, after) = rest.split_at_mut(FORMATS.len());
+    before.copy_from_slice(&BEFORE_READ_FUNCTIONS);
+    after.copy_from_slice(&AFTER_READ_FUNCTIONS);
+    let mut idx = 0;
+    while idx < FORMATS.len() {
+        readers[idx] = FORMATS[idx].1;
+        idx += 1;
+    }
+    names
+};
+const BEFORE_READ_FUNCTIONS: [&str; 5] =
+    ["check", "files", "generate_series", "parquet_metadata", "partitions"];
+const AFTER_READ_FUNCTIONS: [&str; 2] = ["rejects", "sniff"];
+const TABLE_FUNCTION_COUNT: usize =
+    BEFORE_READ_FUNCTIONS.len() + FORMATS.len() + AFTER_READ_FUNCTIONS.len();
 
 /// What a statement wants of a dataset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -189,7 +195,7 @@ impl Binder<'_> {
         let Some(query) = (self.context.view)(&lower) else { return Ok(false) };
         self.views += 1;
         if self.views > VIEWS_MAX {
-            return Err(Error::sql(format!("the view {lower} is made of itself")));
+            return Err(Error::sql(format!("view `{lower}` is defined in terms of itself")));
         }
         let alias =
             alias.clone().unwrap_or_else(|| build::alias(build::name(ident.value.to_lowercase())));
@@ -212,7 +218,9 @@ impl Binder<'_> {
                     self.defaults(ReadOptions::default())?
                 } else if let Some(options) = ReadOptions::for_function(&function) {
                     match options.format.format {
-                        Some(InputFormat::Csv) => self.defaults(options)?,
+                        Some(format) if format.capabilities().takes_csv_options => {
+                            self.defaults(options)?
+                        }
                         _ => options,
                     }
                 } else {
@@ -246,14 +254,17 @@ impl Binder<'_> {
         let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
         let verb = words.next().unwrap_or_default();
         if !["describe", "desc", "summarize", "show"].contains(&verb) || text.contains(';') {
-            return Err(Error::sql(format!("{verb} gives no table"))
-                .hint("FROM (DESCRIBE t), FROM (SUMMARIZE t) and FROM (SHOW TABLES) do"));
+            return Err(Error::sql(format!("{verb} cannot be used as a table"))
+                .hint("use FROM (DESCRIBE t), FROM (SUMMARIZE t) or FROM (SHOW TABLES)"));
         }
         match words.find(|word| self.ctes.contains(*word)) {
-            Some(table) => {
-                Err(Error::sql(format!("{verb} does not see {table} of the WITH around it"))
-                    .hint(format!("{verb} WITH {table} AS (...) SELECT * FROM {table}")))
-            }
+            Some(table) => Err(Error::sql(format!(
+                "{verb} cannot reference `{table}` from an enclosing WITH clause"
+            ))
+            .with_code(ErrorCode::FeatureNotSupported)
+            .hint(format!(
+                "move the WITH clause inside: {verb} WITH {table} AS (...) SELECT * FROM {table}"
+            ))),
             None => Ok(()),
         }
     }
@@ -304,11 +315,12 @@ impl Binder<'_> {
         // `FROM data.csv`: a schema called data is unlikely.
         let text = parts.iter().map(|part| part.value.as_str()).collect::<Vec<_>>().join(".");
         let extension = parts.last().map_or("", |part| part.value.as_str()).to_lowercase();
-        let is_file = ["csv", "tsv", "parquet", "json", "jsonl", "ndjson", "arrow", "gz", "zst"]
-            .contains(&extension.as_str());
+        let is_file = InputFormat::is_known_extension(&extension)
+            || matches!(extension.as_str(), "gz" | "zst");
         if is_file && !(self.context.table_exists)(&text) {
-            return Err(Error::sql(format!("no table named {text}"))
-                .hint(format!("a file is written in quotes: FROM '{text}'")));
+            return Err(Error::sql(format!("table `{text}` does not exist"))
+                .with_code(ErrorCode::UndefinedTable)
+                .hint(format!("to read a file, quote its path: FROM '{text}'")));
         }
         Ok(None)
     }
@@ -344,9 +356,10 @@ impl Binder<'_> {
                     options.set(&name.to_string(), &value(expr)?, self.context.parse_type)?;
                 }
                 other => {
-                    return Err(Error::sql(format!("{function}: cannot use {other} here")).hint(
-                        format!("write options by name: {function}('path', header => true)"),
-                    ));
+                    return Err(Error::sql(format!("invalid argument to {function}: {other}"))
+                        .hint(format!(
+                            "pass options by name: {function}('path', header => true)"
+                        )));
                 }
             }
         }
@@ -358,13 +371,13 @@ impl Binder<'_> {
 }
 
 fn needs_path(function: &str) -> Error {
-    Error::sql(format!("{function} needs a path, or a list of paths, as its first argument"))
-        .hint(format!("{function}('data/*.csv') or {function}(['a', 'b'])"))
+    Error::sql(format!("{function} requires a path or a list of paths as its first argument"))
+        .hint(format!("use {function}('data/*.csv') or {function}(['a', 'b'])"))
 }
 
 /// A literal as the value of an option.
 fn value(expr: &Expr) -> Result<OptionValue> {
-    let fail = || Error::sql(format!("an option must be a literal, found {expr}"));
+    let fail = || Error::sql(format!("an option value must be a literal, found {expr}"));
     Ok(match expr {
         Expr::Value(literal) => match &literal.value {
             Value::DoubleQuotedString(text) | Value::EscapedStringLiteral(text) => {
@@ -463,11 +476,11 @@ mod tests {
         );
         check(
             "SELECT * FROM data.csv",
-            "no table named data.csv\nhint: a file is written in quotes: FROM 'data.csv'",
+            "table `data.csv` does not exist\nhint: to read a file, quote its path: FROM 'data.csv'",
         );
         check(
             "SELECT * FROM read_csv('a.csv', hedder => true)",
-            "no option named hedder\nhint: did you mean header?",
+            "unknown option `hedder`\nhint: did you mean header?",
         );
     }
 }

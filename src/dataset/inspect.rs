@@ -1,0 +1,296 @@
+//! File inspection: turns a snapshot into a dataset by inspecting its files and merging their
+//! schemas.
+//!
+//! A file that cannot be inspected is an error only when a scan would read it, or when no file can
+//! be inspected. Cached layouts and statistics make this step faster.
+
+use std::sync::{Arc, OnceLock};
+
+use datafusion::arrow::datatypes::{DataType, Field};
+
+use super::duplicates::report_duplicates;
+use super::hive_partitions::Partitions;
+use super::layout_cache::Layouts;
+use super::metadata_cache::Entry;
+use super::options::ReadOptions;
+use super::snapshot::Snapshot;
+use super::{
+    Dataset, DatasetFile, OpenRequest, REQUESTS_MAX, file_selection, hive_partitions, in_parallel,
+    is_worth_caching, options_key, provider, schema_merge,
+};
+use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::notes::{Counts, NoteKind, Notes};
+use crate::common::units::show_count;
+use crate::formats::FileLayout;
+use crate::formats::csv::Depth;
+use crate::formats::csv::decode::ColumnSpec;
+use crate::formats::source_file::SourceFile;
+use crate::storage::object_store::shown;
+
+/// How many files are sampled in the middle and at the end as well.
+const DEEP_FILES_MAX: usize = 24;
+
+impl Dataset {
+    /// Inspects the files of a snapshot and merges their schemas. Blocks on I/O.
+    ///
+    /// # Errors
+    /// When no file can be read, or the schemas cannot be merged.
+    pub(super) fn from_snapshot(snapshot: Snapshot, request: OpenRequest<'_>) -> Result<Self> {
+        let OpenRequest { locations, options, notes, .. } = &request;
+        let Snapshot { files, partitions, .. } = &snapshot;
+        // The key is written to disk, so it must not contain credentials.
+        let shown: Vec<String> = locations.iter().map(|location| shown(location)).collect();
+        let location_key = format!("{shown:?}\n{}", options_key(options));
+        let known =
+            Layouts::load(request.layouts, request.cache, &location_key, files, &options.format);
+        let names = snapshot.file_names();
+        let is_glance = request.seen.is_glance();
+        let is_mentioned = |field: &Field| request.mentioned.contains(&field.name().to_lowercase());
+        let chooses_by_path = options.filename || partitions.fields.iter().any(is_mentioned);
+        let depth = |idx| if is_glance { Depth::Head } else { depth_of(idx, names.len()) };
+        let is_sampled = |idx| depth(idx) == Depth::Deep;
+        let seen = request.seen.choose(&names, chooses_by_path, is_sampled);
+        let layouts = inspect_files(files, &seen, depth, &known, request.thread_count);
+        let readable: Vec<(&str, &FileLayout)> = names
+            .iter()
+            .zip(&layouts)
+            .filter_map(|(name, layout)| {
+                layout.as_ref().ok().map(|layout| (*name, layout.as_ref()))
+            })
+            .collect();
+        if readable.is_empty() {
+            let mut looked_at = layouts.into_iter().zip(&seen).filter(|(_, seen)| **seen);
+            let first = looked_at.next().and_then(|(layout, _)| layout.err());
+            return Err(first.unwrap_or_else(|| {
+                Error::data("no files to read").with_code(ErrorCode::UndefinedFile)
+            }));
+        }
+        let mut options = options.clone();
+        options.name_types(&readable[0].1.columns)?;
+        report_sampling(&seen, notes);
+        for note in readable.iter().flat_map(|(_, layout)| &layout.notes) {
+            notes.add_file_note(note);
+        }
+        let entries = load_cache_entries(files, &layouts, &request);
+        let mut columns = merge_columns(&readable, &entries, partitions, &options, &request)?;
+        if columns.is_empty() {
+            return Err(no_columns_error(&readable).at(Place::file(names[0])));
+        }
+        let fingerprints = match is_glance {
+            true => Vec::new(),
+            false => report_duplicates(files, &seen, &known, &partitions.values, notes),
+        };
+        let looked_at = files.iter().zip(&layouts).zip(fingerprints).enumerate();
+        known.keep(
+            request.cache,
+            &location_key,
+            looked_at.map(|(idx, ((file, layout), fingerprint))| {
+                (file, layout, depth(idx), fingerprint)
+            }),
+        );
+        check_unpartitioned_files(&readable, &columns, partitions)?;
+        drop_shadowed(&mut columns, partitions, notes);
+        check_types_option(&options, &columns)?;
+        let has = |name: &str| columns.iter().any(|column| column.name.eq_ignore_ascii_case(name));
+        // A column of that name in the files comes first.
+        options.filename &= !has(provider::FILENAME);
+        options.file_row_number &= !has(provider::FILE_ROW_NUMBER);
+        let schema = provider::table_schema(&columns, partitions, &options);
+        let counts = notes.counts();
+        Counts::bump(&counts.files_total, files.len() as u64);
+        Counts::bump(&counts.partitions_total, partitions.count as u64);
+        let Snapshot { files, partitions, .. } = snapshot;
+        let files = files
+            .into_iter()
+            .zip(layouts)
+            .zip(seen)
+            .zip(&partitions.values)
+            .zip(entries)
+            .map(|((((source, layout), is_seen), values), entry)| DatasetFile {
+                source,
+                layout,
+                is_seen,
+                partition_values: values.clone(),
+                statistics: OnceLock::new(),
+                learned: entry
+                    .map(|entry| entry.learned)
+                    .filter(|learned| !learned.ranges.is_empty())
+                    .map(Arc::new),
+            })
+            .collect();
+        Ok(Dataset {
+            id: request.id,
+            files,
+            columns,
+            partitions,
+            schema,
+            options,
+            notes: request.notes.clone(),
+            in_flight: request.in_flight.clone(),
+            cache: request.cache.cloned(),
+            column_cache: request.column_cache,
+            seen: request.seen.clone(),
+        })
+    }
+}
+
+/// Merges the columns of the files, widened for the type mismatches that earlier scans found.
+fn merge_columns(
+    readable: &[(&str, &FileLayout)],
+    entries: &[Option<Entry>],
+    partitions: &Partitions,
+    options: &ReadOptions,
+    request: &OpenRequest<'_>,
+) -> Result<Vec<ColumnSpec>> {
+    let mut misfits = request.misfits.clone();
+    for (column, texts) in entries.iter().flatten().flat_map(|entry| &entry.misfits) {
+        misfits.entry(column.clone()).or_default().extend(texts.iter().cloned());
+    }
+    let mut columns = schema_merge::merge_schemas(
+        readable,
+        options,
+        &misfits,
+        request.spelling,
+        &partitions.fields,
+        request.notes,
+    )?;
+    for column in &mut columns {
+        // The same instants, under the clock that the session names.
+        if let (DataType::Timestamp(unit, Some(_)), Some(zone)) = (&column.data_type, &request.zone)
+        {
+            column.data_type = DataType::Timestamp(*unit, Some(Arc::clone(zone)));
+        }
+    }
+    Ok(columns)
+}
+
+fn no_columns_error(readable: &[(&str, &FileLayout)]) -> Error {
+    let specific =
+        readable.iter().find_map(|(_, layout)| layout.format.reader().no_columns_message());
+    Error::data(
+        specific.unwrap_or("no columns found: the file contains only blank lines and comments"),
+    )
+}
+
+/// What is remembered of each file.
+fn load_cache_entries(
+    files: &[Arc<SourceFile>],
+    layouts: &[Result<Arc<FileLayout>>],
+    request: &OpenRequest<'_>,
+) -> Vec<Option<Entry>> {
+    let options = options_key(&request.options);
+    let load = |idx: usize| {
+        let (file, layout) = (&files[idx], layouts[idx].as_ref().ok()?);
+        request.cache?.load(file, is_worth_caching(file, layout).then_some(&options)?)
+    };
+    let thread_count = request.thread_count.min(files.len() / 64);
+    in_parallel(files.len(), thread_count, load).into_iter().map(Option::flatten).collect()
+}
+
+/// Refuses files outside the partition folders that have values of their own for a key: the folders' column hides that of files.
+fn check_unpartitioned_files(
+    files: &[(&str, &FileLayout)],
+    columns: &[ColumnSpec],
+    partitions: &Partitions,
+) -> Result<()> {
+    for key in partitions.fields.iter().map(Field::name) {
+        let is_key = |name: &String| name.eq_ignore_ascii_case(key);
+        // Most folders have no such column: their files are not looked at one by one.
+        if !columns.iter().any(|column| is_key(&column.name)) {
+            continue;
+        }
+        let outsider = files.iter().find(|(name, layout)| {
+            layout.columns.iter().any(|column| is_key(&column.name))
+                && !hive_partitions::has_key(name, key)
+        });
+        if let Some((name, _)) = outsider {
+            let error =
+                format!("`{key}` is a column in this file but a partition key for other files");
+            return Err(Error::data(error).at(Place::file(*name)).hint(format!(
+                "read them separately: FROM 'directory/{key}=*' and FROM 'this file'; or ignore the partition keys: read_csv('..', hive_partitioning => false)"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// A partition column hides a column of the same name in the files.
+fn drop_shadowed(columns: &mut Vec<ColumnSpec>, partitions: &Partitions, notes: &Notes) {
+    for field in &partitions.fields {
+        let lower = field.name().to_lowercase();
+        let before = columns.len();
+        columns.retain(|column| column.name.to_lowercase() != lower);
+        if columns.len() < before {
+            notes.add(
+                NoteKind::Layout,
+                format!("`{lower}` is both a column and a partition key; using the value from the directory name"),
+            );
+        }
+    }
+}
+
+/// A type for a column that does not exist is most likely a misspelling.
+fn check_types_option(options: &ReadOptions, columns: &[ColumnSpec]) -> Result<()> {
+    for name in options.types.keys() {
+        if !columns.iter().any(|column| column.name.to_lowercase() == *name) {
+            let names: Vec<_> = columns.iter().map(|column| column.name.as_str()).collect();
+            return Err(Error::sql(format!("column `{name}` in option `types` does not exist"))
+                .with_code(ErrorCode::UndefinedColumn)
+                .hint(format!("available columns: {}", names.join(", "))));
+        }
+    }
+    Ok(())
+}
+
+/// How thoroughly the file at a position is looked at: a sample of files in the middle and at the
+/// end as well.
+fn depth_of(idx: usize, file_count: usize) -> Depth {
+    let stride = file_count.div_ceil(DEEP_FILES_MAX).max(1);
+    if idx.is_multiple_of(stride) || idx + 1 == file_count { Depth::Deep } else { Depth::Head }
+}
+
+/// Says of how many files the columns and types are, if not of all.
+fn report_sampling(seen: &[bool], notes: &Notes) {
+    let count = seen.iter().filter(|seen| **seen).count();
+    if count < seen.len() {
+        notes.add(
+            NoteKind::Layout,
+            format!(
+                "schema inferred from {} of {} files: those that are read, plus a sample",
+                show_count(count as u64),
+                show_count(seen.len() as u64),
+            ),
+        );
+    }
+}
+
+/// Looks at the files that are to be seen, in parallel.
+fn inspect_files(
+    files: &[Arc<SourceFile>],
+    seen: &[bool],
+    depth: impl Fn(usize) -> Depth + Sync,
+    known: &Layouts<'_>,
+    thread_count: usize,
+) -> Vec<Result<Arc<FileLayout>>> {
+    let is_remote = files.first().is_some_and(|file| file.as_object().is_some());
+    let thread_count = match is_remote {
+        // Threads wait there, and do not work.
+        true => REQUESTS_MAX,
+        false => thread_count.min(files.len() / 4),
+    };
+    let look = |idx: usize| match seen[idx] {
+        true => known.of(&files[idx], depth(idx)),
+        false => Err(file_selection::unseen()),
+    };
+    let died = |idx: usize| {
+        Error::data("cannot decode the file: malformed data")
+            .with_code(ErrorCode::BadFileFormat)
+            .at(Place::file(&files[idx].name))
+    };
+    let looked = in_parallel(files.len(), thread_count, look);
+    looked
+        .into_iter()
+        .enumerate()
+        .map(|(idx, layout)| layout.unwrap_or_else(|| Err(died(idx))))
+        .collect()
+}

@@ -1,0 +1,77 @@
+//! Errors and "did you mean" suggestions for a location that matches no file.
+//!
+//! Inside a sandbox nothing is suggested, so that an error does not reveal which paths exist.
+
+use std::path::PathBuf;
+
+use super::skip::is_hidden;
+use super::walk::{entries, has_glob};
+use super::{Listing, StorageContext, remote, resolve};
+use crate::common::error::{Error, ErrorCode, Place, nearest};
+use crate::storage::object_store;
+
+/// The error for a location without files, with the nearest thing that exists.
+pub(super) fn no_match_error(location: &str, places: &StorageContext, skipped: u64) -> Error {
+    let name = object_store::shown(location);
+    let place = Place::file(&name);
+    let is_empty = |path: String| {
+        std::fs::metadata(path).is_ok_and(|metadata| metadata.is_file() && metadata.len() == 0)
+    };
+    if skipped > 0 && resolve(location, places).is_ok_and(is_empty) {
+        return Error::data("the file is empty")
+            .with_code(ErrorCode::BadFileFormat)
+            .at(place)
+            .hint("empty files are skipped when they are part of a directory or glob");
+    }
+    if skipped > 0 {
+        return Error::data(format!(
+            "no data files in {name:?}: skipped {} (hidden, empty or not data)",
+            crate::common::units::format_counted(skipped, "entry").replace("entrys", "entries")
+        ))
+        .with_code(ErrorCode::UndefinedFile)
+        .at(place);
+    }
+    let error = Error::data(format!("no file matches {name:?}"))
+        .with_code(ErrorCode::UndefinedFile)
+        .at(place);
+    if object_store::is_url(location) {
+        return remote::with_nearest(error, location, places);
+    }
+    let Ok(path) = resolve(location, places) else { return error };
+    if places.roots.is_confined() {
+        return error;
+    }
+    with_nearest(error, &path)
+}
+
+/// The error of a path that is not there, with what stands where it stops to exist.
+pub(crate) fn with_nearest(error: Error, path: &str) -> Error {
+    let mut reached = PathBuf::from(if path.starts_with('/') { "/" } else { "." });
+    for component in path.split('/').filter(|component| !component.is_empty()) {
+        let next = reached.join(component);
+        if next.exists() {
+            reached = next;
+            continue;
+        }
+        let mut ignored = Listing::default();
+        let names = entries(&reached, &mut ignored).unwrap_or_default();
+        let shown = reached.display().to_string();
+        let shown = shown.strip_prefix("./").unwrap_or(&shown);
+        return error.hint(suggest_entry(component, shown, &names));
+    }
+    error
+}
+
+/// What stands in a folder instead of a component that does not.
+pub(super) fn suggest_entry(component: &str, folder: &str, names: &[String]) -> String {
+    let visible = || names.iter().filter(|name| !is_hidden(name)).map(String::as_str);
+    match nearest(component, visible()) {
+        Some(name) if !has_glob(component) && folder == "." => format!("did you mean '{name}'?"),
+        Some(name) if !has_glob(component) => format!("did you mean '{folder}/{name}'?"),
+        _ if names.is_empty() => format!("{folder:?} is empty"),
+        _ => {
+            let some: Vec<_> = visible().take(3).collect();
+            format!("{folder:?} exists and contains {}", some.join(", "))
+        }
+    }
+}

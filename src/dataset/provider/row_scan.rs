@@ -1,0 +1,259 @@
+//! Scan planning for all formats but Parquet: file splitting and pruning by zone maps.
+//!
+//! A large CSV file is split into byte ranges that tasks read in parallel. If an earlier scan built
+//! a zone map of the file, the ranges in which no row can match the filter are skipped.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, Field, Schema};
+use datafusion::common::Statistics;
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::table_schema::TableSchema;
+use datafusion::error::Result;
+use datafusion::physical_plan::ExecutionPlan;
+
+use super::{DatasetTable, FILE_ROW_NUMBER, distribute_files, file_fields};
+use crate::dataset::options::ReadOptions;
+use crate::dataset::pruning::FilePruner;
+use crate::dataset::{DatasetFile, is_worth_caching, options_key};
+use crate::formats::csv::Piece;
+use crate::formats::csv::reject::OnError;
+use crate::formats::csv::split::Splits;
+use crate::formats::csv::zone_map::{Learned, Learner, RANGE_LEN_BYTES, range_count};
+use crate::formats::file_source::{FilePlan, MIXED_LABEL, SkippedRanges};
+use crate::formats::{FileLayout, Wanted};
+
+/// Pieces for each task, about: enough to even out.
+const PIECES_FOR_TASK: u64 = 4;
+
+impl DatasetTable {
+    /// A scan over files that are read as rows; None if nothing of them need be read.
+    pub(super) fn row_scan(
+        &self,
+        files: &[&DatasetFile],
+        projection: &[usize],
+        limit: Option<usize>,
+        task_count: usize,
+        pruner: Option<&FilePruner>,
+    ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+        let mut fields = file_fields(&self.dataset.columns);
+        let mut wanted: Vec<Wanted> =
+            self.dataset.columns.iter().cloned().map(Wanted::Column).collect();
+        if self.dataset.options.file_row_number {
+            fields.push(Field::new(FILE_ROW_NUMBER, DataType::Int64, false));
+            wanted.push(Wanted::RowNumber);
+        }
+        let schema = TableSchema::builder(Arc::new(Schema::new(fields)))
+            .with_table_partition_cols(self.file_constants())
+            .build();
+        let total: u64 = files.iter().map(|file| file.source.identity.len).sum();
+        let piece_len = match task_count {
+            1 => u64::MAX,
+            _ => total.div_ceil(task_count as u64 * PIECES_FOR_TASK).max(RANGE_LEN_BYTES),
+        };
+        let mut planned = Vec::with_capacity(files.len());
+        let mut statistics = Vec::new();
+        for file in files {
+            let reading = Reading::of(file, pruner, &self.dataset.options)?;
+            statistics.extend(match &reading {
+                Reading::Ranges { learned, survivors } if survivors.contains(&false) => {
+                    Some(self.learned_statistics(file, &learned.only(survivors)))
+                }
+                Reading::Nothing => Some(self.learned_statistics(file, &Learned::default())),
+                all => {
+                    all.whole().map(|whole| Statistics::clone(&self.whole_statistics(file, whole)))
+                }
+            });
+            planned.extend(self.plan_rows(file, &reading, projection, piece_len)?);
+        }
+        if planned.is_empty() {
+            return Ok(None);
+        }
+        let statistics = self.merge_statistics(&statistics, files.len(), schema.table_schema());
+        // Sides of joins are chosen by guesses, where nothing better is known.
+        let statistics =
+            statistics.or_else(|| self.estimate_statistics(files, schema.table_schema()));
+        let source = self.row_source(schema, wanted, scan_label(files));
+        let groups = distribute_files(planned, task_count);
+        self.build_scan(Arc::new(source), groups, projection, limit, statistics).map(Some)
+    }
+
+    /// Plans what is read of a file, a large one as several pieces.
+    fn plan_rows(
+        &self,
+        file: &DatasetFile,
+        reading: &Reading,
+        projection: &[usize],
+        piece_len: u64,
+    ) -> Result<Vec<PartitionedFile>> {
+        let layout = file.layout.clone()?;
+        let learner = self.learner(file, reading, projection);
+        let splits = match (layout.csv(), reading) {
+            (_, Reading::Nothing) => return Ok(Vec::new()),
+            (Some(csv), Reading::Ranges { learned, survivors }) => {
+                let len = file.source.identity.len;
+                let pieces = known_pieces(learned, survivors, piece_len, len);
+                Some(Splits::known(Arc::clone(&file.source), csv.dialect.clone(), pieces))
+            }
+            (Some(csv), _) if self.is_split(file, &layout) => {
+                let wanted = (file.source.identity.len + piece_len / 2) / piece_len;
+                let splits = Splits::new(
+                    Arc::clone(&file.source),
+                    csv.dialect.clone(),
+                    csv.data_start,
+                    wanted as usize,
+                    RANGE_LEN_BYTES,
+                );
+                Some(splits).filter(|splits| splits.piece_count() > 1)
+            }
+            _ => None,
+        };
+        let plan = FilePlan {
+            learner,
+            skipped_ranges: reading.skipped(),
+            statistics: reading.whole().map(|whole| self.whole_statistics(file, whole)),
+            ..self.plan_of(file)?
+        };
+        let Some(splits) = splits.map(Arc::new) else {
+            return Ok(vec![self.plan_file(file, plan)]);
+        };
+        let pieces = (0..splits.piece_count()).map(|idx| {
+            let piece = Some(Piece { splits: Arc::clone(&splits), idx });
+            self.plan_file(file, FilePlan { piece, ..plan.clone() })
+        });
+        Ok(pieces.collect())
+    }
+
+    /// Whether tasks may share a file.
+    fn is_split(&self, file: &DatasetFile, layout: &FileLayout) -> bool {
+        layout.is_splittable()
+            // Where quotes do not pair, only reading from the front tells records apart.
+            && self.dataset.options.format.csv.on_error != OnError::Reject
+            && !file.source.is_stream()
+            && !self.dataset.options.file_row_number
+    }
+
+    /// Where goes what this pass learns of a file, if there is anything to learn.
+    fn learner(
+        &self,
+        file: &DatasetFile,
+        reading: &Reading,
+        projection: &[usize],
+    ) -> Option<Arc<Learner>> {
+        let layout = file.layout.as_ref().ok()?;
+        let cache = self.dataset.cache.clone()?;
+        if !is_worth_caching(&file.source, layout) {
+            return None;
+        }
+        let len = layout.is_splittable().then_some(file.source.identity.len);
+        let range_count = match reading {
+            Reading::Ranges { survivors, .. } => survivors.iter().filter(|keep| **keep).count(),
+            _ => len.map_or(1, range_count),
+        };
+        let (source, options) = (Arc::clone(&file.source), options_key(&self.dataset.options));
+        let keep = move |learned: &Learned| {
+            let mut entry = cache.load(&source, &options).unwrap_or_default();
+            entry.learned = learned.clone();
+            cache.keep(&source, &options, &entry);
+        };
+        let learner = Learner::new(file.learned.clone(), len, range_count, Box::new(keep));
+        let columns = &self.dataset.columns;
+        let is_of_use = file.learned.is_none()
+            || projection
+                .iter()
+                .filter_map(|&idx| columns.get(idx))
+                .any(|column| learner.wants(column));
+        is_of_use.then(|| Arc::new(learner))
+    }
+}
+
+/// What must be read of a file, given what was learned of it.
+enum Reading {
+    /// All of it; with what is known of it.
+    All(Option<Arc<Learned>>),
+    /// Some of its ranges.
+    Ranges { learned: Arc<Learned>, survivors: Vec<bool> },
+    /// Nothing: the filter holds for no row.
+    Nothing,
+}
+
+impl Reading {
+    fn of(file: &DatasetFile, pruner: Option<&FilePruner>, options: &ReadOptions) -> Result<Self> {
+        let layout = file.layout.clone()?;
+        let Some(learned) = &file.learned else { return Ok(Reading::All(None)) };
+        let is_split = layout.is_splittable();
+        let expected = if is_split { range_count(file.source.identity.len) } else { 1 };
+        if learned.ranges.len() != expected || options.file_row_number {
+            return Ok(Reading::All(None));
+        }
+        let mut survivors = match pruner {
+            Some(pruner) => pruner.survivors(learned),
+            None => vec![true; expected],
+        };
+        for (keep, range) in survivors.iter_mut().zip(&learned.ranges) {
+            *keep &= range.row_count > 0;
+        }
+        let learned = Arc::clone(learned);
+        Ok(match survivors.contains(&true) {
+            false => Reading::Nothing,
+            true if is_split => Reading::Ranges { learned, survivors },
+            true => Reading::All(Some(learned)),
+        })
+    }
+
+    /// What is known of all of the file.
+    fn whole(&self) -> Option<&Learned> {
+        match self {
+            Reading::All(learned) => learned.as_deref(),
+            Reading::Ranges { learned, .. } => Some(learned),
+            Reading::Nothing => None,
+        }
+    }
+
+    fn skipped(&self) -> SkippedRanges {
+        match self {
+            Reading::Ranges { survivors, .. } => SkippedRanges {
+                count: survivors.iter().filter(|keep| !**keep).count(),
+                total: survivors.len(),
+            },
+            _ => SkippedRanges::default(),
+        }
+    }
+}
+
+/// Surviving ranges that follow each other, as pieces of about this length.
+fn known_pieces(
+    learned: &Learned,
+    survivors: &[bool],
+    piece_len: u64,
+    file_len: u64,
+) -> Vec<(u64, u64)> {
+    let len_max = piece_len.div_ceil(RANGE_LEN_BYTES);
+    let mut pieces: Vec<(u64, u64)> = Vec::new();
+    let mut len = 0;
+    for (idx, range) in learned.ranges.iter().enumerate() {
+        if !survivors[idx] {
+            len = 0;
+            continue;
+        }
+        let end = ((idx as u64 + 1) * RANGE_LEN_BYTES).min(file_len);
+        match pieces.last_mut() {
+            Some(piece) if len > 0 && len < len_max => piece.1 = end,
+            _ => {
+                pieces.push((range.start, end));
+                len = 0;
+            }
+        }
+        len += 1;
+    }
+    pieces
+}
+
+/// The name that EXPLAIN shows for a scan of these files.
+fn scan_label(files: &[&DatasetFile]) -> &'static str {
+    let mut formats = files.iter().filter_map(|file| Some(file.layout.as_ref().ok()?.format));
+    match formats.next() {
+        Some(first) if formats.all(|format| format == first) => first.reader().label(),
+        _ => MIXED_LABEL,
+    }
+}

@@ -1,0 +1,127 @@
+//! Table statistics: row counts, null counts and min/max values from Parquet footers and zone maps.
+//!
+//! Column statistics are merged only if every file has them. Otherwise the row count is estimated
+//! from the file sizes and marked as inexact.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{Schema, SchemaRef};
+use datafusion::common::stats::Precision;
+use datafusion::common::{ColumnStatistics, Statistics};
+use datafusion::scalar::ScalarValue;
+
+use super::DatasetTable;
+use crate::dataset::DatasetFile;
+use crate::dataset::pruning;
+use crate::formats::csv::zone_map::Learned;
+
+/// What a value in text is taken to be long, delimiter included, where rows were never counted.
+const VALUE_LEN_BYTES: usize = 8;
+
+impl DatasetTable {
+    /// Row count of a Parquet file with its partition values, minima and maxima of some of the table's columns:
+    /// files may have hundreds.
+    pub(super) fn file_statistics(
+        &self,
+        file: &DatasetFile,
+        wanted: &[usize],
+    ) -> Option<Statistics> {
+        let layout = file.layout.as_ref().ok()?;
+        let columns = &self.dataset.columns;
+        let wanted: Vec<usize> =
+            wanted.iter().copied().filter(|&idx| idx < columns.len()).collect();
+        let fields = wanted.iter().map(|&idx| Arc::clone(&self.dataset.schema.fields()[idx]));
+        let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
+        let mut statistics = layout.parquet()?.statistics(&schema)?;
+        let mut all = vec![ColumnStatistics::new_unknown(); columns.len()];
+        for (idx, known) in wanted.into_iter().zip(statistics.column_statistics) {
+            all[idx] = known;
+        }
+        statistics.column_statistics = all;
+        Some(self.with_constants(file, statistics))
+    }
+
+    pub(super) fn table_statistics(&self) -> Statistics {
+        let schema = &self.dataset.schema;
+        let all: Vec<usize> = (0..self.dataset.columns.len()).collect();
+        let mut row_count = 0;
+        let mut known = Vec::with_capacity(self.dataset.files.len());
+        for file in &self.dataset.files {
+            let statistics = match &file.learned {
+                Some(learned) => Some(Statistics::clone(&self.whole_statistics(file, learned))),
+                None => self.file_statistics(file, &all),
+            };
+            row_count += match statistics.as_ref().and_then(|known| known.num_rows.get_value()) {
+                Some(count) => *count,
+                None => self.estimate_row_count(file),
+            };
+            known.extend(statistics);
+        }
+        let merged = self.merge_statistics(&known, self.dataset.files.len(), schema);
+        let statistics = merged.unwrap_or_else(|| Statistics::new_unknown(schema));
+        Statistics { num_rows: Precision::Inexact(row_count), ..statistics }
+    }
+
+    /// Statistics of files together; what is known of some of them says nothing of all.
+    pub(super) fn merge_statistics(
+        &self,
+        known: &[Statistics],
+        file_count: usize,
+        schema: &SchemaRef,
+    ) -> Option<Statistics> {
+        (known.len() == file_count && !self.dataset.options.file_row_number)
+            .then(|| Statistics::try_merge_iter(known, schema).ok())
+            .flatten()
+    }
+
+    /// About how many rows there are, by length; None where that says nothing.
+    pub(super) fn estimate_statistics(
+        &self,
+        files: &[&DatasetFile],
+        schema: &SchemaRef,
+    ) -> Option<Statistics> {
+        let is_known = files.iter().all(|file| !file.source.is_stream());
+        let row_count: usize = files.iter().map(|file| self.estimate_row_count(file)).sum();
+        is_known.then(|| Statistics {
+            num_rows: Precision::Inexact(row_count),
+            ..Statistics::new_unknown(schema)
+        })
+    }
+
+    fn estimate_row_count(&self, file: &DatasetFile) -> usize {
+        let row_len = self.dataset.columns.len().max(1) * VALUE_LEN_BYTES;
+        file.source.identity.len as usize / row_len
+    }
+
+    /// Exact statistics of what is read of a file, with its partition values.
+    pub(super) fn learned_statistics(&self, file: &DatasetFile, learned: &Learned) -> Statistics {
+        self.with_constants(file, pruning::statistics(learned, self.dataset.columns.iter()))
+    }
+
+    /// The same of all of it.
+    pub(super) fn whole_statistics(&self, file: &DatasetFile, whole: &Learned) -> Arc<Statistics> {
+        Arc::clone(file.statistics.get_or_init(|| Arc::new(self.learned_statistics(file, whole))))
+    }
+
+    /// Statistics of a file's own columns, and of those whose value is the same throughout it.
+    fn with_constants(&self, file: &DatasetFile, mut statistics: Statistics) -> Statistics {
+        let row_count = statistics.num_rows;
+        let constants = self.constants_of(file).into_iter();
+        statistics.column_statistics.extend(constants.map(|value| constant(value, row_count)));
+        statistics
+    }
+}
+
+/// The statistics of a column that has one value throughout.
+fn constant(value: ScalarValue, row_count: Precision<usize>) -> ColumnStatistics {
+    if row_count == Precision::Exact(0) {
+        // No row has it.
+        return ColumnStatistics { null_count: row_count, ..ColumnStatistics::default() };
+    }
+    ColumnStatistics {
+        null_count: if value.is_null() { row_count } else { Precision::Exact(0) },
+        min_value: Precision::Exact(value.clone()),
+        max_value: Precision::Exact(value),
+        ..ColumnStatistics::default()
+    }
+}

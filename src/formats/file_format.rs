@@ -1,0 +1,139 @@
+//! The `FileFormat` trait: everything that the rest of swath needs to know about an input format.
+//!
+//! Listing, schema merging, binding and the cluster ask this trait instead of testing for
+//! particular formats, so a new format needs no change there.
+
+use std::sync::Arc;
+
+use super::compression::Compression;
+use super::csv::zone_map::Learner;
+use super::csv::{Depth, Piece};
+use super::source_file::SourceFile;
+use super::{FileLayout, FormatOptions, ReadRequest, Rows};
+use crate::common::error::Result;
+
+/// An input format. Implementations are stateless and listed in [`super::FORMATS`].
+pub(crate) trait FileFormat: Sync {
+    /// The name in messages and results, such as `Parquet`.
+    fn name(&self) -> &'static str;
+
+    /// The name of a scan in EXPLAIN, such as `parquet`.
+    fn label(&self) -> &'static str;
+
+    /// The usual file extensions, in lower case and without the dot. A directory listing never
+    /// skips a file because of one of these.
+    fn extensions(&self) -> &'static [&'static str];
+
+    /// Other names for the table function of the format. They are accepted but not suggested.
+    fn function_aliases(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// What the format can do, and which options apply to it.
+    fn capabilities(&self) -> Capabilities;
+
+    /// How strongly the first bytes and the name of a file indicate this format. `head` is empty
+    /// when the name alone is tested.
+    fn detect(&self, head: &[u8], name: &str) -> Detection;
+
+    /// Finds the columns of a file and whatever else is needed to read it.
+    ///
+    /// # Errors
+    /// When the file cannot be read, is malformed or contradicts the options.
+    fn inspect(
+        &self,
+        file: &Arc<SourceFile>,
+        compression: Compression,
+        options: &FormatOptions,
+        depth: Depth,
+    ) -> Result<FileLayout>;
+
+    /// Opens a file, or a part of it, with the layout that [`FileFormat::inspect`] returned.
+    ///
+    /// # Errors
+    /// When the file cannot be opened or has changed since it was listed.
+    fn open(
+        &self,
+        file: &Arc<SourceFile>,
+        layout: &FileLayout,
+        part: FilePart<'_>,
+        request: &Arc<ReadRequest>,
+    ) -> Result<Rows>;
+
+    /// Decodes a whole file and discards the rows.
+    ///
+    /// # Errors
+    /// The first error that a scan of the file would report.
+    fn validate(
+        &self,
+        file: &Arc<SourceFile>,
+        layout: &FileLayout,
+        request: &Arc<ReadRequest>,
+    ) -> Result<()> {
+        self.open(file, layout, FilePart::default(), request)?.try_for_each(|batch| batch.map(drop))
+    }
+
+    /// Whether an uncompressed file with this layout can be split into byte ranges.
+    fn is_splittable(&self, _layout: &FileLayout) -> bool {
+        false
+    }
+
+    /// The error message for a file without columns, if the format has a specific one.
+    fn no_columns_message(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// The hint for a file with column names that differ only by case.
+    fn duplicate_column_hint(&self) -> &'static str {
+        "rename one of the columns in the program that writes the file"
+    }
+
+    /// Whether a file name ends with one of [`FileFormat::extensions`], case-sensitively.
+    fn has_extension(&self, name: &str) -> bool {
+        name.rsplit_once('.').is_some_and(|(_, extension)| self.extensions().contains(&extension))
+    }
+}
+
+/// The properties that all files of a format share.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Capabilities {
+    /// The format cannot be mistaken for another, so naming the wrong one is an error. A text file
+    /// is read as whichever text format the user names.
+    pub is_binary: bool,
+    /// Files declare their column types. Such a layout is not sent to executors, which inspect the
+    /// file again.
+    pub is_typed: bool,
+    /// Files contain min/max statistics.
+    pub has_statistics: bool,
+    /// The CSV options apply, including the defaults that flags and settings give them.
+    pub takes_csv_options: bool,
+    /// Invalid rows can be skipped: `on_error`, `max_rejects` and `ignore_errors` apply.
+    pub can_reject_rows: bool,
+}
+
+/// The evidence that a file has some format, from weakest to strongest. The strongest wins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Detection {
+    /// The file does not have this format.
+    No,
+    /// Any file could have this format.
+    Fallback,
+    /// The content or the name suggests this format.
+    Likely,
+    /// The file starts with the magic bytes of this format.
+    Signature,
+    /// The extension is trusted over the content, so that a damaged file is reported as damaged.
+    /// Such a file is inspected before its first bytes are read.
+    Extension,
+}
+
+/// The part of a file that one task reads. The default is the whole file.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct FilePart<'a> {
+    /// A byte range of a splittable file.
+    pub piece: Option<&'a Piece>,
+    /// The index of a row group.
+    pub row_group: Option<usize>,
+    /// Collects a zone map of the rows that are read.
+    pub learner: Option<&'a Arc<Learner>>,
+}

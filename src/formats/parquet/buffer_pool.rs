@@ -1,0 +1,62 @@
+//! Buffer pool for Parquet reads, shared by the whole process.
+//!
+//! Zeroing fresh memory for each read takes longer than the read itself, so large buffers are
+//! reused.
+
+use parking_lot::Mutex;
+
+/// Buffers that were read into and are free again, for the whole process: clearing fresh memory for
+/// each read takes longer than reading.
+static FREE: Mutex<Vec<Vec<u8>>> = Mutex::new(Vec::new());
+/// So much is kept free at most.
+const FREE_MAX_BYTES: usize = 64 * 1024 * 1024;
+/// Smaller ones are the allocator's.
+const POOLED_MIN_BYTES: usize = 64 * 1024;
+
+/// Bytes of a file; goes back to [`FREE`].
+pub(super) struct Buffer {
+    pub(super) bytes: Vec<u8>,
+    len: usize,
+}
+
+impl Buffer {
+    pub(super) fn of(len: usize) -> Self {
+        let mut free = FREE.lock();
+        // The smallest that is large enough, and not much too large.
+        let fits = |bytes: &Vec<u8>| bytes.len() >= len && bytes.len() / 4 <= len;
+        let best = free
+            .iter()
+            .enumerate()
+            .filter(|(_, bytes)| fits(bytes))
+            .min_by_key(|(_, bytes)| bytes.len())
+            .map(|(idx, _)| idx);
+        let kept = best.map(|idx| free.swap_remove(idx));
+        drop(free);
+        let bytes = kept.unwrap_or_else(|| match len {
+            POOLED_MIN_BYTES.. => vec![0; len.next_multiple_of(POOLED_MIN_BYTES)],
+            _ => vec![0; len],
+        });
+        Buffer { bytes, len }
+    }
+}
+
+impl AsRef<[u8]> for Buffer {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes[..self.len]
+    }
+}
+
+impl Drop for Buffer {
+    fn drop(&mut self) {
+        if self.bytes.len() < POOLED_MIN_BYTES {
+            return;
+        }
+        let mut free = FREE.lock();
+        free.push(std::mem::take(&mut self.bytes));
+        let mut total: usize = free.iter().map(Vec::len).sum();
+        // The oldest go first.
+        while total > FREE_MAX_BYTES {
+            total -= free.remove(0).len();
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! Attribution of Parquet decoder errors to files.
+//!
+//! Errors and panics of the decoder carry no file name. After one, the files that tasks opened last
+//! are decoded again to find the one that caused it.
+
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
+
+use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::formats::source_file::SourceFile;
+
+/// Decodes a whole file and returns what is wrong with it, if anything.
+///
+/// Errors and panics of the decoder come without a name when many files are read at once; this
+/// finds the file that they came from.
+pub(super) fn diagnose(file: &Arc<SourceFile>) -> Option<Error> {
+    let fail = |message: String| {
+        Some(
+            Error::data(format!("cannot decode the file: {message}")).with_code(ErrorCode::BadFileFormat)
+                .at(Place::file(&file.name))
+                .hint("the file is corrupt or uses an unsupported feature; check it with another Parquet reader"),
+        )
+    };
+    if file.is_stream() {
+        return None;
+    }
+    let decode = || -> Result<(), String> {
+        let open = file.open().map_err(|error| error.to_string())?;
+        let reader = ParquetRecordBatchReaderBuilder::try_new(open)
+            .and_then(|builder| builder.build())
+            .map_err(|error| error.to_string())?;
+        for batch in reader {
+            batch.map_err(|error| error.to_string())?;
+        }
+        Ok(())
+    };
+    match catch_unwind(AssertUnwindSafe(decode)) {
+        Ok(Ok(())) => None,
+        Ok(Err(message)) => {
+            fail(message.trim_start_matches("Parquet argument error: ").to_string())
+        }
+        Err(_) => fail("malformed pages".to_string()),
+    }
+}
+
+/// The files that tasks opened last, by task: where an unnamed error must come from.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct InFlight(Arc<Mutex<BTreeMap<usize, Arc<SourceFile>>>>);
+
+impl InFlight {
+    pub(super) fn opened(&self, task: usize, file: &Arc<SourceFile>) {
+        self.0.lock().insert(task, Arc::clone(file));
+    }
+
+    /// The first of these files that cannot be decoded, with what is wrong with it.
+    pub(crate) fn diagnose(&self) -> Option<Error> {
+        let files: Vec<_> = self.0.lock().values().cloned().collect();
+        files.iter().find_map(diagnose)
+    }
+}

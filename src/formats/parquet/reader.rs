@@ -1,0 +1,296 @@
+//! Parquet page reading: the `AsyncFileReader` for DataFusion, and a reader of whole row groups.
+//!
+//! The former reuses the footer that was already read, verifies that the file is unchanged, and
+//! validates page headers before the decoder sees them. The latter fills the column cache.
+
+use std::collections::HashSet;
+use std::ops::Range;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{RecordBatch, new_null_array};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::FieldRef;
+use datafusion::arrow::error::ArrowError;
+use datafusion::common::config::TableParquetOptions;
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::ParquetFileReaderFactory;
+use datafusion::datasource::physical_plan::parquet::source::ParquetSource;
+use datafusion::error::DataFusionError;
+use datafusion::physical_plan::metrics::{Count, ExecutionPlanMetricsSet, MetricBuilder};
+use datafusion_datasource::TableSchema;
+use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
+use parking_lot::Mutex;
+use parquet::arrow::ProjectionMask;
+use parquet::arrow::arrow_reader::{
+    ArrowReaderMetadata, ArrowReaderOptions, ParquetRecordBatchReaderBuilder,
+};
+use parquet::arrow::async_reader::AsyncFileReader;
+use parquet::errors::ParquetError;
+use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData};
+
+use super::buffer_pool::Buffer;
+use super::{InFlight, validate_metadata};
+use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::notes::{Counts, Notes};
+use crate::formats::column_cache::{ColumnCache, file_key};
+use crate::formats::file_source::{FilePlan, READ_BYTES};
+use crate::formats::source_file::{OpenFile, SourceFile};
+use crate::formats::{FileLayout, ReadRequest, Rows};
+use crate::storage::object_store::Object;
+
+/// The source that reads the pages of Parquet files of such a schema.
+pub(crate) fn source(
+    schema: TableSchema,
+    readers: Arc<dyn ParquetFileReaderFactory>,
+) -> ParquetSource {
+    let mut options = TableParquetOptions::default();
+    options.global.coerce_int96 = Some("us".into());
+    ParquetSource::new(schema)
+        .with_table_parquet_options(options)
+        .with_parquet_file_reader_factory(readers)
+}
+
+/// Reads columns of a row group as rows. The source of DataFusion leaves out what a statement does not need;
+/// this is for what stays in memory.
+///
+/// # Errors
+/// When the file cannot be opened, or not decoded.
+pub(super) fn open_row_group(
+    file: &Arc<SourceFile>,
+    layout: &FileLayout,
+    group: usize,
+    request: &Arc<ReadRequest>,
+) -> Result<Rows> {
+    let fail = |error: ParquetError| {
+        Error::data(format!("cannot decode the file: {error}"))
+            .with_code(ErrorCode::BadFileFormat)
+            .at(Place::file(&file.name))
+    };
+    let Some(known) = layout.parquet() else {
+        return Err(fail(ParquetError::General("it has no footer".into())));
+    };
+    let options = ArrowReaderOptions::new();
+    let metadata =
+        ArrowReaderMetadata::try_new(Arc::clone(&known.metadata), options).map_err(fail)?;
+    let builder = ParquetRecordBatchReaderBuilder::new_with_metadata(file.open()?, metadata);
+    let sources: Vec<Option<usize>> =
+        request.columns.iter().map(|wanted| layout.source_of(wanted)).collect();
+    let mut read: Vec<usize> = sources.iter().flatten().copied().collect();
+    read.sort_unstable();
+    read.dedup();
+    let mask = ProjectionMask::roots(builder.parquet_schema(), read.iter().copied());
+    let reader = builder
+        .with_projection(mask)
+        .with_row_groups(vec![group])
+        .with_batch_size(request.batch_rows)
+        .build()
+        .map_err(fail)?;
+    let (name, request) = (file.name.clone(), Arc::clone(request));
+    let batches = reader.map(move |batch| {
+        let fail = |error: ArrowError| {
+            Error::data(format!("cannot decode the file: {error}"))
+                .with_code(ErrorCode::BadFileFormat)
+                .at(Place::file(&name))
+        };
+        let batch = batch.map_err(fail)?;
+        Counts::bump(&request.notes.counts().rows_read, batch.num_rows() as u64);
+        let array = |(source, field): (&Option<usize>, &FieldRef)| {
+            match source.and_then(|source| read.binary_search(&source).ok()) {
+                // Texts become views; all else is of that type.
+                Some(position) => cast(batch.column(position), field.data_type()),
+                None => Ok(new_null_array(field.data_type(), batch.num_rows())),
+            }
+        };
+        let arrays = sources.iter().zip(request.schema.fields()).map(array);
+        let arrays = arrays.collect::<Result<_, _>>().map_err(fail)?;
+        RecordBatch::try_new(Arc::clone(&request.schema), arrays).map_err(fail)
+    });
+    Ok(Box::new(batches))
+}
+
+/// Gives DataFusion's Parquet source our files: footers already read, identity checked.
+#[derive(Debug)]
+pub(crate) struct Readers {
+    /// Where counts go.
+    pub notes: Notes,
+    /// Where the files being read are kept in sight.
+    pub in_flight: InFlight,
+    /// Where columns are kept that are read more than once.
+    pub columns: Option<ColumnCache>,
+    /// Names of the files that are counted already.
+    pub counted: Mutex<HashSet<String>>,
+    /// The memory limit, where it is known.
+    pub memory_bytes: Option<usize>,
+}
+
+impl ParquetFileReaderFactory for Readers {
+    fn create_reader(
+        &self,
+        partition_index: usize,
+        file: PartitionedFile,
+        _metadata_size_hint: Option<usize>,
+        metrics: &ExecutionPlanMetricsSet,
+    ) -> Result<Box<dyn AsyncFileReader + Send>, DataFusionError> {
+        let plan = file.extension::<FilePlan>().cloned();
+        match plan.and_then(|plan| plan.layout.parquet().cloned().map(|layout| (plan.file, layout)))
+        {
+            Some((file, layout)) => {
+                self.in_flight.opened(partition_index, &file);
+                // It is opened once for each range that it is cut into, and again to look at its rows.
+                let mut counted = self.counted.lock();
+                if counted.insert(file.name.clone()) {
+                    Counts::bump(&self.notes.counts().files_read, 1);
+                    Counts::bump(&self.notes.counts().rows_read, layout.row_count());
+                }
+                drop(counted);
+                let columns = self.columns.clone();
+                let group_rows = layout.metadata.row_groups().iter().map(|group| group.num_rows());
+                Ok(Box::new(Reader {
+                    seen: columns.and_then(|columns| Some((columns, file_key(&file)?))),
+                    file,
+                    group_rows_max: group_rows.max().unwrap_or(0).unsigned_abs(),
+                    memory_bytes: self.memory_bytes,
+                    metadata: layout.bounded,
+                    open: None,
+                    notes: self.notes.clone(),
+                    read: MetricBuilder::new(metrics).counter(READ_BYTES, partition_index),
+                    passed: None,
+                }))
+            }
+            None => {
+                Err(DataFusionError::Internal("a scanned Parquet file has no `FilePlan`".into()))
+            }
+        }
+    }
+}
+
+struct Reader {
+    file: Arc<SourceFile>,
+    metadata: Arc<ParquetMetaData>,
+    group_rows_max: u64,
+    memory_bytes: Option<usize>,
+    open: Option<OpenFile>,
+    notes: Notes,
+    read: Count,
+    /// Up to where the file has been passed.
+    passed: Option<u64>,
+    /// Who wants to know what is read of it, and under which name.
+    seen: Option<(ColumnCache, String)>,
+}
+
+impl Reader {
+    fn count(&self, len: u64) {
+        Counts::bump(&self.notes.counts().bytes_read, len);
+        self.read.add(usize::try_from(len).unwrap_or(usize::MAX));
+    }
+
+    /// Counts how far the reading has come: what it leaves out on its way is passed as well.
+    fn pass(&mut self, range: &Range<u64>) {
+        let before = self.passed.unwrap_or(range.start);
+        let now = before.max(range.end);
+        Counts::bump(&self.notes.counts().bytes_passed, now - before);
+        self.passed = Some(now);
+    }
+
+    fn check(&self, range: &Range<u64>) -> Result<()> {
+        if let Some((columns, key)) = &self.seen {
+            columns.saw_range(key, range);
+        }
+        if range.end > self.file.identity.len {
+            return Err(Error::data("a page has a byte range outside the file")
+                .with_code(ErrorCode::BadFileFormat)
+                .at(Place::file(&self.file.name)));
+        }
+        Ok(())
+    }
+
+    /// Looks at bytes that were read from `start` on; those of an index may seem to claim anything.
+    fn check_pages(&self, bytes: &[u8], start: u64) -> Result<()> {
+        let Err(error) =
+            validate_metadata::check_pages(bytes, self.group_rows_max, self.memory_bytes)
+        else {
+            return Ok(());
+        };
+        let chunks = self.metadata.row_groups().iter().flat_map(|group| group.columns());
+        let are_pages = chunks
+            .map(ColumnChunkMetaData::byte_range)
+            .any(|(first, len)| (first..first + len).contains(&start));
+        if are_pages { Err(error.at(Place::file(&self.file.name))) } else { Ok(()) }
+    }
+
+    fn open(&mut self) -> Result<&OpenFile> {
+        Ok(match &mut self.open {
+            Some(open) => open,
+            closed => closed.insert(self.file.open()?),
+        })
+    }
+
+    /// Ranges of a local file: the disk hears of all before the first is waited for.
+    fn read_all(&mut self, ranges: Vec<Range<u64>>) -> Result<Vec<bytes::Bytes>> {
+        if ranges.len() > 1 {
+            self.open()?.will_read(&ranges);
+        }
+        ranges.into_iter().map(|range| self.read(range)).collect()
+    }
+
+    fn read(&mut self, range: Range<u64>) -> Result<bytes::Bytes> {
+        self.check(&range)?;
+        self.pass(&range);
+        let open = self.open()?;
+        let len = usize::try_from(range.end.saturating_sub(range.start)).unwrap_or(usize::MAX);
+        let mut buffer = Buffer::of(len);
+        open.read_exact_at(&mut buffer.bytes[..len], range.start)?;
+        open.verify()?;
+        self.count(len as u64);
+        self.check_pages(buffer.as_ref(), range.start)?;
+        Ok(bytes::Bytes::from_owner(buffer))
+    }
+
+    /// Ranges of an object: those that are wanted together are asked for together.
+    async fn fetch(
+        &self,
+        object: &Arc<Object>,
+        ranges: Vec<Range<u64>>,
+    ) -> Result<Vec<bytes::Bytes>> {
+        ranges.iter().try_for_each(|range| self.check(range))?;
+        let len: u64 = ranges.iter().map(|range| range.end.saturating_sub(range.start)).sum();
+        let bytes = object.ranges(ranges.clone()).await?;
+        self.count(len);
+        bytes
+            .iter()
+            .zip(ranges)
+            .try_for_each(|(bytes, range)| self.check_pages(bytes, range.start))?;
+        Ok(bytes)
+    }
+}
+
+impl AsyncFileReader for Reader {
+    fn get_bytes(
+        &mut self,
+        range: Range<u64>,
+    ) -> BoxFuture<'_, parquet::errors::Result<bytes::Bytes>> {
+        if self.file.as_object().is_some() {
+            let one = |mut bytes: Vec<bytes::Bytes>| bytes.pop().unwrap_or_default();
+            return self.get_byte_ranges(vec![range]).map_ok(one).boxed();
+        }
+        std::future::ready(self.read(range).map_err(ParquetError::from)).boxed()
+    }
+
+    fn get_byte_ranges(
+        &mut self,
+        ranges: Vec<Range<u64>>,
+    ) -> BoxFuture<'_, parquet::errors::Result<Vec<bytes::Bytes>>> {
+        if let Some(object) = self.file.as_object().cloned() {
+            return async move { Ok(self.fetch(&object, ranges).await?) }.boxed();
+        }
+        std::future::ready(self.read_all(ranges).map_err(ParquetError::from)).boxed()
+    }
+
+    fn get_metadata<'a>(
+        &'a mut self,
+        _options: Option<&'a ArrowReaderOptions>,
+    ) -> BoxFuture<'a, parquet::errors::Result<Arc<ParquetMetaData>>> {
+        std::future::ready(Ok(Arc::clone(&self.metadata))).boxed()
+    }
+}
