@@ -1,6 +1,35 @@
-//! Functions of our own: where DataFusion's would be silently wrong, and where it has none.
+//! SQL functions: scalar, aggregate and window UDFs by category, and the [`registry`] of all
+//! functions. swath defines a function where DataFusion has none, or where its result would be
+//! silently wrong.
+//!
+//! # How to add a function
+//!
+//! Choose the first of these that works:
+//!
+//! 1. A **macro**, if other functions can express it. Its definition is one line of SQL in the
+//!    registry entry. An argument that the definition names twice is evaluated twice.
+//! 2. A **UDF**, if it needs its own computation or depends on the types of its arguments.
+//! 3. An **AST rewrite** in `sql/desugar/expr/`, only if the syntax of the call matters, as with
+//!    named arguments or a literal that selects the function.
+//!
+//! If a name has several definitions, the earliest stage wins: the rewrites in
+//! `sql/macros/call_rewrites.rs`, the user's macro, the built-in macro, the rewrites in
+//! `sql/desugar/`, a UDF that the program registered, our UDF, and last DataFusion's function. A
+//! macro matches by name and number of arguments, so `max(x, n)` is a macro and `max(x)` a UDF.
+//!
+//! Then:
+//!
+//! 1. For a UDF, put the implementation in the directory of its category. Add a scalar function to
+//!    `SCALARS` and any other kind to [`register`]; the executors of a cluster use the same code.
+//!    A function that only optimizer rules insert goes in [`of_rules`] instead, and its name starts
+//!    with `swath_`. An immutable scalar function may depend only on its arguments and the session
+//!    time zone, because the aggregate cache keeps results that were computed with it.
+//! 2. Add an entry to the `catalog.rs` of the category, with every [`registry::Property`] that
+//!    applies.
+//! 3. Test it in `testdata/slt/`, and run `SWATH_UPDATE_DOCS=1 cargo test --lib` to regenerate
+//!    `docs/functions.md`.
 
-/// Methods that are those of `self.inner`.
+/// Implements methods by delegating to `self.inner`.
 macro_rules! as_inner {
     ($(fn $method:ident(&self $(, $arg:ident: $type:ty)*) -> $result:ty;)*) => {
         $(fn $method(&self $(, $arg: $type)*) -> $result { self.inner.$method($($arg),*) })*
@@ -9,15 +38,18 @@ macro_rules! as_inner {
 
 pub(crate) mod aggregate;
 pub(crate) mod cast;
+pub(crate) mod conditional;
 pub(crate) mod datetime;
 pub(crate) mod json;
 pub(crate) mod list;
 pub(crate) mod math;
 pub(crate) mod operators;
 pub(crate) mod registry;
-pub(crate) mod signatures;
 pub(crate) mod single_row_check;
 pub(crate) mod string;
+pub(crate) mod struct_map;
+pub(crate) mod table;
+pub(crate) mod utility;
 pub(crate) mod window;
 
 use std::sync::{Arc, LazyLock};
@@ -41,10 +73,10 @@ use math::{bit_count, checked_arithmetic, range_check, round, seeded_random, shi
 use string::{format, misc, regexp, slice};
 use window::{non_reversible, sliding_aggregate};
 
-/// Holds whole numbers of every type.
+/// Holds the values of every integer type.
 const ANY_INTEGER: DataType = DataType::Decimal128(20, 0);
 
-/// Adds them all to a context.
+/// Adds our UDFs to a context, replacing DataFusion's functions of the same names.
 pub(crate) fn register(context: &mut SessionContext) {
     // It only fails for a registry that takes no functions.
     let _ = datafusion_functions_json::register_all(context);
@@ -69,8 +101,9 @@ pub(crate) fn register(context: &mut SessionContext) {
     SCALARS.iter().for_each(|function| context.register_udf(function.clone()));
 }
 
-/// The functions of a row, made once: of two closures nobody can tell that they do the same, and what a cluster does
-/// not know for its own runs here.
+/// The scalar UDFs. They are created once because closures compare by identity: a second copy would
+/// not be recognized as built in, and a plan that used it would run locally instead of on a
+/// cluster.
 static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
     let single = [
         bit_count::function(),
@@ -105,7 +138,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         .collect()
 });
 
-/// A function of these types that works on arrays.
+/// Creates an immutable scalar UDF with fixed types from a function of arrays.
 fn of_arrays(
     name: &str,
     arguments: Vec<DataType>,
@@ -118,7 +151,7 @@ fn of_arrays(
     create_udf(name, arguments, returned, Volatility::Immutable, Arc::new(work))
 }
 
-/// A function that rules put into plans, by its name; no statement calls it.
+/// Looks up an internal function that optimizer rules insert into plans. SQL cannot call it.
 pub(crate) fn of_rules(name: &str) -> Option<ScalarUDF> {
     match name {
         nested_to_string::SHOWN => Some(nested_to_string::shown()),

@@ -1,4 +1,41 @@
-//! The function registry: what the planner and the optimizer need to know about each function.
+//! The function registry: the names, properties, documentation and macro definition of every
+//! built-in function.
+//!
+//! The entries are in the `catalog.rs` of each category. The planner and the optimizer ask the
+//! registry about a function instead of keeping lists of names, and `.functions`, completion, hints
+//! and `docs/functions.md` are generated from it. Entries are static data, and nothing in them is
+//! parsed until it is needed, because start-up time is measured in milliseconds.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::LazyLock;
+
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::Documentation;
+
+use super::{
+    aggregate, cast, conditional, datetime, json, list, math, string, struct_map, table, utility,
+    window,
+};
+
+/// The prefix of the functions that only rewritten statements and plans call.
+const INTERNAL_PREFIX: &str = "swath_";
+
+/// The heading and the entries of each category, in the order of the manual.
+static CATEGORIES: [(&str, &[Entry]); 13] = [
+    ("Math", math::catalog::FUNCTIONS),
+    ("String", string::catalog::FUNCTIONS),
+    ("Regular expression", string::regexp_catalog::FUNCTIONS),
+    ("Date and time", datetime::catalog::FUNCTIONS),
+    ("JSON", json::catalog::FUNCTIONS),
+    ("List", list::catalog::FUNCTIONS),
+    ("Struct and map", struct_map::catalog::FUNCTIONS),
+    ("Conditional", conditional::catalog::FUNCTIONS),
+    ("Type", cast::catalog::FUNCTIONS),
+    ("Aggregate", aggregate::catalog::FUNCTIONS),
+    ("Window", window::catalog::FUNCTIONS),
+    ("Table", table::catalog::FUNCTIONS),
+    ("Utility", utility::catalog::FUNCTIONS),
+];
 
 /// Something that is true of a function.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,187 +81,102 @@ pub(crate) enum Property {
     HiddenInExplain,
 }
 
-/// Whether the function with this lower-case name has a property.
+/// One built-in function. Create it with [`function`] or [`unlisted`].
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Entry {
+    syntax: &'static str,
+    description: &'static str,
+    example: &'static str,
+    aliases: &'static [&'static str],
+    properties: &'static [Property],
+    macros: &'static [&'static str],
+}
+
+/// The entry of a documented function.
+///
+/// `syntax` starts with the lower-case name; brackets mark optional arguments, and " or " separates
+/// alternative forms. `description` is one sentence. `example` is a SELECT statement that runs from
+/// the root of the repository, under each of the function's names.
+pub(crate) const fn function(
+    syntax: &'static str,
+    description: &'static str,
+    example: &'static str,
+) -> Entry {
+    Entry { syntax, description, example, aliases: &[], properties: &[], macros: &[] }
+}
+
+/// An entry that only gives properties to a name. Users do not see it.
+pub(crate) const fn unlisted(name: &'static str) -> Entry {
+    function(name, "", "")
+}
+
+impl Entry {
+    /// Lists other names, which share the syntax and the properties. This does not define them:
+    /// each must be an alias of the UDF, a macro or a rewrite.
+    pub(crate) const fn aliases(self, aliases: &'static [&'static str]) -> Self {
+        Entry { aliases, ..self }
+    }
+
+    pub(crate) const fn properties(self, properties: &'static [Property]) -> Self {
+        Entry { properties, ..self }
+    }
+
+    /// Defines built-in macros, each as the text that would follow CREATE MACRO. A macro whose name
+    /// is neither the function's nor an alias is a helper, and is not documented.
+    pub(crate) const fn macros(self, macros: &'static [&'static str]) -> Self {
+        Entry { macros, ..self }
+    }
+
+    fn name(&self) -> &'static str {
+        self.syntax.split_once('(').map_or(self.syntax, |(name, _)| name)
+    }
+
+    fn names(&self) -> impl Iterator<Item = &'static str> {
+        std::iter::once(self.name()).chain(self.aliases.iter().copied())
+    }
+
+    fn is_listed(&self) -> bool {
+        !self.description.is_empty()
+    }
+
+    /// The documentation under one of the function's names.
+    fn document(&self, name: &str, category: &'static str) -> FunctionDoc {
+        let rename = |sql: &str| sql.replace(&format!("{}(", self.name()), &format!("{name}("));
+        FunctionDoc {
+            name: name.to_string(),
+            category,
+            syntax: rename(self.syntax),
+            description: self.description.to_string(),
+            example: rename(self.example),
+        }
+    }
+}
+
+fn entries() -> impl Iterator<Item = &'static Entry> {
+    CATEGORIES.iter().flat_map(|(_, entries)| *entries)
+}
+
+fn find_entry(name: &str) -> Option<&'static Entry> {
+    static BY_NAME: LazyLock<HashMap<&str, &Entry>> = LazyLock::new(|| {
+        entries().flat_map(|entry| entry.names().map(move |name| (name, entry))).collect()
+    });
+    BY_NAME.get(name).copied()
+}
+
+/// Whether the function with this lower-case name or alias has a property.
 pub(crate) fn has_property(name: &str, property: Property) -> bool {
-    let names: &[&str] = match property {
-        Property::OrderInsensitive => &[
-            "approx_distinct",
-            "avg",
-            "bit_and",
-            "bit_or",
-            "bit_xor",
-            "bool_and",
-            "bool_or",
-            "corr",
-            "count",
-            "covar_pop",
-            "covar_samp",
-            "max",
-            "min",
-            "regr_slope",
-            "stddev",
-            "stddev_pop",
-            "sum",
-            "var",
-            "var_pop",
-        ],
-        Property::OrderSensitive => &[
-            "array_agg",
-            "first_value",
-            "lag",
-            "last_value",
-            "lead",
-            "nth_value",
-            "ntile",
-            "row_number",
-            "string_agg",
-            "any_value",
-        ],
-        Property::Expensive => &[
-            "json_array_length",
-            "json_as_text",
-            "json_contains",
-            "json_extract",
-            "json_extract_string",
-            "json_from_scalar",
-            "json_get",
-            "json_get_array",
-            "json_get_bool",
-            "json_get_float",
-            "json_get_int",
-            "json_get_json",
-            "json_get_str",
-            "json_group_array",
-            "json_group_object",
-            "json_keys",
-            "json_len",
-            "json_length",
-            "json_object_keys",
-            "json_pretty",
-            "json_type",
-            "json_union_to_text",
-            "json_valid",
-            "levenshtein",
-            "md5",
-            "regexp_count",
-            "regexp_escape",
-            "regexp_extract",
-            "regexp_extract_all",
-            "regexp_full_match",
-            "regexp_instr",
-            "regexp_like",
-            "regexp_match",
-            "regexp_matches",
-            "regexp_replace",
-            "regexp_split_to_array",
-            "regexp_split_to_table",
-            "sha224",
-            "sha256",
-            "sha384",
-            "sha512",
-            "to_date",
-            "to_timestamp",
-            "to_timestamp_micros",
-            "to_timestamp_millis",
-            "to_timestamp_nanos",
-            "to_timestamp_seconds",
-            "to_unixtime",
-        ],
-        Property::CollectsValues => &["array_agg", "group_concat", "list", "listagg", "string_agg"],
-        Property::Quantile => &["approx_quantile", "quantile", "quantile_cont", "quantile_disc"],
-        Property::TakesLambda => &[
-            "any_match",
-            "apply",
-            "array_any_match",
-            "array_apply",
-            "array_filter",
-            "array_first",
-            "array_reduce",
-            "array_transform",
-            "columns",
-            "filter",
-            "list_any_match",
-            "list_apply",
-            "list_filter",
-            "list_first",
-            "list_reduce",
-            "list_transform",
-            "reduce",
-            "transform",
-        ],
-        Property::ChoosesArgument => &["coalesce", "greatest", "ifnull", "least", "nullif", "nvl"],
-        Property::UnifiesArguments => {
-            &["coalesce", "greatest", "ifnull", "least", "make_array", "nullif", "nvl", "nvl2"]
-        }
-        Property::Series => &["range", "generate_series"],
-        Property::ReturnsJson => &["swath_json", "swath_try_json", "json_get_json"],
-        Property::Constructor => &["make_array", "named_struct", "struct"],
-        Property::RejectsLists => {
-            &["concat", "reverse", "character_length", "upper", "lower", "substr", "left", "right"]
-        }
-        Property::IgnoresNanBits => &["avg", "sum"],
-        Property::KeepsCanonicalNan => &[
-            "any_value",
-            "arg_max",
-            "arg_min",
-            "avg",
-            "first_value",
-            "lag",
-            "last_value",
-            "lead",
-            "max",
-            "max_by",
-            "min",
-            "min_by",
-            "mode",
-            "nth_value",
-            "percentile_disc",
-            "sum",
-        ],
-        Property::SearchesList => {
-            &["array_has", "array_has_all", "array_has_any", "array_position", "array_positions"]
-        }
-        Property::ComparesListItems => &[
-            "array_distinct",
-            "array_except",
-            "array_intersect",
-            "array_max",
-            "array_min",
-            "array_remove",
-            "array_remove_all",
-            "array_remove_n",
-            "array_replace",
-            "array_replace_all",
-            "array_replace_n",
-            "array_sort",
-            "array_union",
-        ],
-        Property::TakesDatePart => {
-            &["date_diff", "date_part", "date_sub", "date_trunc", "datediff", "datetrunc"]
-        }
-        Property::HiddenInExplain => &[
-            "swath_decimal_38",
-            "swath_json_of",
-            "swath_kept",
-            "swath_one_nan",
-            "swath_real",
-            "swath_shown",
-            "swath_whole",
-            "swath_within_reach",
-        ],
-    };
-    names.contains(&name)
+    find_entry(name).is_some_and(|entry| entry.properties.contains(&property))
 }
 
 /// Whether results of this scalar function may be stored in the aggregate cache: it is built in, so
 /// it means the same in another process. The caller checks its volatility.
 pub(crate) fn is_cacheable(name: &str) -> bool {
-    static BUILT_IN: std::sync::LazyLock<std::collections::HashSet<String>> =
-        std::sync::LazyLock::new(|| {
-            let functions = datafusion::execution::SessionStateDefaults::default_scalar_functions();
-            functions.iter().map(|function| function.name().to_string()).collect()
-        });
-    name.starts_with("swath_") || BUILT_IN.contains(name)
+    name.starts_with(INTERNAL_PREFIX) || find_entry(name).is_some_and(Entry::is_listed)
+}
+
+/// The unparsed definitions of the built-in macros, such as `mod(a, b) AS a % b`.
+pub(crate) fn macro_definitions() -> impl Iterator<Item = &'static str> {
+    entries().flat_map(|entry| entry.macros).copied()
 }
 
 /// A function as `.functions` and the manual describe it.
@@ -233,56 +185,161 @@ pub(crate) struct FunctionDoc {
     pub(crate) name: String,
     /// The heading that it appears under, such as "String".
     pub(crate) category: &'static str,
-    /// Such as `round(number [, decimals])`.
+    /// Such as `round(x [, decimals])`; alternative forms are joined with " or ".
     pub(crate) syntax: String,
     pub(crate) description: String,
-    /// A complete SELECT statement.
+    /// A complete SELECT statement; empty for a UDF that the program registered.
     pub(crate) example: String,
 }
 
-/// Describes every function of a session, sorted by name.
-pub(crate) fn describe(state: &datafusion::execution::SessionState) -> Vec<FunctionDoc> {
-    use super::signatures::CALLS;
-    use datafusion::logical_expr::Documentation;
-    use std::collections::BTreeMap;
-    let documented = |name: &String, documentation: Option<&Documentation>| {
-        let signature = documentation.map(|of| of.syntax_example.trim().to_string());
-        let signature = signature.filter(|text| !text.is_empty() && !text.contains('\n'));
-        let signature = signature.unwrap_or_else(|| format!("{name}(...)"));
-        // A function of several names is described under one of them.
-        let signature = match signature.split_once('(') {
-            Some((_, arguments)) => format!("{name}({arguments}"),
-            None => signature,
-        };
-        (name.clone(), signature)
-    };
-    let scalars = state.scalar_functions().iter();
-    let aggregates = state.aggregate_functions().iter();
-    let windows = state.window_functions().iter();
-    let of_lambdas = state.higher_order_functions().iter();
-    let mut signatures: BTreeMap<String, String> = scalars
-        .map(|(name, function)| documented(name, function.documentation()))
-        .chain(aggregates.map(|(name, function)| documented(name, function.documentation())))
-        .chain(windows.map(|(name, function)| documented(name, function.documentation())))
-        .chain(of_lambdas.map(|(name, function)| documented(name, function.documentation())))
-        .collect();
-    // What only rewritten statements call.
-    signatures.retain(|name, _| !name.starts_with("swath_"));
-    for (name, signature) in &mut signatures {
-        let called = name.replacen("array_", "list_", 1);
-        let is_it = |call: &&&str| call.split('(').next() == Some(&called);
-        if let (true, Some(call)) = (signature.ends_with("(...)"), CALLS.iter().find(is_it)) {
-            *signature = call.replacen(&called, name, 1);
+/// Describes every built-in function and every UDF of a session, once per name, sorted by name.
+pub(crate) fn describe(state: &SessionState) -> Vec<FunctionDoc> {
+    let mut docs = BTreeMap::new();
+    for (category, entries) in CATEGORIES {
+        for entry in entries.iter().filter(|entry| entry.is_listed()) {
+            docs.extend(entry.names().map(|name| (name, entry.document(name, category))));
         }
     }
-    signatures
-        .into_iter()
-        .map(|(name, syntax)| FunctionDoc {
-            name,
-            syntax,
-            category: "",
-            description: String::new(),
-            example: String::new(),
-        })
-        .collect()
+    for (name, documentation) in registered_functions(state) {
+        if !name.starts_with(INTERNAL_PREFIX) {
+            docs.entry(name).or_insert_with(|| document_udf(name, documentation()));
+        }
+    }
+    docs.into_values().collect()
+}
+
+/// DataFusion builds the documentation of a function on first use, so it is fetched only if needed.
+type LazyDocumentation<'a> = Box<dyn Fn() -> Option<&'a Documentation> + 'a>;
+
+/// The names and aliases of the scalar, aggregate, window and higher-order functions of a session.
+fn registered_functions(state: &SessionState) -> Vec<(&str, LazyDocumentation<'_>)> {
+    let mut all: Vec<(&str, LazyDocumentation<'_>)> = Vec::new();
+    for (name, function) in state.scalar_functions() {
+        all.push((name, Box::new(|| function.documentation())));
+    }
+    for (name, function) in state.aggregate_functions() {
+        all.push((name, Box::new(|| function.documentation())));
+    }
+    for (name, function) in state.window_functions() {
+        all.push((name, Box::new(|| function.documentation())));
+    }
+    for (name, function) in state.higher_order_functions() {
+        all.push((name, Box::new(|| function.documentation())));
+    }
+    all
+}
+
+/// Describes a UDF that the program registered, from its DataFusion documentation.
+fn document_udf(name: &str, documentation: Option<&Documentation>) -> FunctionDoc {
+    let syntax = documentation.map(|documentation| documentation.syntax_example.trim());
+    let syntax = syntax.filter(|syntax| !syntax.is_empty() && !syntax.contains('\n'));
+    // A function with aliases is documented under only one of its names.
+    let syntax = match syntax.map(|syntax| (syntax, syntax.split_once('('))) {
+        Some((_, Some((_, arguments)))) => format!("{name}({arguments}"),
+        Some((syntax, None)) => syntax.to_string(),
+        None => format!("{name}(...)"),
+    };
+    let description = documentation.map(|documentation| documentation.description.clone());
+    FunctionDoc {
+        name: name.to_string(),
+        category: "User-defined",
+        syntax,
+        description: description.unwrap_or_default(),
+        example: String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use datafusion::arrow::datatypes::DataType;
+    use datafusion::prelude::SessionContext;
+
+    use super::*;
+    use crate::common::generated_docs::{check_section, table};
+
+    fn macro_name(definition: &str) -> &str {
+        definition.split_once('(').expect("a macro has a parameter list").0
+    }
+
+    #[test]
+    fn each_name_has_one_entry() {
+        let mut seen = HashSet::new();
+        for name in entries().flat_map(Entry::names) {
+            assert!(seen.insert(name), "{name} has two entries");
+        }
+    }
+
+    #[test]
+    fn every_function_and_macro_has_an_entry() {
+        let session = crate::Engine::open().expect("an engine").session();
+        for (name, _) in session.function_signatures() {
+            assert!(find_entry(&name).is_some_and(Entry::is_listed), "{name} has no entry");
+        }
+        for entry in entries() {
+            for name in entry.macros.iter().copied().map(macro_name) {
+                let is_helper = name.starts_with(&format!("{}_", entry.name()));
+                let is_own = entry.names().any(|own| own == name);
+                assert!(is_own || is_helper, "{name} is defined in the entry of {}", entry.name());
+            }
+        }
+    }
+
+    /// This also shows that every name exists. An alias that is neither a UDF nor a macro must be a
+    /// rewrite, so the example runs under that name too.
+    #[test]
+    fn every_example_runs() {
+        let mut context = SessionContext::new();
+        crate::functions::register(&mut context);
+        let state = context.state();
+        let udfs = registered_functions(&state).into_iter().map(|(name, _)| name);
+        let mut defined: HashSet<&str> = udfs.collect();
+        for definition in macro_definitions() {
+            defined.insert(macro_name(definition));
+        }
+
+        let session = crate::Engine::open().expect("an engine").session();
+        for entry in entries().filter(|entry| entry.is_listed()) {
+            for name in
+                entry.names().filter(|name| *name == entry.name() || !defined.contains(name))
+            {
+                let example = entry.document(name, "").example;
+                assert!(example.contains(&format!("{name}(")), "{example} does not call {name}");
+                if let Err(error) = session.query(&example) {
+                    panic!("{example}: {error}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn aliases_and_registered_udfs_are_described() {
+        let context = SessionContext::new();
+        let udf = crate::functions::of_arrays("mine", vec![], DataType::Int64, |_| unreachable!());
+        context.register_udf(udf);
+        let docs = describe(&context.state());
+        let syntax = |name| docs.iter().find(|doc| doc.name == name).map(|doc| doc.syntax.as_str());
+        assert_eq!(syntax("pow"), Some("pow(base, exponent)"));
+        assert_eq!(syntax("mine"), Some("mine(...)"));
+        assert_eq!(syntax("swath_json"), None);
+        assert!(is_cacheable("strptime") && is_cacheable("swath_json") && !is_cacheable("mine"));
+    }
+
+    #[test]
+    fn the_manual_is_current() {
+        let row = |entry: &Entry| {
+            let mut function = format!("`{}`", entry.syntax.replace(") or ", ")` or `"));
+            if !entry.aliases.is_empty() {
+                function += &format!("<br>Also: `{}`", entry.aliases.join("`, `"));
+            }
+            [function, entry.description.to_string(), format!("`{}`", entry.example)]
+        };
+        let sections = CATEGORIES.map(|(category, entries)| {
+            let rows = entries.iter().filter(|entry| entry.is_listed()).map(row);
+            let table = table(["Function", "Description", "Example"], rows);
+            format!("## {category} functions\n\n{table}")
+        });
+        check_section("docs/functions.md", "functions", &sections.join("\n"));
+    }
 }

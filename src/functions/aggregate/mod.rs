@@ -1,6 +1,7 @@
 //! Aggregate functions.
 
 pub(crate) mod avg;
+pub(crate) mod catalog;
 pub(crate) mod compensated_sum;
 pub(crate) mod distribution;
 pub(crate) mod min_max;

@@ -1,4 +1,5 @@
 //! Date and time functions.
 
+pub(crate) mod catalog;
 pub(crate) mod temporal;
 pub(crate) mod to_timestamp;

@@ -1,6 +1,7 @@
-//! List functions.
+//! List (array) functions, including those that take a lambda.
 
 pub(crate) mod aggregate;
+pub(crate) mod catalog;
 pub(crate) mod compare;
 pub(crate) mod higher_order;
 pub(crate) mod range;

@@ -1,6 +1,7 @@
-//! Math functions.
+//! Math functions, and the overflow checks that the analyzer adds to arithmetic.
 
 pub(crate) mod bit_count;
+pub(crate) mod catalog;
 pub(crate) mod checked_arithmetic;
 pub(crate) mod range_check;
 pub(crate) mod round;

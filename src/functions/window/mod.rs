@@ -1,4 +1,5 @@
-//! Window functions.
+//! Window functions, and aggregates over sliding frames.
 
+pub(crate) mod catalog;
 pub(crate) mod non_reversible;
 pub(crate) mod sliding_aggregate;

@@ -1,0 +1,268 @@
+//! Registry entries for the aggregate functions, in alphabetical order.
+
+use crate::functions::registry::Property::{
+    CollectsValues, IgnoresNanBits, KeepsCanonicalNan, OrderInsensitive, OrderSensitive, Quantile,
+};
+use crate::functions::registry::{Entry, function};
+
+#[rustfmt::skip]
+pub(crate) static FUNCTIONS: &[Entry] = &[
+    function("any_value(x)", "Returns the first value that is not NULL.",
+        "SELECT any_value(x) FROM (VALUES (NULL), (2)) t(x)")
+        .aliases(&["arbitrary"])
+        .properties(&[OrderSensitive, KeepsCanonicalNan])
+        .macros(&[
+            "any_value(x) AS first_value(x) FILTER (WHERE x IS NOT NULL)",
+            "arbitrary(x) AS any_value(x)",
+        ]),
+    function("approx_distinct(x)", "Estimates the number of distinct values with HyperLogLog.",
+        "SELECT approx_distinct(x) FROM range(1, 5) t(x)")
+        .aliases(&["approx_count_distinct"])
+        .properties(&[OrderInsensitive])
+        .macros(&["approx_count_distinct(x) AS approx_distinct(x)"]),
+    function("approx_median(x)", "Estimates the median with a t-digest.",
+        "SELECT approx_median(x) FROM range(1, 5) t(x)"),
+    function("approx_percentile_cont(fraction [, centroids]) WITHIN GROUP (ORDER BY x)",
+        "Estimates a percentile with a t-digest.",
+        "SELECT approx_percentile_cont(0.5) WITHIN GROUP (ORDER BY x) FROM range(1, 5) t(x)"),
+    function("approx_percentile_cont_with_weight(weight, fraction [, centroids]) WITHIN GROUP \
+              (ORDER BY x)",
+        "Estimates a weighted percentile with a t-digest.",
+        "SELECT approx_percentile_cont_with_weight(1, 0.5) WITHIN GROUP (ORDER BY x) FROM \
+         range(1, 5) t(x)"),
+    function("approx_quantile(x, fraction)",
+        "Estimates a quantile with a t-digest; a list of fractions gives a list.",
+        "SELECT approx_quantile(x, 0.5) FROM range(1, 5) t(x)")
+        .properties(&[Quantile])
+        .macros(&["approx_quantile(x, q) AS approx_percentile_cont(q) WITHIN GROUP (ORDER BY x)"]),
+    function("approx_top_k(x, k)", "Lists the k most frequent values, the most frequent first.",
+        "SELECT approx_top_k(x, 1) FROM (VALUES (1), (2), (2)) t(x)")
+        .macros(&[
+            "approx_top_k(x, k) AS \
+             list_transform(array_slice(array_sort(list_transform(map_entries(histogram(x)), e -> \
+             {'n': e['value'], 'x': e['key']}), 'DESC', 'NULLS LAST'), 1, k), e -> e['x'])",
+        ]),
+    function("arg_max(value, key [, n])",
+        "Returns the value in the row with the largest key, or a list for the n largest, skipping \
+         NULLs.",
+        "SELECT arg_max(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
+        .aliases(&["max_by"])
+        .properties(&[KeepsCanonicalNan])
+        .macros(&[
+            "arg_max(a, b) AS first_value(a ORDER BY b DESC) FILTER (WHERE b IS NOT NULL AND a IS \
+             NOT NULL)",
+            "max_by(a, b) AS first_value(a ORDER BY b DESC) FILTER (WHERE b IS NOT NULL AND a IS \
+             NOT NULL)",
+            "arg_max(a, b, n) AS array_slice(array_agg(a ORDER BY b DESC) FILTER (WHERE b IS NOT \
+             NULL AND a IS NOT NULL), 1, n)",
+            "max_by(a, b, n) AS array_slice(array_agg(a ORDER BY b DESC) FILTER (WHERE b IS NOT \
+             NULL AND a IS NOT NULL), 1, n)",
+        ]),
+    function("arg_min(value, key [, n])",
+        "Returns the value in the row with the smallest key, or a list for the n smallest, \
+         skipping NULLs.",
+        "SELECT arg_min(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
+        .aliases(&["min_by"])
+        .properties(&[KeepsCanonicalNan])
+        .macros(&[
+            "arg_min(a, b) AS first_value(a ORDER BY b) FILTER (WHERE b IS NOT NULL AND a IS NOT \
+             NULL)",
+            "min_by(a, b) AS first_value(a ORDER BY b) FILTER (WHERE b IS NOT NULL AND a IS NOT \
+             NULL)",
+            "arg_min(a, b, n) AS array_slice(array_agg(a ORDER BY b) FILTER (WHERE b IS NOT NULL \
+             AND a IS NOT NULL), 1, n)",
+            "min_by(a, b, n) AS array_slice(array_agg(a ORDER BY b) FILTER (WHERE b IS NOT NULL \
+             AND a IS NOT NULL), 1, n)",
+        ]),
+    function("argmax(value, key)", "Works like arg_max with two arguments.",
+        "SELECT argmax(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
+        .macros(&["argmax(a, b) AS arg_max(a, b)"]),
+    function("argmin(value, key)", "Works like arg_min with two arguments.",
+        "SELECT argmin(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
+        .macros(&["argmin(a, b) AS arg_min(a, b)"]),
+    function("array_agg(x [ORDER BY key])", "Collects the values, including NULLs, into a list.",
+        "SELECT array_agg(x ORDER BY x DESC) FROM range(1, 5) t(x)")
+        .aliases(&["list"])
+        .properties(&[OrderSensitive, CollectsValues])
+        .macros(&["list(x) AS array_agg(x)"]),
+    function("avg(x)", "Returns the arithmetic mean.", "SELECT avg(x) FROM range(1, 5) t(x)")
+        .aliases(&["mean"])
+        .properties(&[OrderInsensitive, IgnoresNanBits, KeepsCanonicalNan]),
+    function("bit_and(x)", "Returns the bitwise AND of all values.",
+        "SELECT bit_and(x) FROM (VALUES (6), (3)) t(x)")
+        .properties(&[OrderInsensitive]),
+    function("bit_or(x)", "Returns the bitwise OR of all values.",
+        "SELECT bit_or(x) FROM (VALUES (6), (3)) t(x)")
+        .properties(&[OrderInsensitive]),
+    function("bit_xor(x)", "Returns the bitwise exclusive OR of all values.",
+        "SELECT bit_xor(x) FROM (VALUES (6), (3)) t(x)")
+        .properties(&[OrderInsensitive]),
+    function("bool_and(condition)",
+        "Tests whether a condition is true in every row, skipping NULLs.",
+        "SELECT bool_and(x > 1) FROM range(1, 5) t(x)")
+        .properties(&[OrderInsensitive]),
+    function("bool_or(condition)", "Tests whether a condition is true in any row.",
+        "SELECT bool_or(x > 1) FROM range(1, 5) t(x)")
+        .properties(&[OrderInsensitive]),
+    function("corr(y, x)", "Returns the Pearson correlation coefficient.",
+        "SELECT round(corr(y, x), 6) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)")
+        .properties(&[OrderInsensitive]),
+    function("count(x) or count(*)", "Counts the values that are not NULL, or all rows.",
+        "SELECT count(x), count(*) FROM (VALUES (1), (NULL)) t(x)")
+        .properties(&[OrderInsensitive]),
+    function("count_if(condition)", "Counts the rows in which a condition is true.",
+        "SELECT count_if(x > 1) FROM range(1, 5) t(x)")
+        .aliases(&["countif"])
+        .macros(&[
+            "count_if(x) AS count(*) FILTER (WHERE x)",
+            "countif(x) AS count(*) FILTER (WHERE x)",
+        ]),
+    function("covar_pop(y, x)", "Returns the population covariance.",
+        "SELECT covar_pop(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)")
+        .properties(&[OrderInsensitive]),
+    function("covar_samp(y, x)", "Returns the sample covariance.",
+        "SELECT covar_samp(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)")
+        .aliases(&["covar"])
+        .properties(&[OrderInsensitive]),
+    function("distribution(x)", "Draws a histogram of the values as a row of small bars.",
+        "SELECT distribution(x) FROM range(100) t(x)"),
+    function("first(x [ORDER BY key])", "Returns the first value, even if it is NULL.",
+        "SELECT first(x ORDER BY x DESC) FROM range(1, 5) t(x)")
+        .macros(&["first(x) AS first_value(x)"]),
+    function("fsum(x)", "Adds up the values as DOUBLE, compensating for rounding errors.",
+        "SELECT fsum(0.1) FROM range(10)")
+        .aliases(&["kahan_sum"])
+        .macros(&[
+            "fsum(x) AS sum(CAST(x AS DOUBLE))",
+            "kahan_sum(x) AS sum(CAST(x AS DOUBLE))",
+        ]),
+    function("geomean(x)", "Returns the geometric mean.",
+        "SELECT geomean(x) FROM (VALUES (2), (8)) t(x)")
+        .aliases(&["geometric_mean"])
+        .macros(&[
+            "geomean(x) AS exp(avg(ln(CAST(x AS DOUBLE))))",
+            "geometric_mean(x) AS exp(avg(ln(CAST(x AS DOUBLE))))",
+        ]),
+    function("grouping(column, ...)",
+        "Returns a bit mask with a 1 for each column that the current grouping set omits.",
+        "SELECT x, grouping(x) FROM range(2) t(x) GROUP BY ROLLUP (x) ORDER BY x"),
+    function("histogram(x)", "Returns a map from each distinct value to its count.",
+        "SELECT histogram(x) FROM (VALUES (1), (2), (2)) t(x)"),
+    function("last(x [ORDER BY key])", "Returns the last value, even if it is NULL.",
+        "SELECT last(x ORDER BY x DESC) FROM range(1, 5) t(x)")
+        .macros(&["last(x) AS last_value(x)"]),
+    function("listagg(x [, separator])",
+        "Joins the strings with a separator, which is empty by default.",
+        "SELECT listagg(k ORDER BY k) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
+        .properties(&[CollectsValues])
+        .macros(&[
+            "listagg(x) AS string_agg(x, '')",
+            "listagg(x, separator) AS string_agg(x, separator)",
+        ]),
+    function("max(x [, n])", "Returns the largest value, or a list of the n largest.",
+        "SELECT max(x), max(x, 2) FROM range(1, 5) t(x)")
+        .properties(&[OrderInsensitive, KeepsCanonicalNan])
+        .macros(&[
+            "max(x, n) AS array_slice(array_agg(x ORDER BY x DESC) FILTER (WHERE x IS NOT NULL), \
+             1, n)",
+        ]),
+    function("median(x)", "Returns the middle value, or the mean of the two middle values.",
+        "SELECT median(x) FROM range(1, 5) t(x)"),
+    function("min(x [, n])", "Returns the smallest value, or a list of the n smallest.",
+        "SELECT min(x), min(x, 2) FROM range(1, 5) t(x)")
+        .properties(&[OrderInsensitive, KeepsCanonicalNan])
+        .macros(&[
+            "min(x, n) AS array_slice(array_agg(x ORDER BY x) FILTER (WHERE x IS NOT NULL), 1, n)",
+        ]),
+    function("mode(x)", "Returns the most frequent value.",
+        "SELECT mode(x) FROM (VALUES (1), (2), (2)) t(x)")
+        .properties(&[KeepsCanonicalNan]),
+    function("percentile_cont(fraction) WITHIN GROUP (ORDER BY x)",
+        "Returns an exact percentile, interpolating between adjacent values.",
+        "SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY x) FROM range(1, 5) t(x)"),
+    function("percentile_disc(fraction) WITHIN GROUP (ORDER BY x)",
+        "Returns the first value at or beyond a fraction of the sorted values.",
+        "SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY x) FROM range(1, 5) t(x)")
+        .properties(&[KeepsCanonicalNan]),
+    function("product(x)", "Multiplies the values as DOUBLE.",
+        "SELECT product(x) FROM range(1, 5) t(x)")
+        .macros(&[
+            "product(x) AS array_product(array_agg(CAST(x AS DOUBLE)) FILTER (WHERE x IS NOT \
+             NULL))",
+        ]),
+    function("quantile_cont(x, fraction)",
+        "Returns an exact quantile, interpolating between adjacent values; a list of fractions \
+         gives a list.",
+        "SELECT quantile_cont(x, [0.25, 0.5]) FROM range(1, 5) t(x)")
+        .properties(&[Quantile])
+        .macros(&["quantile_cont(x, q) AS percentile_cont(x, q)"]),
+    function("quantile_disc(x, fraction)",
+        "Returns the first value at or beyond a fraction of the sorted values; a list of \
+         fractions gives a list.",
+        "SELECT quantile_disc(x, 0.5) FROM range(1, 5) t(x)")
+        .aliases(&["quantile"])
+        .properties(&[Quantile])
+        .macros(&[
+            "quantile_disc(x, q) AS array_element(array_sort(array_agg(x) FILTER (WHERE x IS NOT \
+             NULL)), greatest(1, CAST(ceil(count(x) * q) AS BIGINT)))",
+            "quantile(x, q) AS quantile_disc(x, q)",
+            "quantile_disc_from_above(x, q) AS array_element(array_sort(array_agg(x) FILTER \
+             (WHERE x IS NOT NULL), 'DESC'), greatest(1, CAST(ceil(count(x) * q) AS BIGINT)))",
+        ]),
+    function("regr_avgx(y, x)",
+        "Returns the mean of x over the rows in which neither argument is NULL.",
+        "SELECT regr_avgx(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)"),
+    function("regr_avgy(y, x)",
+        "Returns the mean of y over the rows in which neither argument is NULL.",
+        "SELECT regr_avgy(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)"),
+    function("regr_count(y, x)", "Counts the rows in which neither argument is NULL.",
+        "SELECT regr_count(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)"),
+    function("regr_intercept(y, x)", "Returns the y-intercept of the least-squares line.",
+        "SELECT regr_intercept(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)"),
+    function("regr_r2(y, x)", "Returns the coefficient of determination of the least-squares line.",
+        "SELECT regr_r2(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)"),
+    function("regr_slope(y, x)", "Returns the slope of the least-squares line.",
+        "SELECT regr_slope(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)")
+        .properties(&[OrderInsensitive]),
+    function("regr_sxx(y, x)", "Sums the squared deviations of x from its mean.",
+        "SELECT regr_sxx(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)"),
+    function("regr_sxy(y, x)", "Sums the products of the deviations of x and y from their means.",
+        "SELECT regr_sxy(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)"),
+    function("regr_syy(y, x)", "Sums the squared deviations of y from its mean.",
+        "SELECT regr_syy(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)"),
+    function("stddev(x)", "Returns the sample standard deviation.",
+        "SELECT stddev(x) FROM range(1, 5) t(x)")
+        .aliases(&["stddev_samp"])
+        .properties(&[OrderInsensitive]),
+    function("stddev_pop(x)", "Returns the population standard deviation.",
+        "SELECT stddev_pop(x) FROM range(1, 5) t(x)")
+        .properties(&[OrderInsensitive]),
+    function("string_agg(x [, separator] [ORDER BY key])",
+        "Joins the strings with a separator, which is a comma by default, skipping NULLs.",
+        "SELECT string_agg(k, '-' ORDER BY k) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
+        .aliases(&["group_concat"])
+        .properties(&[OrderSensitive, CollectsValues])
+        .macros(&[
+            "string_agg(x) AS string_agg(x, ',')",
+            "group_concat(x) AS string_agg(x, ',')",
+            "group_concat(x, separator) AS string_agg(x, separator)",
+        ]),
+    function("sum(x)", "Adds up the values; the result is NULL if there are none.",
+        "SELECT sum(x) FROM range(1, 5) t(x)")
+        .properties(&[OrderInsensitive, IgnoresNanBits, KeepsCanonicalNan]),
+    function("var(x)", "Returns the sample variance.", "SELECT var(x) FROM range(1, 5) t(x)")
+        .aliases(&["var_samp", "var_sample", "variance"])
+        .properties(&[OrderInsensitive])
+        .macros(&["variance(x) AS var_samp(x)"]),
+    function("var_pop(x)", "Returns the population variance.",
+        "SELECT var_pop(x) FROM range(1, 5) t(x)")
+        .aliases(&["var_population"])
+        .properties(&[OrderInsensitive]),
+    function("weighted_avg(x, weight)", "Returns the weighted mean.",
+        "SELECT weighted_avg(x, w) FROM (VALUES (10, 3), (20, 1)) t(x, w)")
+        .aliases(&["wavg"])
+        .macros(&[
+            "weighted_avg(x, w) AS sum(x * w) / sum(w) FILTER (WHERE x IS NOT NULL)",
+            "wavg(x, w) AS sum(x * w) / sum(w) FILTER (WHERE x IS NOT NULL)",
+        ]),
+];

@@ -1,0 +1,34 @@
+//! Registry entries for the functions that convert or inspect types, in alphabetical order.
+
+use crate::functions::registry::Property::HiddenInExplain;
+use crate::functions::registry::{Entry, function, unlisted};
+
+#[rustfmt::skip]
+pub(crate) static FUNCTIONS: &[Entry] = &[
+    function("arrow_cast(value, arrow_type)", "Casts a value to an Arrow type given by name.",
+        "SELECT arrow_cast(1, 'UInt8')"),
+    function("arrow_field(value)",
+        "Returns the Arrow name, type, nullability and metadata of an expression as a struct.",
+        "SELECT arrow_field(1)"),
+    function("arrow_metadata(value [, key])",
+        "Returns the Arrow field metadata of an expression as a map, or the value of one key.",
+        "SELECT arrow_metadata(with_metadata(1, 'unit', 'kg'), 'unit')"),
+    function("arrow_try_cast(value, arrow_type)",
+        "Casts a value to an Arrow type given by name, and returns NULL if that fails.",
+        "SELECT arrow_try_cast('abc', 'Int32')"),
+    function("arrow_typeof(value)", "Returns the name of the Arrow type of a value.",
+        "SELECT arrow_typeof(1.5)"),
+    function("cast_to_type(value, reference)", "Casts a value to the type of another expression.",
+        "SELECT cast_to_type('42', 0)"),
+    function("try_cast_to_type(value, reference)",
+        "Casts a value to the type of another expression, and returns NULL if that fails.",
+        "SELECT try_cast_to_type('abc', 0)"),
+    function("typeof(value)", "Returns the name of the SQL type of a value.", "SELECT typeof(1.5)")
+        .aliases(&["pg_typeof"])
+        .macros(&["pg_typeof(x) AS typeof(x)"]),
+    function("with_metadata(value, key, string, ...)",
+        "Returns a value with keys and strings added to its Arrow field metadata.",
+        "SELECT with_metadata(1, 'unit', 'kg')"),
+    unlisted("swath_kept").properties(&[HiddenInExplain]),
+    unlisted("swath_shown").properties(&[HiddenInExplain]),
+];

@@ -1,0 +1,37 @@
+//! Registry entries for the conditional functions, in alphabetical order.
+
+use crate::functions::registry::Property::{ChoosesArgument, UnifiesArguments};
+use crate::functions::registry::{Entry, function};
+
+#[rustfmt::skip]
+pub(crate) static FUNCTIONS: &[Entry] = &[
+    function("coalesce(value, ...)", "Returns the first argument that is not NULL.",
+        "SELECT coalesce(NULL, 2, 3)")
+        .properties(&[ChoosesArgument, UnifiesArguments]),
+    function("greatest(value, ...)", "Returns the largest argument, skipping NULLs.",
+        "SELECT greatest(1, NULL, 3)")
+        .properties(&[ChoosesArgument, UnifiesArguments]),
+    function("if(condition, a, b)", "Returns a if the condition is true, and otherwise b.",
+        "SELECT if(2 > 1, 'yes', 'no')")
+        .aliases(&["iff"])
+        .macros(&[
+            "if(condition, a, b) AS CASE WHEN condition THEN a ELSE b END",
+            "iff(condition, a, b) AS CASE WHEN condition THEN a ELSE b END",
+        ]),
+    function("least(value, ...)", "Returns the smallest argument, skipping NULLs.",
+        "SELECT least(1, NULL, 3)")
+        .properties(&[ChoosesArgument, UnifiesArguments]),
+    function("nullif(a, b)", "Returns NULL if a equals b, and otherwise a.",
+        "SELECT nullif('n/a', 'n/a')")
+        .properties(&[ChoosesArgument, UnifiesArguments]),
+    function("nvl(value, fallback)", "Returns the value, or the fallback if it is NULL.",
+        "SELECT nvl(NULL, 0)")
+        .aliases(&["ifnull"])
+        .properties(&[ChoosesArgument, UnifiesArguments])
+        .macros(&["ifnull(a, b) AS coalesce(a, b)"]),
+    function("nvl2(value, a, b)", "Returns a if the value is not NULL, and otherwise b.",
+        "SELECT nvl2(NULL, 'set', 'missing')")
+        .properties(&[UnifiesArguments]),
+    function("try(expression)", "Returns NULL for the rows in which an expression fails.",
+        "SELECT try(CAST('abc' AS INTEGER))"),
+];

@@ -1,0 +1,283 @@
+//! Registry entries for the date and time functions, in alphabetical order.
+
+use crate::functions::registry::Property::{Expensive, HiddenInExplain, TakesDatePart};
+use crate::functions::registry::{Entry, function, unlisted};
+
+#[rustfmt::skip]
+pub(crate) static FUNCTIONS: &[Entry] = &[
+    function("age(end, start) or age(start)",
+        "Returns the interval from start to end (default: today) in years, months, days and time.",
+        "SELECT age(DATE '2024-03-15', DATE '2023-01-10')")
+        .macros(&["age(x) AS age(CAST(current_date() AS TIMESTAMP), x)"]),
+    function("at_time_zone(timestamp, zone)",
+        "Converts a local time in a zone to an instant, or an instant to the local time there; \
+         the same as AT TIME ZONE.",
+        "SELECT at_time_zone(TIMESTAMP '2024-03-15 12:00', 'Asia/Tokyo')"),
+    function("century(date)", "Returns the century; 2001 to 2100 is 21.",
+        "SELECT century(DATE '2024-03-15')")
+        .macros(&["century(x) AS (CAST(date_part('year', x) AS BIGINT) + 99) // 100"]),
+    function("current_date()", "Returns the date on which the statement started.",
+        "SELECT current_date()")
+        .aliases(&["today"])
+        .macros(&["today() AS current_date()"]),
+    function("current_time()", "Returns the time of day at which the statement started.",
+        "SELECT current_time()"),
+    function("date_add(date, interval)", "Adds an interval to a date or timestamp.",
+        "SELECT date_add(DATE '2024-01-31', INTERVAL '1 month')")
+        .macros(&["date_add(x, width) AS x + width"]),
+    function("date_bin(width, timestamp [, origin])",
+        "Rounds down to a multiple of an interval, counted from the origin (default 1970-01-01).",
+        "SELECT date_bin(INTERVAL '15 minutes', TIMESTAMP '2024-03-15 10:47:30')"),
+    function("date_diff(part, start, end)",
+        "Counts the boundaries of a date part, such as 'month', that lie between start and end.",
+        "SELECT date_diff('month', DATE '2024-01-31', DATE '2024-02-01')")
+        .aliases(&["datediff"])
+        .properties(&[TakesDatePart])
+        .macros(&[
+            "date_diff_millisecond(a, b) AS CAST(date_part('epoch', date_trunc('millisecond', b)) \
+             * 1000 - date_part('epoch', date_trunc('millisecond', a)) * 1000 AS BIGINT)",
+            "date_diff_decade(a, b) AS decade(b) - decade(a)",
+            "date_diff_century(a, b) AS century(b) - century(a)",
+            "date_diff_year(a, b) AS CAST(date_part('year', b) - date_part('year', a) AS BIGINT)",
+            "date_diff_quarter(a, b) AS CAST((date_part('year', b) - date_part('year', a)) * 4 + \
+             date_part('quarter', b) - date_part('quarter', a) AS BIGINT)",
+            "date_diff_month(a, b) AS CAST((date_part('year', b) - date_part('year', a)) * 12 + \
+             date_part('month', b) - date_part('month', a) AS BIGINT)",
+            "date_diff_week(a, b) AS CAST(trunc((date_part('epoch', date_trunc('day', b)) - \
+             date_part('epoch', date_trunc('day', a))) / 604800) AS BIGINT)",
+            "date_diff_day(a, b) AS CAST((date_part('epoch', date_trunc('day', b)) - \
+             date_part('epoch', date_trunc('day', a))) / 86400 AS BIGINT)",
+            "date_diff_hour(a, b) AS CAST((date_part('epoch', date_trunc('hour', b)) - \
+             date_part('epoch', date_trunc('hour', a))) / 3600 AS BIGINT)",
+            "date_diff_minute(a, b) AS CAST((date_part('epoch', date_trunc('minute', b)) - \
+             date_part('epoch', date_trunc('minute', a))) / 60 AS BIGINT)",
+            "date_diff_second(a, b) AS CAST(date_part('epoch', date_trunc('second', b)) - \
+             date_part('epoch', date_trunc('second', a)) AS BIGINT)",
+        ]),
+    function("date_format(timestamp, format)", "Formats a date or time with % specifiers.",
+        "SELECT date_format(DATE '2024-03-15', '%d.%m.%Y')"),
+    function("date_part(part, date)",
+        "Extracts a part such as 'year', 'dow' or 'epoch' from a date, time or interval.",
+        "SELECT date_part('month', DATE '2024-03-15')")
+        .aliases(&["datepart"])
+        .properties(&[TakesDatePart]),
+    function("date_sub(part, start, end) or date_sub(date, interval)",
+        "Counts the complete units of a date part from start to end; with two arguments, \
+         subtracts an interval.",
+        "SELECT date_sub('month', DATE '2024-01-20', DATE '2024-03-15')")
+        .properties(&[TakesDatePart])
+        .macros(&[
+            "date_sub(x, width) AS x - width",
+            "date_sub_months_up(a, b) AS date_part('year', age(CAST(b AS TIMESTAMP), a)) * 12 + \
+             date_part('month', age(CAST(b AS TIMESTAMP), a))",
+            "date_sub_start(a, b) AS CAST(a AS TIMESTAMP) - CASE WHEN day(b) = day(last_day(b)) \
+             AND day(a) > day(b) THEN to_days(day(a) - day(b)) ELSE INTERVAL '0 days' END",
+            "date_sub_month(a, b) AS CAST(CASE WHEN a <= b THEN \
+             date_sub_months_up(date_sub_start(a, b), b) ELSE \
+             -date_sub_months_up(date_sub_start(b, a), a) END AS BIGINT)",
+            "date_sub_year(a, b) AS date_sub_month(a, b) // 12",
+            "date_sub_quarter(a, b) AS date_sub_month(a, b) // 3",
+            "date_sub_week(a, b) AS CAST(trunc((date_part('epoch', b) - date_part('epoch', a)) / \
+             604800) AS BIGINT)",
+            "date_sub_day(a, b) AS CAST(trunc((date_part('epoch', b) - date_part('epoch', a)) / \
+             86400) AS BIGINT)",
+            "date_sub_hour(a, b) AS CAST(trunc((date_part('epoch', b) - date_part('epoch', a)) / \
+             3600) AS BIGINT)",
+            "date_sub_minute(a, b) AS CAST(trunc((date_part('epoch', b) - date_part('epoch', a)) \
+             / 60) AS BIGINT)",
+            "date_sub_second(a, b) AS CAST(trunc(date_part('epoch', b) - date_part('epoch', a)) \
+             AS BIGINT)",
+        ]),
+    function("date_trunc(part, timestamp)",
+        "Rounds down to the start of a date part such as 'month' or 'hour'.",
+        "SELECT date_trunc('hour', TIMESTAMP '2024-03-15 10:47:30')")
+        .aliases(&["datetrunc"])
+        .properties(&[TakesDatePart]),
+    function("datesub(part, start, end)", "Works like date_sub with three arguments.",
+        "SELECT datesub('day', DATE '2024-03-01', DATE '2024-03-15')"),
+    function("day(date)", "Returns the day of the month, from 1 to 31.",
+        "SELECT day(DATE '2024-03-15')")
+        .aliases(&["dayofmonth"])
+        .macros(&[
+            "day(x) AS CAST(date_part('day', x) AS BIGINT)",
+            "dayofmonth(x) AS CAST(date_part('day', x) AS BIGINT)",
+        ]),
+    function("dayname(date)", "Returns the English name of the day of the week.",
+        "SELECT dayname(DATE '2024-03-15')")
+        .macros(&["dayname(x) AS to_char(x, '%A')"]),
+    function("dayofweek(date)", "Returns the day of the week, from 0 (Sunday) to 6.",
+        "SELECT dayofweek(DATE '2024-03-17')")
+        .aliases(&["weekday"])
+        .macros(&[
+            "dayofweek(x) AS CAST(date_part('dow', x) AS BIGINT)",
+            "weekday(x) AS CAST(date_part('dow', x) AS BIGINT)",
+        ]),
+    function("dayofyear(date)", "Returns the day of the year, from 1 to 366.",
+        "SELECT dayofyear(DATE '2024-03-15')")
+        .macros(&["dayofyear(x) AS CAST(date_part('doy', x) AS BIGINT)"]),
+    function("days_in_month(date)", "Returns the number of days in the month of a date.",
+        "SELECT days_in_month(DATE '2024-02-10')")
+        .macros(&["days_in_month(x) AS day(last_day(x))"]),
+    function("decade(date)", "Returns the year divided by 10.", "SELECT decade(DATE '2024-03-15')")
+        .macros(&["decade(x) AS CAST(date_part('year', x) AS BIGINT) // 10"]),
+    function("epoch(timestamp)",
+        "Returns the seconds since 1970-01-01, or the length of an interval in seconds.",
+        "SELECT epoch(TIMESTAMP '2024-03-15 10:47:30'), epoch(INTERVAL '1 hour')")
+        .macros(&["epoch(x) AS date_part('epoch', x)"]),
+    function("epoch_ms(value)",
+        "Converts a timestamp to milliseconds since 1970-01-01, or milliseconds to a timestamp.",
+        "SELECT epoch_ms(DATE '2024-03-15'), epoch_ms(1500)"),
+    function("epoch_ns(value)",
+        "Converts a timestamp to nanoseconds since 1970-01-01, or nanoseconds to a timestamp.",
+        "SELECT epoch_ns(DATE '2024-03-15'), epoch_ns(1500000000)"),
+    function("epoch_us(value)",
+        "Converts a timestamp to microseconds since 1970-01-01, or microseconds to a timestamp.",
+        "SELECT epoch_us(DATE '2024-03-15'), epoch_us(1500000)"),
+    function("from_unixtime(seconds [, zone])", "Converts seconds since 1970-01-01 to a timestamp.",
+        "SELECT from_unixtime(1700000000)"),
+    function("hour(timestamp)", "Returns the hour, from 0 to 23.",
+        "SELECT hour(TIMESTAMP '2024-03-15 10:47:30')")
+        .macros(&["hour(x) AS CAST(date_part('hour', x) AS BIGINT)"]),
+    function("isodow(date)", "Returns the ISO day of the week, from 1 (Monday) to 7.",
+        "SELECT isodow(DATE '2024-03-17')")
+        .macros(&["isodow(x) AS CAST(date_part('dow', x) + 6 AS BIGINT) % 7 + 1"]),
+    function("isoyear(date)", "Returns the year to which the ISO week of a date belongs.",
+        "SELECT isoyear(DATE '2024-12-31')")
+        .macros(&["isoyear(x) AS CAST(date_part('isoyear', x) AS BIGINT)"]),
+    function("last_day(date)", "Returns the last date of the month.",
+        "SELECT last_day(DATE '2024-02-10')")
+        .macros(&[
+            "last_day(x) AS CAST(date_trunc('month', x) + INTERVAL '1 month' - INTERVAL '1 day' \
+             AS DATE)",
+        ]),
+    function("make_date(year, month, day)", "Builds a date from its parts.",
+        "SELECT make_date(2024, 3, 15)"),
+    function("make_time(hour, minute, second)", "Builds a time of day from its parts.",
+        "SELECT make_time(10, 47, 30)"),
+    function("make_timestamp(year, month, day, hour, minute, second) or \
+              make_timestamp(microseconds)",
+        "Builds a timestamp from its parts, or from microseconds since 1970-01-01.",
+        "SELECT make_timestamp(2024, 3, 15, 10, 47, 30.5)")
+        .macros(&["make_timestamp(micros) AS epoch_us(CAST(micros AS BIGINT))"]),
+    function("make_timestamp_ms(milliseconds)",
+        "Builds a timestamp from milliseconds since 1970-01-01.",
+        "SELECT make_timestamp_ms(1700000000000)")
+        .macros(&["make_timestamp_ms(n) AS epoch_ms(CAST(n AS BIGINT))"]),
+    function("microsecond(timestamp)", "Returns the seconds and their fraction, in microseconds.",
+        "SELECT microsecond(TIMESTAMP '2024-03-15 10:47:30.5')")
+        .macros(&["microsecond(x) AS CAST(date_part('microsecond', x) AS BIGINT)"]),
+    function("millennium(date)", "Returns the millennium; 2001 to 3000 is 3.",
+        "SELECT millennium(DATE '2024-03-15')")
+        .macros(&["millennium(x) AS (CAST(date_part('year', x) AS BIGINT) + 999) // 1000"]),
+    function("millisecond(timestamp)", "Returns the seconds and their fraction, in milliseconds.",
+        "SELECT millisecond(TIMESTAMP '2024-03-15 10:47:30.5')")
+        .macros(&["millisecond(x) AS CAST(date_part('millisecond', x) AS BIGINT)"]),
+    function("minute(timestamp)", "Returns the minute, from 0 to 59.",
+        "SELECT minute(TIMESTAMP '2024-03-15 10:47:30')")
+        .macros(&["minute(x) AS CAST(date_part('minute', x) AS BIGINT)"]),
+    function("month(date)", "Returns the month, from 1 to 12.", "SELECT month(DATE '2024-03-15')")
+        .macros(&["month(x) AS CAST(date_part('month', x) AS BIGINT)"]),
+    function("monthname(date)", "Returns the English name of the month.",
+        "SELECT monthname(DATE '2024-03-15')")
+        .macros(&["monthname(x) AS to_char(x, '%B')"]),
+    function("now()", "Returns the timestamp at which the statement started.", "SELECT now()")
+        .aliases(&["current_timestamp", "get_current_timestamp"])
+        .macros(&["get_current_timestamp() AS now()"]),
+    function("quarter(date)", "Returns the quarter, from 1 to 4.",
+        "SELECT quarter(DATE '2024-03-15')")
+        .macros(&["quarter(x) AS CAST(date_part('quarter', x) AS BIGINT)"]),
+    function("second(timestamp)", "Returns the second, from 0 to 59, without its fraction.",
+        "SELECT second(TIMESTAMP '2024-03-15 10:47:30')")
+        .macros(&["second(x) AS CAST(floor(CAST(date_part('second', x) AS DOUBLE)) AS BIGINT)"]),
+    function("strftime(timestamp, format)", "Formats a date or timestamp with % specifiers.",
+        "SELECT strftime(DATE '2024-03-15', '%d/%m/%Y')")
+        .macros(&[
+            "strftime(x, format) AS to_char(x, replace(replace(format, '%f', '%6f'), '%g', \
+             '%3f'))",
+        ]),
+    function("strptime(string, format)",
+        "Parses a timestamp with a % format, or with the first that matches in a list of formats.",
+        "SELECT strptime('15/03/2024', '%d/%m/%Y')"),
+    function("time_bucket(width, timestamp [, origin])",
+        "Rounds down to a multiple of an interval; by default, weeks start on Monday and months \
+         count from January 2000.",
+        "SELECT time_bucket(INTERVAL '1 week', TIMESTAMP '2024-03-15 10:47:30')")
+        .macros(&[
+            "time_bucket(width, x) AS date_bin(width, x, CASE WHEN date_part('month', width) = 0 \
+             AND date_part('year', width) = 0 THEN TIMESTAMP '2000-01-03' ELSE TIMESTAMP \
+             '2000-01-01' END)",
+            "time_bucket(width, x, origin) AS date_bin(width, x, CAST(origin AS TIMESTAMP))",
+        ]),
+    function("to_char(timestamp, format)",
+        "Formats a date or time with % specifiers or a pattern such as 'YYYY-MM-DD'.",
+        "SELECT to_char(DATE '2024-03-15', 'DD.MM.YYYY')"),
+    function("to_date(value [, format, ...])",
+        "Converts a value to a date, trying each format in turn.",
+        "SELECT to_date('15.03.2024', '%d.%m.%Y')")
+        .properties(&[Expensive]),
+    function("to_days(n)", "Returns an interval of n days.", "SELECT to_days(3)")
+        .macros(&["to_days(n) AS INTERVAL '1 day' * n"]),
+    function("to_hours(n)", "Returns an interval of n hours.", "SELECT to_hours(3)")
+        .macros(&["to_hours(n) AS INTERVAL '1 hour' * n"]),
+    function("to_local_time(timestamp)",
+        "Drops the time zone of a timestamp and keeps its local date and time.",
+        "SELECT to_local_time(TIMESTAMPTZ '2024-03-15 12:00:00+00')"),
+    function("to_milliseconds(n)", "Returns an interval of n milliseconds.",
+        "SELECT to_milliseconds(1500)")
+        .macros(&["to_milliseconds(n) AS INTERVAL '1 millisecond' * n"]),
+    function("to_minutes(n)", "Returns an interval of n minutes.", "SELECT to_minutes(90)")
+        .macros(&["to_minutes(n) AS INTERVAL '1 minute' * n"]),
+    function("to_months(n)", "Returns an interval of n months.", "SELECT to_months(3)")
+        .macros(&["to_months(n) AS INTERVAL '1 month' * n"]),
+    function("to_seconds(n)", "Returns an interval of n seconds.", "SELECT to_seconds(90)")
+        .macros(&["to_seconds(n) AS INTERVAL '1 second' * n"]),
+    function("to_time(value [, format, ...])",
+        "Converts a value to a time of day, trying each format in turn.",
+        "SELECT to_time('10h47', '%Hh%M')"),
+    function("to_timestamp(value [, format, ...])",
+        "Converts a string, or seconds since 1970-01-01, to a timestamp.",
+        "SELECT to_timestamp(1700000000)")
+        .properties(&[Expensive]),
+    function("to_timestamp_micros(value [, format, ...])",
+        "Converts a string, or microseconds since 1970-01-01, to a timestamp in microseconds.",
+        "SELECT to_timestamp_micros(1500000)")
+        .properties(&[Expensive]),
+    function("to_timestamp_millis(value [, format, ...])",
+        "Converts a string, or milliseconds since 1970-01-01, to a timestamp in milliseconds.",
+        "SELECT to_timestamp_millis(1500)")
+        .properties(&[Expensive]),
+    function("to_timestamp_nanos(value [, format, ...])",
+        "Converts a string, or nanoseconds since 1970-01-01, to a timestamp in nanoseconds.",
+        "SELECT to_timestamp_nanos(1500000000)")
+        .properties(&[Expensive]),
+    function("to_timestamp_seconds(value [, format, ...])",
+        "Converts a string, or seconds since 1970-01-01, to a timestamp in seconds.",
+        "SELECT to_timestamp_seconds(90)")
+        .properties(&[Expensive]),
+    function("to_unixtime(value [, format, ...])",
+        "Converts a timestamp or string to seconds since 1970-01-01, as an integer.",
+        "SELECT to_unixtime(TIMESTAMP '2024-03-15 10:47:30')")
+        .properties(&[Expensive]),
+    function("to_weeks(n)", "Returns an interval of n weeks.", "SELECT to_weeks(2)")
+        .macros(&["to_weeks(n) AS INTERVAL '7 days' * n"]),
+    function("to_years(n)", "Returns an interval of n years.", "SELECT to_years(2)")
+        .macros(&["to_years(n) AS INTERVAL '1 year' * n"]),
+    function("try_strptime(string, format)",
+        "Parses a timestamp as strptime does, but returns NULL if no format matches.",
+        "SELECT try_strptime('n/a', ['%d/%m/%Y', '%Y-%m-%d'])"),
+    function("week(date)", "Returns the ISO week number, from 1 to 53.",
+        "SELECT week(DATE '2024-03-15')")
+        .aliases(&["weekofyear"])
+        .macros(&[
+            "week(x) AS CAST(date_part('week', x) AS BIGINT)",
+            "weekofyear(x) AS CAST(date_part('week', x) AS BIGINT)",
+        ]),
+    function("year(date)", "Returns the year.", "SELECT year(DATE '2024-03-15')")
+        .macros(&["year(x) AS CAST(date_part('year', x) AS BIGINT)"]),
+    function("yearweek(date)", "Returns the ISO year and week as one integer, YYYYWW.",
+        "SELECT yearweek(DATE '2024-03-15')")
+        .macros(&[
+            "yearweek(x) AS CAST(date_part('isoyear', x) * 100 + date_part('week', x) AS BIGINT)",
+        ]),
+    unlisted("swath_within_reach").properties(&[HiddenInExplain]),
+];

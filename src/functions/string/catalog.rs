@@ -1,0 +1,211 @@
+//! Registry entries for the string functions, in alphabetical order.
+
+use crate::functions::registry::Property::{Expensive, RejectsLists};
+use crate::functions::registry::{Entry, function};
+
+#[rustfmt::skip]
+pub(crate) static FUNCTIONS: &[Entry] = &[
+    function("ascii(string)", "Returns the Unicode code point of the first character.",
+        "SELECT ascii('é')")
+        .aliases(&["unicode", "ord"])
+        .macros(&[
+            "unicode(x) AS ascii(x)",
+            "ord(x) AS ascii(x)",
+        ]),
+    function("bar(x, low, high [, width])",
+        "Draws x as a bar that is empty at low and has the full width (default 80) at high.",
+        "SELECT bar(5, 0, 10, 8)")
+        .macros(&["bar(x, low, high) AS bar(x, low, high, 80)"]),
+    function("bit_length(string)", "Returns the size of a string in bits.",
+        "SELECT bit_length('abc')"),
+    function("btrim(string [, characters])",
+        "Removes spaces, or the given characters, from both ends.",
+        "SELECT btrim('--a-b--', '-')")
+        .aliases(&["trim"]),
+    function("character_length(string)", "Counts the characters of a string.",
+        "SELECT character_length('café')")
+        .aliases(&["char_length"])
+        .properties(&[RejectsLists]),
+    function("chr(code_point)", "Returns the character with a Unicode code point.",
+        "SELECT chr(65)"),
+    function("concat(value, ...)", "Joins values into one string, skipping NULLs.",
+        "SELECT concat('a', NULL, 1)")
+        .properties(&[RejectsLists]),
+    function("concat_ws(separator, value, ...)", "Joins values with a separator, skipping NULLs.",
+        "SELECT concat_ws('-', 'a', NULL, 'b')"),
+    function("contains(string, search)", "Tests whether a string contains a substring.",
+        "SELECT contains('desk lamp', 'lamp')"),
+    function("damerau_levenshtein(a, b)",
+        "Returns the edit distance, counting a swap of adjacent characters as one edit.",
+        "SELECT damerau_levenshtein('lamp', 'lmap')"),
+    function("decode(string, encoding)", "Decodes a 'hex' or 'base64' string to a BLOB.",
+        "SELECT decode('6869', 'hex')"),
+    function("digest(value, algorithm)",
+        "Hashes a value to a BLOB with an algorithm such as 'md5', 'sha256' or 'blake3'.",
+        "SELECT digest('abc', 'md5')"),
+    function("encode(value, encoding)",
+        "Encodes a string or BLOB as 'hex', 'base64' (unpadded) or 'base64pad'.",
+        "SELECT encode('hi', 'base64')"),
+    function("ends_with(string, search)", "Tests whether a string ends with another.",
+        "SELECT ends_with('a.csv', '.csv')")
+        .aliases(&["suffix"])
+        .macros(&["suffix(x, y) AS ends_with(x, y)"]),
+    function("find_in_set(string, items)",
+        "Returns the position of a string among comma-separated items, or 0 if it is absent.",
+        "SELECT find_in_set('b', 'a,b,c')"),
+    function("format(template, value, ...)",
+        "Fills the {} placeholders of a template; each may have a format specifier.",
+        "SELECT format('{} costs {:.2f}', 'lamp', 9.5)"),
+    function("format_bytes(bytes)", "Formats a size in binary units (KiB, MiB and so on).",
+        "SELECT format_bytes(1536)")
+        .aliases(&["formatreadablesize"]),
+    function("formatreadabledecimalsize(bytes)",
+        "Formats a size in decimal units (kB, MB and so on).",
+        "SELECT formatreadabledecimalsize(1500)"),
+    function("from_base64(string)", "Decodes a base64 string to a BLOB.",
+        "SELECT from_base64('aGk=')")
+        .macros(&["from_base64(x) AS decode(x, 'base64')"]),
+    function("hamming(a, b)", "Counts the positions at which two strings of equal length differ.",
+        "SELECT hamming('lamp', 'lump')")
+        .aliases(&["mismatches"]),
+    function("hex(value)", "Encodes the bytes of a string or BLOB as upper-case hexadecimal.",
+        "SELECT hex('lo')")
+        .macros(&["hex(x) AS upper(encode(x, 'hex'))"]),
+    function("initcap(string)",
+        "Converts the first letter of each word to upper case and the rest to lower case.",
+        "SELECT initcap('desk LAMP')"),
+    function("jaro_similarity(a, b)",
+        "Returns the Jaro similarity, from 0 (nothing in common) to 1 (equal).",
+        "SELECT jaro_similarity('lamp', 'lump')"),
+    function("jaro_winkler_similarity(a, b)",
+        "Returns the Jaro-Winkler similarity, from 0 to 1, which favors a common prefix.",
+        "SELECT jaro_winkler_similarity('lamp', 'lump')"),
+    function("left(string, n)",
+        "Returns the first n characters; a negative n drops characters from the end.",
+        "SELECT left('swath', 2), left('swath', -2)")
+        .properties(&[RejectsLists]),
+    function("length(value)", "Counts the characters of a string or the elements of a list.",
+        "SELECT length('café'), length([1, 2])")
+        .aliases(&["len"]),
+    function("levenshtein(a, b)",
+        "Counts the insertions, deletions and substitutions that turn a into b.",
+        "SELECT levenshtein('lamp', 'clamps')")
+        .properties(&[Expensive]),
+    function("lower(string)", "Converts a string to lower case.", "SELECT lower('LAMP')")
+        .aliases(&["lcase"])
+        .properties(&[RejectsLists]),
+    function("lpad(string, length [, fill])",
+        "Pads a string on the left to a length; a longer string is truncated.",
+        "SELECT lpad('7', 3, '0')"),
+    function("ltrim(string [, characters])",
+        "Removes spaces, or the given characters, from the start.",
+        "SELECT ltrim('007', '0')"),
+    function("md5(value)", "Returns the MD5 hash as a hexadecimal string.", "SELECT md5('abc')")
+        .properties(&[Expensive]),
+    function("octet_length(string)", "Returns the size of a string in bytes.",
+        "SELECT octet_length('café')")
+        .aliases(&["strlen"])
+        .macros(&["strlen(x) AS octet_length(x)"]),
+    function("overlay(string PLACING replacement FROM start [FOR count])",
+        "Replaces the characters at a position with another string.",
+        "SELECT overlay('lamp' PLACING 'u' FROM 2)"),
+    function("parse_dirpath(path)", "Returns a path without its last component.",
+        "SELECT parse_dirpath('data/2024/a.csv')")
+        .macros(&["parse_dirpath(x) AS regexp_replace(x, '/?[^/]*$', '')"]),
+    function("parse_filename(path)", "Returns the last component of a path.",
+        "SELECT parse_filename('data/2024/a.csv')")
+        .macros(&["parse_filename(x) AS regexp_replace(x, '^.*/', '')"]),
+    function("position(search IN string) or position(string, search)",
+        "Returns the 1-based position of a substring, or 0 if it is absent.",
+        "SELECT position('a' IN 'swath')"),
+    function("printf(template, value, ...)", "Formats values with C-style % placeholders.",
+        "SELECT printf('%s: %05.1f', 'lamp', 9.5)"),
+    function("repeat(string, n)", "Repeats a string n times.", "SELECT repeat('ab', 3)"),
+    function("replace(string, search, replacement)", "Replaces every occurrence of a substring.",
+        "SELECT replace('a-b-c', '-', '+')"),
+    function("reverse(string)", "Reverses the characters of a string.", "SELECT reverse('lamp')")
+        .properties(&[RejectsLists]),
+    function("right(string, n)",
+        "Returns the last n characters; a negative n drops characters from the start.",
+        "SELECT right('swath', 2), right('swath', -2)")
+        .properties(&[RejectsLists]),
+    function("rpad(string, length [, fill])",
+        "Pads a string on the right to a length; a longer string is truncated.",
+        "SELECT rpad('ab', 4, '.')"),
+    function("rtrim(string [, characters])",
+        "Removes spaces, or the given characters, from the end.",
+        "SELECT rtrim('1.500', '0')"),
+    function("sha224(value)", "Returns the SHA-224 hash as a BLOB.", "SELECT sha224('abc')")
+        .properties(&[Expensive]),
+    function("sha256(value)", "Returns the SHA-256 hash as a hexadecimal string.",
+        "SELECT sha256('abc')")
+        .properties(&[Expensive])
+        .macros(&["sha256(x) AS encode(digest(x, 'sha256'), 'hex')"]),
+    function("sha384(value)", "Returns the SHA-384 hash as a BLOB.", "SELECT sha384('abc')")
+        .properties(&[Expensive]),
+    function("sha512(value)", "Returns the SHA-512 hash as a BLOB.", "SELECT sha512('abc')")
+        .properties(&[Expensive]),
+    function("sparkline(list)",
+        "Draws a list of numbers as a row of small bars, with a gap for NULL.",
+        "SELECT sparkline([1, 4, 2, 8])"),
+    function("split_part(string, separator, n)",
+        "Returns the nth part of a split string; a negative n counts from the end.",
+        "SELECT split_part('a,b,c', ',', -1)"),
+    function("starts_with(string, search)", "Tests whether a string starts with another.",
+        "SELECT starts_with('swath', 'sw')")
+        .aliases(&["prefix"])
+        .macros(&["prefix(x, y) AS starts_with(x, y)"]),
+    function("string_split(string, separator)",
+        "Splits a string into a list; an empty separator splits it into characters.",
+        "SELECT string_split('a,b', ','), string_split('ab', '')")
+        .aliases(&["split", "split_text", "str_split"])
+        .macros(&[
+            "string_split(x, separator) AS split_text(x, separator)",
+            "str_split(x, separator) AS split_text(x, separator)",
+            "split(x, separator) AS split_text(x, separator)",
+        ]),
+    function("string_to_array(string, separator [, null_string])",
+        "Splits a string into a list in which parts equal to null_string are NULL.",
+        "SELECT string_to_array('a,-,c', ',', '-')")
+        .aliases(&["string_to_list"]),
+    function("strpos(string, search)",
+        "Returns the 1-based position of a substring, or 0 if it is absent.",
+        "SELECT strpos('swath', 'a')")
+        .aliases(&["instr"]),
+    function("substr(string, start [, length])",
+        "Returns the characters from a 1-based position on.",
+        "SELECT substr('swath', 2, 3)")
+        .aliases(&["substring"])
+        .properties(&[RejectsLists]),
+    function("substr_index(string, separator, n)",
+        "Returns everything before the nth separator; a negative n works from the end.",
+        "SELECT substr_index('a.b.c', '.', 2), substr_index('a.b.c', '.', -1)")
+        .aliases(&["substring_index"]),
+    function("text_slice(string, first, last)",
+        "Returns string[first:last]; positions start at 1, and negative ones count from the end.",
+        "SELECT text_slice('swath', 2, -2)"),
+    function("to_base64(value)", "Encodes a string or BLOB as padded base64.",
+        "SELECT to_base64('hi')")
+        .aliases(&["base64"])
+        .macros(&[
+            "to_base64(x) AS encode(x, 'base64pad')",
+            "base64(x) AS encode(x, 'base64pad')",
+        ]),
+    function("to_binary(integer)", "Formats an integer in base 2.", "SELECT to_binary(10)")
+        .aliases(&["bin"]),
+    function("to_hex(integer)", "Formats an integer as lower-case hexadecimal.",
+        "SELECT to_hex(255)"),
+    function("translate(string, from, to)",
+        "Replaces each character in from with the one at the same position in to, or removes it \
+         if there is none.",
+        "SELECT translate('1.250,5', ',.', '.')"),
+    function("unhex(string)", "Decodes a hexadecimal string to a BLOB.", "SELECT unhex('6869')")
+        .macros(&["unhex(x) AS decode(x, 'hex')"]),
+    function("upper(string)", "Converts a string to upper case.", "SELECT upper('lamp')")
+        .aliases(&["ucase"])
+        .properties(&[RejectsLists]),
+    function("url_decode(string)", "Decodes percent-encoded characters.",
+        "SELECT url_decode('New%20York')"),
+    function("url_encode(string)", "Percent-encodes the characters that are not safe in a URL.",
+        "SELECT url_encode('a b/c')"),
+];

@@ -1,0 +1,4 @@
+//! Struct, map and union functions. They are DataFusion's, macros or rewrites, so there is only a
+//! catalog.
+
+pub(crate) mod catalog;
