@@ -1,0 +1,231 @@
+//! Call rewrites that a macro definition cannot express: method chaining, variadic aliases,
+//! ordered-set aggregates, and calls in which a literal selects the function.
+//!
+//! They run during macro expansion because their results may be calls of macros.
+
+use datafusion::sql::sqlparser::ast::{
+    AccessExpr, Array, DataType as SqlType, Expr, Function, FunctionArg, FunctionArgExpr,
+    FunctionArgumentClause, FunctionArgumentList, FunctionArguments, Ident, ObjectName,
+    TimezoneInfo, Value,
+};
+
+use super::builtin::find_builtin;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::functions::datetime::temporal::clock_of;
+use crate::functions::list::aggregate::AGGREGATES;
+use crate::functions::registry::{Property, has_property};
+use crate::sql::ast::build;
+
+/// Builds `name(args)`.
+pub(super) fn build_call(name: &str, args: Vec<Expr>) -> Expr {
+    let args = args.into_iter().map(|arg| FunctionArg::Unnamed(FunctionArgExpr::Expr(arg)));
+    Expr::Function(Function {
+        name: ObjectName::from(vec![Ident::new(name)]),
+        uses_odbc_syntax: false,
+        parameters: FunctionArguments::None,
+        args: FunctionArguments::List(FunctionArgumentList {
+            duplicate_treatment: None,
+            args: args.collect(),
+            clauses: Vec::new(),
+        }),
+        filter: None,
+        null_treatment: None,
+        over: None,
+        within_group: Vec::new(),
+    })
+}
+
+/// Rewrites method chaining: `g.upper().lower()` becomes `lower(upper(g))`.
+pub(super) fn rewrite_method_chain(expr: &mut Expr) {
+    let called_on = |root: Expr, function: &Function| {
+        let mut function = function.clone();
+        if let FunctionArguments::List(list) = &mut function.args {
+            list.args.insert(0, FunctionArg::Unnamed(FunctionArgExpr::Expr(root)));
+        }
+        function
+    };
+    match expr {
+        Expr::Function(function) if function.name.0.len() > 1 => {
+            let parts: Option<Vec<Ident>> =
+                function.name.0.iter().map(|part| part.as_ident().cloned()).collect();
+            let Some((last, before)) = parts.as_deref().and_then(<[Ident]>::split_last) else {
+                return;
+            };
+            let root = match before {
+                [only] => Expr::Identifier(only.clone()),
+                many => Expr::CompoundIdentifier(many.to_vec()),
+            };
+            let mut call = called_on(root, function);
+            call.name = ObjectName::from(vec![last.clone()]);
+            *expr = Expr::Function(call);
+        }
+        Expr::CompoundFieldAccess { root, access_chain } => {
+            let is_call =
+                |access: &AccessExpr| matches!(access, AccessExpr::Dot(Expr::Function(_)));
+            if !access_chain.iter().any(is_call) {
+                return;
+            }
+            let mut value = root.as_ref().clone();
+            let mut fields = Vec::new();
+            let with_fields = |value: Expr, fields: Vec<AccessExpr>| match fields.is_empty() {
+                true => value,
+                false => Expr::CompoundFieldAccess { root: Box::new(value), access_chain: fields },
+            };
+            for access in access_chain.drain(..) {
+                if let AccessExpr::Dot(Expr::Function(function)) = &access {
+                    let root = with_fields(value, std::mem::take(&mut fields));
+                    value = Expr::Function(called_on(root, function));
+                } else {
+                    fields.push(access);
+                }
+            }
+            *expr = with_fields(value, fields);
+        }
+        _ => {}
+    }
+}
+
+/// Resolves the aliases of variadic functions, which cannot be macros.
+pub(super) fn resolve_variadic_alias(function: &mut Function) {
+    let name = match function.name.to_string().to_lowercase().as_str() {
+        "list_value" | "list_pack" => "make_array",
+        "list_zip" => "arrays_zip",
+        "ucase" => "upper",
+        "lcase" => "lower",
+        _ => return,
+    };
+    function.name = ObjectName::from(vec![Ident::new(name)]);
+}
+
+/// Rewrites the ordered-set aggregates that DataFusion accepts only in another form:
+/// `percentile_disc(q) WITHIN GROUP (ORDER BY x)`, `listagg(x, ', ') WITHIN GROUP (ORDER BY y)`,
+/// `mode() WITHIN GROUP (ORDER BY x)`, and `percentile_cont` as a window function.
+pub(super) fn rewrite_ordered_set(function: &mut Function) {
+    let name = function.name.to_string().to_lowercase();
+    if let ("mode", [ordered], FunctionArguments::List(list)) =
+        (name.as_str(), &function.within_group[..], &mut function.args)
+        && list.args.is_empty()
+    {
+        list.args.push(FunctionArg::Unnamed(FunctionArgExpr::Expr(ordered.expr.clone())));
+        function.within_group.clear();
+        return;
+    }
+    if has_property(name.as_str(), Property::CollectsValues)
+        && !function.within_group.is_empty()
+        && let FunctionArguments::List(list) = &mut function.args
+    {
+        let order = std::mem::take(&mut function.within_group);
+        list.clauses.push(FunctionArgumentClause::OrderBy(order));
+        return;
+    }
+    if let ("quantile_disc", FunctionArguments::List(list)) = (name.as_str(), &mut function.args)
+        && let [FunctionArgumentClause::OrderBy(order)] = &list.clauses[..]
+    {
+        // The values are the sort key, so only the direction matters.
+        if matches!(&order[..], [one] if one.options.asc == Some(false)) {
+            function.name = ObjectName::from(vec![Ident::new("quantile_disc_from_above")]);
+        }
+        list.clauses.clear();
+        return;
+    }
+    let is_down = matches!(&function.within_group[..], [one] if one.options.asc == Some(false));
+    let new = match (name.as_str(), &function.over) {
+        ("percentile_disc", _) if is_down => "quantile_disc_from_above",
+        ("percentile_disc", _) => "quantile_disc",
+        ("percentile_cont", Some(_)) if !is_down => "percentile_cont",
+        _ => return,
+    };
+    if let ([ordered], FunctionArguments::List(list)) =
+        (&function.within_group[..], &mut function.args)
+        && list.args.len() == 1
+    {
+        let values = FunctionArg::Unnamed(FunctionArgExpr::Expr(ordered.expr.clone()));
+        list.args.insert(0, values);
+        function.name = ObjectName::from(vec![Ident::new(new)]);
+        function.within_group.clear();
+    }
+}
+
+/// Rewrites `list_aggregate(x, 'sum')` to `list_sum(x)`.
+pub(super) fn rewrite_list_aggregate(function: &mut Function) -> Result<()> {
+    let name = function.name.to_string().to_lowercase();
+    let is_list_aggregate =
+        ["list_aggregate", "list_aggr", "array_aggregate", "array_aggr"].contains(&name.as_str());
+    let (true, FunctionArguments::List(list)) = (is_list_aggregate, &mut function.args) else {
+        return Ok(());
+    };
+    let [_, FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(aggregate)))] = &list.args[..]
+    else {
+        return Ok(());
+    };
+    let aggregate = aggregate.value.clone().into_string().unwrap_or_default().to_lowercase();
+    let own = format!("list_{aggregate}");
+    let is_known = AGGREGATES.contains(&aggregate.as_str()) || find_builtin(&own, 1).is_some();
+    if !is_known {
+        return Err(Error::sql(format!("{name} does not support the aggregate '{aggregate}'"))
+            .with_code(ErrorCode::InvalidParameterValue)
+            .hint(
+                "use 'sum', 'avg', 'median', 'min', 'max', 'count', 'string_agg' or 'any_value'",
+            ));
+    }
+    list.args.truncate(1);
+    function.name = ObjectName::from(vec![Ident::new(own)]);
+    Ok(())
+}
+
+/// Rewrites `quantile_cont(x, [0.1, 0.9])` to a list with one call per fraction.
+pub(super) fn split_quantile_list(function: &Function) -> Option<Expr> {
+    let FunctionArguments::List(list) = &function.args else { return None };
+    let [_, FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Array(parts)))] = &list.args[..]
+    else {
+        return None;
+    };
+    if !has_property(function.name.to_string().to_lowercase().as_str(), Property::Quantile) {
+        return None;
+    }
+    let calls = parts.elem.iter().map(|part| {
+        let mut call = function.clone();
+        if let FunctionArguments::List(list) = &mut call.args {
+            list.args[1] = FunctionArg::Unnamed(FunctionArgExpr::Expr(part.clone()));
+        }
+        Expr::Function(call)
+    });
+    Some(Expr::Array(Array { elem: calls.collect(), named: false }))
+}
+
+/// Rewrites `regexp_extract(string, pattern, ['a', 'b'])` to a struct with one field per group.
+pub(super) fn extract_named_groups(string: &Expr, pattern: &Expr, names: &[Expr]) -> Expr {
+    let fields = names.iter().enumerate().flat_map(|(idx, name)| {
+        let args = vec![string.clone(), pattern.clone(), build::number(idx + 1)];
+        [name.clone(), build_call("regexp_extract", args)]
+    });
+    build_call("named_struct", fields.collect())
+}
+
+/// Casts the timestamp arguments of the table functions `range` and `generate_series` to
+/// nanoseconds, the unit of DataFusion's timestamp series.
+pub(super) fn cast_series_bounds(args: &mut [FunctionArg]) {
+    for arg in args {
+        if let FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) = arg
+            && is_timestamp(value)
+        {
+            if let Expr::TypedString(typed) = value
+                && let Value::SingleQuotedString(text) = &mut typed.value.value
+            {
+                *text = clock_of(text).into_owned();
+            }
+            let nanos = ObjectName::from(vec![Ident::new("timestamp_ns")]);
+            *value = build::cast(value.clone(), SqlType::Custom(nanos, Vec::new()));
+        }
+    }
+}
+
+/// Whether a value is `TIMESTAMP '...'` or a cast to TIMESTAMP, without a time zone.
+fn is_timestamp(value: &Expr) -> bool {
+    let data_type = match value {
+        Expr::TypedString(text) => &text.data_type,
+        Expr::Cast { data_type, .. } => data_type,
+        _ => return false,
+    };
+    matches!(data_type, SqlType::Timestamp(_, TimezoneInfo::None | TimezoneInfo::WithoutTimeZone))
+}

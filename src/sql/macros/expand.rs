@@ -1,0 +1,339 @@
+//! Macro expansion: replaces each call of a macro with its body, in expressions and in FROM.
+//!
+//! A body is expanded in turn, so the number of expansions in a statement is limited. The OVER,
+//! FILTER, DISTINCT and ORDER BY clauses of a call apply to the aggregates in the body.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator, CaseWhen, DataType as SqlType, Expr, Function, FunctionArg, FunctionArgExpr,
+    FunctionArgumentClause, FunctionArguments, Ident, MacroDefinition, NullTreatment, ObjectName,
+    ObjectNamePart, Query, Statement as SqlStatement, TableFactor, ValueWithSpan, VisitorMut,
+    WindowFrame, WindowFrameBound, WindowFrameUnits, WindowType,
+};
+
+use super::arguments::{check_names, plain_args, split_args, substitute_args};
+use super::builtin::find_builtin;
+use super::call_rewrites::{
+    cast_series_bounds, extract_named_groups, resolve_variadic_alias, rewrite_list_aggregate,
+    rewrite_method_chain, rewrite_ordered_set, split_quantile_list,
+};
+use super::date_parts::{self, extraction_macro, rewrite_extract};
+use super::variables::get_variable;
+use super::{Macro, Macros};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::functions::registry::{Property, has_property};
+use crate::sql::ast::build;
+use crate::sql::ast::visit::{visit_expressions, visit_expressions_mut, walk_mut};
+use crate::sql::desugar::{flow, has, result};
+
+/// A statement that needs more expansions than this is assumed to call a recursive macro.
+const EXPANSIONS_MAX: usize = 10_000;
+/// How deep nested macros are searched for aggregates.
+const NESTING_MAX: usize = 8;
+
+/// Expands the macros in a statement. `is_aggregate` tells by lower-case name whether a function is
+/// an aggregate or a window function.
+///
+/// # Errors
+/// When a macro is recursive or is called incorrectly.
+pub(crate) fn expand(
+    statement: &mut SqlStatement,
+    own: &Macros,
+    is_aggregate: &dyn Fn(&str) -> bool,
+) -> Result<()> {
+    let mut expander = Expander { own, is_aggregate, expansion_count: 0 };
+    result(walk_mut(statement, &mut expander))
+}
+
+struct Expander<'a> {
+    own: &'a Macros,
+    is_aggregate: &'a dyn Fn(&str) -> bool,
+    expansion_count: usize,
+}
+
+impl Expander<'_> {
+    fn find(&self, name: &ObjectName, arg_count: usize) -> Option<&Macro> {
+        let [ObjectNamePart::Identifier(name)] = &name.0[..] else { return None };
+        let key = (name.value.to_lowercase(), arg_count);
+        self.own.get(&key).or_else(|| find_builtin(&key.0, arg_count)).or_else(|| {
+            // Trailing parameters may have defaults.
+            self.own
+                .iter()
+                .find(|((name, _), made)| {
+                    *name == key.0
+                        && made.args.len() > arg_count
+                        && made.args[arg_count..].iter().all(|arg| arg.default_expr.is_some())
+                })
+                .map(|(_, made)| made)
+        })
+    }
+
+    fn count(&mut self, name: &ObjectName) -> Result<()> {
+        self.expansion_count += 1;
+        if self.expansion_count > EXPANSIONS_MAX {
+            return Err(Error::sql(format!(
+                "macro `{name}` is recursive or expands too many macros"
+            ))
+            .with_code(ErrorCode::LimitExceeded));
+        }
+        Ok(())
+    }
+
+    fn expand_call(&mut self, expr: &mut Expr) -> Result<()> {
+        let Expr::Function(function) = expr else { return Ok(()) };
+        rewrite_ordered_set(function);
+        resolve_variadic_alias(function);
+        rewrite_list_aggregate(function)?;
+        if let Some(list) = split_quantile_list(function) {
+            *expr = list;
+            return Ok(());
+        }
+        let Expr::Function(function) = expr else { return Ok(()) };
+        let Some((mut args, named)) = plain_args(function) else { return Ok(()) };
+        let mut name = function.name.clone();
+        let lower = name.to_string().to_lowercase();
+        match (lower.as_str(), &args[..]) {
+            ("regexp_extract", [string, pattern, Expr::Array(names)]) => {
+                *expr = extract_named_groups(string, pattern, &names.elem);
+                return Ok(());
+            }
+            ("getvariable", [Expr::Value(name)]) => {
+                let name = name.value.clone().into_string().unwrap_or_default();
+                *expr = get_variable(self.own, &name)?;
+                return Ok(());
+            }
+            _ => self.resolve_date_call(&lower, &mut name, &mut args)?,
+        }
+        let Some(Macro { args: names, definition: MacroDefinition::Expr(body) }) =
+            self.find(&name, args.len() + named.len())
+        else {
+            return Ok(());
+        };
+        let mut body = body.clone();
+        check_names(&name, names, &named)?;
+        substitute_args(&mut body, names, &args, &named);
+        let given = args.iter().chain(named.iter().map(|(_, value)| value));
+        self.push_down_clauses(&mut body, function, &functions_in(given))?;
+        let is_whole = matches!(body, Expr::Function(_) | Expr::Case { .. } | Expr::Cast { .. });
+        *expr = if is_whole { body } else { Expr::Nested(Box::new(body)) };
+        self.count(&name)
+    }
+
+    /// Adjusts the name and the arguments of a call in which a literal decides what a date function
+    /// means. `function` is the lower-case name.
+    fn resolve_date_call(
+        &self,
+        function: &str,
+        name: &mut ObjectName,
+        args: &mut Vec<Expr>,
+    ) -> Result<()> {
+        let string_of = |literal: &ValueWithSpan| literal.value.clone().into_string();
+        match (function, &args[..]) {
+            ("date_diff" | "datediff", [_, _]) if self.find(name, 2).is_none() => {
+                return Err(date_parts::missing_part_error(function));
+            }
+            ("date_diff" | "datediff" | "date_sub" | "datesub", [part, _, _]) => {
+                let selected = date_parts::difference_macro(function, part);
+                *name = ObjectName::from(vec![Ident::new(selected)]);
+                if self.find(name, 2).is_none() {
+                    return Err(date_parts::invalid_part_error(function, part));
+                }
+                args.remove(0);
+            }
+            ("date_part" | "datepart", [Expr::Value(part), _]) => {
+                if let Some(selected) = string_of(part).and_then(|part| extraction_macro(&part)) {
+                    *name = ObjectName::from(vec![Ident::new(selected)]);
+                    args.remove(0);
+                }
+            }
+            // SQLite has the format first.
+            ("strftime", [Expr::Value(first), _])
+                if string_of(first).is_some_and(|first| first.contains('%')) =>
+            {
+                args.swap(0, 1);
+            }
+            ("time_bucket", [width @ Expr::Value(_), ..]) => {
+                let interval = SqlType::Interval { fields: None, precision: None };
+                args[0] = build::cast(width.clone(), interval);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Moves the OVER, FILTER, DISTINCT and ORDER BY clauses of a call to the aggregates in the
+    /// body of its macro. `given` holds the calls in the arguments, which must not get them.
+    fn push_down_clauses(
+        &self,
+        body: &mut Expr,
+        call: &Function,
+        given: &[Function],
+    ) -> Result<()> {
+        let (distinct, order) = match &call.args {
+            FunctionArguments::List(list) => (list.duplicate_treatment, list.clauses.clone()),
+            _ => (None, Vec::new()),
+        };
+        if distinct.is_none() && order.is_empty() && call.over.is_none() && call.filter.is_none() {
+            return Ok(());
+        }
+        let mut count = 0;
+        let mut give = |part: &mut Expr| -> Result<()> {
+            let Expr::Function(inner) = part else { return Ok(()) };
+            if inner.over.is_some() || given.contains(inner) || !self.calls_aggregate(inner, 0) {
+                return Ok(());
+            }
+            count += 1;
+            if let FunctionArguments::List(list) = &mut inner.args {
+                if !order.is_empty() && !list.clauses.is_empty() {
+                    let message = format!(
+                        "`{}` does not accept ORDER BY: it defines its own order",
+                        call.name
+                    );
+                    return Err(Error::sql(message).with_code(ErrorCode::GroupingError));
+                }
+                list.clauses.extend(order.iter().cloned());
+                list.duplicate_treatment = list.duplicate_treatment.or(distinct);
+            }
+            inner.over.clone_from(&call.over);
+            if inner.over.is_some() && is_any_value(&call.name) {
+                // `first_value` accepts no FILTER as a window function.
+                (inner.filter, inner.null_treatment) = (None, Some(NullTreatment::IgnoreNulls));
+            }
+            if let Some(filter) = call.filter.clone() {
+                inner.filter = Some(match inner.filter.take() {
+                    Some(own) => Box::new(Expr::BinaryOp {
+                        left: Box::new(Expr::Nested(own)),
+                        op: BinaryOperator::And,
+                        right: Box::new(Expr::Nested(filter)),
+                    }),
+                    None => filter,
+                });
+            }
+            move_order_into_window(inner);
+            Ok(())
+        };
+        result(visit_expressions_mut(body, |part| flow(give(part))))?;
+        if count == 0 {
+            return Err(Error::sql(format!("`{}` is not an aggregate function", call.name))
+                .with_code(ErrorCode::GroupingError)
+                .hint("OVER, FILTER, DISTINCT and ORDER BY apply only to aggregate functions"));
+        }
+        Ok(())
+    }
+
+    /// Whether a function is an aggregate or a window function, or a macro that expands to one.
+    fn calls_aggregate(&self, function: &Function, depth: usize) -> bool {
+        if (self.is_aggregate)(&function.name.to_string().to_lowercase()) {
+            return true;
+        }
+        let FunctionArguments::List(list) = &function.args else { return false };
+        let Some(Macro { definition: MacroDefinition::Expr(body), .. }) =
+            self.find(&function.name, list.args.len()).filter(|_| depth < NESTING_MAX)
+        else {
+            return false;
+        };
+        has(
+            body,
+            |part| matches!(part, Expr::Function(inner) if self.calls_aggregate(inner, depth + 1)),
+        )
+    }
+
+    fn expand_table(&mut self, table: &mut TableFactor) -> Result<()> {
+        let TableFactor::Table { name, alias, args: Some(args), .. } = table else { return Ok(()) };
+        if has_property(&name.to_string().to_lowercase(), Property::Series) {
+            cast_series_bounds(&mut args.args);
+        }
+        let Some(Macro { args: names, definition: MacroDefinition::Table(query) }) =
+            self.find(name, args.args.len())
+        else {
+            return Ok(());
+        };
+        let Some((values, named)) = split_args(&args.args) else { return Ok(()) };
+        check_names(name, names, &named)?;
+        let mut query: Box<Query> = query.clone();
+        substitute_args(query.as_mut(), names, &values, &named);
+        let alias =
+            alias.clone().or_else(|| Some(build::alias(name.0.first()?.as_ident()?.clone())));
+        let name = name.clone();
+        *table = TableFactor::Derived { lateral: false, subquery: query, alias, sample: None };
+        self.count(&name)
+    }
+}
+
+impl VisitorMut for Expander<'_> {
+    type Break = Error;
+
+    // Runs before the children are visited, so that the body of a macro is expanded too.
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        rewrite_method_chain(expr);
+        rewrite_extract(expr);
+        loop {
+            let before = self.expansion_count;
+            flow(self.expand_call(expr))?;
+            // A macro may be nothing but a call of another one.
+            if self.expansion_count == before {
+                return ControlFlow::Continue(());
+            }
+        }
+    }
+
+    fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
+        flow(self.expand_table(table))
+    }
+}
+
+/// Moves the order of `first_value(a ORDER BY b) FILTER (WHERE c) OVER (PARTITION BY g)` into the
+/// window, and turns its filter into IGNORE NULLS.
+fn move_order_into_window(function: &mut Function) {
+    let name = function.name.to_string().to_lowercase();
+    let (true, Some(WindowType::WindowSpec(window)), FunctionArguments::List(list)) = (
+        ["first_value", "last_value"].contains(&name.as_str()),
+        &mut function.over,
+        &mut function.args,
+    ) else {
+        return;
+    };
+    let is_whole = window.order_by.is_empty() && window.window_frame.is_none();
+    let ([FunctionArgumentClause::OrderBy(order)], true) = (&list.clauses[..], is_whole) else {
+        return;
+    };
+    window.order_by.clone_from(order);
+    window.window_frame = Some(WindowFrame {
+        units: WindowFrameUnits::Rows,
+        start_bound: WindowFrameBound::Preceding(None),
+        end_bound: Some(WindowFrameBound::Following(None)),
+    });
+    list.clauses.clear();
+    if let (Some(condition), [FunctionArg::Unnamed(FunctionArgExpr::Expr(value))]) =
+        (function.filter.take(), &mut list.args[..])
+    {
+        *value = Expr::Case {
+            case_token: AttachedToken::empty(),
+            end_token: AttachedToken::empty(),
+            operand: None,
+            conditions: vec![CaseWhen { condition: *condition, result: value.clone() }],
+            else_result: None,
+        };
+        function.null_treatment = Some(NullTreatment::IgnoreNulls);
+    }
+}
+
+fn is_any_value(name: &ObjectName) -> bool {
+    name.to_string().eq_ignore_ascii_case("any_value")
+}
+
+/// The function calls in some expressions.
+fn functions_in<'a>(values: impl Iterator<Item = &'a Expr>) -> Vec<Function> {
+    let mut found = Vec::new();
+    for value in values {
+        let _: ControlFlow<()> = visit_expressions(value, |part| {
+            if let Expr::Function(function) = part {
+                found.push(function.clone());
+            }
+            ControlFlow::Continue(())
+        });
+    }
+    found
+}
