@@ -17,7 +17,7 @@ use std::process::{Command, Output, Stdio};
 
 fn pages() -> Vec<PathBuf> {
     let docs = fs::read_dir("docs").expect("the manual").map(|entry| entry.expect("a page").path());
-    docs.chain(["README.md".into()]).collect()
+    docs.filter(|path| path.extension().is_some_and(|extension| extension == "md")).chain(["README.md".into()]).collect()
 }
 
 /// The info string and the content of each fenced block.
