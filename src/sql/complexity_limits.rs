@@ -1,13 +1,15 @@
-//! Size: statements that would exhaust the stack, the memory or anyone's patience are errors before they can.
+//! Complexity limits: a statement that would exhaust the stack, the memory or the planning time is
+//! rejected before it can.
 //!
 //! ```text
-//! text    check_len      more words than can be planned in time
-//! tokens  check_chains   a tree too deep to walk
-//! parser  Retries        two ways tried at each of many levels
-//! tree    check_copies   parts that planning would double again and again
+//! text    check_len      more tokens than can be planned in time
+//! tokens  check_chains   a syntax tree too deep to traverse
+//! parser  Retries        exponential backtracking
+//! tree    check_copies   exponential growth during planning
 //! ```
 //!
-//! The clock of planning answers for all else; but a thread that it gives up goes on to the end of its rule.
+//! The planning timeout covers everything else, but a thread that it abandons still runs to the end
+//! of its current optimizer rule.
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
@@ -22,7 +24,7 @@ use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Word};
 
 use super::parser::dialect::is_null_test;
-use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::show_count;
 use crate::sql::ast::visit::walk;
 
@@ -33,7 +35,7 @@ pub(crate) const DEPTH_MAX: usize = 200;
 const CHAIN_LEN_MAX: usize = 1500;
 
 const MORE_TIME: &str =
-    "or allow more, in the shell or by an earlier call: SET swath.planning_limit = '1min'";
+    "or raise the limit, in the shell or in an earlier call: SET swath.planning_limit = '1min'";
 
 fn words_max(planning_limit: Duration) -> usize {
     const WORDS_PER_SECOND: f64 = 200_000.0;
@@ -57,9 +59,9 @@ pub(crate) fn check_len(sql: &str, planning_limit: Duration) -> Result<()> {
         };
         if weight / WORD_WEIGHT > words_max {
             let most = show_count(words_max as u64);
-            let message = format!("a statement has more than {most} words and signs");
+            let message = format!("the statement has more than {most} tokens");
             return Err(Error::new(ErrorKind::Limit, message)
-                .hint("put its values into a file: FROM 'values.csv'")
+                .hint("move its values into a file: FROM 'values.csv'")
                 .hint(MORE_TIME));
         }
         rest = &rest[token_len(rest)..];
@@ -84,8 +86,9 @@ fn token_len(text: &[u8]) -> usize {
 }
 
 pub(crate) fn too_deep() -> Error {
-    Error::sql(format!("the statement nests deeper than {DEPTH_MAX} levels"))
-        .hint("give parts of it names: WITH a AS (SELECT ...) SELECT ...")
+    Error::sql(format!("the statement is nested more than {DEPTH_MAX} levels deep"))
+        .with_code(ErrorCode::LimitExceeded)
+        .hint("move parts of it into CTEs: WITH a AS (SELECT ...) SELECT ...")
 }
 
 /// Refuses chains of operators, brackets and names so long that their tree would exhaust the stack.
@@ -123,8 +126,9 @@ pub(crate) fn check_chains(tokens: &[TokenWithSpan]) -> Result<()> {
         }
         if sum + whole_steps > CHAIN_LEN_MAX {
             let message =
-                format!("a chain of more than {CHAIN_LEN_MAX} operators in one statement");
+                format!("the statement has a chain of more than {CHAIN_LEN_MAX} operators");
             return Err(Error::sql(message)
+                .with_code(ErrorCode::LimitExceeded)
                 .hint("use x IN (...) for many values, and a file or VALUES for many rows"));
         }
         before = token;
@@ -209,19 +213,23 @@ impl Retries {
 /// When tables of WITH use each other twice, or `coalesce`, BETWEEN and the like stand within their own operands, some
 /// twenty times over.
 pub(crate) fn check_copies(statement: &Statement, planning_limit: Duration) -> Result<()> {
-    let mut copies = Copies { open: vec![0], ..Copies::default() };
+    let mut copies = ExpandedSize { open: vec![0], ..ExpandedSize::default() };
     let _ = walk(statement, &mut copies);
     if copies.open[0].saturating_sub(copies.written_count) <= words_max(planning_limit) {
         return Ok(());
     }
-    Err(Error::new(ErrorKind::Limit, "the statement is too large to plan it once its parts are written out")
-        .hint("each use of a WITH table is a copy of it, and coalesce and BETWEEN copy their operand: keep a step by CREATE TABLE t AS ...")
+    let message = "the statement is too large to plan after its repeated parts are expanded";
+    Err(Error::new(ErrorKind::Limit, message)
+        .hint(
+            "each use of a CTE copies it, and coalesce and BETWEEN copy their operand; to store \
+             an intermediate result: CREATE TABLE t AS ...",
+        )
         .hint(MORE_TIME))
 }
 
 /// Counts the nodes of a tree, as they are written and as they will be.
 #[derive(Default)]
-struct Copies {
+struct ExpandedSize {
     written_count: usize,
     /// Of each node that has begun, how many there will be within it.
     open: Vec<usize>,
@@ -231,7 +239,7 @@ struct Copies {
     tables: HashMap<String, usize>,
 }
 
-impl Copies {
+impl ExpandedSize {
     fn begin(&mut self, weight: usize) -> ControlFlow<()> {
         self.written_count += weight;
         self.open.push(weight);
@@ -246,7 +254,7 @@ impl Copies {
     }
 }
 
-impl Visitor for Copies {
+impl Visitor for ExpandedSize {
     type Break = ();
 
     fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {

@@ -1,16 +1,16 @@
-//! Places: where in the user's text an error of planning points to.
+//! Error spans: finds the position in the SQL text that an error refers to.
 //!
-//! The planner knows the places of names, but sees them after macros and views were put in, whose
-//! texts are others: a place counts only if the name that the error is about stands there.
-//! Who computes rows knows no places at all: a value that a cast cannot take is looked for among the casts of the
-//! statement.
+//! The planner knows the spans of names, but it sees them after macros and views are expanded, and
+//! those come from other texts. A span is therefore trusted only if the name that the error is
+//! about is found there. Execution has no spans at all, so a failed cast is looked up by its target
+//! type among the casts of the statement.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::{CastKind, Expr, Spanned};
+use datafusion::sql::sqlparser::ast::{CastKind, DataType as SqlType, Expr, Spanned};
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
 use super::binder::identifiers::sql_of;
@@ -28,7 +28,7 @@ pub(crate) fn placed(error: Error, text: &str) -> Error {
     if !is_ours || is_found || matches!(error.place(), Some(Place::File { .. })) {
         return error;
     }
-    let error = with_quotes(error, text);
+    let error = hint_single_quotes(error, text);
     let names = names_in(&error);
     let mut tokens = Vec::new();
     // What cannot be cut into tokens has a place of its own.
@@ -86,7 +86,13 @@ impl WrittenCasts {
                 && let Ok(to) = parse_type(&data_type.to_string())
             {
                 let (value, start) = (expr.to_string(), expr.span().start);
-                casts.push(WrittenCast { value, to: sql_type_name(&to), start });
+                // JSON and UUID are planned as VARCHAR, but their errors use these names.
+                let to = match data_type {
+                    SqlType::JSON | SqlType::JSONB => "JSON".to_string(),
+                    SqlType::Uuid => "UUID".to_string(),
+                    _ => sql_type_name(&to),
+                };
+                casts.push(WrittenCast { value, to, start });
             }
         };
         if let Some(statement) = sql_of(statement) {
@@ -134,13 +140,13 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// A text in double quotes is a name in SQL; many come from languages where it is a text.
-fn with_quotes(error: Error, text: &str) -> Error {
+fn hint_single_quotes(error: Error, text: &str) -> Error {
     let is_quoted = |name: &&str| text.contains(&format!("\"{name}\""));
     let name = error.subjects().next().filter(is_quoted).map(str::to_string);
     let name = name.filter(|_| error.code() == ErrorCode::UndefinedColumn);
     match name {
         Some(name) => {
-            error.hint(format!("a text is written in single quotes: {}", quote_literal(&name)))
+            error.hint(format!("for a string, use single quotes: {}", quote_literal(&name)))
         }
         None => error,
     }
@@ -217,12 +223,21 @@ mod tests {
         let at = |text: &str| Some(text.to_string());
         let text = "SELECT a,\n  nme FROM t WHERE nme > 1";
         // The planner's place is right.
-        assert_eq!(place("no column named `nme`", Some((2, 20)), text), at("statement:2:20"));
+        assert_eq!(place("column `nme` does not exist", Some((2, 20)), text), at("statement:2:20"));
         // It comes from another text, and the name stands at two places here.
-        assert_eq!(place("no column named `nme`", Some((1, 8)), text), None);
-        assert_eq!(place("no column named `nme`", Some((1, 8)), "SELECT nme"), at("statement:1:8"));
-        assert_eq!(place("no table or view named `t`", None, text), at("statement:2:12"));
+        assert_eq!(place("column `nme` does not exist", Some((1, 8)), text), None);
+        assert_eq!(
+            place("column `nme` does not exist", Some((1, 8)), "SELECT nme"),
+            at("statement:1:8")
+        );
+        assert_eq!(place("table `t` does not exist", None, text), at("statement:2:12"));
         assert_eq!(place("nothing matches 'a/b'", None, "FROM 'a/b'"), at("statement:1:6"));
         assert_eq!(place("something else", None, text), None);
+    }
+
+    #[test]
+    fn keywords_locate_an_unsupported_feature() {
+        let error = placed(Error::unsupported("PREWHERE"), "SELECT a FROM t prewhere a");
+        assert_eq!(error.place(), Some(&Place::Sql { line: 1, column: 17 }));
     }
 }

@@ -1,8 +1,10 @@
-//! Plans: what a statement means, before anything is read.
+//! SQL front end: everything between the text of a statement and the DataFusion planner. Nothing
+//! here reads data.
 //!
 //! ```text
-//! parse -> refuse (clauses that would be ignored) -> bind (locations become tables)
-//!       -> names (spelling) -> DataFusion's planner and optimiser with our rules -> explain
+//! parser -> unsupported (reject clauses that would be ignored) -> macros
+//!        -> binder (locations become tables; identifiers are resolved) -> desugar
+//!        -> DataFusion planner -> optimizer
 //! ```
 
 pub(crate) mod ast;

@@ -1,4 +1,5 @@
-//! Types under the names of other tools.
+//! Type planner: maps the SQL type names of DuckDB, PostgreSQL and other systems to Arrow types,
+//! where DataFusion does not know the name or maps it differently.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ pub(crate) struct SqlTypePlanner;
 
 impl TypePlanner for SqlTypePlanner {
     fn plan_type_field(&self, sql_type: &SqlType) -> Result<Option<FieldRef>> {
-        Ok(of(sql_type).map(|data_type| Arc::new(Field::new("", data_type, true))))
+        Ok(to_arrow_type(sql_type).map(|data_type| Arc::new(Field::new("", data_type, true))))
     }
 }
 
@@ -49,7 +50,7 @@ pub(crate) fn limited_text(statement: &Statement) -> Option<String> {
     found.break_value()
 }
 
-fn of(sql_type: &SqlType) -> Option<DataType> {
+fn to_arrow_type(sql_type: &SqlType) -> Option<DataType> {
     Some(match sql_type {
         SqlType::HugeInt | SqlType::UHugeInt | SqlType::Int128 => {
             DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0)
@@ -84,13 +85,13 @@ fn of(sql_type: &SqlType) -> Option<DataType> {
             DataType::Timestamp(TimeUnit::Microsecond, None)
         }
         SqlType::Custom(name, arguments) if arguments.is_empty() => {
-            custom(&name.to_string().to_lowercase())?
+            custom_to_arrow_type(&name.to_string().to_lowercase())?
         }
         _ => return None,
     })
 }
 
-fn custom(name: &str) -> Option<DataType> {
+fn custom_to_arrow_type(name: &str) -> Option<DataType> {
     Some(match name {
         "byte" | "int1" => DataType::Int8,
         "short" => DataType::Int16,

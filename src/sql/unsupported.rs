@@ -1,6 +1,7 @@
-//! Refusals: clauses that the parser takes and the planner would drop without a word.
+//! Rejection of unsupported SQL: clauses that the parser accepts but that the planner would
+//! silently ignore or misinterpret.
 //!
-//! Each entry is a wrong answer that does not happen. An entry goes away when the clause works.
+//! Each check prevents a wrong result, and is removed once its clause works.
 
 use std::ops::ControlFlow;
 
@@ -22,12 +23,11 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use super::desugar::grouping_sets::CUBED_MAX;
-use super::desugar::result;
 use super::desugar::to_char::unknown_pattern;
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::{any_expr, any_node, compares, schema_within};
-use crate::sql::ast::visit::{visit_relations, walk};
+use crate::sql::ast::visit::{result, visit_relations, walk};
 
 /// Checks a statement.
 ///
@@ -38,7 +38,7 @@ pub(crate) fn check(statement: &Statement) -> Result<()> {
         Statement::Statement(statement) => check_sql(statement),
         Statement::Explain(explain) => check(&explain.statement),
         Statement::CopyTo(copy) => match &copy.source {
-            CopyToSource::Query(query) => result(walk(query, &mut Refusals)),
+            CopyToSource::Query(query) => result(walk(query, &mut UnsupportedClauses)),
             CopyToSource::Relation(_) => Ok(()),
         },
         Statement::CreateExternalTable(_) | Statement::Reset(_) => Ok(()),
@@ -49,7 +49,10 @@ fn check_sql(statement: &SqlStatement) -> Result<()> {
     if let SqlStatement::Insert(insert) = statement
         && insert.overwrite
     {
-        return Err(refused("INSERT OVERWRITE", "create the table anew"));
+        return Err(unsupported(
+            "INSERT OVERWRITE",
+            "recreate the table with CREATE OR REPLACE TABLE",
+        ));
     }
     if matches!(
         statement,
@@ -57,30 +60,34 @@ fn check_sql(statement: &SqlStatement) -> Result<()> {
             | SqlStatement::Commit { .. }
             | SqlStatement::Rollback { .. }
     ) {
-        let instead = "leave it out: each statement is done as a whole, or not at all";
-        return Err(refused("a transaction of several statements", instead));
+        let hint = "remove it: each statement is atomic";
+        return Err(unsupported("a multi-statement transaction", hint));
     }
     if let SqlStatement::ShowTables { show_options, .. } = statement
         && (show_options.filter_position.is_some() || show_options.show_in.is_some())
     {
-        let instead = "SELECT table_name FROM information_schema.tables WHERE table_name LIKE 'x%'";
-        return Err(refused("SHOW TABLES with a filter", instead));
+        let hint =
+            "use SELECT table_name FROM information_schema.tables WHERE table_name LIKE 'x%'";
+        return Err(unsupported("SHOW TABLES with a filter", hint));
     }
     if matches!(statement, SqlStatement::Install { .. } | SqlStatement::Load { .. }) {
-        let instead = "leave it out: all formats and stores are built in";
-        return Err(refused("an extension", instead));
+        let hint = "remove it: all supported formats and object stores are built in";
+        return Err(unsupported("installing or loading an extension", hint));
     }
     if matches!(statement, SqlStatement::Use(_) | SqlStatement::ShowDatabases { .. }) {
-        let instead = "there is one database; FROM 'path' reads a file wherever it is";
-        return Err(refused("a choice of databases", instead));
+        let hint = "there is only one database; to read a file from any location: FROM 'path'";
+        return Err(unsupported("selecting or listing databases", hint));
     }
     if matches!(statement, SqlStatement::Pragma { .. }) {
-        return Err(refused("PRAGMA", "SET name = value changes a setting, SHOW ALL lists them"));
+        return Err(unsupported(
+            "PRAGMA",
+            "use SET name = value to change a setting, and SHOW ALL to list them",
+        ));
     }
     if matches!(statement, SqlStatement::Merge(_)) {
-        return Err(refused(
+        return Err(unsupported(
             "MERGE INTO",
-            "UPDATE the rows that are there, then INSERT ... WHERE NOT EXISTS (...)",
+            "UPDATE the existing rows, then INSERT ... WHERE NOT EXISTS (...)",
         ));
     }
     if let SqlStatement::CreateTable(table) = statement {
@@ -92,8 +99,9 @@ fn check_sql(statement: &SqlStatement) -> Result<()> {
         };
         let mut options = table.columns.iter().flat_map(|column| &column.options);
         if !table.constraints.is_empty() || options.any(|option| is_key(&option.option)) {
-            let instead = "leave it out; SELECT key, count(*) ... HAVING count(*) > 1 finds what is there twice";
-            return Err(refused("a key or constraint of a table", instead));
+            let hint =
+                "remove it; to find duplicates: SELECT key, count(*) ... HAVING count(*) > 1";
+            return Err(unsupported("a key or table constraint", hint));
         }
     }
     if let SqlStatement::CreateTable(table) = statement {
@@ -107,12 +115,12 @@ fn check_sql(statement: &SqlStatement) -> Result<()> {
                     | ColumnOption::Identity(_)
             )
         }) {
-            let instead = "compute it where it is read: CREATE VIEW v AS SELECT *, a * 2 AS b FROM t; for texts \
-                           without regard to case: lower(a) = 'x'";
-            return Err(refused("a generated column, AUTO_INCREMENT or a COLLATE", instead));
+            let hint = "to compute a column: CREATE VIEW v AS SELECT *, a * 2 AS b FROM t; \
+                           to compare strings case-insensitively: lower(a) = 'x'";
+            return Err(unsupported("a generated column, AUTO_INCREMENT or COLLATE", hint));
         }
     }
-    result(walk(statement, &mut Refusals))
+    result(walk(statement, &mut UnsupportedClauses))
 }
 
 /// Checks a plan for what DataFusion would take for something else.
@@ -189,25 +197,29 @@ fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
             if field.data_type().is_list()
                 && type_of(inner).is_some_and(|given| given.is_string()) =>
         {
-            let instead = "string_to_array('1,2', ',')::INT[] makes one of what a comma parts";
-            return Err(refused("a cast of a text to a list", instead));
+            let hint = "to split a string at commas: string_to_array('1,2', ',')::INT[]";
+            return Err(unsupported("casting a string to a list", hint));
         }
         LogicalExpr::Cast(Cast { field, .. }) | LogicalExpr::TryCast(TryCast { field, .. })
             if fixed_len(field.data_type()) > ITEMS_MAX =>
         {
-            return Err(refused("an array of so many items", "a list has any length: INT[]"));
+            return Err(array_too_large());
         }
         LogicalExpr::ScalarFunction(call)
             if is_arrow_cast(call.name())
                 && type_of(expr).is_some_and(|made| fixed_len(&made) > ITEMS_MAX) =>
         {
-            return Err(refused("an array of so many items", "a list has any length: INT[]"));
+            return Err(array_too_large());
         }
         LogicalExpr::WindowFunction(call) if reaches_too_far(&call.params.window_frame) => {
-            return Err(refused("a frame of more rows than a BIGINT counts", "write UNBOUNDED"));
+            return Err(unsupported(
+                "a window frame offset beyond the range of BIGINT",
+                "use UNBOUNDED",
+            ));
         }
         LogicalExpr::AggregateFunction(call) if has_too_many_centroids(call) => {
-            return Err(refused("a sketch of so many centroids", "quantile_cont is exact"));
+            let feature = format!("a t-digest with more than {ITEMS_MAX} centroids");
+            return Err(unsupported(&feature, "for an exact result, use quantile_cont"));
         }
         // They would be taken for their texts.
         LogicalExpr::ScalarFunction(call)
@@ -217,9 +229,11 @@ fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
                     .iter()
                     .any(|arg| type_of(arg).is_some_and(|given| given.is_list())) =>
         {
-            let error = format!("{} takes texts, not a list", call.func.name());
-            return Err(Error::sql(error)
-                .hint("lists have list_concat, list_reverse, len; array_to_string makes a text"));
+            let error = format!("`{}` requires string arguments, got a list", call.func.name());
+            return Err(Error::sql(error).with_code(ErrorCode::DatatypeMismatch).hint(
+                "for lists, use list_concat, list_reverse or len; \
+                 to convert a list to a string, use array_to_string",
+            ));
         }
         LogicalExpr::WindowFunction(call)
             if call.params.window_frame.units == WindowFrameUnits::Range =>
@@ -283,55 +297,65 @@ fn has_too_many_centroids(call: &AggregateFunction) -> bool {
 fn check_offset(offset: &str, key: &DataType) -> Result<()> {
     let is_number = offset.trim().parse::<f64>().is_ok();
     match key {
-        key if key.is_temporal() && is_number => Err(refused(
-            &format!("RANGE {offset} PRECEDING or FOLLOWING over dates or times"),
-            "say how long: RANGE BETWEEN INTERVAL '1 day' PRECEDING AND CURRENT ROW",
+        key if key.is_temporal() && is_number => Err(unsupported(
+            &format!("RANGE {offset} PRECEDING or FOLLOWING over dates or timestamps"),
+            "use an interval: RANGE BETWEEN INTERVAL '1 day' PRECEDING AND CURRENT ROW",
         )),
-        key if key.is_string() => Err(refused(
-            &format!("RANGE {offset} PRECEDING or FOLLOWING over texts"),
-            "ROWS counts rows, GROUPS counts different texts",
+        key if key.is_string() => Err(unsupported(
+            &format!("RANGE {offset} PRECEDING or FOLLOWING over strings"),
+            "use ROWS to count rows, or GROUPS to count distinct strings",
         )),
         _ => Ok(()),
     }
 }
 
+fn array_too_large() -> Error {
+    let feature = format!("a fixed-size array of more than {ITEMS_MAX} elements");
+    unsupported(&feature, "use a list, which can have any length: INT[]")
+}
+
 fn time_and_number() -> Error {
-    Error::sql("a date or time is compared with a number")
-        .hint("write the date: d >= DATE '2024-01-31'; or take a part of it: year(d) >= 2024")
+    Error::sql("cannot compare a date or timestamp with a number")
+        .with_code(ErrorCode::DatatypeMismatch)
+        .hint("use a date literal: d >= DATE '2024-01-31'; or extract a part: year(d) >= 2024")
 }
 
-fn refused(what: &str, instead: &str) -> Error {
-    Error::sql(format!("{what} is not supported yet")).hint(instead.to_string())
+fn unsupported(feature: &str, hint: &str) -> Error {
+    Error::unsupported(feature).hint(hint)
 }
 
-struct Refusals;
+struct UnsupportedClauses;
 
 type Verdict = ControlFlow<Error>;
 
-fn refuse_if(condition: bool, what: &str, instead: &str) -> Verdict {
-    if condition { ControlFlow::Break(refused(what, instead)) } else { ControlFlow::Continue(()) }
+fn reject_if(condition: bool, feature: &str, hint: &str) -> Verdict {
+    if condition {
+        ControlFlow::Break(unsupported(feature, hint))
+    } else {
+        ControlFlow::Continue(())
+    }
 }
 
-impl Visitor for Refusals {
+impl Visitor for UnsupportedClauses {
     type Break = Error;
 
     fn pre_visit_query(&mut self, query: &Query) -> Verdict {
         check_sides(&query.body)?;
-        refuse_if(!query.locks.is_empty(), "FOR UPDATE", "leave it out: files are never locked")?;
+        reject_if(!query.locks.is_empty(), "FOR UPDATE", "remove it: files are never locked")?;
         let with = query.with.iter().filter(|with| with.recursive);
-        refuse_if(
+        reject_if(
             with.flat_map(|with| &with.cte_tables).any(is_limited_within_itself),
-            "LIMIT within a recursive query",
-            "put it where the query is read: SELECT * FROM r LIMIT 5",
+            "LIMIT inside a recursive CTE",
+            "move it to the query that reads the CTE: SELECT * FROM r LIMIT 5",
         )?;
-        refuse_if(query.for_clause.is_some(), "FOR XML / FOR JSON", "use --format json")?;
-        refuse_if(query.settings.is_some(), "SETTINGS", "use SET name = value")?;
-        refuse_if(query.format_clause.is_some(), "FORMAT", "use --format")?;
+        reject_if(query.for_clause.is_some(), "FOR XML / FOR JSON", "use --format json")?;
+        reject_if(query.settings.is_some(), "SETTINGS", "use SET name = value")?;
+        reject_if(query.format_clause.is_some(), "FORMAT", "use --format")?;
         if let Some(order_by) = &query.order_by {
-            refuse_if(order_by.interpolate.is_some(), "INTERPOLATE", "leave it out")?;
+            reject_if(order_by.interpolate.is_some(), "INTERPOLATE", "remove it")?;
             if let OrderByKind::Expressions(exprs) = &order_by.kind {
                 let fills = exprs.iter().any(|expr| expr.with_fill.is_some());
-                refuse_if(fills, "WITH FILL", "join with generate_series")?;
+                reject_if(fills, "WITH FILL", "join with generate_series")?;
             }
         }
         ControlFlow::Continue(())
@@ -350,29 +374,33 @@ impl Visitor for Refusals {
                     | JoinOperator::FullOuter(JoinConstraint::None)
             )
         };
-        refuse_if(
+        reject_if(
             select.from.iter().flat_map(|table| &table.joins).any(is_bare),
             "JOIN without ON or USING",
-            "say how rows belong together: JOIN u ON t.id = u.id; CROSS JOIN makes all pairs",
+            "add a condition: JOIN u ON t.id = u.id; for all pairs, use CROSS JOIN",
         )?;
-        refuse_if(select.top.is_some(), "TOP", "use LIMIT")?;
-        refuse_if(select.select_modifiers.is_some(), "this modifier of SELECT", "leave it out")?;
-        refuse_if(select.exclude.is_some(), "EXCLUDE here", "write SELECT * EXCLUDE (column)")?;
-        refuse_if(select.prewhere.is_some(), "PREWHERE", "use WHERE")?;
-        refuse_if(!select.connect_by.is_empty(), "CONNECT BY", "use WITH RECURSIVE")?;
-        refuse_if(
+        reject_if(select.top.is_some(), "TOP", "use LIMIT")?;
+        reject_if(select.select_modifiers.is_some(), "this SELECT modifier", "remove it")?;
+        reject_if(
+            select.exclude.is_some(),
+            "EXCLUDE in this position",
+            "use SELECT * EXCLUDE (column)",
+        )?;
+        reject_if(select.prewhere.is_some(), "PREWHERE", "use WHERE")?;
+        reject_if(!select.connect_by.is_empty(), "CONNECT BY", "use WITH RECURSIVE")?;
+        reject_if(
             select.value_table_mode.is_some(),
             "SELECT AS STRUCT / VALUE",
             "use struct(...)",
         )?;
-        refuse_if(!select.lateral_views.is_empty(), "LATERAL VIEW", "use unnest(...)")?;
-        refuse_if(!select.distribute_by.is_empty(), "DISTRIBUTE BY", "leave it out")?;
+        reject_if(!select.lateral_views.is_empty(), "LATERAL VIEW", "use unnest(...)")?;
+        reject_if(!select.distribute_by.is_empty(), "DISTRIBUTE BY", "remove it")?;
         let (GroupByExpr::Expressions(_, modifiers) | GroupByExpr::All(modifiers)) =
             &select.group_by;
-        refuse_if(
+        reject_if(
             !modifiers.is_empty(),
             "WITH ROLLUP / CUBE / TOTALS",
-            "write GROUP BY ROLLUP(a, b)",
+            "use GROUP BY ROLLUP(a, b)",
         )?;
         for item in &select.projection {
             if let SelectItem::Wildcard(options) | SelectItem::QualifiedWildcard(_, options) = item
@@ -395,19 +423,19 @@ impl Visitor for Refusals {
                 index_hints,
                 ..
             } => {
-                refuse_if(version.is_some(), "a table version", "leave it out")?;
-                refuse_if(!with_hints.is_empty(), "WITH (hints)", "leave it out")?;
-                refuse_if(!index_hints.is_empty(), "an index hint", "leave it out")?;
-                refuse_if(!partitions.is_empty(), "PARTITION (...)", "use WHERE key = value")?;
-                refuse_if(json_path.is_some(), "a JSON path after a table", "use get_field")?;
+                reject_if(version.is_some(), "a table version", "remove it")?;
+                reject_if(!with_hints.is_empty(), "WITH (hints)", "remove it")?;
+                reject_if(!index_hints.is_empty(), "an index hint", "remove it")?;
+                reject_if(!partitions.is_empty(), "PARTITION (...)", "use WHERE key = value")?;
+                reject_if(json_path.is_some(), "a JSON path after a table", "use get_field")?;
                 check_alias(alias.as_ref())
             }
             TableFactor::Derived { alias, sample, .. } => {
-                refuse_if(sample.is_some(), "TABLESAMPLE", use_limit)?;
+                reject_if(sample.is_some(), "TABLESAMPLE", use_limit)?;
                 check_alias(alias.as_ref())
             }
             TableFactor::UNNEST { with_offset, .. } => {
-                refuse_if(*with_offset, "WITH OFFSET", "use WITH ORDINALITY")
+                reject_if(*with_offset, "WITH OFFSET", "use WITH ORDINALITY")
             }
             _ => ControlFlow::Continue(()),
         }
@@ -415,7 +443,7 @@ impl Visitor for Refusals {
 
     fn pre_visit_expr(&mut self, expr: &Expr) -> Verdict {
         match expr {
-            // These two are IN and NOT IN, and are written so (`plan/sugar.rs`).
+            // These two are IN and NOT IN, and are written so (`sql/desugar`).
             Expr::AnyOp { compare_op: BinaryOperator::Eq, .. }
             | Expr::AllOp { compare_op: BinaryOperator::NotEq, .. } => ControlFlow::Continue(()),
             Expr::AnyOp { compare_op, right, .. } | Expr::AllOp { compare_op, right, .. } => {
@@ -427,7 +455,7 @@ impl Visitor for Refusals {
                         | BinaryOperator::GtEq
                 );
                 let is_subquery = matches!(right.as_ref(), Expr::Subquery(_));
-                refuse_if(
+                reject_if(
                     is_subquery && !is_ordered,
                     "<> ANY or = ALL (subquery)",
                     "compare with (SELECT min(...)) and (SELECT max(...))",
@@ -435,28 +463,30 @@ impl Visitor for Refusals {
             }
             // They would be months in one place, and nanoseconds in another.
             Expr::Interval(interval) if interval.leading_field.is_none() => {
-                refuse_if(has_no_unit(&interval.value), NO_UNIT, "write INTERVAL '1 second'")
+                reject_if(has_no_unit(&interval.value), NO_UNIT, "add a unit: INTERVAL '1 second'")
             }
             Expr::Cast { expr, data_type: SqlType::Interval { .. }, .. } => {
-                refuse_if(has_no_unit(expr), NO_UNIT, "write INTERVAL '1 second'")
+                reject_if(has_no_unit(expr), NO_UNIT, "add a unit: INTERVAL '1 second'")
             }
-            Expr::Function(function) if counts_all_once(function) => ControlFlow::Break(refused(
-                "count(DISTINCT *)",
-                "SELECT count(*) FROM (SELECT DISTINCT * FROM t)",
-            )),
+            Expr::Function(function) if counts_all_once(function) => {
+                ControlFlow::Break(unsupported(
+                    "count(DISTINCT *)",
+                    "use SELECT count(*) FROM (SELECT DISTINCT * FROM t)",
+                ))
+            }
             Expr::Function(function) if names_a_vast_type(function) => {
-                ControlFlow::Break(refused("a type of so many parts", "cast its parts one by one"))
+                ControlFlow::Break(unsupported("a type this complex", "cast its fields separately"))
             }
-            Expr::Cube(groups) => refuse_if(
+            Expr::Cube(groups) => reject_if(
                 groups.len() > CUBED_MAX,
-                &format!("a CUBE of more than {CUBED_MAX} keys"),
-                "name the GROUPING SETS that are needed",
+                &format!("CUBE with more than {CUBED_MAX} keys"),
+                "list the combinations that you need in GROUPING SETS",
             ),
             // It would be a text of its own.
             Expr::Function(function) => match unknown_pattern(function) {
-                Some(pattern) => ControlFlow::Break(refused(
-                    &format!("`{pattern}` in a template of times"),
-                    "strftime(t, '%d %b %Y') takes formats; letters in double quotes are text",
+                Some(pattern) => ControlFlow::Break(unsupported(
+                    &format!("`{pattern}` in a date/time format"),
+                    "use strftime(t, '%d %b %Y'), or put literal text in double quotes",
                 )),
                 None => ControlFlow::Continue(()),
             },
@@ -500,13 +530,17 @@ fn check_sides(body: &SetExpr) -> Verdict {
     };
     let counts = *set_quantifier == SetQuantifier::AllByName
         && matches!(op, SetOperator::Except | SetOperator::Intersect | SetOperator::Minus);
-    refuse_if(counts, &format!("{op} ALL BY NAME"), "name the columns, without BY NAME")?;
+    reject_if(
+        counts,
+        &format!("{op} ALL BY NAME"),
+        "list the columns explicitly, without BY NAME",
+    )?;
     check_sides(left)?;
     check_sides(right)
 }
 
 fn check_wildcard(options: &WildcardAdditionalOptions) -> Verdict {
-    refuse_if(options.opt_alias.is_some(), "an alias for *", "name the columns")
+    reject_if(options.opt_alias.is_some(), "an alias for *", "list the columns explicitly")
 }
 
 /// Words that other engines know as joins, and this parser reads as a table's alias.
@@ -517,5 +551,5 @@ fn check_alias(alias: Option<&TableAlias>) -> Verdict {
         && !alias.explicit
         && ["POSITIONAL", "ASOF", "SEMI", "ANTI", "ANY", "SAMPLE", "USING"]
             .contains(&word.as_str());
-    refuse_if(is_join, &format!("{word} JOIN"), "if it is meant as an alias, write AS before it")
+    reject_if(is_join, &format!("{word} JOIN"), "to use the word as an alias, put AS before it")
 }

@@ -1,7 +1,9 @@
-//! Names that several tables of a subquery have. DataFusion (55) takes them for columns of the query around it.
+//! Ambiguous column detection in subqueries. DataFusion 55 resolves a name that several tables of a
+//! subquery have to a column of the outer query, instead of rejecting it.
 //!
-//! A plan does not show whether `a` or `o.a` was written. Where that matters, the statement is planned once more with
-//! NULL for `o.a`: what still comes from outside then was written without its table.
+//! A plan does not show whether the user wrote `a` or `o.a`. Where that matters, the statement is
+//! planned again with NULL in place of `o.a`: any outer reference that remains was written without
+//! a qualifier.
 
 use std::ops::ControlFlow;
 
@@ -10,14 +12,14 @@ use datafusion::common::Column;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr as LogicalExpr, LogicalPlan};
 use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::{Expr, Ident};
+use datafusion::sql::sqlparser::ast::{Expr, Ident, Value};
 
 use super::identifiers::sql_of_mut;
 use crate::common::error::{Error, Result};
-use crate::common::units::quote_literal;
 use crate::optimizer::{any_expr, any_node};
-use crate::sql::ast::visit::visit_expressions_mut;
-use crate::sql::desugar::{has, parsed};
+use crate::sql::ast::build;
+use crate::sql::ast::visit::{has, visit_expressions_mut};
+use crate::sql::statement::nodes;
 
 /// Refuses such a name, as it is refused where there is no query around.
 ///
@@ -30,7 +32,7 @@ pub(crate) async fn check(
 ) -> Result<()> {
     let Some(sql) = sql_of_mut(&mut statement) else { return Ok(()) };
     let is = |ident: &Ident, name: &str| ident.value.eq_ignore_ascii_case(name);
-    let mut suspects = passed_over(plan)?;
+    let mut suspects = ambiguous_outer_references(plan)?;
     suspects.retain(|(column, _)| {
         has(sql, |expr| matches!(expr, Expr::Identifier(name) if is(name, &column.name)))
     });
@@ -45,21 +47,20 @@ pub(crate) async fn check(
             let table = column.relation.as_ref().map_or("", |table| table.table());
             parts.windows(2).any(|pair| is(&pair[0], table) && is(&pair[1], &column.name))
         };
-        if let Some((_, data_type)) = suspects.iter().find(|(column, _)| is_named(column))
-            && let Ok(null) =
-                parsed(&format!("arrow_cast(NULL, {})", quote_literal(&data_type.to_string())))
-        {
-            *expr = null;
+        if let Some((_, data_type)) = suspects.iter().find(|(column, _)| is_named(column)) {
+            let args = vec![Expr::Value(Value::Null.into()), build::text(data_type.to_string())];
+            *expr = Expr::Function(nodes::function("arrow_cast", args));
         }
         ControlFlow::Continue(())
     });
     let Ok(plan) = state.statement_to_plan(statement).await else { return Ok(()) };
-    let left = passed_over(&plan)?.into_iter().find(|found| suspects.contains(found));
+    let left =
+        ambiguous_outer_references(&plan)?.into_iter().find(|found| suspects.contains(found));
     left.map_or(Ok(()), |(column, _)| Err(Error::ambiguous(&column.name)))
 }
 
 /// Columns from outside that are named where several tables have one of their name.
-fn passed_over(plan: &LogicalPlan) -> Result<Vec<(Column, DataType)>> {
+fn ambiguous_outer_references(plan: &LogicalPlan) -> Result<Vec<(Column, DataType)>> {
     let mut found = Vec::new();
     any_node(plan, |node| {
         any_expr(node, |expr| {

@@ -1,8 +1,10 @@
-//! Names: columns match without regard to case, keep their spelling, and need no quotes.
+//! Case-insensitive identifier resolution: columns match in any case, keep their spelling, and need
+//! no quotes.
 //!
-//! DataFusion folds unquoted names to lower case and then looks for an exact match. Once the
-//! columns of all tables are known, every unquoted name that is one of them but for its case is
-//! replaced by the column's own spelling, in quotes. Aliases keep the spelling that the user gave.
+//! DataFusion folds unquoted identifiers to lower case and then requires an exact match. Once the
+//! columns of all tables are known, each unquoted identifier that differs from a column only in
+//! case is replaced by the quoted name of that column. Aliases keep the spelling that the user gave
+//! them.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::ControlFlow;
@@ -17,8 +19,9 @@ use datafusion::sql::sqlparser::ast::{
 
 use crate::optimizer::any_node;
 use crate::sql::ast::build;
-use crate::sql::ast::visit::{visit_expressions, walk_mut};
-use crate::sql::desugar::{exclude, factors, has};
+use crate::sql::ast::visit::{has, visit_expressions, walk_mut};
+use crate::sql::desugar::{exclude, factors};
+use crate::sql::statement::nodes;
 
 /// Spellings by lower-case name.
 pub(crate) type Spelling = HashMap<String, String>;
@@ -150,7 +153,7 @@ pub(crate) fn spell<'a>(
             spelling.entry(lower).or_insert_with(|| column.to_string());
         }
     }
-    let mut aliases = Aliases::default();
+    let mut aliases = AliasCollector::default();
     let _ = walk_mut(statement, &mut aliases);
     for alias in aliases.columns {
         let lower = alias.to_lowercase();
@@ -160,8 +163,8 @@ pub(crate) fn spell<'a>(
     }
     // A name that some table has in lower case as well is left to the user's quotes.
     spelling.retain(|lower, _| !lower_case.contains(lower));
-    let mut speller = Speller { spelling, tables: aliases.tables, hidden };
-    let _ = walk_mut(statement, &mut speller);
+    let mut resolver = CaseResolver { spelling, tables: aliases.tables, hidden };
+    let _ = walk_mut(statement, &mut resolver);
 }
 
 /// Gives columns one spelling where tables of a session differ in it: a table that writes `Id` where another has
@@ -182,16 +185,19 @@ pub(crate) fn unify(statement: &mut Statement, tables: &[(String, Vec<String>)])
         columns.iter().map(|column| column.to_lowercase()).collect::<HashSet<_>>().len()
             == columns.len()
     };
-    let respelled =
+    let differing =
         tables.iter().filter(|(_, columns)| !columns.iter().all(is_common) && is_apart(columns));
-    let selected: HashMap<&str, String> = respelled
+    let selected: HashMap<&str, Box<Query>> = differing
         .map(|(table, columns)| {
-            let quoted = |name: &str| build::name(name).to_string();
-            let item = |column: &String| {
-                format!("{} AS {}", quoted(column), quoted(common[&column.to_lowercase()]))
+            let item = |column: &String| SelectItem::ExprWithAlias {
+                expr: Expr::Identifier(build::name(column)),
+                alias: build::name(common[&column.to_lowercase()]),
             };
-            let items: Vec<String> = columns.iter().map(item).collect();
-            (table.as_str(), format!("SELECT {} FROM {}", items.join(", "), quoted(table)))
+            let relation = nodes::table(build::name(table).into(), None);
+            (
+                table.as_str(),
+                nodes::query(nodes::select(columns.iter().map(item).collect(), relation)),
+            )
         })
         .collect();
     let old_names: HashSet<&String> =
@@ -203,17 +209,17 @@ pub(crate) fn unify(statement: &mut Statement, tables: &[(String, Vec<String>)])
         _ => false,
     });
     if !selected.is_empty() && !names_old {
-        let _ = walk_mut(statement, &mut Unifier { selected, ctes: HashSet::new() });
+        let _ = walk_mut(statement, &mut CaseUnifier { selected, ctes: HashSet::new() });
     }
 }
 
 /// Puts queries in the place of tables.
-struct Unifier<'a> {
-    selected: HashMap<&'a str, String>,
+struct CaseUnifier<'a> {
+    selected: HashMap<&'a str, Box<Query>>,
     ctes: HashSet<String>,
 }
 
-impl VisitorMut for Unifier<'_> {
+impl VisitorMut for CaseUnifier<'_> {
     type Break = ();
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
@@ -231,14 +237,11 @@ impl VisitorMut for Unifier<'_> {
         let found =
             self.selected.iter().find(|(table, _)| table.eq_ignore_ascii_case(&ident.value));
         if let Some((_, query)) = found.filter(|_| !self.ctes.contains(&ident.value.to_lowercase()))
-            && let Ok(mut parsed) = crate::sql::parser::parse(query)
-            && let Some(Statement::Statement(parsed)) = parsed.pop().map(|parsed| parsed.statement)
-            && let SqlStatement::Query(subquery) = *parsed
         {
             let own = build::alias(ident.clone());
             *table = TableFactor::Derived {
                 lateral: false,
-                subquery,
+                subquery: query.clone(),
                 alias: Some(alias.take().unwrap_or(own)),
                 sample: sample.take(),
             };
@@ -249,12 +252,12 @@ impl VisitorMut for Unifier<'_> {
 
 /// Collects the aliases of a statement.
 #[derive(Default)]
-struct Aliases {
+struct AliasCollector {
     columns: Vec<String>,
     tables: HashSet<String>,
 }
 
-impl VisitorMut for Aliases {
+impl VisitorMut for AliasCollector {
     type Break = ();
 
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
@@ -282,13 +285,13 @@ impl VisitorMut for Aliases {
     }
 }
 
-struct Speller<'a> {
+struct CaseResolver<'a> {
     spelling: Spelling,
     tables: HashSet<String>,
     hidden: &'a HashMap<String, Vec<String>>,
 }
 
-impl Speller<'_> {
+impl CaseResolver<'_> {
     fn ident(&self, ident: &mut Ident) {
         if ident.quote_style.is_some() {
             return;
@@ -360,7 +363,7 @@ impl Speller<'_> {
     }
 }
 
-impl VisitorMut for Speller<'_> {
+impl VisitorMut for CaseResolver<'_> {
     type Break = ();
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {

@@ -1,4 +1,4 @@
-//! The binder: resolves locations, views and identifiers.
+//! The binder: resolves locations and views to tables, and identifiers to columns.
 
 pub(crate) mod ambiguous_columns;
 pub(crate) mod identifiers;

@@ -1,4 +1,5 @@
-//! The dialect: what the parser takes. DataFusion's generic one, and what users of other tools write.
+//! SQL dialect: the generic dialect of sqlparser, extended with syntax from DuckDB and PostgreSQL
+//! and with the operator precedence of PostgreSQL.
 
 use std::any::TypeId;
 use std::cell::RefCell;

@@ -1,6 +1,11 @@
-//! Parsing: text into statements, with the place of a mistake.
+//! SQL parser: turns text into statements, or into a syntax error with a position.
+//!
+//! It wraps the DataFusion parser with the token rewrite, the complexity limits, and the statements
+//! that DataFusion lacks or spells differently: `COPY`, `SUMMARIZE`, `SET VARIABLE` and `EXPLAIN
+//! STAGES`. All statements of a text are parsed before any of them runs.
 
 pub(crate) mod dialect;
+mod errors;
 pub(crate) mod token_rewrite;
 
 use std::ops::ControlFlow;
@@ -15,15 +20,14 @@ use datafusion::sql::sqlparser::ast::{
 };
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
-use datafusion::sql::sqlparser::tokenizer::{Location, Token, Tokenizer};
+use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
 
-use super::complexity_limits::{DEPTH_MAX, check_chains, too_deep};
-use super::error_span::Offsets;
-use crate::common::error::{Detail, ErrorCode};
-use crate::common::error::{Error, Place, Result};
+use super::complexity_limits::{DEPTH_MAX, check_chains};
+use super::statement::nodes;
+use crate::common::error::{Detail, Error, ErrorCode, Result};
 use crate::sql::ast::visit::visit_relations_mut;
 use dialect::SwathDialect;
-use token_rewrite::{RewrittenSql, respell};
+use token_rewrite::rewrite_tokens;
 
 /// Walking the deepest tree that is let through needs less stack than this.
 const STACK_LEN_BYTES: usize = 64 << 20;
@@ -60,30 +64,34 @@ pub(crate) fn parse(sql: &str) -> Result<Vec<Parsed>> {
     // What cannot be cut into tokens is the parser's to report.
     let tokens = Tokenizer::new(&dialect, sql).tokenize_with_location().unwrap_or_default();
     check_chains(&tokens)?;
-    let respelled = respell(sql, &tokens).ok_or_else(|| {
+    let rewritten = rewrite_tokens(sql, &tokens).ok_or_else(|| {
         Error::sql("the statement has too many clauses")
-            .hint("keep parts of it by CREATE VIEW v AS ...")
+            .with_code(ErrorCode::LimitExceeded)
+            .hint("move parts of it into views: CREATE VIEW v AS ...")
     })?;
     let has_arrows = tokens.iter().any(|found| found.token == Token::Arrow);
     let marked = || {
-        let mut tokens = Tokenizer::new(&dialect, &respelled.text).tokenize_with_location().ok()?;
+        let mut tokens = Tokenizer::new(&dialect, &rewritten.text).tokenize_with_location().ok()?;
         super::desugar::json_operators::mark_operators(&mut tokens);
         Some(DFParserBuilder::new(tokens))
     };
     let builder = has_arrows.then(marked).flatten();
-    let builder = builder.unwrap_or_else(|| DFParserBuilder::new(respelled.text.as_ref()));
+    let builder = builder.unwrap_or_else(|| DFParserBuilder::new(rewritten.text.as_ref()));
     let parser = builder.with_dialect(&dialect).with_recursion_limit(DEPTH_MAX).build();
     let all = parser.and_then(|mut parser| parse_all(&mut parser, &dialect));
     // Whatever the parser has made of the rest.
     if let Some(location) = dialect.retries.borrow().given_up_at() {
-        let offset = respelled.origin(Offsets::new(&respelled.text).of(location));
-        return Err(Error::sql("what is nested around this is too deep, or has a mistake")
-            .at(place_of(sql, offset))
-            .hint("try its inner parts by themselves"));
+        return Err(errors::backtracking_limit(location, sql, &rewritten));
     }
-    let mut all = all.map_err(|error| with_place(&Error::from(error), sql, &respelled))?;
+    let mut all = all.map_err(|error| errors::translate(error, sql, &rewritten))?;
     all.iter_mut().for_each(|parsed| finish(&mut parsed.statement, has_arrows));
     Ok(all)
+}
+
+/// Gives a statement that was built from nodes the normal form of a parsed one.
+pub(crate) fn normalize(mut statement: Statement) -> Statement {
+    finish(&mut statement, false);
+    statement
 }
 
 fn finish(mut statement: &mut Statement, has_arrows: bool) {
@@ -109,7 +117,7 @@ fn finish(mut statement: &mut Statement, has_arrows: bool) {
             finish_tree(query, has_arrows);
         }
         Statement::Statement(sql) => {
-            insert_with(sql);
+            move_with_into_insert(sql);
             finish_tree(sql, has_arrows);
         }
         _ => {}
@@ -117,7 +125,7 @@ fn finish(mut statement: &mut Statement, has_arrows: bool) {
 }
 
 /// `WITH a AS (..) INSERT INTO t SELECT ..` as an INSERT of a query that has the WITH.
-fn insert_with(statement: &mut SqlStatement) {
+fn move_with_into_insert(statement: &mut SqlStatement) {
     if let SqlStatement::Query(query) = statement
         && let SetExpr::Insert(inner) = query.body.as_mut()
         && let SqlStatement::Insert(insert) = inner
@@ -139,7 +147,7 @@ fn parse_all(
             return Ok(all);
         }
         dialect.retries.borrow_mut().next_statement();
-        let parsed = match own_explain(&mut parser.parser) {
+        let parsed = match parse_explain_options(&mut parser.parser) {
             Some((view, analyze)) => {
                 let options = ExplainStatementOptions { analyze, ..Default::default() };
                 let statement = Box::new(statement(parser)?);
@@ -147,11 +155,11 @@ fn parse_all(
                 Parsed { statement, view, summarize: false }
             }
             None => {
-                let summarize = takes_word(&mut parser.parser, "summarize");
+                let summarize = consume_word(&mut parser.parser, "summarize");
                 let statement = if summarize && !starts_query(&parser.parser) {
                     let table = parser.parser.parse_table_factor()?;
-                    whole_table(&table)?
-                } else if let Some(variable) = set_variable(&mut parser.parser)? {
+                    nodes::statement(nodes::select_all(table))
+                } else if let Some(variable) = parse_set_variable(&mut parser.parser)? {
                     Statement::Statement(Box::new(variable))
                 } else {
                     statement(parser)?
@@ -175,7 +183,7 @@ fn statement(parser: &mut DFParser<'_>) -> Result<Statement, DataFusionError> {
 }
 
 /// Takes in a word that is no keyword of the parser's, if a statement begins with it.
-fn takes_word(parser: &mut Parser<'_>, wanted: &str) -> bool {
+fn consume_word(parser: &mut Parser<'_>, wanted: &str) -> bool {
     let is_word = matches!(parser.peek_token().token, Token::Word(word)
         if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted));
     if is_word {
@@ -195,16 +203,8 @@ fn starts_query(parser: &Parser<'_>) -> bool {
     }
 }
 
-fn whole_table(table: &impl std::fmt::Display) -> Result<Statement, DataFusionError> {
-    let sql = format!("SELECT * FROM {table}");
-    DFParserBuilder::new(sql.as_str())
-        .with_dialect(&SwathDialect::default())
-        .build()?
-        .parse_statement()
-}
-
 /// `SET VARIABLE name = value`, as a macro that `getvariable('name')` calls.
-fn set_variable(parser: &mut Parser<'_>) -> Result<Option<SqlStatement>, DataFusionError> {
+fn parse_set_variable(parser: &mut Parser<'_>) -> Result<Option<SqlStatement>, DataFusionError> {
     let is_variable = matches!(parser.peek_token().token, Token::Word(ref word) if word.keyword == Keyword::SET)
         && matches!(parser.peek_nth_token(1).token, Token::Word(ref word) if word.keyword == Keyword::VARIABLE)
         && matches!(parser.peek_nth_token(2).token, Token::Word(_));
@@ -223,7 +223,7 @@ fn set_variable(parser: &mut Parser<'_>) -> Result<Option<SqlStatement>, DataFus
 
 /// Takes in `EXPLAIN [ANALYZE] STAGES` and `EXPLAIN (FORMAT json, ANALYZE)`, in whatever order, which the parser
 /// does not know; returns how to show the plan, and whether to run it.
-fn own_explain(parser: &mut Parser<'_>) -> Option<(ExplainView, bool)> {
+fn parse_explain_options(parser: &mut Parser<'_>) -> Option<(ExplainView, bool)> {
     let word_at = |at: usize| match parser.peek_nth_token(at).token {
         Token::Word(word) if word.quote_style.is_none() => word.value.to_lowercase(),
         Token::LParen => "(".to_string(),
@@ -348,143 +348,6 @@ pub(crate) fn is_plain_name(name: &str) -> bool {
     })
 }
 
-/// How messages end about what should follow the end.
-const END_OF_TEXT: &str = "found the end of the text";
-
-/// The parser's message without the names of its parts; "at Line: 1, Column: 8" becomes a place.
-fn with_place(error: &Error, sql: &str, respelled: &RewrittenSql<'_>) -> Error {
-    let mut message = error.message();
-    for prefix in ["sql parser error: ", "parserError(\"", "ParserError(\"", "tokenizerError(\""] {
-        if let Some(rest) = message.strip_prefix(prefix) {
-            message = rest.trim_end_matches("\")");
-        }
-    }
-    if message.contains("recursionLimitExceeded") {
-        return too_deep();
-    }
-    let expected = message.strip_prefix("Expected: ");
-    let syntax_error = |text: String| {
-        let error = Error::sql(text).with_code(ErrorCode::SyntaxError);
-        match expected.unwrap_or_default() {
-            what if what.starts_with("an expression") => {
-                error.with_detail(Detail::ExpectedExpression)
-            }
-            what if what.starts_with("an SQL statement") => {
-                error.with_detail(Detail::ExpectedStatement)
-            }
-            _ => error,
-        }
-    };
-    if let Some(wanted) = message.strip_suffix(", found: EOF") {
-        let wanted = wanted.replacen("Expected: ", "expected ", 1);
-        let error = syntax_error(format!("{wanted}, {END_OF_TEXT}"));
-        return error.with_detail(Detail::EndOfInput).at(end_of(sql));
-    }
-    let placed = message.rsplit_once(" at Line: ").and_then(|(text, position)| {
-        let (line, column) = position.split_once(", Column: ")?;
-        let number = |text: &str| {
-            text.chars().take_while(char::is_ascii_digit).collect::<String>().parse::<u64>().ok()
-        };
-        let place = Location { line: number(line)?, column: number(column)? };
-        let found = Offsets::new(&respelled.text).of(place);
-        Some((text, place_of(sql, respelled.origin(found))))
-    });
-    let (text, place) = placed.map_or((message, None), |(text, place)| (text, Some(place)));
-    // These are sqlparser's messages: "Expected: X, found: Y", and one for an unknown operator.
-    let mismatch = match text.split_once("No infix parser for token Word(Word { value: \\\"") {
-        Some((_, rest)) => Some(("an operator", rest.split('\\').next().unwrap_or_default())),
-        None => text.strip_prefix("Expected: ").and_then(|rest| rest.split_once(", found: ")),
-    };
-    let error = match mismatch {
-        Some(("an operator", "DIV")) => {
-            Error::unsupported("DIV").hint("a // b divides whole numbers")
-        }
-        Some((")", "EXCLUDE")) => Error::unsupported("EXCLUDE in a frame")
-            .hint("subtract what is left out: sum(x) OVER (...) - x"),
-        Some((wanted, found)) => syntax_error(format!("expected {wanted}, found {found}")),
-        None => syntax_error(text.replacen("Expected: ", "expected ", 1).replacen(
-            "Unterminated",
-            "unterminated",
-            1,
-        )),
-    };
-    let found = mismatch.filter(|_| error.code() == ErrorCode::SyntaxError).map(|(_, found)| found);
-    let is_first = error.has_detail(&Detail::ExpectedStatement);
-    let error = match found.and_then(|found| meant(sql, &place, found, is_first)) {
-        Some(hint) => error.hint(hint),
-        None => error,
-    };
-    match place {
-        Some(place) => error.at(place),
-        None => error,
-    }
-}
-
-/// What may have been meant where the parser stopped: a path without quotes, or a word of SQL.
-fn meant(sql: &str, place: &Option<Place>, found: &str, is_first: bool) -> Option<String> {
-    const FIRST: [&str; 13] = [
-        "SELECT",
-        "FROM",
-        "WITH",
-        "EXPLAIN",
-        "CREATE",
-        "INSERT",
-        "UPDATE",
-        "DELETE",
-        "DESCRIBE",
-        "SUMMARIZE",
-        "COPY",
-        "SHOW",
-        "DROP",
-    ];
-    const INNER: [&str; 8] =
-        ["FROM", "WHERE", "GROUP BY", "ORDER BY", "HAVING", "LIMIT", "JOIN", "UNION"];
-    let alike = |word: &str, words: &[&'static str]| {
-        let upper = word.to_uppercase();
-        let is_alike = |known: &&&str| {
-            let first = known.split(' ').next().unwrap_or(known);
-            let is_close = strsim::damerau_levenshtein(first, &upper) <= 2;
-            first.len().min(upper.len()) > 3 && is_close && first != upper
-        };
-        words.iter().find(is_alike).copied()
-    };
-    if is_first {
-        return Some(format!("did you mean {}?", alike(found, &FIRST)?));
-    }
-    let Some(Place::Sql { line, column }) = place else { return None };
-    let line = sql.lines().nth(usize::try_from(*line).ok()?.checked_sub(1)?)?;
-    let at = line.char_indices().nth(usize::try_from(*column).ok()?.checked_sub(1)?)?.0;
-    let (before, behind) = line.split_at(at);
-    let start = before.trim_end().rfind(char::is_whitespace).map_or(0, |at| at + 1);
-    let word = before[start..].trim_end();
-    let verb = before[..start].trim_end().rsplit(char::is_whitespace).next().unwrap_or_default();
-    if behind.starts_with(['/', '.', '*', '-', '~'])
-        && ["from", "join", "describe", "summarize"].contains(&verb.to_lowercase().as_str())
-        && before.ends_with(word)
-    {
-        let rest = behind.split([' ', ';', ')', ',']).next().unwrap_or_default();
-        return Some(format!("a path is written in quotes: {verb} '{word}{rest}'"));
-    }
-    Some(format!("did you mean {}?", alike(word, &INNER)?))
-}
-
-/// The line and the column of an offset.
-fn place_of(text: &str, offset: usize) -> Place {
-    let before = &text[..text.floor_char_boundary(offset)];
-    let line_start = before.rfind('\n').map_or(0, |at| at + 1);
-    Place::Sql {
-        line: before.matches('\n').count() as u64 + 1,
-        column: before[line_start..].chars().count() as u64 + 1,
-    }
-}
-
-/// The place behind the last word of a text.
-fn end_of(sql: &str) -> Place {
-    let text = sql.trim_end();
-    let last = text.lines().last().unwrap_or_default();
-    Place::Sql { line: text.lines().count().max(1) as u64, column: last.chars().count() as u64 + 1 }
-}
-
 /// The headers of a query's result as the user wrote them: `sum(amount)`, not `sum(sales.amount)`.
 ///
 /// `None` where a column has a name of its own, or a wildcard makes the list unknown.
@@ -529,6 +392,7 @@ fn naming_side(body: &SetExpr) -> Option<&Select> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::common::error::Place;
 
     #[test]
     fn what_the_parser_takes_for_something_else_needs_quotes() {

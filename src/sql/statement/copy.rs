@@ -1,7 +1,10 @@
-//! COPY as others write it: `COPY (SELECT ...) TO 'folder' (FORMAT parquet, PARTITION_BY (year))`.
+//! `COPY ... TO` in the syntax of DuckDB and PostgreSQL: `COPY (SELECT ...) TO 'directory' (FORMAT
+//! parquet, PARTITION_BY (year))`.
 //!
-//! DataFusion's own grammar (`STORED AS`, `PARTITIONED BY`, `OPTIONS ('key' 'value')`) is taken too.
+//! The DataFusion syntax (`STORED AS`, `PARTITIONED BY`, `OPTIONS ('key' 'value')`) is accepted
+//! too.
 
+use datafusion::error::DataFusionError;
 use datafusion::sql::parser::{CopyToSource, CopyToStatement, Statement};
 use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use datafusion::sql::sqlparser::ast::{
@@ -11,13 +14,15 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use crate::common::error::Error;
+use super::nodes;
+use crate::common::error::{Error, ErrorCode};
+use crate::sql::parser::normalize;
 
 /// Reads what follows the word COPY.
 ///
 /// # Errors
 /// When it is no COPY ... TO.
-pub(crate) fn parse(parser: &mut Parser<'_>) -> Result<CopyToStatement, ParserError> {
+pub(crate) fn parse(parser: &mut Parser<'_>) -> Result<CopyToStatement, DataFusionError> {
     let source = if parser.consume_token(&Token::LParen) {
         let query = parser.parse_query()?;
         parser.expect_token(&Token::RParen)?;
@@ -26,9 +31,8 @@ pub(crate) fn parse(parser: &mut Parser<'_>) -> Result<CopyToStatement, ParserEr
         CopyToSource::Relation(parser.parse_object_name(true)?)
     };
     if parser.parse_keyword(Keyword::FROM) {
-        return Err(ParserError::ParserError(
-            "COPY ... FROM is not supported: INSERT INTO table SELECT * FROM 'file'".into(),
-        ));
+        let error = Error::unsupported("COPY ... FROM");
+        return Err(error.hint("use INSERT INTO table SELECT * FROM 'file'").into());
     }
     let mut copy = CopyToStatement {
         source,
@@ -61,7 +65,7 @@ pub(crate) fn parse(parser: &mut Parser<'_>) -> Result<CopyToStatement, ParserEr
             // The parenthesis follows.
             Some(_) if has_target && parser.peek_token().token == Token::LParen => {}
             Some(_) | None if has_target => return Ok(copy),
-            _ => return parser.expected("TO 'path'", parser.peek_token()),
+            _ => return Ok(parser.expected("TO 'path'", parser.peek_token())?),
         }
     }
 }
@@ -80,10 +84,11 @@ pub(crate) fn of_created(statement: &Statement) -> Result<Option<(Statement, boo
     let bare = CreateTableBuilder::new(table.name.clone()).or_replace(table.or_replace);
     if (CreateTable { query: None, ..table.clone() }).to_string() != bare.build().to_string() {
         return Err(Error::sql(
-            "a file takes neither columns nor IF NOT EXISTS, nor any other clause",
+            "CREATE TABLE for a file does not accept a column list, IF NOT EXISTS or other clauses",
         )
-        .hint("CREATE TABLE 'file.parquet' AS SELECT a AS x, ...")
-        .hint("COPY has options: COPY (SELECT ...) TO 'folder' (PARTITION_BY (day))"));
+        .with_code(ErrorCode::FeatureNotSupported)
+        .hint("to name the columns: CREATE TABLE 'file.parquet' AS SELECT a AS x, ...")
+        .hint("to set options: COPY (SELECT ...) TO 'directory' (PARTITION_BY (day))"));
     }
     let copy = CopyToStatement {
         source: CopyToSource::Query(query),
@@ -98,14 +103,12 @@ pub(crate) fn of_created(statement: &Statement) -> Result<Option<(Statement, boo
 /// The query whose rows are copied.
 ///
 /// # Errors
-/// When the name of a table cannot be read.
+/// Never.
 pub(crate) fn query_of(copy: &CopyToStatement) -> Result<Statement, Error> {
     Ok(match &copy.source {
-        CopyToSource::Query(query) => {
-            Statement::Statement(Box::new(SqlStatement::Query(query.clone())))
-        }
+        CopyToSource::Query(query) => nodes::statement(query.clone()),
         CopyToSource::Relation(name) => {
-            crate::sql::parser::parse(&format!("SELECT * FROM {name}"))?.remove(0).statement
+            normalize(nodes::statement(nodes::select_all(nodes::table(name.clone(), None))))
         }
     })
 }
@@ -157,6 +160,6 @@ fn word(parser: &mut Parser<'_>) -> Result<String, ParserError> {
     match found.token {
         Token::Word(word) => Ok(word.value),
         Token::SingleQuotedString(text) | Token::DoubleQuotedString(text) => Ok(text),
-        _ => parser.expected("a word", found),
+        _ => parser.expected("a name or a string", found),
     }
 }

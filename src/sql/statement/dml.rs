@@ -1,20 +1,30 @@
-//! DELETE and UPDATE as a query: the numbers of the rows that change, and what to.
+//! DML lowering: `DELETE`, `UPDATE` and `TRUNCATE` become a query for the numbers of the affected
+//! rows and their new values. `ALTER TABLE` becomes a query that recreates the table.
 //!
 //! ```text
-//! UPDATE t SET a = x WHERE c    SELECT swath_row, x FROM (SELECT *, row_number() OVER () AS swath_row FROM t) AS t
-//!                               WHERE c
+//! UPDATE t SET a = x WHERE c
+//!   ->  SELECT swath_row, x FROM (SELECT *, row_number() OVER () AS swath_row FROM t) AS t WHERE c
 //! ```
 //!
-//! DataFusion 55 tells a table that is changed only of the filters that its optimizer leaves. Where it leaves
-//! none because no row can pass, all rows were deleted.
+//! The DML of DataFusion 55 is not used, because it passes the target table only the filters that
+//! remain after optimization. If none remains because no row can match, it deletes every row.
 
 use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use datafusion::sql::sqlparser::ast::{
-    AlterColumnOperation, AlterTableOperation, AssignmentTarget, Delete, Expr, FromTable,
-    RenameTableNameKind, Statement, TableFactor, TableWithJoins, Update, UpdateTableFromKind,
+    AlterColumnOperation, AlterTableOperation, AssignmentTarget, Delete, Distinct,
+    ExcludeSelectItem, Expr, FromTable, Function, Ident, IdentWithAlias, ObjectName, Query,
+    RenameSelectItem, RenameTableNameKind, ReplaceSelectElement, ReplaceSelectItem, SelectItem,
+    Statement, TableFactor, TableWithJoins, Update, UpdateTableFromKind, Value,
+    WildcardAdditionalOptions, WindowSpec, WindowType,
 };
 
+use super::nodes;
 use crate::common::error::{Error, Result};
+use crate::sql::ast::build;
+
+/// The column that numbers the rows of the target table, from 1.
+const ROW_NUMBER: &str = "swath_row";
 
 /// What becomes of the rows that change.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,19 +42,18 @@ pub(crate) struct Change {
 pub(crate) fn as_query(statement: &mut DfStatement) -> Result<Option<Change>> {
     let DfStatement::Statement(sql) = statement else { return Ok(None) };
     let (change, query) = match sql.as_ref() {
-        Statement::Delete(delete) => deleted(delete)?,
-        Statement::Update(update) => updated(update)?,
+        Statement::Delete(delete) => lower_delete(delete)?,
+        Statement::Update(update) => lower_update(update)?,
         Statement::Truncate(truncate) => match &truncate.table_names[..] {
             [table] if truncate.partitions.is_none() => {
-                let name = table.name.to_string();
-                let query = rows(&name, &name, &[], "", None);
-                (Change { table: name, assigned: None }, query)
+                let query = select_affected_rows(&table.name, None, &[], Vec::new(), None);
+                (Change { table: table.name.to_string(), assigned: None }, query)
             }
-            _ => return Err(not_plain("TRUNCATE")),
+            _ => return Err(unsupported_form("TRUNCATE")),
         },
         _ => return Ok(None),
     };
-    *statement = crate::sql::parser::parse(&query)?.remove(0).statement;
+    *statement = nodes::statement(query);
     Ok(Some(change))
 }
 
@@ -79,9 +88,10 @@ pub(crate) fn as_new_table(statement: &mut DfStatement) -> Result<Option<Altered
     let DfStatement::Statement(sql) = statement else { return Ok(None) };
     let Statement::AlterTable(alter) = sql.as_ref() else { return Ok(None) };
     let table = alter.name.to_string();
-    let mut column = None;
-    let items = match &alter.operations[..] {
-        _ if alter.if_exists => return Err(not_altered(&table)),
+    let (mut column, mut added) = (None, None);
+    let mut wildcard = WildcardAdditionalOptions::default();
+    match &alter.operations[..] {
+        _ if alter.if_exists => return Err(unsupported_alter(&table)),
         // A DEFAULT would hold for rows that are there, and be forgotten for those that come.
         [
             AlterTableOperation::AddColumn {
@@ -92,15 +102,18 @@ pub(crate) fn as_new_table(statement: &mut DfStatement) -> Result<Option<Altered
             },
         ] if column_def.options.is_empty() => {
             column = Some(column_def.name.value.clone());
-            format!("*, CAST(NULL AS {}) AS {}", column_def.data_type, column_def.name)
+            let expr = build::cast(Expr::Value(Value::Null.into()), column_def.data_type.clone());
+            added = Some(SelectItem::ExprWithAlias { expr, alias: column_def.name.clone() });
         }
         [AlterTableOperation::DropColumn { column_names, if_exists: false, .. }] => {
-            let names: Vec<String> = column_names.iter().map(ToString::to_string).collect();
-            format!("* EXCLUDE ({})", names.join(", "))
+            let names = column_names.iter().cloned().map(ObjectName::from).collect();
+            wildcard.opt_exclude = Some(ExcludeSelectItem::Multiple(names));
         }
         [AlterTableOperation::RenameColumn { old_column_name, new_column_name }] => {
             column = Some(new_column_name.value.clone());
-            format!("* RENAME ({old_column_name} AS {new_column_name})")
+            let rename =
+                IdentWithAlias { ident: old_column_name.clone(), alias: new_column_name.clone() };
+            wildcard.opt_rename = Some(RenameSelectItem::Multiple(vec![rename]));
         }
         [
             AlterTableOperation::AlterColumn {
@@ -108,101 +121,136 @@ pub(crate) fn as_new_table(statement: &mut DfStatement) -> Result<Option<Altered
                 op: AlterColumnOperation::SetDataType { data_type, using, .. },
             },
         ] => {
-            let value = using.as_ref().map_or_else(|| column_name.to_string(), ToString::to_string);
-            format!("* REPLACE (CAST({value} AS {data_type}) AS {column_name})")
+            let value = using.clone().unwrap_or_else(|| Expr::Identifier(column_name.clone()));
+            let element = ReplaceSelectElement {
+                expr: build::cast(value, data_type.clone()),
+                column_name: column_name.clone(),
+                as_keyword: true,
+            };
+            wildcard.opt_replace = Some(ReplaceSelectItem { items: vec![Box::new(element)] });
         }
-        _ => return Err(not_altered(&table)),
-    };
-    let query = format!("CREATE OR REPLACE TABLE {table} AS SELECT {items} FROM {table}");
-    *statement = crate::sql::parser::parse(&query)?.remove(0).statement;
+        _ => return Err(unsupported_alter(&table)),
+    }
+    let projection = [SelectItem::Wildcard(wildcard)].into_iter().chain(added).collect();
+    let query = nodes::query(nodes::select(projection, nodes::table(alter.name.clone(), None)));
+    let create = CreateTableBuilder::new(alter.name.clone()).or_replace(true).query(Some(query));
+    *statement = nodes::statement(create.build());
     Ok(Some(Altered { table, column }))
 }
 
-fn deleted(delete: &Delete) -> Result<(Change, String)> {
+fn lower_delete(delete: &Delete) -> Result<(Change, Box<Query>)> {
     let (FromTable::WithFromKeyword(tables) | FromTable::WithoutKeyword(tables)) = &delete.from;
     let is_plain = delete.tables.is_empty()
         && delete.returning.is_none()
         && delete.output.is_none()
         && delete.order_by.is_empty()
         && delete.limit.is_none();
-    let [table] = &tables[..] else { return Err(not_plain("DELETE")) };
+    let [table] = &tables[..] else { return Err(unsupported_form("DELETE")) };
     if !is_plain {
-        return Err(not_plain("DELETE"));
+        return Err(unsupported_form("DELETE"));
     }
-    let (name, alias) = names_of(table, "DELETE")?;
+    let (name, alias) = target_table(table, "DELETE")?;
     let others = delete.using.as_deref().unwrap_or_default();
-    let query = rows(&name, &alias, others, "", delete.selection.as_ref());
-    Ok((Change { table: name, assigned: None }, query))
+    let query = select_affected_rows(name, alias, others, Vec::new(), delete.selection.as_ref());
+    Ok((Change { table: name.to_string(), assigned: None }, query))
 }
 
-fn updated(update: &Update) -> Result<(Change, String)> {
+fn lower_update(update: &Update) -> Result<(Change, Box<Query>)> {
     let is_plain = update.returning.is_none()
         && update.output.is_none()
         && update.or.is_none()
         && update.order_by.is_empty()
         && update.limit.is_none();
     if !is_plain {
-        return Err(not_plain("UPDATE"));
+        return Err(unsupported_form("UPDATE"));
     }
-    let (mut assigned, mut values) = (Vec::with_capacity(update.assignments.len()), String::new());
+    let (mut assigned, mut values) = (Vec::with_capacity(update.assignments.len()), Vec::new());
     for (idx, assignment) in update.assignments.iter().enumerate() {
         let AssignmentTarget::ColumnName(column) = &assignment.target else {
-            return Err(not_plain("UPDATE"));
+            return Err(unsupported_form("UPDATE"));
         };
         let Some(column) = column.0.last().and_then(|part| part.as_ident()) else {
-            return Err(not_plain("UPDATE"));
+            return Err(unsupported_form("UPDATE"));
         };
         assigned.push(column.value.clone());
-        values.push_str(&format!(", {} AS swath_value{idx}", assignment.value));
+        let alias = Ident::new(format!("swath_value{idx}"));
+        values.push(SelectItem::ExprWithAlias { expr: assignment.value.clone(), alias });
     }
-    let (name, alias) = names_of(&update.table, "UPDATE")?;
+    let (name, alias) = target_table(&update.table, "UPDATE")?;
     let others = match &update.from {
         Some(UpdateTableFromKind::AfterSet(tables) | UpdateTableFromKind::BeforeSet(tables)) => {
             &tables[..]
         }
         None => &[],
     };
-    let query = rows(&name, &alias, others, &values, update.selection.as_ref());
-    Ok((Change { table: name, assigned: Some(assigned) }, query))
+    let query = select_affected_rows(name, alias, others, values, update.selection.as_ref());
+    Ok((Change { table: name.to_string(), assigned: Some(assigned) }, query))
 }
 
 /// The query for the numbers of the rows that meet a condition, from 1, with values beside them. A row that meets
 /// it with several rows of other tables is there once, if its values are the same.
-fn rows(
-    table: &str,
-    alias: &str,
+fn select_affected_rows(
+    table: &ObjectName,
+    alias: Option<&Ident>,
     others: &[TableWithJoins],
-    values: &str,
+    values: Vec<SelectItem>,
     condition: Option<&Expr>,
-) -> String {
-    let distinct = if others.is_empty() { "" } else { "DISTINCT " };
-    let others: String = others.iter().map(|other| format!(", {other}")).collect();
-    let numbered = format!("SELECT *, row_number() OVER () AS swath_row FROM {table}");
-    let condition = condition.map(|condition| format!(" WHERE {condition}")).unwrap_or_default();
-    format!("SELECT {distinct}swath_row{values} FROM ({numbered}) AS {alias}{others}{condition}")
+) -> Box<Query> {
+    let window = WindowSpec {
+        window_name: None,
+        partition_by: Vec::new(),
+        order_by: Vec::new(),
+        window_frame: None,
+    };
+    let row_number = SelectItem::ExprWithAlias {
+        expr: Expr::Function(Function {
+            over: Some(WindowType::WindowSpec(window)),
+            ..nodes::function("row_number", Vec::new())
+        }),
+        alias: Ident::new(ROW_NUMBER),
+    };
+    let numbered =
+        nodes::select(vec![nodes::wildcard(), row_number], nodes::table(table.clone(), None));
+    let alias = alias.or_else(|| table.0.last()?.as_ident());
+    let numbered = TableFactor::Derived {
+        lateral: false,
+        subquery: nodes::query(numbered),
+        alias: alias.cloned().map(build::alias),
+        sample: None,
+    };
+    let mut projection = vec![SelectItem::UnnamedExpr(Expr::Identifier(Ident::new(ROW_NUMBER)))];
+    projection.extend(values);
+    let mut select = nodes::select(projection, numbered);
+    select.distinct = (!others.is_empty()).then_some(Distinct::Distinct);
+    select.from.extend_from_slice(others);
+    select.selection = condition.cloned();
+    nodes::query(select)
 }
 
-/// What the one table is called, and what its columns are called by.
-fn names_of(table: &TableWithJoins, verb: &str) -> Result<(String, String)> {
+/// The name and the alias of the target table.
+fn target_table<'a>(
+    table: &'a TableWithJoins,
+    verb: &str,
+) -> Result<(&'a ObjectName, Option<&'a Ident>)> {
     match &table.relation {
         TableFactor::Table { name, alias, args: None, sample: None, .. }
             if table.joins.is_empty() =>
         {
-            let own = name.0.last().map(ToString::to_string).unwrap_or_default();
-            Ok((name.to_string(), alias.as_ref().map_or(own, |alias| alias.name.to_string())))
+            Ok((name, alias.as_ref().map(|alias| &alias.name)))
         }
-        _ => Err(not_plain(verb)),
+        _ => Err(unsupported_form(verb)),
     }
 }
 
-fn not_altered(table: &str) -> Error {
-    Error::sql("this form of ALTER TABLE is not supported yet")
-        .hint(format!("CREATE TABLE new AS SELECT ... FROM {table}; DROP TABLE {table}"))
+fn unsupported_alter(table: &str) -> Error {
+    Error::unsupported("this form of ALTER TABLE").hint(format!(
+        "recreate the table: CREATE TABLE new AS SELECT ... FROM {table}; DROP TABLE {table}"
+    ))
 }
 
-fn not_plain(verb: &str) -> Error {
-    Error::sql(format!("{verb} with more than a table and a condition is not supported yet"))
-        .hint("a condition may hold subqueries: WHERE id IN (SELECT id FROM other)")
+fn unsupported_form(verb: &str) -> Error {
+    Error::unsupported(format!("{verb} with more than one target table or with additional clauses"))
+        .hint("to refer to another table, use a subquery: WHERE id IN (SELECT id FROM other)")
 }
 
 #[cfg(test)]

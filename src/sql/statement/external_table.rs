@@ -1,4 +1,5 @@
-//! CREATE EXTERNAL TABLE, as DataFusion and Hive write it, as a view over a reading function.
+//! `CREATE EXTERNAL TABLE`, in the syntax of DataFusion and Hive, lowered to a view over a table
+//! function.
 //!
 //! ```text
 //! CREATE EXTERNAL TABLE t (a INT) STORED AS CSV LOCATION 'd' OPTIONS (delim ';')
@@ -6,81 +7,105 @@
 //! ```
 
 use datafusion::sql::parser::{CreateExternalTable, Statement};
-use datafusion::sql::sqlparser::ast::Value;
+use datafusion::sql::sqlparser::ast::{
+    Array, ColumnDef, CreateTableOptions, CreateView, DictionaryField, Expr, FunctionArg,
+    FunctionArgExpr, FunctionArgOperator, Ident, SelectItem, Value,
+};
 
-use crate::common::error::{Error, Result};
-use crate::common::units::quote_literal;
+use super::nodes;
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::options::{OptionDoc, OptionValue};
 use crate::sql::ast::build;
+use crate::sql::parser::normalize;
 
 /// The view that reads what the table describes.
 ///
 /// # Errors
 /// When the table has a clause that would mean nothing, or an option that does not exist.
 pub(crate) fn as_view(table: &CreateExternalTable) -> Result<Statement> {
-    refuse(table.unbounded, "UNBOUNDED")?;
-    refuse(!table.order_exprs.is_empty(), "WITH ORDER")?;
-    refuse(!table.constraints.is_empty(), "a constraint of files")?;
+    reject_if(table.unbounded, "UNBOUNDED")?;
+    reject_if(!table.order_exprs.is_empty(), "WITH ORDER")?;
+    reject_if(!table.constraints.is_empty(), "a constraint on an external table")?;
     let function = match table.file_type.to_uppercase().as_str() {
         "CSV" | "TSV" => "read_csv",
         "PARQUET" => "read_parquet",
         "JSON" | "NDJSON" => "read_json",
         "ARROW" => "read_arrow",
         _ => {
-            return Err(Error::sql(format!("no file type named {}", table.file_type))
-                .hint("there are CSV, PARQUET, JSON and ARROW"));
+            return Err(Error::sql(format!("unknown file type `{}`", table.file_type))
+                .with_code(ErrorCode::UndefinedObject)
+                .hint("valid file types: CSV, PARQUET, JSON, ARROW"));
         }
     };
-    let locations: Vec<String> = table.locations.iter().map(|path| quote_literal(path)).collect();
-    let mut arguments = vec![format!("[{}]", locations.join(", "))];
-    let mut is_headless = false;
-    for (key, value) in &table.options {
-        let (name, value) = option(key, value)?;
-        is_headless |= name == "header" && value == "false";
-        arguments.push(format!("{name} => {value}"));
-    }
-    let names: Vec<&str> = table.columns.iter().map(|column| column.name.value.as_str()).collect();
-    if is_headless && !names.is_empty() {
-        let names: Vec<String> = names.iter().map(|name| quote_literal(name)).collect();
-        arguments.push(format!("names => [{}]", names.join(", ")));
-    }
-    if !names.is_empty() && function == "read_csv" {
-        let types = table.columns.iter().map(|column| {
-            let type_name = quote_literal(&column.data_type.to_string());
-            format!("{}: {type_name}", quote_literal(&column.name.value))
-        });
-        arguments.push(format!("types => {{{}}}", types.collect::<Vec<_>>().join(", ")));
-    }
-    let columns: Vec<String> = table
-        .columns
-        .iter()
-        .map(|column| match function {
-            "read_csv" => column.name.to_string(),
-            // What has types of its own is cast, and fails where a value does not fit.
-            _ => format!("CAST({0} AS {1}) AS {0}", column.name, column.data_type),
-        })
-        .collect();
-    let columns = if columns.is_empty() { "*".to_string() } else { columns.join(", ") };
-    let sql = format!(
-        "CREATE {}VIEW {}{} AS SELECT {columns} FROM {function}({})",
-        if table.or_replace { "OR REPLACE " } else { "" },
-        if table.if_not_exists { "IF NOT EXISTS " } else { "" },
-        table.name,
-        arguments.join(", ")
-    );
-    let mut statements = crate::sql::parser::parse(&sql)?;
-    Ok(statements.remove(0).statement)
+    let source = nodes::table(Ident::new(function).into(), Some(arguments(table, function)?));
+    let item = |column: &ColumnDef| {
+        let expr = Expr::Identifier(column.name.clone());
+        match function {
+            "read_csv" => SelectItem::UnnamedExpr(expr),
+            // Other formats have their own types: the cast fails where a value does not fit.
+            _ => SelectItem::ExprWithAlias {
+                expr: build::cast(expr, column.data_type.clone()),
+                alias: column.name.clone(),
+            },
+        }
+    };
+    let query = match table.columns.is_empty() {
+        true => nodes::select_all(source),
+        false => nodes::query(nodes::select(table.columns.iter().map(item).collect(), source)),
+    };
+    Ok(normalize(nodes::statement(CreateView {
+        or_alter: false,
+        or_replace: table.or_replace,
+        materialized: false,
+        secure: false,
+        name: table.name.clone(),
+        name_before_not_exists: false,
+        columns: Vec::new(),
+        query,
+        options: CreateTableOptions::None,
+        cluster_by: Vec::new(),
+        comment: None,
+        with_no_schema_binding: false,
+        if_not_exists: table.if_not_exists,
+        temporary: false,
+        copy_grants: false,
+        to: None,
+        params: None,
+    })))
 }
 
-fn refuse(condition: bool, what: &str) -> Result<()> {
+/// The arguments of the table function: the locations, the options, and the declared columns.
+fn arguments(table: &CreateExternalTable, function: &str) -> Result<Vec<FunctionArg>> {
+    let options = table.options.iter().map(|(key, value)| option(key, value));
+    let mut options = options.collect::<Result<Vec<_>>>()?;
+    let names = || table.columns.iter().map(|column| column.name.value.clone());
+    let is_headless =
+        options.iter().any(|option| matches!(option, ("header", OptionValue::Flag(false))));
+    if !table.columns.is_empty() && is_headless {
+        options.push(("names", OptionValue::List(names().collect())));
+    }
+    if !table.columns.is_empty() && function == "read_csv" {
+        let types = table.columns.iter().map(|column| column.data_type.to_string());
+        options.push(("types", OptionValue::Map(names().zip(types).collect())));
+    }
+    let locations = literal(OptionValue::List(table.locations.clone()));
+    let named = options.into_iter().map(|(name, value)| FunctionArg::Named {
+        name: Ident::new(name),
+        arg: FunctionArgExpr::Expr(literal(value)),
+        operator: FunctionArgOperator::RightArrow,
+    });
+    Ok([FunctionArg::Unnamed(FunctionArgExpr::Expr(locations))].into_iter().chain(named).collect())
+}
+
+fn reject_if(condition: bool, what: &str) -> Result<()> {
     if condition {
-        return Err(Error::sql(format!("{what} is not supported")).hint("leave it out"));
+        return Err(Error::unsupported(what).hint("remove it"));
     }
     Ok(())
 }
 
 /// One option as the reading functions write it; `format.has_header` is `header`.
-fn option(key: &str, value: &Value) -> Result<(&'static str, String)> {
+fn option(key: &str, value: &Value) -> Result<(&'static str, OptionValue)> {
     let lower = key.to_lowercase();
     let name = lower.rsplit('.').next().unwrap_or(&lower);
     let name = match name {
@@ -95,24 +120,24 @@ fn option(key: &str, value: &Value) -> Result<(&'static str, String)> {
         Value::DoubleQuotedString(text) => text.clone(),
         other => build::text_of(other).map_or_else(|| other.to_string(), str::to_string),
     };
-    Ok((doc.name, show_value(&OptionValue::parse(doc, &text)?)))
+    Ok((doc.name, OptionValue::parse(doc, &text)?))
 }
 
-fn show_value(value: &OptionValue) -> String {
+fn literal(value: OptionValue) -> Expr {
     match value {
-        OptionValue::Text(text) => quote_literal(text),
-        OptionValue::Number(number) => number.to_string(),
-        OptionValue::Flag(flag) => flag.to_string(),
+        OptionValue::Text(text) => build::text(text),
+        OptionValue::Number(number) => build::number(number),
+        OptionValue::Flag(flag) => Expr::Value(Value::Boolean(flag).into()),
         OptionValue::List(items) => {
-            let items: Vec<String> = items.iter().map(|item| quote_literal(item)).collect();
-            format!("[{}]", items.join(", "))
+            Expr::Array(Array { elem: items.into_iter().map(build::text).collect(), named: false })
         }
         OptionValue::Map(pairs) => {
-            let pairs = pairs
-                .iter()
-                .map(|(name, value)| format!("{}: {}", quote_literal(name), quote_literal(value)));
-            format!("{{{}}}", pairs.collect::<Vec<_>>().join(", "))
+            let fields = pairs.into_iter().map(|(name, value)| DictionaryField {
+                key: build::name(name),
+                value: Box::new(build::text(value)),
+            });
+            Expr::Dictionary(fields.collect())
         }
-        OptionValue::Null => "NULL".into(),
+        OptionValue::Null => Expr::Value(Value::Null.into()),
     }
 }

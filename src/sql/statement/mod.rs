@@ -1,7 +1,9 @@
-//! Conversion of statements into queries or other statements.
+//! Statement lowering: statements that DataFusion lacks, or runs incorrectly, are converted into
+//! queries or into other statements.
 
 pub(crate) mod copy;
 pub(crate) mod dml;
 pub(crate) mod external_table;
+pub(crate) mod nodes;
 pub(crate) mod prepare;
 pub(crate) mod summarize;

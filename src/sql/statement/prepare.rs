@@ -1,5 +1,7 @@
-//! PREPARE, EXECUTE and DEALLOCATE: a statement with parameters, planned anew with their values each time, so
-//! that it sees the files that are there then.
+//! Prepared statements: `PREPARE`, `EXECUTE` and `DEALLOCATE`.
+//!
+//! Each `EXECUTE` substitutes the parameter values and plans the statement again, so that it sees
+//! the files that exist at that time.
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;
@@ -7,7 +9,7 @@ use std::ops::ControlFlow;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{BinaryOperator, DataType, Expr, Statement, Value};
 
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::visit_expressions_mut;
 
@@ -93,16 +95,20 @@ impl Prepared {
             ControlFlow::Continue(())
         });
         if let ControlFlow::Break(placeholder) = flow {
-            return Err(Error::sql(format!("no value for the parameter {placeholder}"))
-                .hint("EXECUTE name(value, ...), or EXECUTE name(parameter := value)"));
+            return Err(Error::sql(format!("no value for parameter {placeholder}"))
+                .with_code(ErrorCode::UndefinedParameter)
+                .hint("use EXECUTE name(value, ...) or EXECUTE name(parameter := value)"));
         }
         if let Some((name, _)) = named.iter().find(|(name, _)| !used.contains(name)) {
-            return Err(Error::sql(format!("the prepared statement has no parameter ${name}")));
+            return Err(Error::sql(format!("the prepared statement has no parameter ${name}"))
+                .with_code(ErrorCode::UndefinedParameter));
         }
         let statement = DfStatement::Statement(Box::new(statement));
         match action(&statement) {
             // It could run itself.
-            Some(_) => Err(Error::sql("a prepared statement cannot prepare or run another one")),
+            Some(_) => {
+                Err(Error::sql("a prepared statement cannot be PREPARE, EXECUTE or DEALLOCATE"))
+            }
             None => Ok(statement),
         }
     }

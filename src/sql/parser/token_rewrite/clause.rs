@@ -1,0 +1,271 @@
+//! Token rewrites of query clauses: FROM-first queries, prefix aliases, sampling, percentage
+//! limits, ASOF and POSITIONAL joins, and `INSERT ... BY NAME`.
+
+use datafusion::sql::sqlparser::tokenizer::Token;
+
+use super::{ASOF_INNER, ASOF_LEFT, BY_NAME, Clause, PERCENT, POSITIONAL, TokenRewriter};
+
+/// Words that begin what follows the tables of a FROM.
+const CLAUSES: [&str; 7] = ["where", "group", "having", "order", "limit", "qualify", "window"];
+
+impl TokenRewriter<'_> {
+    /// `LIMIT 10 %` and `LIMIT 10 PERCENT`.
+    pub(super) fn rewrite_limit_percent(&mut self, at: usize, end: usize) -> Option<usize> {
+        if self.is(at, "limit")
+            && let Some(Token::Number(number, _)) = self.token(at + 1)
+            && (self.is(at + 2, "percent") || self.token(at + 2) == Some(&Token::Mod))
+        {
+            let ends = |own: &Self, at: usize| {
+                at >= end
+                    || own.is_close(at)
+                    || own.is(at, "offset")
+                    || matches!(own.token(at), Some(Token::SemiColon))
+            };
+            if ends(self, at + 3) {
+                let number = number.clone();
+                self.copy(at);
+                self.add(&format!(" {PERCENT}({number})"));
+                return Some(at + 3);
+            }
+        }
+        None
+    }
+
+    /// Adds the `SELECT *` that a FROM-first query omits.
+    pub(super) fn insert_missing_select(&mut self, at: usize, start: usize, end: usize) {
+        // FROM t WHERE x: the parser wants a SELECT before the WHERE.
+        if self.is_any(at, &["where", "group", "having", "qualify"]) && self.lacks_select(at, start)
+        {
+            self.add(" SELECT *");
+            return;
+        }
+        // FROM t |> WHERE x: the parser wants a SELECT before the FROM.
+        if self.is(at, "from") && self.begins(at, start) {
+            let is_part = |own: &Self, at: usize| {
+                own.token(at) == Some(&Token::VerticalBarRightAngleBracket)
+                    || own.token(at) == Some(&Token::SemiColon)
+                    || own.is_any(at, &["select", "where", "group", "having", "qualify"])
+            };
+            let next = self.find(at + 1, end, is_part);
+            if next < end && self.token(next) == Some(&Token::VerticalBarRightAngleBracket) {
+                self.add(" SELECT * ");
+            }
+        }
+    }
+
+    /// Whether a query began with FROM, has come to its WHERE, and has no SELECT.
+    fn lacks_select(&self, at: usize, start: usize) -> bool {
+        let begin = self.statement_start(at, start);
+        let begin = match self.is(begin, "explain") {
+            true => self.find(begin, at, |own, at| {
+                own.is_any(at, &["from", "select", "with", "delete", "update"])
+            }),
+            false => begin,
+        };
+        let is_part = |own: &Self, at: usize| {
+            own.token(at) == Some(&Token::VerticalBarRightAngleBracket)
+                || own.is_any(
+                    at,
+                    &["select", "where", "group", "having", "union", "intersect", "except"],
+                )
+        };
+        self.is(begin, "from") && self.find(begin, at, is_part) == at
+    }
+
+    /// Drops the materialization hint of a CTE.
+    pub(super) fn drop_materialized(&mut self, at: usize, start: usize) -> Option<usize> {
+        // [NOT] MATERIALIZED only asks for speed.
+        let words = if self.is(at, "not") { 2 } else { 1 };
+        if at > start
+            && self.is(at - 1, "as")
+            && self.is(at + words - 1, "materialized")
+            && self.token(at + words) == Some(&Token::LParen)
+        {
+            self.add(" ");
+            return Some(at + words);
+        }
+        None
+    }
+
+    /// `SELECT * LIKE 'pattern'`.
+    pub(super) fn rewrite_wildcard_like(&mut self, at: usize, start: usize) -> Option<usize> {
+        // Columns match without regard to case: LIKE is ILIKE.
+        if self.is(at, "like")
+            && at > start + 1
+            && self.token(at - 1) == Some(&Token::Mul)
+            && (self.is(at - 2, "select") || self.token(at - 2) == Some(&Token::Comma))
+        {
+            self.add(" ILIKE");
+            return Some(at + 1);
+        }
+        None
+    }
+
+    /// `INSERT INTO t BY NAME`.
+    pub(super) fn rewrite_by_name(&mut self, at: usize, start: usize) -> Option<usize> {
+        if self.is(at, "by") && self.is(at + 1, "name") && at > start + 1 && self.is(at - 2, "into")
+        {
+            self.add(&format!(" ({BY_NAME})"));
+            return Some(at + 2);
+        }
+        None
+    }
+
+    /// Writes a trailing `USING SAMPLE` directly after the table that it samples.
+    pub(super) fn hoist_late_sample(&mut self, at: usize, start: usize, end: usize) {
+        if self.samples
+            && self.is_any(at, &CLAUSES)
+            && let Some((clause, sample)) = self.late_sample(at, start, end)
+            && clause == at
+        {
+            self.sample(sample + 2);
+        }
+    }
+
+    /// `USING SAMPLE` and `TABLESAMPLE`. A sample that was hoisted is not written again.
+    pub(super) fn rewrite_sample(&mut self, at: usize, start: usize, end: usize) -> Option<usize> {
+        if self.is(at, "using") && self.is(at + 1, "sample") {
+            let is_late = self.late_sample(at, start, end).is_some();
+            let len = self.text.len();
+            let next = self.sample(at + 2);
+            if is_late {
+                self.text.truncate(len);
+            }
+            return next;
+        }
+        if self.is(at, "tablesample") {
+            return self.sample(at + 1);
+        }
+        None
+    }
+
+    /// FROM t WHERE x USING SAMPLE 10 takes a sample of the table before it looks at x. Returns where the words behind
+    /// the table begin, and the sample.
+    fn late_sample(&self, at: usize, start: usize, end: usize) -> Option<(usize, usize)> {
+        let is_from =
+            |own: &Self, at: usize| own.is(at, "from") && !(at > 0 && own.is(at - 1, "distinct"));
+        let mut from = self.find(self.statement_start(at, start), at, is_from);
+        loop {
+            match self.find(from + 1, at, is_from) {
+                next if next < at => from = next,
+                _ => break,
+            }
+        }
+        let ends = |own: &Self, at: usize| {
+            own.token(at) == Some(&Token::SemiColon)
+                || own.is_any(at, &["union", "intersect", "except", "select"])
+        };
+        let clause = self.find(from + 1, end, |own, at| own.is_any(at, &CLAUSES) || ends(own, at));
+        let is_one = self.find(from + 1, clause, |own, at| {
+            own.token(at) == Some(&Token::Comma) || own.is(at, "join")
+        }) == clause;
+        let sample = self.find(clause, end, |own, at| {
+            ends(own, at) || own.is(at, "using") && own.is(at + 1, "sample")
+        });
+        (from < at && is_one && clause < sample && self.is(sample, "using"))
+            .then_some((clause, sample))
+    }
+
+    /// `10`, `10%`, `10 ROWS`, `BERNOULLI (10)`, `reservoir(10 ROWS)` and `10 PERCENT (bernoulli)`: a number alone
+    /// counts rows, behind a method that looks at each row it is a percentage.
+    fn sample(&mut self, at: usize) -> Option<usize> {
+        const BY_ROW: [&str; 2] = ["bernoulli", "system"];
+        let has_method = self.is_any(at, &BY_ROW) || self.is(at, "reservoir");
+        let open = at + usize::from(has_method);
+        let in_brackets = self.token(open) == Some(&Token::LParen);
+        if has_method && !in_brackets {
+            return None;
+        }
+        let mut next = open + usize::from(in_brackets);
+        let Some(Token::Number(number, _)) = self.token(next) else { return None };
+        let number = number.clone();
+        next += 1;
+        let is_percent = self.is(next, "percent") || self.token(next) == Some(&Token::Mod);
+        let is_count = self.is(next, "rows");
+        next += usize::from(is_percent || is_count);
+        if in_brackets {
+            if self.token(next) != Some(&Token::RParen) {
+                return None;
+            }
+            next += 1;
+        }
+        let mut seed = String::new();
+        if !in_brackets
+            && self.token(next) == Some(&Token::LParen)
+            && (self.is_any(next + 1, &BY_ROW) || self.is(next + 1, "reservoir"))
+        {
+            match [next + 2, next + 3, next + 4].map(|at| self.token(at)) {
+                [Some(Token::RParen), ..] => next += 3,
+                [Some(Token::Comma), Some(Token::Number(number, _)), Some(Token::RParen)] => {
+                    seed = format!(" REPEATABLE ({number})");
+                    next += 5;
+                }
+                _ => {}
+            }
+        }
+        if is_percent && self.is(at, "reservoir") {
+            // It promises an exact share, which is not known before all rows are: refused by this method's name.
+            self.add(&format!(" TABLESAMPLE BLOCK ({number} PERCENT)"));
+            return Some(next);
+        }
+        let is_percent = is_percent || !is_count && self.is_any(at, &BY_ROW);
+        let unit = if is_percent { "PERCENT" } else { "ROWS" };
+        self.add(&format!(" TABLESAMPLE ({number} {unit}){seed}"));
+        Some(next)
+    }
+
+    /// `a: expression` in a list of items, `a: table` in a FROM.
+    pub(super) fn rewrite_prefix_alias(
+        &mut self,
+        at: usize,
+        end: usize,
+        clause: Clause,
+    ) -> Option<usize> {
+        let is_alias = matches!(self.token(at), Some(Token::Word(_)))
+            && self.token(at + 1) == Some(&Token::Colon)
+            && at + 2 < end;
+        if !is_alias {
+            return None;
+        }
+        let name = self.sql[self.tokens[at].1.clone()].to_string();
+        let last = match clause {
+            Clause::From => self.table_end(at + 2, end),
+            _ => self.item_end(at + 2, end),
+        };
+        self.add(" ");
+        self.write(at + 2, last);
+        self.add(&format!(" AS {name}"));
+        Some(last)
+    }
+
+    /// ASOF [LEFT] JOIN and POSITIONAL JOIN.
+    pub(super) fn rewrite_join(&mut self, at: usize, end: usize) -> Option<usize> {
+        let words = match (self.is(at, "asof"), self.is(at, "positional")) {
+            (true, _) if self.is_any(at + 1, &["left", "inner"]) => 2,
+            (true, _) | (_, true) => 1,
+            _ => return None,
+        };
+        if !self.is(at + words, "join") {
+            return None;
+        }
+        let table = at + words + 1;
+        let last = self.table_end(table, end);
+        let kind = if self.is(at, "positional") {
+            POSITIONAL
+        } else if self.is(at + 1, "left") {
+            ASOF_LEFT
+        } else {
+            ASOF_INNER
+        };
+        let has_condition = self.is(last, "match_condition");
+        if has_condition && words == 1 {
+            return None;
+        }
+        self.add(" ASOF JOIN");
+        self.write(table, last);
+        if !has_condition {
+            self.add(&format!(" MATCH_CONDITION ('{kind}')"));
+        }
+        Some(last)
+    }
+}

@@ -1,0 +1,183 @@
+//! Token rewrites inside expressions: `?` parameters, hexadecimal literals, `**`, `FILTER` without
+//! `WHERE`, `IN` with a list value, and list comprehensions.
+
+use datafusion::sql::sqlparser::tokenizer::Token;
+
+use super::{LISTED, TokenRewriter};
+
+fn is_question(token: &Token) -> bool {
+    matches!(token, Token::Placeholder(text) if text == "?")
+}
+
+impl TokenRewriter<'_> {
+    /// Rewrites a parameter, literal, operator or name that the parser would misread.
+    pub(super) fn rewrite_token(&mut self, at: usize) -> Option<usize> {
+        if self.token(at).is_some_and(is_question) {
+            // The values of `?` are given in their order.
+            self.question_count += 1;
+            self.add(&format!(" ${}", self.question_count));
+            return Some(at + 1);
+        }
+        if self.token(at) == Some(&Token::SemiColon) {
+            self.question_count = 0;
+        }
+        // The parser takes it for bytes, as X'1F' is.
+        if let Some(Token::HexStringLiteral(digits)) = self.token(at)
+            && self.sql[self.tokens[at].1.clone()].starts_with("0x")
+            && let Ok(number) = u128::from_str_radix(digits, 16)
+        {
+            self.add(&format!(" {number}"));
+            return Some(at + 1);
+        }
+        if self.token(at) == Some(&Token::Mul)
+            && self.token(at + 1) == Some(&Token::Mul)
+            && self.tokens[at].1.end == self.tokens[at + 1].1.start
+        {
+            self.add(" ^");
+            return Some(at + 2);
+        }
+        // `SELECT top FROM t`: the parser wants a number behind it, or takes it for no column.
+        if self.is(at, "top")
+            && !matches!(self.token(at + 1), Some(Token::Number(..) | Token::LParen))
+        {
+            self.add(" \"top\"");
+            return Some(at + 1);
+        }
+        None
+    }
+
+    /// Whether the condition of an aggregate's FILTER begins here, without its WHERE.
+    pub(super) fn begins_filter(&self, at: usize) -> bool {
+        let is_filter = at > 2
+            && self.token(at - 1) == Some(&Token::LParen)
+            && self.is(at - 2, "filter")
+            && self.token(at - 3) == Some(&Token::RParen)
+            && !self.is(at, "where");
+        // Behind a table in brackets it is a name: FROM (SELECT 1) filter (x).
+        is_filter
+            && self.closings[..at].iter().rposition(|close| *close == Some(at - 3)).is_some_and(
+                |open| {
+                    open > 0
+                        && matches!(self.token(open - 1), Some(Token::Word(_)))
+                        && !self.is_any(open - 1, &["from", "join", "lateral"])
+                },
+            )
+    }
+
+    /// `x IN list` and `x NOT IN list`, where the list is a value and stands in no brackets.
+    pub(super) fn rewrite_in_list(&mut self, at: usize, start: usize, end: usize) -> Option<usize> {
+        let negated = self.is(at, "not") && self.is(at + 1, "in");
+        let list = at + 1 + usize::from(negated);
+        let is_value = match self.token(list) {
+            Some(Token::LBracket) => true,
+            Some(Token::Word(word)) => !word.value.eq_ignore_ascii_case("unnest"),
+            _ => false,
+        };
+        if !(negated || self.is(at, "in")) || at == start || !is_value {
+            return None;
+        }
+        // `position('a' IN x)`, `SHOW TABLES IN s`, and a column of this name.
+        let is_other = start > 1 && self.is(start - 2, "position")
+            || self.is(at - 1, "as")
+            || self.token(at - 1) == Some(&Token::Period)
+            || self.is(self.statement_start(at, start), "show");
+        if is_other {
+            return None;
+        }
+        let mut last = list + 1;
+        if self.is_open(list) {
+            last = self.closing(list, end)? + 1;
+        }
+        while last < end {
+            last = match self.token(last) {
+                Some(Token::LParen | Token::LBracket) => self.closing(last, end)? + 1,
+                Some(Token::Period | Token::DoubleColon) => last + 2,
+                _ => break,
+            };
+        }
+        let last = last.min(end);
+        let values = match self.token(list) {
+            Some(Token::LBracket)
+                if self.closing(list, end) == Some(last - 1)
+                    && self.find(list + 1, last - 1, |own, at| own.is(at, "for")) == last - 1 =>
+            {
+                self.values_in(list + 1, last - 1)
+            }
+            _ => Vec::new(),
+        };
+        if values.is_empty() {
+            self.add(&format!("{}({LISTED}(", if negated { " <> ALL" } else { " = ANY" }));
+            self.write(list, last);
+            self.add("))");
+            return Some(last);
+        }
+        self.add(if negated { " NOT IN" } else { " IN" });
+        for (idx, (from, to)) in values.into_iter().enumerate() {
+            self.add(if idx == 0 { " (" } else { "," });
+            self.write(from, to);
+        }
+        self.add(")");
+        Some(last)
+    }
+
+    /// Where the values of a list begin and end, without those that are NULL.
+    fn values_in(&self, mut at: usize, end: usize) -> Vec<(usize, usize)> {
+        let mut values = Vec::new();
+        while at < end {
+            let comma = self.find(at, end, |own, at| own.token(at) == Some(&Token::Comma));
+            if !(comma == at + 1 && self.is(at, "null")) {
+                values.push((at, comma));
+            }
+            at = comma + 1;
+        }
+        values
+    }
+
+    /// `[expression FOR x IN list IF condition]`
+    pub(super) fn rewrite_comprehension(&mut self, at: usize, end: usize) -> Option<usize> {
+        if self.token(at) != Some(&Token::LBracket) {
+            return None;
+        }
+        let close = self.closing(at, end)?;
+        let each = self.find(at + 1, close, |own, at| own.is(at, "for"));
+        let name = |at: usize| match self.token(at) {
+            Some(Token::Word(_)) => Some(self.sql[self.tokens[at].1.clone()].to_string()),
+            _ => None,
+        };
+        // `[expression FOR x, number IN list]`
+        let has_number = self.token(each + 2) == Some(&Token::Comma);
+        let list = if has_number { each + 5 } else { each + 3 };
+        if each == close || !self.is(list - 1, "in") {
+            return None;
+        }
+        let names = match has_number {
+            true => format!("({}, {})", name(each + 1)?, name(each + 3)?),
+            false => name(each + 1)?,
+        };
+        let condition = self.find(list, close, |own, at| own.is(at, "if"));
+        if condition == close {
+            self.add(" list_transform(");
+            self.write(list, close);
+        } else if has_number {
+            // The items left keep their numbers.
+            self.add(" flatten(list_filter(list_transform(");
+            self.write(list, condition);
+            self.add(&format!(", {names} -> CASE WHEN ("));
+            self.write(condition + 1, close);
+            self.add(") THEN [");
+            self.write(at + 1, each);
+            self.add("] END), item -> item IS NOT NULL))");
+            return Some(close + 1);
+        } else {
+            self.add(" list_transform(list_filter(");
+            self.write(list, condition);
+            self.add(&format!(", {names} -> ("));
+            self.write(condition + 1, close);
+            self.add("))");
+        }
+        self.add(&format!(", {names} -> ("));
+        self.write(at + 1, each);
+        self.add("))");
+        Some(close + 1)
+    }
+}

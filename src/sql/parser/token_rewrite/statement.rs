@@ -1,0 +1,141 @@
+//! Token rewrites of whole statements: `TABLE`, `DESCRIBE`, `SHOW`, `PRAGMA table_info`, macro and
+//! variable statements, and statements used as subqueries.
+
+use datafusion::sql::sqlparser::tokenizer::Token;
+
+use super::{ANSWER_OF, TokenRewriter};
+
+impl TokenRewriter<'_> {
+    /// Rewrites the statement that starts at this token, if one does.
+    pub(super) fn rewrite_statement(
+        &mut self,
+        at: usize,
+        start: usize,
+        end: usize,
+    ) -> Option<usize> {
+        let follows = |words: &[&str]| at > start && self.is_any(at - 1, words);
+        let is_statement = self.begins(at, start)
+            || follows(&["explain", "analyze", "stages"])
+            || follows(&["as"])
+                && self.is_any(at, &["pivot", "unpivot"])
+                && self.is(self.statement_start(at, start), "create");
+        if !is_statement {
+            return None;
+        }
+        self.statement_as_subquery(at, end).or_else(|| self.statement_form(at, end))
+    }
+
+    /// `(DESCRIBE t)`, `(SUMMARIZE t)` or `(SHOW ...)` where a subquery is expected.
+    fn statement_as_subquery(&mut self, at: usize, end: usize) -> Option<usize> {
+        let is_subquery = self.is_any(at, &["describe", "desc", "summarize", "show"])
+            && matches!(
+                self.token(at + 1),
+                Some(Token::Word(_) | Token::SingleQuotedString(_) | Token::LParen)
+            );
+        // Elsewhere they are names of columns: `(show AND b)`.
+        let can_be_query = |open: usize| {
+            open == 0
+                || matches!(self.token(open - 1), Some(Token::Comma | Token::LParen))
+                || self.is_any(open - 1, &["from", "join", "as", "exists", "in"])
+        };
+        let is_subquery = is_subquery
+            && !self.is_any(at + 1, &["and", "as", "between", "in", "is", "like", "not", "or"]);
+        if is_subquery
+            && at > 0
+            && self.token(at - 1) == Some(&Token::LParen)
+            && at + 1 < end
+            && can_be_query(at - 1)
+        {
+            let text = &self.sql[self.tokens[at].1.start..self.tokens[end - 1].1.end];
+            let text = crate::common::units::quote_literal(text);
+            self.add(&format!("SELECT * FROM {ANSWER_OF}({text})"));
+            return Some(end);
+        }
+        None
+    }
+
+    /// Statements that are recognized by their first words.
+    fn statement_form(&mut self, at: usize, end: usize) -> Option<usize> {
+        if self.is(at, "pivot") {
+            return self.rewrite_pivot(at, end);
+        }
+        if self.is(at, "unpivot") {
+            return self.rewrite_unpivot(at, end);
+        }
+        if self.is(at, "create")
+            && let Some(word) = self.macro_word(at)
+        {
+            (at..word).for_each(|at| self.copy(at));
+            self.add(" MACRO");
+            return Some(word + 1);
+        }
+        if self.is(at, "drop") && self.is(at + 1, "macro") {
+            self.add(" DROP FUNCTION");
+            return Some(at + 2 + usize::from(self.is(at + 2, "table")));
+        }
+        if self.is(at, "reset")
+            && self.is(at + 1, "variable")
+            && let Some(Token::Word(name)) = self.token(at + 2)
+        {
+            // As which macros hold them.
+            let name = name.value.to_lowercase();
+            self.add(&format!(" DROP FUNCTION \"${name}\""));
+            return Some(at + 3);
+        }
+        let names_table = |own: &Self, at: usize| {
+            matches!(own.token(at), Some(Token::Word(_) | Token::SingleQuotedString(_)))
+        };
+        if self.is(at, "table") && names_table(self, at + 1) {
+            self.add(" SELECT * FROM");
+            return Some(at + 1);
+        }
+        let starts_query = ["select", "from", "with", "values", "table", "pivot", "unpivot"];
+        if self.is_any(at, &["describe", "desc"])
+            && names_table(self, at + 1)
+            && !self.is_any(at + 1, &starts_query)
+        {
+            self.add(" DESCRIBE SELECT * FROM");
+            return Some(at + 1);
+        }
+        if self.is(at, "show")
+            && self.is(at + 1, "columns")
+            && self.is_any(at + 2, &["from", "in"])
+            && names_table(self, at + 3)
+        {
+            self.add(" DESCRIBE SELECT * FROM");
+            return Some(at + 3);
+        }
+        if self.is(at, "pragma")
+            && self.is(at + 1, "table_info")
+            && self.token(at + 2) == Some(&Token::LParen)
+            && names_table(self, at + 3)
+            && self.token(at + 4) == Some(&Token::RParen)
+        {
+            self.add(" DESCRIBE SELECT * FROM");
+            self.copy(at + 3);
+            return Some(at + 5);
+        }
+        if self.is(at, "show")
+            && self.is(at + 1, "partitions")
+            && matches!(self.token(at + 2), Some(Token::SingleQuotedString(_)))
+        {
+            self.add(" SELECT * FROM partitions(");
+            self.copy(at + 2);
+            self.add(")");
+            return Some(at + 3);
+        }
+        None
+    }
+
+    /// Where FUNCTION stands in `CREATE FUNCTION f(a, b) AS a + b`, which makes a macro.
+    fn macro_word(&self, create: usize) -> Option<usize> {
+        let words = ["or", "replace", "temp", "temporary"];
+        let word = (create + 1..).find(|at| !self.is_any(*at, &words))?;
+        let close = self.closings.get(word + 2).copied().flatten()?;
+        let is_text = matches!(
+            self.token(close + 2),
+            Some(Token::SingleQuotedString(_) | Token::DollarQuotedString(_))
+        );
+        (self.is(word, "function") && self.is(close + 1, "as") && !is_text).then_some(word)
+    }
+}
