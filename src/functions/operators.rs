@@ -1,14 +1,14 @@
-//! Operators and functions whose meaning depends on what they are given.
+//! Type-dependent operators and functions: overloads that are resolved from the argument types.
 //!
 //! ```text
-//! 5 / 2, 1.0 / 3000000      a DOUBLE: nobody who divides means to lose what is behind the point
-//! 5 // 2                    a whole number
-//! interval * 2              months, days and hours, each multiplied
-//! interval > interval       by their length
+//! 5 / 2, 1.0 / 3000000      a DOUBLE, so that division keeps the fraction
+//! 5 // 2                    an integer
+//! interval * 2              months, days and hours are each multiplied
+//! interval > interval       compared by length
 //! date + 1 hour             a timestamp
-//! ceil(9.5), floor(9.5)     decimals of a digit more; whole numbers as they are
-//! len(x), length(x)         the characters of a text, the items of a list
-//! epoch_ms(x)               the milliseconds of a timestamp, the timestamp of milliseconds
+//! ceil(9.5), floor(9.5)     a decimal with one more digit; integers are unchanged
+//! len(x), length(x)         the characters of a string, or the elements of a list
+//! epoch_ms(x)               a timestamp to milliseconds, or milliseconds to a timestamp
 //! ```
 
 use std::sync::Arc;
@@ -34,7 +34,7 @@ use datafusion::logical_expr::{
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 
 use super::of_arrays;
-use crate::common::error::Error;
+use crate::common::error::{Detail, Error, ErrorCode};
 
 /// Plans operators that DataFusion has not, or has with another meaning.
 #[derive(Debug)]
@@ -398,8 +398,9 @@ fn times(interval: IntervalMonthDayNano, factor: f64) -> Result<IntervalMonthDay
     let is_in = |value: f64, max: f64| value.abs() <= max;
     let max = f64::from(i32::MAX);
     if !(is_in(months, max) && is_in(days, max) && is_in(nanos, i64::MAX as f64)) {
-        return Err(Error::data(format!("an interval times {factor} is beyond all intervals"))
-            .hint("an interval has up to 2147483647 months, and as many days")
+        return Err(Error::data(format!("interval multiplied by {factor} is out of range"))
+            .with_code(ErrorCode::DatetimeOverflow)
+            .hint("an interval holds at most 2147483647 months and 2147483647 days")
             .into());
     }
     Ok(IntervalMonthDayNano::new(months as i32, days as i32, nanos as i64))
@@ -419,7 +420,7 @@ pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
     ];
     all.into_iter().map(|(name, meaning)| {
         let signature = Signature::any(1, Volatility::Immutable);
-        ScalarUDF::new_from_impl(ByType { name, meaning, signature })
+        ScalarUDF::new_from_impl(OverloadedFunction { name, meaning, signature })
     })
 }
 
@@ -481,13 +482,13 @@ impl Meaning {
 
 /// A function that is written in others when the type of its argument is known.
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct ByType {
+struct OverloadedFunction {
     name: &'static str,
     meaning: Meaning,
     signature: Signature,
 }
 
-impl ScalarUDFImpl for ByType {
+impl ScalarUDFImpl for OverloadedFunction {
     fn name(&self) -> &str {
         self.name
     }
@@ -506,16 +507,12 @@ impl ScalarUDFImpl for ByType {
         if is_known {
             return Ok(self.meaning.returned(given));
         }
-        let name = crate::common::sql_type::sql_type_name(given);
-        let (takes, hint) = match self.meaning {
-            Meaning::Length => ("a text or a list", "x::VARCHAR makes it a text"),
-            Meaning::Ceil | Meaning::Floor => ("a number", "x::DOUBLE reads a text"),
-            Meaning::SinceEpoch(_) => {
-                ("a timestamp or a whole number", "x::TIMESTAMP reads a text")
-            }
+        let (expected, hint) = match self.meaning {
+            Meaning::Length => ("a string or a list", "add a cast: x::VARCHAR"),
+            Meaning::Ceil | Meaning::Floor => ("a number", "add a cast: x::DOUBLE"),
+            Meaning::SinceEpoch(_) => ("a timestamp or an integer", "add a cast: x::TIMESTAMP"),
         };
-        let error = Error::sql(format!("{} takes {takes}, not a {name}", self.name));
-        Err(error.hint(hint).into())
+        Err(wrong_argument_type(self.name, expected, given).hint(hint).into())
     }
 
     fn simplify(&self, mut args: Vec<Expr>, info: &SimplifyContext) -> Result<ExprSimplifyResult> {
@@ -525,7 +522,18 @@ impl ScalarUDFImpl for ByType {
     }
 
     fn invoke_with_args(&self, _: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        internal_err!("{} is written in other functions by the optimiser", self.name)
+        internal_err!("{} should have been rewritten by the optimizer", self.name)
+    }
+}
+
+/// The error for an argument of the wrong type; `expected` reads like "a list".
+pub(super) fn wrong_argument_type(function: &str, expected: &str, given: &DataType) -> Error {
+    let given = crate::common::sql_type::sql_type_name(given);
+    let error = Error::sql(format!("`{function}` requires {expected}, got {given}"))
+        .with_code(ErrorCode::DatatypeMismatch);
+    match given.as_str() {
+        "VARCHAR" => error.with_detail(Detail::StringOperand),
+        _ => error,
     }
 }
 

@@ -1,4 +1,5 @@
-//! `only_value(value, count)`: the value of a subquery, or an error if it has more rows than one.
+//! Scalar subquery cardinality check: `only_value(value, count)` returns the value of a subquery,
+//! or an error if it has more than one row.
 
 use datafusion::arrow::array::AsArray;
 use datafusion::arrow::datatypes::{DataType, Int64Type};
@@ -7,7 +8,7 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 
-use crate::common::error::Error;
+use crate::common::error::{Error, ErrorCode};
 
 /// The name of the function; no statement calls it.
 pub(crate) const ONLY_VALUE: &str = "swath_only_value";
@@ -39,9 +40,10 @@ impl ScalarUDFImpl for OnlyValue {
         let counts = args.args[1].cast_to(&DataType::Int64, None)?.to_array(args.number_rows)?;
         let most = counts.as_primitive::<Int64Type>().iter().flatten().max();
         if let Some(count) = most.filter(|count| *count > 1) {
-            let error = format!("a subquery that stands for one value has {count} rows");
+            let error = format!("scalar subquery returned more than one row ({count} rows)");
             return Err(Error::data(error)
-                .hint("add ORDER BY ... LIMIT 1, or take max(...)")
+                .with_code(ErrorCode::CardinalityViolation)
+                .hint("add ORDER BY ... LIMIT 1, or use an aggregate such as max(...)")
                 .into());
         }
         Ok(args.args[0].clone())

@@ -1,4 +1,5 @@
-//! The mean of decimals, a DOUBLE, and of times, a time: their exact total, divided once.
+//! Exact `avg` of decimals and timestamps: the exact total is divided once. The mean of decimals is
+//! a DOUBLE, and the mean of timestamps is a timestamp.
 
 use std::mem::size_of;
 use std::sync::Arc;
@@ -19,19 +20,19 @@ pub(crate) fn is_exact(data_type: &DataType) -> bool {
 }
 
 /// The mean of all rows, or of those of a window that moves on.
-pub(crate) fn one(given: &DataType) -> Box<dyn Accumulator> {
-    Box::new(One { total: Total::new(given.clone()), given: given.clone() })
+pub(crate) fn accumulator(given: &DataType) -> Box<dyn Accumulator> {
+    Box::new(AvgAccumulator { total: Total::new(given.clone()), given: given.clone() })
 }
 
 /// The mean of distinct values.
 pub(crate) fn distinct(given: &DataType) -> Box<dyn Accumulator> {
-    of_distinct(given.clone(), Box::new(DistinctTotal::new(given.clone())), one)
+    of_distinct(given.clone(), Box::new(DistinctTotal::new(given.clone())), accumulator)
 }
 
 /// The mean of the rows of each group.
-pub(crate) fn many(given: &DataType) -> Box<dyn GroupsAccumulator> {
+pub(crate) fn groups_accumulator(given: &DataType) -> Box<dyn GroupsAccumulator> {
     let totals = GroupTotals::new(given.clone());
-    Box::new(Many { totals, counts: Vec::new(), given: given.clone() })
+    Box::new(AvgGroupsAccumulator { totals, counts: Vec::new(), given: given.clone() })
 }
 
 /// Totals and how many values each is of as means; of no value it is NULL.
@@ -62,12 +63,12 @@ fn one_mean(given: &DataType, total: &Total) -> Result<ScalarValue> {
 }
 
 #[derive(Debug)]
-struct One {
+struct AvgAccumulator {
     total: Total,
     given: DataType,
 }
 
-impl Accumulator for One {
+impl Accumulator for AvgAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         self.total.update_batch(values)
     }
@@ -98,13 +99,13 @@ impl Accumulator for One {
 }
 
 #[derive(Debug)]
-struct Many {
+struct AvgGroupsAccumulator {
     totals: GroupTotals,
     counts: Vec<u64>,
     given: DataType,
 }
 
-impl Many {
+impl AvgGroupsAccumulator {
     fn resize(&mut self, group_count: usize) {
         // Which groups have a value is told by their counts.
         self.totals.resize(group_count, true);
@@ -117,7 +118,7 @@ impl Many {
     }
 }
 
-impl GroupsAccumulator for Many {
+impl GroupsAccumulator for AvgGroupsAccumulator {
     fn update_batch(
         &mut self,
         values: &[ArrayRef],
@@ -163,7 +164,8 @@ impl GroupsAccumulator for Many {
         filter: Option<&BooleanArray>,
     ) -> Result<Vec<ArrayRef>> {
         let totals = GroupTotals::new(self.given.clone());
-        let mut means = Many { totals, counts: Vec::new(), given: self.given.clone() };
+        let mut means =
+            AvgGroupsAccumulator { totals, counts: Vec::new(), given: self.given.clone() };
         let groups: Vec<usize> = (0..values[0].len()).collect();
         means.update_batch(values, &groups, filter, groups.len())?;
         means.state(EmitTo::All)

@@ -1,9 +1,10 @@
-//! `sum` and `avg` of DOUBLE with the rounding errors added up beside the total.
+//! Compensated summation for `sum` and `avg` of DOUBLE.
 //!
-//! A plain sum depends on the order of its rows, and so on the number of tasks. Here each addition
-//! keeps what it rounded away (TwoSum: Knuth, The Art of Computer Programming 2, 4.2.2, theorem B), as
-//! Neumaier's summation does, in partial totals too. The error left is about 2^-100 of the sum of all
-//! magnitudes: whatever the order, the same DOUBLE comes out but for one case in many millions.
+//! A plain sum depends on the order of its rows, and therefore on the number of partitions. Here
+//! each addition also keeps its rounding error (TwoSum: Knuth, The Art of Computer Programming 2,
+//! 4.2.2, theorem B), as in Neumaier summation, and so do partial sums. The remaining error is
+//! about 2^-100 of the sum of all magnitudes, so every order gives the same DOUBLE except in one
+//! case in many millions.
 
 use std::mem::size_of;
 use std::sync::Arc;
@@ -20,14 +21,15 @@ use datafusion::logical_expr::{
 };
 
 use super::{avg, sum};
-use crate::common::error::Error;
+use crate::common::error::{Error, ErrorCode};
+use crate::functions::operators::wrong_argument_type;
 
 /// `avg`, also called `mean`, under the name of the one it replaces.
 pub(crate) fn avg() -> AggregateUDF {
     // `with_aliases` would hide what windows ask for.
     let signature = Signature::user_defined(Volatility::Immutable);
     let aliases = vec!["mean".to_string()];
-    AggregateUDF::new_from_impl(Mean { inner: Avg::new(), aliases, signature })
+    AggregateUDF::new_from_impl(CompensatedAvg { inner: Avg::new(), aliases, signature })
 }
 
 /// What becomes of a total.
@@ -48,7 +50,7 @@ pub(crate) fn state_fields(name: &str) -> Vec<FieldRef> {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Mean {
+struct CompensatedAvg {
     inner: Avg,
     aliases: Vec<String>,
     signature: Signature,
@@ -61,7 +63,7 @@ fn is_ours(args: &AccumulatorArgs) -> bool {
         && args.expr_fields.first().is_some_and(|field| *field.data_type() == DataType::Float64)
 }
 
-impl AggregateUDFImpl for Mean {
+impl AggregateUDFImpl for CompensatedAvg {
     fn name(&self) -> &str {
         "avg"
     }
@@ -87,14 +89,14 @@ impl AggregateUDFImpl for Mean {
             [DataType::Boolean | DataType::Null] => Ok(vec![DataType::Float64]),
             [data_type] if data_type.is_numeric() => Ok(vec![DataType::Float64]),
             [data_type] => {
-                let name = crate::common::sql_type::sql_type_name(data_type);
-                let error =
-                    Error::sql(format!("avg takes numbers, dates and timestamps, not {name}"));
-                Err(error.hint("x::DOUBLE reads a text").into())
+                let error = wrong_argument_type("avg", "a number, date or timestamp", data_type);
+                Err(error.hint("add a cast: x::DOUBLE").into())
             }
             _ => {
-                let error = Error::sql(format!("avg takes 1 argument, not {}", arg_types.len()));
-                Err(error.hint("avg(a), avg(b) or avg((a + b) / 2)").into())
+                let error =
+                    Error::sql(format!("`avg` expects 1 argument, got {}", arg_types.len()))
+                        .with_code(ErrorCode::UndefinedFunction);
+                Err(error.hint("use avg(a), avg(b) or avg((a + b) / 2)").into())
             }
         }
     }
@@ -112,11 +114,11 @@ impl AggregateUDFImpl for Mean {
         let given = args.expr_fields[0].data_type();
         match (avg::is_exact(given), args.is_distinct) {
             (true, true) => Ok(avg::distinct(given)),
-            (true, false) => Ok(avg::one(given)),
-            _ if is_ours(&args) => Ok(one(Statistic::Mean)),
+            (true, false) => Ok(avg::accumulator(given)),
+            _ if is_ours(&args) => Ok(accumulator(Statistic::Mean)),
             (_, true) if *given == DataType::Float64 => {
                 Ok(sum::of_distinct(given.clone(), self.inner.accumulator(args)?, |_| {
-                    one(Statistic::Mean)
+                    accumulator(Statistic::Mean)
                 }))
             }
             _ => self.inner.accumulator(args),
@@ -124,7 +126,11 @@ impl AggregateUDFImpl for Mean {
     }
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
-        if is_ours(&args) { Ok(sliding(Statistic::Mean)) } else { self.accumulator(args) }
+        if is_ours(&args) {
+            Ok(sliding_accumulator(Statistic::Mean))
+        } else {
+            self.accumulator(args)
+        }
     }
 
     fn state_fields(&self, args: StateFieldsArgs) -> Result<Vec<FieldRef>> {
@@ -150,10 +156,10 @@ impl AggregateUDFImpl for Mean {
     ) -> Result<Box<dyn GroupsAccumulator>> {
         let given = args.expr_fields[0].data_type();
         if avg::is_exact(given) {
-            return Ok(avg::many(given));
+            return Ok(avg::groups_accumulator(given));
         }
         if is_ours(&args) {
-            Ok(many(Statistic::Mean))
+            Ok(groups_accumulator(Statistic::Mean))
         } else {
             self.inner.create_groups_accumulator(args)
         }
@@ -165,18 +171,23 @@ impl AggregateUDFImpl for Mean {
 }
 
 /// Adds up all rows.
-pub(crate) fn one(statistic: Statistic) -> Box<dyn Accumulator> {
-    Box::new(One { statistic, total: Total::default() })
+pub(crate) fn accumulator(statistic: Statistic) -> Box<dyn Accumulator> {
+    Box::new(CompensatedAccumulator { statistic, total: Total::default() })
 }
 
 /// Adds up the rows of a window that moves on.
-pub(crate) fn sliding(statistic: Statistic) -> Box<dyn Accumulator> {
-    Box::new(Sliding { statistic, old: Vec::new(), new: Vec::new(), total: Total::default() })
+pub(crate) fn sliding_accumulator(statistic: Statistic) -> Box<dyn Accumulator> {
+    Box::new(SlidingAccumulator {
+        statistic,
+        old: Vec::new(),
+        new: Vec::new(),
+        total: Total::default(),
+    })
 }
 
 /// Adds up the rows of each group.
-pub(crate) fn many(statistic: Statistic) -> Box<dyn GroupsAccumulator> {
-    Box::new(Many { statistic, totals: Vec::new() })
+pub(crate) fn groups_accumulator(statistic: Statistic) -> Box<dyn GroupsAccumulator> {
+    Box::new(CompensatedGroupsAccumulator { statistic, totals: Vec::new() })
 }
 
 /// A sum, and what its additions have rounded away.
@@ -278,12 +289,12 @@ fn totals_in(states: &[ArrayRef]) -> impl Iterator<Item = Total> {
 }
 
 #[derive(Debug)]
-struct One {
+struct CompensatedAccumulator {
     statistic: Statistic,
     total: Total,
 }
 
-impl Accumulator for One {
+impl Accumulator for CompensatedAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         let mut total = self.total;
         for_each(values[0].as_primitive(), None, |_, value| total.add(value));
@@ -313,7 +324,7 @@ impl Accumulator for One {
 /// A window as two stacks: nothing is ever taken off a total, so that a value which has left it, be it
 /// infinite, NaN or 1e300, has left no trace. Each value is added twice, however long the window is.
 #[derive(Debug)]
-struct Sliding {
+struct SlidingAccumulator {
     statistic: Statistic,
     /// The oldest value is on top: the total of each with those below it.
     old: Vec<Total>,
@@ -322,7 +333,7 @@ struct Sliding {
     total: Total,
 }
 
-impl Accumulator for Sliding {
+impl Accumulator for SlidingAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         for value in values[0].as_primitive::<Float64Type>() {
             self.new.push(value);
@@ -357,11 +368,11 @@ impl Accumulator for Sliding {
     }
 
     fn merge_batch(&mut self, _states: &[ArrayRef]) -> Result<()> {
-        internal_err!("a window has no partial totals")
+        internal_err!("a sliding window accumulator has no partial state")
     }
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        internal_err!("a window has no partial totals")
+        internal_err!("a sliding window accumulator has no partial state")
     }
 
     fn size(&self) -> usize {
@@ -372,12 +383,12 @@ impl Accumulator for Sliding {
 }
 
 #[derive(Debug)]
-struct Many {
+struct CompensatedGroupsAccumulator {
     statistic: Statistic,
     totals: Vec<Total>,
 }
 
-impl GroupsAccumulator for Many {
+impl GroupsAccumulator for CompensatedGroupsAccumulator {
     fn update_batch(
         &mut self,
         values: &[ArrayRef],
@@ -431,7 +442,7 @@ impl GroupsAccumulator for Many {
     ) -> Result<Vec<ArrayRef>> {
         let mut totals = vec![Total::default(); values[0].len()];
         for_each(values[0].as_primitive(), filter, |row, value| totals[row].add(value));
-        Many { statistic: self.statistic, totals }.state(EmitTo::All)
+        CompensatedGroupsAccumulator { statistic: self.statistic, totals }.state(EmitTo::All)
     }
 
     fn size(&self) -> usize {

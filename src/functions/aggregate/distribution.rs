@@ -1,8 +1,9 @@
-//! `distribution(x)`: how the values of a column lie between the least and the greatest, as small bars.
+//! Inline histogram: `distribution(x)` draws small bars that show how values are spread between
+//! their minimum and maximum.
 //!
-//! Up to a thousand different values are counted; more are kept as a t-digest (Dunning and Ertl,
-//! Computing Extremely Accurate Quantiles Using t-Digests, 2019): then bars are approximate. One pass,
-//! bounded memory.
+//! Up to a thousand distinct values are counted exactly. More are summarized in a t-digest (Dunning
+//! and Ertl, Computing Extremely Accurate Quantiles Using t-Digests, 2019), which makes the bars
+//! approximate. It needs one pass and bounded memory.
 
 use std::collections::HashMap;
 use std::mem::size_of;

@@ -1,8 +1,8 @@
-//! `min` and `max` of each group, of DOUBLE and REAL too.
+//! Grouped `min` and `max` that handle infinity and NaN in DOUBLE and REAL.
 //!
-//! DataFusion's (55) begin with the largest finite number instead of infinity, and never take in a NaN: a
-//! group of -inf alone had the maximum -1.8e308, one of 5 and NaN the maximum 5. Here NaN is the greatest
-//! value, as it is without groups and in ORDER BY.
+//! The versions in DataFusion 55 start from the largest finite number instead of infinity, and
+//! ignore NaN: the maximum of a group with only -inf is -1.8e308, and that of 5 and NaN is 5. Here
+//! NaN is the greatest value, as it is without GROUP BY and in ORDER BY.
 
 use datafusion::arrow::datatypes::{DataType, FieldRef, Float32Type, Float64Type};
 use datafusion::common::{Result, ScalarValue};
@@ -17,16 +17,16 @@ use datafusion_functions_aggregate_common::aggregate::groups_accumulator::prim_o
 
 /// `max`, under the name of the one it replaces.
 pub(crate) fn max() -> AggregateUDF {
-    AggregateUDF::new_from_impl(Extreme { inner: Max::new(), is_max: true })
+    AggregateUDF::new_from_impl(MinMax { inner: Max::new(), is_max: true })
 }
 
 /// `min`, under the name of the one it replaces.
 pub(crate) fn min() -> AggregateUDF {
-    AggregateUDF::new_from_impl(Extreme { inner: Min::new(), is_max: false })
+    AggregateUDF::new_from_impl(MinMax { inner: Min::new(), is_max: false })
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Extreme<F> {
+struct MinMax<F> {
     inner: F,
     is_max: bool,
 }
@@ -56,7 +56,7 @@ macro_rules! of_floats {
 }
 
 impl<F: AggregateUDFImpl + PartialEq + Eq + std::hash::Hash + 'static> AggregateUDFImpl
-    for Extreme<F>
+    for MinMax<F>
 {
     as_inner! {
         fn name(&self) -> &str;

@@ -1,5 +1,5 @@
-//! `mode`: the value that is there most often; of several the smallest. `histogram`: all values with
-//! how often they are there.
+//! Frequency aggregates: `mode` returns the most frequent value (the smallest one in a tie), and
+//! `histogram` returns every value with its count.
 
 use std::collections::HashMap;
 use std::mem::size_of;
@@ -27,7 +27,7 @@ pub(crate) fn histogram() -> AggregateUDF {
 
 fn counted(statistic: Statistic) -> AggregateUDF {
     let signature = Signature::any(1, Volatility::Immutable);
-    AggregateUDF::new_from_impl(Counted { statistic, signature })
+    AggregateUDF::new_from_impl(FrequencyAggregate { statistic, signature })
 }
 
 /// What becomes of the counts.
@@ -38,7 +38,7 @@ enum Statistic {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Counted {
+struct FrequencyAggregate {
     statistic: Statistic,
     signature: Signature,
 }
@@ -49,7 +49,7 @@ fn entries(value: &DataType) -> Fields {
     Fields::from(vec![value, Field::new("value", DataType::Int64, true)])
 }
 
-impl AggregateUDFImpl for Counted {
+impl AggregateUDFImpl for FrequencyAggregate {
     fn name(&self) -> &str {
         match self.statistic {
             Statistic::Mode => "mode",
@@ -82,18 +82,22 @@ impl AggregateUDFImpl for Counted {
 
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         let data_type = args.expr_fields[0].data_type().clone();
-        Ok(Box::new(Counts { statistic: self.statistic, data_type, counts: HashMap::new() }))
+        Ok(Box::new(FrequencyAccumulator {
+            statistic: self.statistic,
+            data_type,
+            counts: HashMap::new(),
+        }))
     }
 }
 
 #[derive(Debug)]
-struct Counts {
+struct FrequencyAccumulator {
     statistic: Statistic,
     data_type: DataType,
     counts: HashMap<ScalarValue, u64>,
 }
 
-impl Counts {
+impl FrequencyAccumulator {
     fn add(&mut self, values: &ArrayRef, count: impl Fn(usize) -> u64) -> Result<()> {
         for row in 0..values.len() {
             if values.is_valid(row) {
@@ -107,7 +111,7 @@ impl Counts {
     }
 }
 
-impl Accumulator for Counts {
+impl Accumulator for FrequencyAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         self.add(&values[0], |_| 1)
     }
@@ -144,7 +148,7 @@ impl Accumulator for Counts {
     }
 }
 
-impl Counts {
+impl FrequencyAccumulator {
     fn most_frequent(&self) -> Result<ScalarValue> {
         let mut best: Option<(&ScalarValue, u64)> = None;
         for (value, count) in &self.counts {

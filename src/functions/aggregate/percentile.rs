@@ -1,5 +1,7 @@
-//! `percentile_cont` of DOUBLE, interpolated as exactly as doubles are: DataFusion's cuts the weight of
-//! the upper value to six digits, so that 0.3 of 10, 20, 30, 40 is 18.99999.
+//! `percentile_cont` of DOUBLE with full-precision linear interpolation.
+//!
+//! DataFusion truncates the weight of the upper value to six digits, so that its 0.3 quantile of
+//! 10, 20, 30, 40 is 18.99999.
 
 use std::collections::VecDeque;
 use std::mem::size_of;
@@ -53,7 +55,7 @@ impl AggregateUDFImpl for Percentile {
 
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         match part_of(&args) {
-            Some(part) => Ok(Box::new(One { part, values: VecDeque::new() })),
+            Some(part) => Ok(Box::new(PercentileAccumulator { part, values: VecDeque::new() })),
             None => self.inner.accumulator(args),
         }
     }
@@ -63,7 +65,7 @@ impl AggregateUDFImpl for Percentile {
         args: AccumulatorArgs,
     ) -> Result<Box<dyn GroupsAccumulator>> {
         match part_of(&args) {
-            Some(part) => Ok(Box::new(Many { part, groups: Vec::new() })),
+            Some(part) => Ok(Box::new(PercentileGroupsAccumulator { part, groups: Vec::new() })),
             None => self.inner.create_groups_accumulator(args),
         }
     }
@@ -95,12 +97,12 @@ fn lists(groups: &[Vec<f64>]) -> ListArray {
 
 /// The values of one group; those of a window that moves leave in the order in which they came.
 #[derive(Debug)]
-struct One {
+struct PercentileAccumulator {
     part: f64,
     values: VecDeque<f64>,
 }
 
-impl Accumulator for One {
+impl Accumulator for PercentileAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         for_each(values[0].as_primitive(), None, |_, value| self.values.push_back(value));
         Ok(())
@@ -138,12 +140,12 @@ impl Accumulator for One {
 
 /// The values of many groups.
 #[derive(Debug)]
-struct Many {
+struct PercentileGroupsAccumulator {
     part: f64,
     groups: Vec<Vec<f64>>,
 }
 
-impl Many {
+impl PercentileGroupsAccumulator {
     fn taken(&mut self, emit_to: EmitTo) -> Vec<Vec<f64>> {
         emit_to.take_needed(&mut self.groups)
     }
@@ -153,7 +155,7 @@ impl Many {
     }
 }
 
-impl GroupsAccumulator for Many {
+impl GroupsAccumulator for PercentileGroupsAccumulator {
     fn update_batch(
         &mut self,
         values: &[ArrayRef],

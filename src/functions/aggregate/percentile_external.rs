@@ -1,7 +1,9 @@
-//! `median` and `percentile_cont` of more values than memory holds, exactly.
+//! External radix selection: exact `median` and `percentile_cont` of more values than fit in
+//! memory.
 //!
-//! Values go into a file as bytes that compare as they do. The one of a rank is found by counting: each pass over the file
-//! tells two more of its bytes (radix selection). What lies between two values is left to the function that this stands for.
+//! Values are spilled to a file in an order-preserving byte encoding. The value of a given rank is
+//! found by counting: each pass over the file determines two more of its bytes. Interpolation
+//! between two values is left to the function that this one replaces.
 
 use std::fs::File;
 use std::hash::{Hash, Hasher};
@@ -76,7 +78,7 @@ impl AggregateUDFImpl for DiskPercentile {
         if part.is_none() && self.name() != "median" {
             return Ok(inner);
         }
-        Ok(Box::new(Values {
+        Ok(Box::new(SpillingAccumulator {
             inner,
             part,
             converter: RowConverter::new(vec![SortField::new(data_type)])?,
@@ -93,7 +95,7 @@ impl AggregateUDFImpl for DiskPercentile {
 type Written = (Arc<dyn SpillFile>, Mutex<Box<dyn SpillWriter>>);
 
 /// The values of one group.
-struct Values {
+struct SpillingAccumulator {
     inner: Box<dyn Accumulator>,
     /// None for the median.
     part: Option<f64>,
@@ -105,13 +107,13 @@ struct Values {
     count: u64,
 }
 
-impl std::fmt::Debug for Values {
+impl std::fmt::Debug for SpillingAccumulator {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} values", self.count)
     }
 }
 
-impl Values {
+impl SpillingAccumulator {
     fn decoded(&self, bytes: &[u8]) -> Result<Vec<ArrayRef>> {
         let parser = self.converter.parser();
         let rows = bytes.chunks(self.value_len_bytes).map(|value| parser.parse(value));
@@ -120,7 +122,9 @@ impl Values {
 
     /// The bytes of the values below which so many lie.
     fn select(&self, file: &dyn SpillFile, mut ranks: [u64; 2]) -> Result<Vec<u8>> {
-        let Some(path) = file.path() else { return internal_err!("spilled values without a file") };
+        let Some(path) = file.path() else {
+            return internal_err!("the spill file of a percentile has no path");
+        };
         let (mut found, mut value) = ([Vec::new(), Vec::new()], vec![0; self.value_len_bytes]);
         for known in (0..value.len()).step_by(2) {
             let mut counts = ranks.map(|_| vec![0_u64; 1 << u16::BITS]);
@@ -146,7 +150,7 @@ impl Values {
     }
 }
 
-impl Accumulator for Values {
+impl Accumulator for SpillingAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         let rows = self.converter.convert_columns(&values[..1])?;
         for (_, row) in rows.iter().enumerate().filter(|(idx, _)| values[0].is_valid(*idx)) {
@@ -201,5 +205,5 @@ impl Accumulator for Values {
 
 /// An aggregate in one phase asks for states only in order to spill them.
 fn no_states<T>() -> Result<T> {
-    resources_err!("the groups of a percentile do not fit into memory")
+    resources_err!("the groups of a percentile do not fit in memory")
 }

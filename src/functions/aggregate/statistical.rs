@@ -1,10 +1,12 @@
-//! Variances, covariances, correlation and regression, from sums of which next to nothing is lost.
+//! Numerically stable variance, covariance, correlation and regression aggregates.
 //!
-//! DataFusion (55) corrects a mean with each row, so that the last digits depend on the order of rows and the number of
-//! tasks; and `corr` of groups is made of plain sums of squares, which cancel where values are large beside their
-//! differences, as times since 1970 are. Here what is added up is how far values are off the first one (Chan, Golub and
-//! LeVeque, "Algorithms for Computing the Sample Variance", 1983), with what each addition and each multiplication rounds
-//! away (Dekker, "A Floating-Point Technique for Extending the Available Precision", 1971).
+//! DataFusion 55 updates a running mean with each row, so the last digits depend on the row order
+//! and the number of partitions. Its grouped `corr` uses plain sums of squares, which cancel when
+//! values are large compared with their differences, as epoch timestamps are. Here the sums are
+//! taken over the offsets from the first value (shifted data: Chan, Golub and LeVeque, "Algorithms
+//! for Computing the Sample Variance", 1983), and they keep the rounding error of each addition and
+//! multiplication (Dekker, "A Floating-Point Technique for Extending the Available Precision",
+//! 1971).
 
 use std::collections::HashSet;
 use std::fmt;
@@ -25,7 +27,7 @@ use datafusion::logical_expr::{
 use datafusion::prelude::SessionContext;
 
 use super::compensated_sum::Sum;
-use crate::common::error::Error;
+use crate::common::error::{Error, ErrorCode};
 
 /// What a variance is divided by: the number of values, or one less.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -105,10 +107,14 @@ impl AggregateUDFImpl for Moments {
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         let statistic = self.statistic;
         Ok(match (self.is_of_one(), args.is_distinct) {
-            (true, false) => Box::new(One { statistic, sums: OfOne::default() }),
-            (false, false) => Box::new(One { statistic, sums: OfTwo::default() }),
-            (true, true) => Box::new(Distinct::<OfOne>::new(statistic)),
-            (false, true) => Box::new(Distinct::<OfTwo>::new(statistic)),
+            (true, false) => {
+                Box::new(MomentsAccumulator { statistic, sums: UnivariateSums::default() })
+            }
+            (false, false) => {
+                Box::new(MomentsAccumulator { statistic, sums: BivariateSums::default() })
+            }
+            (true, true) => Box::new(Distinct::<UnivariateSums>::new(statistic)),
+            (false, true) => Box::new(Distinct::<BivariateSums>::new(statistic)),
         })
     }
 
@@ -120,7 +126,7 @@ impl AggregateUDFImpl for Moments {
             };
             return Ok(vec![column("distinct y"), column("distinct x")]);
         }
-        let parts = if self.is_of_one() { OfOne::PARTS } else { OfTwo::PARTS };
+        let parts = if self.is_of_one() { UnivariateSums::PARTS } else { BivariateSums::PARTS };
         let field = |part: &str, data_type| {
             Arc::new(Field::new(format_state_name(args.name, part), data_type, false))
         };
@@ -138,8 +144,8 @@ impl AggregateUDFImpl for Moments {
     ) -> Result<Box<dyn GroupsAccumulator>> {
         let statistic = self.statistic;
         Ok(match self.is_of_one() {
-            true => Box::new(Many::<OfOne>::new(statistic)),
-            false => Box::new(Many::<OfTwo>::new(statistic)),
+            true => Box::new(MomentsGroupsAccumulator::<UnivariateSums>::new(statistic)),
+            false => Box::new(MomentsGroupsAccumulator::<BivariateSums>::new(statistic)),
         })
     }
 }
@@ -289,13 +295,13 @@ trait Sums: fmt::Debug + Clone + Copy + Default + Send + Sync + 'static {
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-struct OfOne {
+struct UnivariateSums {
     count: u64,
     y: Values,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-struct OfTwo {
+struct BivariateSums {
     count: u64,
     y: Values,
     x: Values,
@@ -310,7 +316,7 @@ fn divided(sum: f64, count: u64, of: Of) -> Option<f64> {
     (count > 0).then(|| sum / count as f64)
 }
 
-impl Sums for OfOne {
+impl Sums for UnivariateSums {
     const PARTS: &'static [&'static str] = &["sum", "rest", "squares", "squares rest", "origin"];
 
     #[inline]
@@ -335,7 +341,7 @@ impl Sums for OfOne {
     }
 
     fn of_parts(count: u64, parts: &[f64; PARTS_MAX]) -> Self {
-        OfOne { count, y: Values::of_parts(parts) }
+        UnivariateSums { count, y: Values::of_parts(parts) }
     }
 
     fn overflow(&self) -> bool {
@@ -352,7 +358,7 @@ impl Sums for OfOne {
     }
 }
 
-impl Sums for OfTwo {
+impl Sums for BivariateSums {
     const PARTS: &'static [&'static str] = &[
         "y sum",
         "y rest",
@@ -398,7 +404,12 @@ impl Sums for OfTwo {
 
     fn of_parts(count: u64, parts: &[f64; PARTS_MAX]) -> Self {
         let products = Sum { total: parts[10], rest: parts[11] };
-        OfTwo { count, y: Values::of_parts(parts), x: Values::of_parts(&parts[5..]), products }
+        BivariateSums {
+            count,
+            y: Values::of_parts(parts),
+            x: Values::of_parts(&parts[5..]),
+            products,
+        }
     }
 
     fn overflow(&self) -> bool {
@@ -441,8 +452,9 @@ impl Sums for OfTwo {
 /// The statistic of some sums; NULL where there are too few rows for it.
 fn value_of<S: Sums>(sums: &S, statistic: Statistic) -> Result<Option<f64>> {
     if sums.overflow() {
-        return Err(Error::data("the squares of these numbers are out of range for DOUBLE")
-            .hint("divide the numbers first: stddev(x / 1e100) * 1e100")
+        return Err(Error::data("the sum of squares is out of range for DOUBLE")
+            .with_code(ErrorCode::NumericOutOfRange)
+            .hint("scale the values down first: stddev(x / 1e100) * 1e100")
             .into());
     }
     Ok(sums.value(statistic))
@@ -483,12 +495,12 @@ fn for_each_state<S: Sums>(states: &[ArrayRef], mut take: impl FnMut(usize, S)) 
 
 /// The sums of all rows.
 #[derive(Debug)]
-struct One<S> {
+struct MomentsAccumulator<S> {
     statistic: Statistic,
     sums: S,
 }
 
-impl<S: Sums> Accumulator for One<S> {
+impl<S: Sums> Accumulator for MomentsAccumulator<S> {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         for_each_row(values, None, |_, y, x| self.sums.add::<false>(y, x));
         Ok(())
@@ -566,16 +578,16 @@ impl<S: Sums> Accumulator for Distinct<S> {
 
 /// The sums of the rows of each group.
 #[derive(Debug)]
-struct Many<S> {
+struct MomentsGroupsAccumulator<S> {
     statistic: Statistic,
     sums: Vec<S>,
     /// The greatest magnitude so far and the number of rows, as long as all values are whole.
     whole: Option<(f64, usize)>,
 }
 
-impl<S: Sums> Many<S> {
+impl<S: Sums> MomentsGroupsAccumulator<S> {
     fn new(statistic: Statistic) -> Self {
-        Many { statistic, sums: Vec::new(), whole: Some((0.0, 0)) }
+        MomentsGroupsAccumulator { statistic, sums: Vec::new(), whole: Some((0.0, 0)) }
     }
 
     /// Whether all sums remain whole numbers that a DOUBLE holds: nothing is rounded away then.
@@ -599,7 +611,7 @@ impl<S: Sums> Many<S> {
     }
 }
 
-impl<S: Sums> GroupsAccumulator for Many<S> {
+impl<S: Sums> GroupsAccumulator for MomentsGroupsAccumulator<S> {
     fn update_batch(
         &mut self,
         values: &[ArrayRef],
@@ -651,7 +663,7 @@ impl<S: Sums> GroupsAccumulator for Many<S> {
         values: &[ArrayRef],
         filter: Option<&BooleanArray>,
     ) -> Result<Vec<ArrayRef>> {
-        let mut rows = Many::<S>::new(self.statistic);
+        let mut rows = MomentsGroupsAccumulator::<S>::new(self.statistic);
         let each: Vec<usize> = (0..values[0].len()).collect();
         rows.update_batch(values, &each, filter, each.len())?;
         rows.state(EmitTo::All)
@@ -667,9 +679,9 @@ mod tests {
     use super::*;
 
     fn of(pairs: &[(f64, f64)], part_len: usize, statistic: Statistic) -> Option<f64> {
-        let mut all = OfTwo::default();
+        let mut all = BivariateSums::default();
         for part in pairs.chunks(part_len) {
-            let mut sums = OfTwo::default();
+            let mut sums = BivariateSums::default();
             part.iter().for_each(|(y, x)| sums.add::<false>(*y, *x));
             all.merge(&sums);
         }
@@ -725,11 +737,13 @@ mod tests {
     #[test]
     fn whole_numbers_take_the_short_way() {
         let column = |values: Vec<f64>| Arc::new(Float64Array::from(values)) as ArrayRef;
-        let mut many = Many::<OfOne>::new(Statistic::Variance(Of::Population));
+        let mut many =
+            MomentsGroupsAccumulator::<UnivariateSums>::new(Statistic::Variance(Of::Population));
         assert!(many.remain_whole(&[column(vec![1.0, -2.0, 3e6])]));
         assert!(!many.remain_whole(&[column(vec![1.5])]));
         assert!(!many.remain_whole(&[column(vec![1.0])]), "what is there has a fraction");
-        let mut many = Many::<OfOne>::new(Statistic::Variance(Of::Population));
+        let mut many =
+            MomentsGroupsAccumulator::<UnivariateSums>::new(Statistic::Variance(Of::Population));
         assert!(!many.remain_whole(&[column(vec![1e8])]), "its square is too long");
     }
 }

@@ -1,7 +1,7 @@
-//! `string_agg` that orders its values itself.
+//! Ordered `string_agg` that sorts its own input.
 //!
-//! DataFusion's (55) does so too, but asks for rows in that order besides: two of them with different orders were an
-//! error.
+//! The version in DataFusion 55 also sorts, but it additionally requires its input in that order,
+//! so two calls with different orderings are an error.
 
 use std::sync::Arc;
 
@@ -16,15 +16,15 @@ use datafusion::logical_expr::{
 
 /// `string_agg`, under the name of the one it replaces.
 pub(crate) fn string_agg() -> AggregateUDF {
-    AggregateUDF::new_from_impl(Joined { inner: StringAgg::new() })
+    AggregateUDF::new_from_impl(OrderedStringAgg { inner: StringAgg::new() })
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Joined {
+struct OrderedStringAgg {
     inner: StringAgg,
 }
 
-impl AggregateUDFImpl for Joined {
+impl AggregateUDFImpl for OrderedStringAgg {
     as_inner! {
         fn name(&self) -> &str;
         fn signature(&self) -> &Signature;

@@ -1,9 +1,9 @@
-//! `sum` that is exact or an error.
+//! Overflow-checked `sum`: the result is exact or an error.
 //!
-//! DataFusion's own `sum` wraps around at 64 (or 128) bits without a word. Here whole numbers and
-//! decimals are added up in 128 bits, so that the order in which tasks finish cannot matter, and a
-//! total that does not fit the result's type is an error. DOUBLE goes to [`super::compensated_sum`], what is wider
-//! to [`super::sum_wide`].
+//! The DataFusion `sum` silently wraps around at 64 or 128 bits. Here integers and decimals are
+//! added in 128 bits, so the order in which partitions finish cannot matter, and a total that does
+//! not fit the result type is an error. DOUBLE is handled by [`super::compensated_sum`], and wider
+//! types by [`super::sum_wide`].
 
 use std::collections::hash_map::{Entry, HashMap};
 use std::mem::size_of;
@@ -32,6 +32,7 @@ use datafusion::logical_expr::{
 
 use super::compensated_sum::{self, Statistic};
 use super::sum_wide;
+use crate::common::error::{Error, ErrorCode};
 use crate::functions::math::checked_arithmetic::checked;
 
 /// The precision of states: any sum of 2^63 numbers of 64 bits fits.
@@ -94,15 +95,15 @@ impl AggregateUDFImpl for ExactSum {
 
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         Ok(match (args.return_field.data_type(), args.is_distinct) {
-            (DataType::Float64, false) => compensated_sum::one(Statistic::Sum),
+            (DataType::Float64, false) => compensated_sum::accumulator(Statistic::Sum),
             (result @ DataType::Float64, true) => {
                 of_distinct(result.clone(), self.inner.accumulator(args)?, |_| {
-                    compensated_sum::one(Statistic::Sum)
+                    compensated_sum::accumulator(Statistic::Sum)
                 })
             }
-            (result, false) if !is_exact(result) => sum_wide::one(result),
+            (result, false) if !is_exact(result) => sum_wide::accumulator(result),
             (result, true) if !is_exact(result) => {
-                of_distinct(result.clone(), self.inner.accumulator(args)?, sum_wide::one)
+                of_distinct(result.clone(), self.inner.accumulator(args)?, sum_wide::accumulator)
             }
             (result, false) => Box::new(Total::new(result.clone())),
             (result, true) => Box::new(DistinctTotal::new(result.clone())),
@@ -111,7 +112,9 @@ impl AggregateUDFImpl for ExactSum {
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         match args.return_field.data_type() {
-            DataType::Float64 if !args.is_distinct => Ok(compensated_sum::sliding(Statistic::Sum)),
+            DataType::Float64 if !args.is_distinct => {
+                Ok(compensated_sum::sliding_accumulator(Statistic::Sum))
+            }
             _ => self.accumulator(args),
         }
     }
@@ -135,7 +138,7 @@ impl AggregateUDFImpl for ExactSum {
         args: AccumulatorArgs,
     ) -> Result<Box<dyn GroupsAccumulator>> {
         Ok(match args.return_field.data_type() {
-            DataType::Float64 => compensated_sum::many(Statistic::Sum),
+            DataType::Float64 => compensated_sum::groups_accumulator(Statistic::Sum),
             result => Box::new(GroupTotals::new(result.clone())),
         })
     }
@@ -181,14 +184,15 @@ pub(crate) fn state_fields(name: &str, result: &DataType, is_distinct: bool) -> 
 }
 
 pub(crate) fn overflow<T>(result: &DataType) -> Result<T> {
-    let hint = match result.is_numeric() {
-        true => "cast to something wider: sum(x::DECIMAL(38,0)) or sum(x::DOUBLE)",
-        false => "add up seconds: sum(epoch(x))",
+    let (code, hint) = match result.is_numeric() {
+        true => (
+            ErrorCode::NumericOutOfRange,
+            "cast to a wider type: sum(x::DECIMAL(38,0)) or sum(x::DOUBLE)",
+        ),
+        false => (ErrorCode::DatetimeOverflow, "sum the seconds instead: sum(epoch(x))"),
     };
     let name = crate::common::sql_type::sql_type_name(result);
-    Err(crate::common::error::Error::data(format!("sum is out of range for {name}"))
-        .hint(hint)
-        .into())
+    Err(Error::data(format!("sum is out of range for {name}")).with_code(code).hint(hint).into())
 }
 
 /// Calls `take` with each valid value that the filter lets through and its row.
@@ -230,7 +234,7 @@ pub(crate) fn for_each_value(
             let numbers = cast(values, &DataType::Int64)?;
             each!(numbers.as_primitive::<Int64Type>());
         }
-        other => return internal_err!("sum over {other}"),
+        other => return internal_err!("unexpected input type for sum: {other}"),
     }
     Ok(())
 }
@@ -262,7 +266,7 @@ fn to_result(
             }
             Ok(Arc::new(array.with_precision_and_scale(*precision, *scale)?))
         }
-        other => exec_err!("sum has no result type {other}"),
+        other => exec_err!("unexpected result type for sum: {other}"),
     }
 }
 
@@ -323,7 +327,7 @@ impl Accumulator for Total {
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {
         let DataType::Decimal128(precision, scale) = state_type(&self.result) else {
-            return internal_err!("the state of sum is a decimal");
+            return internal_err!("the state of sum must be a decimal");
         };
         let sum = (self.count > 0).then_some(self.sum);
         Ok(vec![ScalarValue::Decimal128(sum, precision, scale), ScalarValue::from(self.count)])
@@ -348,17 +352,17 @@ pub(crate) fn of_distinct(
     values: Box<dyn Accumulator>,
     adder: Adder,
 ) -> Box<dyn Accumulator> {
-    Box::new(OfDistinct { given, values, adder })
+    Box::new(DistinctAccumulator { given, values, adder })
 }
 
 #[derive(Debug)]
-struct OfDistinct {
+struct DistinctAccumulator {
     given: DataType,
     values: Box<dyn Accumulator>,
     adder: Adder,
 }
 
-impl Accumulator for OfDistinct {
+impl Accumulator for DistinctAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         self.values.update_batch(values)
     }
@@ -373,7 +377,7 @@ impl Accumulator for OfDistinct {
 
     fn evaluate(&mut self) -> Result<ScalarValue> {
         let Some(ScalarValue::List(values)) = self.state()?.pop() else {
-            return internal_err!("distinct values are a list");
+            return internal_err!("the state of a distinct aggregate must be a list");
         };
         let mut total = (self.adder)(&self.given);
         total.update_batch(&[values.value(0)])?;
@@ -438,7 +442,7 @@ impl Accumulator for DistinctTotal {
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {
         let DataType::Decimal128(precision, scale) = state_type(&self.result) else {
-            return internal_err!("the state of sum is a decimal");
+            return internal_err!("the state of sum must be a decimal");
         };
         let values = Decimal128Array::from_iter_values(self.values.keys().copied())
             .with_precision_and_scale(precision, scale)?;

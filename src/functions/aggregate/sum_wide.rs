@@ -1,4 +1,5 @@
-//! `sum` of what 128 bits are no room for, intervals and decimals of more than 38 digits: each addition is checked.
+//! Overflow-checked `sum` of types that a 128-bit total cannot hold: intervals, and decimals of
+//! more than 38 digits. Every addition is checked.
 
 use std::sync::Arc;
 
@@ -20,23 +21,25 @@ pub(crate) fn state_fields(name: &str, result: &DataType) -> Vec<FieldRef> {
 }
 
 /// Adds up all rows, or those of a window that moves on.
-pub(crate) fn one(result: &DataType) -> Box<dyn Accumulator> {
+pub(crate) fn accumulator(result: &DataType) -> Box<dyn Accumulator> {
     match result {
-        DataType::Interval(_) => Box::new(Total::<IntervalMonthDayNanoType>::new(result)),
-        _ => Box::new(Total::<Decimal256Type>::new(result)),
+        DataType::Interval(_) => {
+            Box::new(WideSumAccumulator::<IntervalMonthDayNanoType>::new(result))
+        }
+        _ => Box::new(WideSumAccumulator::<Decimal256Type>::new(result)),
     }
 }
 
 #[derive(Debug)]
-struct Total<T: ArrowPrimitiveType> {
+struct WideSumAccumulator<T: ArrowPrimitiveType> {
     result: DataType,
     sum: T::Native,
     count: usize,
 }
 
-impl<T: ArrowPrimitiveType> Total<T> {
+impl<T: ArrowPrimitiveType> WideSumAccumulator<T> {
     fn new(result: &DataType) -> Self {
-        Total { result: result.clone(), sum: T::Native::ZERO, count: 0 }
+        WideSumAccumulator { result: result.clone(), sum: T::Native::ZERO, count: 0 }
     }
 
     /// Takes a step with each value, and says how many there are.
@@ -52,7 +55,7 @@ impl<T: ArrowPrimitiveType> Total<T> {
     }
 }
 
-impl<T: ArrowPrimitiveType + std::fmt::Debug> Accumulator for Total<T> {
+impl<T: ArrowPrimitiveType + std::fmt::Debug> Accumulator for WideSumAccumulator<T> {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         self.count += self.fold(&values[0], T::Native::add_checked)?;
         Ok(())

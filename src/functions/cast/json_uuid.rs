@@ -1,4 +1,5 @@
-//! Texts of a kind: what `x::JSON` and `x::UUID` check. Both are VARCHAR here.
+//! Validating casts to JSON and UUID. Both types are stored as VARCHAR, so `x::JSON` and `x::UUID`
+//! become calls that check the string.
 
 use std::sync::Arc;
 
@@ -12,15 +13,15 @@ use datafusion::logical_expr::{
 use serde::de::IgnoredAny;
 use uuid::Uuid;
 
-use super::nested_to_string;
-use crate::common::error::Error;
+use super::nested_to_string::{self, quote_value};
+use crate::common::error::{Detail, Error, ErrorCode};
 
 /// The functions that casts to these kinds call, with and without TRY.
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
     [Kind::Json, Kind::Uuid].into_iter().flat_map(|kind| {
         [false, true].map(|is_try| {
             let signature = Signature::any(1, Volatility::Immutable);
-            ScalarUDF::new_from_impl(OfKind { kind, is_try, signature })
+            ScalarUDF::new_from_impl(ValidatingCast { kind, is_try, signature })
         })
     })
 }
@@ -32,29 +33,36 @@ enum Kind {
 }
 
 impl Kind {
+    fn sql_name(self) -> &'static str {
+        match self {
+            Kind::Json => "JSON",
+            Kind::Uuid => "UUID",
+        }
+    }
+
     /// A text as this kind is written, or what is wrong with it.
     fn written(self, text: &str) -> Result<String, String> {
         match self {
             Kind::Json => match serde_json::from_str::<IgnoredAny>(text) {
                 Ok(_) => Ok(text.to_string()),
-                Err(error) => Err(format!("not JSON: {text:?}: {error}")),
+                Err(error) => Err(format!("cannot cast {} to JSON: {error}", quote_value(text))),
             },
             Kind::Uuid => match Uuid::try_parse(text.trim()) {
                 Ok(uuid) => Ok(uuid.to_string()),
-                Err(_) => Err(format!("not a UUID: {text:?}")),
+                Err(_) => Err(format!("cannot cast {} to UUID", quote_value(text))),
             },
         }
     }
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct OfKind {
+struct ValidatingCast {
     kind: Kind,
     is_try: bool,
     signature: Signature,
 }
 
-impl ScalarUDFImpl for OfKind {
+impl ScalarUDFImpl for ValidatingCast {
     fn name(&self) -> &str {
         match (self.kind, self.is_try) {
             (Kind::Json, false) => "swath_json",
@@ -85,8 +93,12 @@ impl ScalarUDFImpl for OfKind {
                 Ok(text) => text,
                 Err(_) if self.is_try => None,
                 Err(message) => {
-                    let error = Error::data(message);
-                    return Err(error.hint("TRY_CAST makes NULL of what cannot be read").into());
+                    let target = self.kind.sql_name();
+                    return Err(Error::data(message)
+                        .with_code(ErrorCode::InvalidTextRepresentation)
+                        .with_detail(Detail::CastTarget(target.to_string()))
+                        .hint(format!("to get NULL for such values: TRY_CAST(x AS {target})"))
+                        .into());
                 }
             });
         }

@@ -1,4 +1,5 @@
-//! The check that a value which is added to a folder has survived the cast to a type that was only guessed.
+//! Lossless cast check: a value that is inserted into a directory must not be changed by the cast
+//! to a column type that was only inferred.
 
 use datafusion::arrow::array::AsArray;
 use datafusion::arrow::datatypes::DataType;
@@ -18,10 +19,11 @@ pub(crate) fn function() -> ScalarUDF {
         };
         let [text, column] = [1, 2].map(|idx| arrays[idx].as_string::<i32>().value(row));
         Err(Error::data(format!(
-            "{text} would be changed to fit the type that `{column}` has so far"
+            "cannot convert {text} to the current type of column `{column}` without changing it"
         ))
         .hint(
-            "cast it, if that is meant; COPY .. (APPEND) writes it as it is, and the column widens",
+            "if that is intended, add a cast; to write it unchanged and widen the column, use \
+             COPY ... (APPEND)",
         )
         .into())
     })

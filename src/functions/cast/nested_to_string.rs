@@ -1,4 +1,5 @@
-//! Values as texts: lists and structs as tables show them, and anything as JSON.
+//! Conversion of values to strings: lists and structs as result tables display them, any value as
+//! JSON, and quoted values for error messages.
 
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ use crate::output::value::Values;
 
 /// `to_json(x)`: a value as JSON.
 pub(crate) fn to_json() -> ScalarUDF {
-    AsText::function(Form::Json)
+    ToStringFunction::function(Form::Json)
 }
 
 /// The name of [`json_of`].
@@ -24,7 +25,7 @@ pub(crate) const JSON_OF: &str = "swath_json_of";
 
 /// What the functions of JSON look into: lists and structs as JSON, anything else as it is.
 pub(crate) fn json_of() -> ScalarUDF {
-    AsText::function(Form::JsonOf)
+    ToStringFunction::function(Form::JsonOf)
 }
 
 /// The name of [`shown`]; no statement calls it.
@@ -32,7 +33,7 @@ pub(crate) const SHOWN: &str = "swath_shown";
 
 /// What a cast of a list to a text means: as tables show it, with NULL told from an empty text.
 pub(crate) fn shown() -> ScalarUDF {
-    AsText::function(Form::Shown)
+    ToStringFunction::function(Form::Shown)
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -43,19 +44,19 @@ enum Form {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct AsText {
+struct ToStringFunction {
     form: Form,
     signature: Signature,
 }
 
-impl AsText {
+impl ToStringFunction {
     fn function(form: Form) -> ScalarUDF {
         let signature = Signature::any(1, Volatility::Immutable);
-        ScalarUDF::new_from_impl(AsText { form, signature })
+        ScalarUDF::new_from_impl(ToStringFunction { form, signature })
     }
 }
 
-impl ScalarUDFImpl for AsText {
+impl ScalarUDFImpl for ToStringFunction {
     fn name(&self) -> &str {
         match self.form {
             Form::Json => "to_json",
@@ -111,4 +112,17 @@ fn json(array: &ArrayRef) -> Result<ArrayRef> {
         texts.append_value(text);
     }
     Ok(Arc::new(texts.finish()))
+}
+
+/// A value in single quotes for an error message. Control characters are escaped, so that data
+/// cannot break the line or send commands to a terminal.
+pub(crate) fn quote_value(value: &str) -> String {
+    let mut quoted = String::from("'");
+    for character in value.chars() {
+        match character {
+            '"' | '\'' | '\\' => quoted.push(character),
+            _ => quoted.extend(character.escape_debug()),
+        }
+    }
+    quoted + "'"
 }

@@ -1,4 +1,5 @@
-//! `to_timestamp(seconds)` of a DOUBLE, or an error: DataFusion (55) makes the year 2262 of all that are too large, and 1970 of NaN.
+//! Range-checked `to_timestamp(seconds)` for DOUBLE. DataFusion 55 returns the year 2262 for every
+//! value that is too large, and 1970 for NaN; here both are errors.
 
 use datafusion::arrow::array::AsArray;
 use datafusion::arrow::datatypes::{DataType, Float64Type};
@@ -10,7 +11,7 @@ use datafusion::logical_expr::{
 };
 use datafusion::prelude::SessionContext;
 
-use crate::common::error::Error;
+use crate::common::error::{Error, ErrorCode};
 
 /// As many as a BIGINT of nanoseconds holds.
 const SECONDS_MAX: f64 = 9_223_372_036.0;
@@ -47,9 +48,10 @@ impl ScalarUDFImpl for ToTimestamp {
                 seconds.find(|seconds| !(-SECONDS_MAX..=SECONDS_MAX).contains(seconds))
             {
                 return Err(Error::data(format!(
-                    "{far:?} seconds from 1970 are not within the years 1678 to 2262"
+                    "epoch value {far:?} is out of range for to_timestamp (years 1678 to 2262)"
                 ))
-                .hint("if they are milliseconds: to_timestamp_millis(x)")
+                .with_code(ErrorCode::DatetimeOverflow)
+                .hint("if the value is in milliseconds: to_timestamp_millis(x)")
                 .into());
             }
         }

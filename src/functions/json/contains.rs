@@ -1,5 +1,6 @@
-//! `json_contains(json, value)`: whether a value stands somewhere in another one, as in DuckDB. (The function of that name in
-//! `datafusion-functions-json` looks for a key.)
+//! JSON containment: `json_contains(json, value)` tests whether a value occurs anywhere in a
+//! document, as in DuckDB. The function of that name in `datafusion-functions-json` looks for a key
+//! instead.
 
 use datafusion::arrow::array::{ArrayRef, AsArray, BooleanArray};
 use datafusion::arrow::datatypes::DataType;
@@ -7,7 +8,7 @@ use datafusion::common::Result;
 use datafusion::logical_expr::ScalarUDF;
 use serde_json::Value;
 
-use crate::common::error::Error;
+use crate::functions::json::strict::invalid_json;
 use crate::functions::of_arrays;
 
 /// The function.
@@ -25,8 +26,8 @@ pub(crate) fn json_contains() -> ScalarUDF {
 
 fn parsed(text: &str) -> Result<Value> {
     serde_json::from_str(text).map_err(|error| {
-        Error::data(format!("not JSON: {text:?}: {error}"))
-            .hint("a text within JSON has quotes of its own: json_contains(x, '\"a\"')")
+        invalid_json(text, &error)
+            .hint("a JSON string needs its own double quotes: json_contains(x, '\"a\"')")
             .into()
     })
 }

@@ -1,7 +1,7 @@
-//! What asks a text for a part of its JSON fails where the text is none.
+//! Strict JSON extraction: extracting from a string that is not valid JSON is an error.
 //!
-//! The functions of `datafusion-functions-json` give NULL there, as for a key that is missing. So only texts whose answer
-//! is NULL are looked at once more.
+//! The functions of `datafusion-functions-json` return NULL in that case, as they do for a missing
+//! key. Only the strings whose result is NULL therefore need to be validated.
 
 use datafusion::arrow::array::{Array, AsArray};
 use datafusion::arrow::compute::cast;
@@ -14,7 +14,8 @@ use datafusion::logical_expr::{
 use datafusion::prelude::SessionContext;
 use serde::de::IgnoredAny;
 
-use crate::common::error::Error;
+use crate::common::error::{Error, ErrorCode};
+use crate::functions::cast::nested_to_string::quote_value;
 
 /// So many characters of a text are shown.
 const SHOWN_LEN_MAX: usize = 60;
@@ -33,18 +34,19 @@ const NAMES: [&str; 8] = [
 pub(crate) fn register(context: &mut SessionContext) {
     for name in NAMES {
         if let Ok(inner) = context.udf(name) {
-            let strict = ScalarUDF::new_from_impl(Strict { inner: inner.as_ref().clone() });
+            let strict =
+                ScalarUDF::new_from_impl(StrictJsonFunction { inner: inner.as_ref().clone() });
             SessionContext::register_udf(context, strict);
         }
     }
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Strict {
+struct StrictJsonFunction {
     inner: ScalarUDF,
 }
 
-impl ScalarUDFImpl for Strict {
+impl ScalarUDFImpl for StrictJsonFunction {
     as_inner! {
         fn name(&self) -> &str;
         fn aliases(&self) -> &[String];
@@ -63,8 +65,8 @@ impl ScalarUDFImpl for Strict {
             let value = text.value(row);
             if let Err(error) = serde_json::from_str::<IgnoredAny>(value) {
                 let start: String = value.chars().take(SHOWN_LEN_MAX).collect();
-                return Err(Error::data(format!("not JSON: {start:?}: {error}"))
-                    .hint("CASE WHEN json_valid(x) THEN x -> 'a' END is NULL there")
+                return Err(invalid_json(&start, &error)
+                    .hint("to get NULL for such values: CASE WHEN json_valid(x) THEN x -> 'a' END")
                     .into());
             }
         }
@@ -81,4 +83,10 @@ fn missing(found: &ColumnarValue) -> Result<Option<Vec<bool>>> {
             nulls.map(|nulls| nulls.iter().map(|is_valid| !is_valid).collect())
         }
     })
+}
+
+/// The error for a string that is not valid JSON.
+pub(crate) fn invalid_json(text: &str, cause: &serde_json::Error) -> Error {
+    Error::data(format!("invalid JSON {}: {cause}", quote_value(text)))
+        .with_code(ErrorCode::InvalidTextRepresentation)
 }

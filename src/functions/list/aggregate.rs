@@ -1,4 +1,5 @@
-//! Aggregates of the values in a list: `list_sum(x)`, `list_aggregate(x, 'median')`.
+//! List aggregates: an aggregate function applied to the elements of a list, as in `list_sum(x)`
+//! and `list_aggregate(x, 'median')`.
 
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ use datafusion::physical_expr::aggregate::AggregateExprBuilder;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::prelude::SessionContext;
 
-use crate::common::error::Error;
+use crate::functions::operators::wrong_argument_type;
 
 /// The aggregates that lists have too.
 pub(crate) const AGGREGATES: [&str; 8] =
@@ -29,7 +30,7 @@ pub(crate) fn register(context: &SessionContext) {
             let aliases = vec![format!("list_{name}")];
             let (name, signature) =
                 (format!("array_{name}"), Signature::any(1, Volatility::Immutable));
-            context.register_udf(ScalarUDF::new_from_impl(OfList {
+            context.register_udf(ScalarUDF::new_from_impl(ListAggregate {
                 name,
                 aliases,
                 aggregate,
@@ -40,14 +41,14 @@ pub(crate) fn register(context: &SessionContext) {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct OfList {
+struct ListAggregate {
     name: String,
     aliases: Vec<String>,
     aggregate: Arc<AggregateUDF>,
     signature: Signature,
 }
 
-impl OfList {
+impl ListAggregate {
     /// The type that the aggregate takes the items of a list as.
     fn taken(&self, list: &DataType) -> Result<DataType> {
         let item = match list {
@@ -56,10 +57,9 @@ impl OfList {
             }
             DataType::Null => return Ok(DataType::Null),
             other => {
-                let name = crate::common::sql_type::sql_type_name(other);
                 let (own, aggregate) = (&self.aliases[0], self.aggregate.name());
-                return Err(Error::sql(format!("{own} takes a list, not {name}"))
-                    .hint(format!("{aggregate}(x) is the aggregate of rows"))
+                return Err(wrong_argument_type(own, "a list", other)
+                    .hint(format!("to aggregate over rows: {aggregate}(x)"))
                     .into());
             }
         };
@@ -68,7 +68,7 @@ impl OfList {
     }
 }
 
-impl ScalarUDFImpl for OfList {
+impl ScalarUDFImpl for ListAggregate {
     fn name(&self) -> &str {
         &self.name
     }

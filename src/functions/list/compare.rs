@@ -1,5 +1,7 @@
-//! `<`, `<=`, `>`, `>=`, `greatest` and `least` of lists and structs, in the order of ORDER BY: NULL within them comes last;
-//! and bytes that are equal where they are.
+//! Comparison of nested values: `<`, `<=`, `>`, `>=`, `greatest` and `least` for lists and structs,
+//! and a byte key that is equal exactly when the values are.
+//!
+//! The order is that of ORDER BY: a NULL inside a value sorts last.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -23,7 +25,7 @@ const NULLS_LAST: SortOptions = SortOptions { descending: false, nulls_first: fa
 
 /// What stands for one of [`OPERATORS`] between two values of one type.
 pub(crate) fn function(operator: Operator) -> ScalarUDF {
-    ScalarUDF::new_from_impl(Compared {
+    ScalarUDF::new_from_impl(NestedComparison {
         name: format!("swath_{operator}"),
         operator,
         signature: Signature::any(2, Volatility::Immutable),
@@ -37,7 +39,7 @@ pub(crate) fn extreme(name: &str) -> Option<ScalarUDF> {
         "least" => ("swath_least", Ordering::Less),
         _ => return None,
     };
-    Some(ScalarUDF::new_from_impl(Extreme {
+    Some(ScalarUDF::new_from_impl(GreatestLeast {
         name,
         better,
         signature: Signature::variadic_any(Volatility::Immutable),
@@ -46,15 +48,15 @@ pub(crate) fn extreme(name: &str) -> Option<ScalarUDF> {
 
 /// The bytes of a list or struct, which are equal where the values are.
 pub(crate) fn key() -> ScalarUDF {
-    ScalarUDF::new_from_impl(Key { signature: Signature::any(1, Volatility::Immutable) })
+    ScalarUDF::new_from_impl(ComparisonKey { signature: Signature::any(1, Volatility::Immutable) })
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Key {
+struct ComparisonKey {
     signature: Signature,
 }
 
-impl ScalarUDFImpl for Key {
+impl ScalarUDFImpl for ComparisonKey {
     fn name(&self) -> &str {
         "swath_key"
     }
@@ -89,13 +91,13 @@ pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Compared {
+struct NestedComparison {
     name: String,
     operator: Operator,
     signature: Signature,
 }
 
-impl ScalarUDFImpl for Compared {
+impl ScalarUDFImpl for NestedComparison {
     fn name(&self) -> &str {
         &self.name
     }
@@ -139,13 +141,13 @@ impl ScalarUDFImpl for Compared {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Extreme {
+struct GreatestLeast {
     name: &'static str,
     better: Ordering,
     signature: Signature,
 }
 
-impl ScalarUDFImpl for Extreme {
+impl ScalarUDFImpl for GreatestLeast {
     fn name(&self) -> &str {
         self.name
     }
@@ -161,7 +163,7 @@ impl ScalarUDFImpl for Extreme {
     /// An argument that is NULL does not take part.
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let mut values = args.args.into_iter().map(|value| value.into_array(args.number_rows));
-        let first = values.next().expect("one argument at least")?;
+        let first = values.next().expect("the signature requires at least one argument")?;
         let best = values.try_fold(first, |best, other| {
             let other = other?;
             let order = make_comparator(&other, &best, NULLS_LAST)?;

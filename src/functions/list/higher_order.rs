@@ -1,5 +1,5 @@
-//! Functions that take lambdas: what stands for `TRY(x)`, `list_reduce(l, (total, x) -> total + x)`, and names for
-//! values.
+//! Higher-order functions, which take lambdas: the implementation of `TRY(x)`, `list_reduce(l,
+//! (total, x) -> total + x)`, and the binding of values to names.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use datafusion::logical_expr::{
     ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, ValueOrLambda, Volatility,
 };
 
-use crate::common::error::{Error, ErrorKind};
+use crate::common::error::{Error, ErrorCode, ErrorKind};
 
 /// `swath_caught(given -> x)`: x, and NULL for rows of which it cannot be computed. What is given is true.
 pub(crate) const CAUGHT: &str = "swath_caught";
@@ -38,7 +38,7 @@ pub(crate) const VALUE_ONLY: &str = "swath_item -> get_field(swath_item, 'value'
 /// All that take lambdas.
 pub(crate) fn functions() -> [HigherOrderUDF; 3] {
     let function = |work: Work, name, aliases: &[&str]| {
-        HigherOrderUDF::new_from_impl(OfLambda {
+        HigherOrderUDF::new_from_impl(LambdaFunction {
             work,
             name,
             aliases: aliases.iter().map(ToString::to_string).collect(),
@@ -60,22 +60,23 @@ enum Work {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct OfLambda {
+struct LambdaFunction {
     work: Work,
     name: &'static str,
     aliases: Vec<String>,
     signature: HigherOrderSignature,
 }
 
-impl OfLambda {
+impl LambdaFunction {
     fn misused(&self) -> DataFusionError {
-        Error::sql(format!("{} takes a list and a lambda", self.name))
-            .hint("as in list_reduce([1, 2], (total, x) -> total + x, 0)")
+        Error::sql(format!("`{}` requires a list and a lambda", self.name))
+            .with_code(ErrorCode::UndefinedFunction)
+            .hint("example: list_reduce([1, 2], (total, x) -> total + x, 0)")
             .into()
     }
 }
 
-impl HigherOrderUDFImpl for OfLambda {
+impl HigherOrderUDFImpl for LambdaFunction {
     fn name(&self) -> &str {
         self.name
     }
@@ -166,7 +167,7 @@ impl HigherOrderUDFImpl for OfLambda {
             ValueOrLambda::Lambda(result) => Some(result.data_type()),
             ValueOrLambda::Value(_) => None,
         });
-        let Some(result) = result else { return plan_err!("{} takes a lambda", self.name) };
+        let Some(result) = result else { return plan_err!("`{}` requires a lambda", self.name) };
         let data_type = match (self.work, args.arg_fields) {
             (Work::Reduce, [ValueOrLambda::Value(list), _, rest @ ..]) => {
                 let first = match rest {
@@ -189,7 +190,7 @@ impl HigherOrderUDFImpl for OfLambda {
             (Work::Name, [values @ .., ValueOrLambda::Lambda(lambda)]) => {
                 let values = values.iter().map(|value| match value {
                     ValueOrLambda::Value(value) => value.to_array(row_count),
-                    ValueOrLambda::Lambda(_) => exec_err!("a lambda in the place of a value"),
+                    ValueOrLambda::Lambda(_) => exec_err!("expected a value, got a lambda"),
                 });
                 let values = values.collect::<Result<Vec<_>>>()?;
                 evaluated(lambda, &values, |columns| Ok(columns.to_vec())).map(ColumnarValue::Array)
@@ -206,7 +207,7 @@ impl HigherOrderUDFImpl for OfLambda {
                 reduced(lists.as_list(), lambda, first, args.return_type())
                     .map(ColumnarValue::Array)
             }
-            _ => exec_err!("{} takes a lambda", self.name),
+            _ => exec_err!("`{}` requires a lambda", self.name),
         }
     }
 }
@@ -267,7 +268,9 @@ fn item_of(list: &DataType) -> Result<FieldRef> {
         | DataType::FixedSizeList(item, _)
         | DataType::ListView(item)
         | DataType::LargeListView(item) => Ok(Arc::clone(item)),
-        other => plan_err!("{} is no list", crate::common::sql_type::sql_type_name(other)),
+        other => {
+            plan_err!("expected a list, got {}", crate::common::sql_type::sql_type_name(other))
+        }
     }
 }
 
@@ -326,8 +329,8 @@ fn reduced(
     let mut totals = match first {
         Some(first) => take(&as_total(&first)?, &UInt32Array::from(rows.clone()), None)?,
         None if rows.iter().any(|row| len_of(*row) == 0) => {
-            return Err(Error::data("an empty list has no first item to begin with")
-                .hint("give a first value: list_reduce(l, (total, x) -> total + x, 0)")
+            return Err(Error::data("cannot reduce an empty list without an initial value")
+                .hint("pass an initial value: list_reduce(l, (total, x) -> total + x, 0)")
                 .into());
         }
         None => {

@@ -1,7 +1,7 @@
-//! `range(start, stop, step)` as a list, of dates too.
+//! `range(start, stop, step)` as a list, including ranges of dates.
 //!
-//! DataFusion (55) ends ranges of dates a whole step before `stop`: with months, or a step that does not
-//! divide the range, the last date was missing.
+//! DataFusion 55 ends a range of dates a whole step before `stop`. It therefore omits the last date
+//! if the step has months or does not divide the range.
 
 use std::sync::Arc;
 

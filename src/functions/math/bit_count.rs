@@ -1,4 +1,4 @@
-//! `bit_count(x)`: the bits that are set, of as many as the type of `x` has.
+//! Population count: `bit_count(x)` counts the set bits within the width of the type of `x`.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
-//! `+`, `-`, `*` and unary minus on whole numbers, exact or an error.
+//! Checked integer arithmetic: `+`, `-`, `*` and unary minus are exact or an error.
 //!
-//! DataFusion evaluates these operators with kernels that wrap around. The rule
-//! [`crate::optimizer::analyzer::checked_arithmetic`] puts these functions in their place; they print as the
-//! operators that they replace, so that column names stay as they were.
+//! DataFusion evaluates these operators with wrapping kernels. The rule
+//! [`crate::optimizer::analyzer::checked_arithmetic`] replaces them by these functions, which print
+//! like the operators so that column names do not change.
 
 use std::sync::Arc;
 
@@ -37,12 +37,12 @@ pub(crate) fn checked(left: &Expr, operator: Operator, right: &Expr) -> Option<E
     };
     operations.push(operation);
     args.push(right.clone());
-    Some(call(Checked::new(operations), args))
+    Some(call(CheckedArithmetic::new(operations), args))
 }
 
 /// The checked unary minus.
 pub(crate) fn checked_negative(inner: &Expr) -> Expr {
-    call(Checked::new(Vec::new()), vec![inner.clone()])
+    call(CheckedArithmetic::new(Vec::new()), vec![inner.clone()])
 }
 
 /// The function of a name that this module gives, such as `swath_+-`.
@@ -53,10 +53,10 @@ pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
         "" => return None,
         _ => symbols.chars().map(Operation::of).collect::<Option<_>>()?,
     };
-    Some(ScalarUDF::new_from_impl(Checked::new(operations)))
+    Some(ScalarUDF::new_from_impl(CheckedArithmetic::new(operations)))
 }
 
-fn call(function: Checked, args: Vec<Expr>) -> Expr {
+fn call(function: CheckedArithmetic, args: Vec<Expr>) -> Expr {
     let function = Arc::new(ScalarUDF::new_from_impl(function));
     Expr::ScalarFunction(ScalarFunction::new_udf(function, args))
 }
@@ -64,7 +64,8 @@ fn call(function: Checked, args: Vec<Expr>) -> Expr {
 /// The operations and arguments of a chain of ours.
 fn chain_of(expr: &Expr) -> Option<(&[Operation], &[Expr])> {
     let Expr::ScalarFunction(ScalarFunction { func, args }) = expr else { return None };
-    let checked = (func.inner().as_ref() as &dyn std::any::Any).downcast_ref::<Checked>()?;
+    let checked =
+        (func.inner().as_ref() as &dyn std::any::Any).downcast_ref::<CheckedArithmetic>()?;
     (!checked.operations.is_empty()).then_some((&checked.operations, args))
 }
 
@@ -98,16 +99,16 @@ impl Operation {
 
 /// Operations from left to right, one less than arguments; the unary minus if there are none.
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Checked {
+struct CheckedArithmetic {
     name: String,
     operations: Vec<Operation>,
     signature: Signature,
 }
 
-impl Checked {
+impl CheckedArithmetic {
     fn new(operations: Vec<Operation>) -> Self {
         let symbols: String = operations.iter().map(|operation| operation.symbol()).collect();
-        Checked {
+        CheckedArithmetic {
             // What is kept of partial aggregates is found by the names of functions.
             name: format!("swath_{}", if symbols.is_empty() { "negative" } else { &symbols }),
             signature: Signature::any(operations.len() + 1, Volatility::Immutable),
@@ -130,7 +131,7 @@ impl Checked {
     }
 }
 
-impl ScalarUDFImpl for Checked {
+impl ScalarUDFImpl for CheckedArithmetic {
     fn name(&self) -> &str {
         &self.name
     }
@@ -150,7 +151,7 @@ impl ScalarUDFImpl for Checked {
     fn return_type(&self, arg_types: &[DataType]) -> Result<DataType> {
         match arg_types.first() {
             Some(first) => Ok(first.clone()),
-            None => internal_err!("{} without arguments", self.name()),
+            None => internal_err!("{} was called without arguments", self.name()),
         }
     }
 
@@ -159,7 +160,7 @@ impl ScalarUDFImpl for Checked {
             return negate(&args.args);
         }
         let Some((first, rest)) = args.args.split_first() else {
-            return internal_err!("{} without arguments", self.name());
+            return internal_err!("{} was called without arguments", self.name());
         };
         let mut total = first.clone();
         for (operation, arg) in self.operations.iter().zip(rest) {
@@ -178,7 +179,7 @@ fn negate(args: &[ColumnarValue]) -> Result<ColumnarValue> {
     match args {
         [ColumnarValue::Array(array)] => Ok(ColumnarValue::Array(numeric::neg(array)?)),
         [ColumnarValue::Scalar(scalar)] => Ok(ColumnarValue::Scalar(scalar.arithmetic_negate()?)),
-        _ => internal_err!("the unary minus takes one argument"),
+        _ => internal_err!("unary minus requires one argument"),
     }
 }
 

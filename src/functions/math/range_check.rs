@@ -1,7 +1,7 @@
-//! Numbers within their types, or an error.
+//! Numeric range checks: a value that does not fit its type is an error.
 //!
-//! Sums of decimals may have 39 digits, and would print as another one; a DOUBLE beyond the largest REAL would
-//! become infinite.
+//! Without them a sum of decimals could have 39 digits and print as a different number, and a
+//! DOUBLE above the largest REAL would become infinite.
 
 use datafusion::arrow::array::{AsArray, Float32Array, Float64Array};
 use datafusion::arrow::datatypes::{
@@ -13,7 +13,7 @@ use datafusion::logical_expr::{
 };
 use std::sync::Arc;
 
-use crate::common::error::Error;
+use crate::common::error::{Detail, Error, ErrorCode};
 
 /// A decimal of 38 digits.
 pub(crate) fn decimal() -> ScalarUDF {
@@ -61,17 +61,17 @@ impl Bound {
 
     fn function(self) -> ScalarUDF {
         let signature = Signature::any(1, Volatility::Immutable);
-        ScalarUDF::new_from_impl(Bounded { bound: self, signature })
+        ScalarUDF::new_from_impl(RangeCheck { bound: self, signature })
     }
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Bounded {
+struct RangeCheck {
     bound: Bound,
     signature: Signature,
 }
 
-impl ScalarUDFImpl for Bounded {
+impl ScalarUDFImpl for RangeCheck {
     fn name(&self) -> &str {
         self.bound.name()
     }
@@ -99,9 +99,10 @@ impl ScalarUDFImpl for Bounded {
                 let values = array.as_primitive::<Decimal128Type>();
                 if values.iter().flatten().any(|value| value.unsigned_abs() >= limit) {
                     return Err(Error::data(
-                        "a sum or product of decimals has more than 38 digits",
+                        "decimal overflow: a sum or product has more than 38 digits",
                     )
-                    .hint("cast to a smaller DECIMAL, or to DOUBLE, first")
+                    .with_code(ErrorCode::NumericOutOfRange)
+                    .hint("cast the operands to a smaller DECIMAL or to DOUBLE")
                     .into());
                 }
                 Ok(value.clone())
@@ -116,10 +117,7 @@ impl ScalarUDFImpl for Bounded {
                     array()?.as_primitive::<Float64Type>().try_unary(|value: f64| {
                         let real = value as f32;
                         match real.is_infinite() && value.is_finite() {
-                            true => Err(Error::data(format!(
-                                "{value:e} is beyond the largest REAL, 3.4e38"
-                            ))
-                            .hint("DOUBLE reaches further")),
+                            true => Err(real_overflow(value)),
                             false => Ok(real),
                         }
                     })?;
@@ -127,4 +125,11 @@ impl ScalarUDFImpl for Bounded {
             }
         }
     }
+}
+
+fn real_overflow(value: f64) -> Error {
+    Error::data(format!("{value:e} is out of range for REAL (maximum: 3.4e38)"))
+        .with_code(ErrorCode::NumericOutOfRange)
+        .with_detail(Detail::CastTarget(crate::common::sql_type::sql_type_name(&DataType::Float32)))
+        .hint("use DOUBLE, which has a larger range")
 }

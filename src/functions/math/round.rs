@@ -1,8 +1,9 @@
-//! `round(x, places)` and `trunc`, with the same type from the first look at a statement to the last.
+//! `round(x, places)` and `trunc` with a return type that stays the same throughout planning.
 //!
-//! DataFusion (55) casts `places` to INTEGER, so that it is no literal until constants are folded, and takes the result for
-//! one of more digits meanwhile: a CASE around it would round its other values as well. It takes whole numbers for DOUBLEs in `trunc`,
-//! and scales DOUBLEs beyond what they hold.
+//! DataFusion 55 casts `places` to INTEGER, so it is not a literal until constant folding. Until
+//! then the result is assumed to have more digits, and an enclosing CASE would round its other
+//! branches too. DataFusion also treats integers as DOUBLE in `trunc`, and scales DOUBLE values
+//! beyond their range.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! `seeded_random(seed, n)`: the n-th number of a sequence that a seed begins, for samples that can be taken again.
+//! Seeded random numbers for repeatable sampling: `seeded_random(seed, n)` is the n-th number of
+//! the sequence for a seed.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! `x >> n`, which is 0 where `x` has no such bit, as in DuckDB: DataFusion would shift by what is left of `n`.
+//! Right shift: `x >> n` is 0 if `n` is outside the width of `x`, as in DuckDB. DataFusion would
+//! shift by `n` modulo the width.
 
 use datafusion::arrow::array::{AsArray, Decimal128Array};
 use datafusion::arrow::compute::{binary, cast};
@@ -8,7 +9,7 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 
-use crate::common::error::Error;
+use crate::common::error::{Error, ErrorCode};
 use crate::functions::ANY_INTEGER;
 
 pub(crate) const NAME: &str = "swath_shift_right";
@@ -31,7 +32,10 @@ impl ScalarUDFImpl for ShiftRight {
 
     fn return_type(&self, given: &[DataType]) -> Result<DataType> {
         if !given.iter().all(|given| given.is_integer() || given.is_null()) {
-            return Err(Error::sql(">> takes whole numbers").hint("x::BIGINT >> 2").into());
+            return Err(Error::sql("`>>` requires integer arguments")
+                .with_code(ErrorCode::DatatypeMismatch)
+                .hint("add a cast: x::BIGINT >> 2")
+                .into());
         }
         Ok(if given[0].is_null() { DataType::Int64 } else { given[0].clone() })
     }

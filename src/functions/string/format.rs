@@ -1,6 +1,7 @@
-//! `format('{} of {:.2f}', a, b)` and `printf('%s of %.2f', a, b)`: values in the places of a pattern.
+//! String formatting: `format('{} of {:.2f}', a, b)` and `printf('%s of %.2f', a, b)`.
 //!
-//! Places are those of Python's and fmtlib's `format`, and of C's `printf`; a comma groups digits by three.
+//! Placeholders follow `format` in Python and fmtlib, and `printf` in C. A comma adds thousands
+//! separators.
 
 use std::sync::Arc;
 
@@ -14,6 +15,7 @@ use datafusion::logical_expr::{
 };
 
 use crate::common::error::Error;
+use crate::functions::cast::nested_to_string::quote_value;
 
 /// Both functions.
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
@@ -72,10 +74,16 @@ impl ScalarUDFImpl for Format {
             };
             built.append_value(filled.map_err(|what| {
                 let hint = match self.style {
-                    Style::Braces => "places are {}, {0} or {:.2f}; braces are {{ and }}",
-                    Style::Percent => "places are %s, %d or %.2f; a percent sign is %%",
+                    Style::Braces => {
+                        "placeholders are {}, {0} or {:.2f}; for literal braces, use {{ and }}"
+                    }
+                    Style::Percent => {
+                        "placeholders are %s, %d or %.2f; for a literal percent sign, use %%"
+                    }
                 };
-                Error::data(format!("{}: {what} in {pattern:?}", self.name())).hint(hint)
+                let pattern = quote_value(pattern);
+                Error::data(format!("`{}` cannot apply format {pattern}: {what}", self.name()))
+                    .hint(hint)
             })?);
         }
         Ok(ColumnarValue::Array(Arc::new(built.finish())))
@@ -130,7 +138,7 @@ enum Number {
 
 /// How a place shows its value.
 #[derive(Debug, Clone, Copy, Default)]
-struct Shape {
+struct FormatSpec {
     fill: Option<char>,
     align: Option<char>,
     sign: Option<char>,
@@ -142,10 +150,10 @@ struct Shape {
     kind: Option<char>,
 }
 
-impl Shape {
+impl FormatSpec {
     /// Reads `[[fill]align][sign][0][width][,][.precision][kind]`.
-    fn parsed(text: &str) -> Option<Shape> {
-        let mut shape = Shape::default();
+    fn parsed(text: &str) -> Option<FormatSpec> {
+        let mut shape = FormatSpec::default();
         let mut rest: &[char] = &text.chars().collect::<Vec<_>>();
         match rest {
             [fill, align @ ('<' | '>' | '^'), ..] => {
@@ -187,7 +195,7 @@ impl Shape {
     }
 
     fn show(&self, value: &Value<'_>) -> Result<String, String> {
-        let wrong = |what| Err(format!("{:?} is {what}", value.text));
+        let wrong = |what| Err(format!("{} is not {what}", quote_value(value.text)));
         let (sign, digits) = match (self.kind, value.number) {
             (None | Some('s'), None) => {
                 let text: String = match self.precision {
@@ -197,7 +205,7 @@ impl Shape {
                 return Ok(self.padded(text, '<'));
             }
             (Some('s'), Some(_)) => return Ok(self.padded(value.text.to_string(), '<')),
-            (_, None) => return wrong("no number"),
+            (_, None) => return wrong("a number"),
             (Some('d' | 'i' | 'u' | 'x' | 'X' | 'o' | 'b'), Some(Number::Exact(whole, 0))) => {
                 let (sign, size) = (whole < 0, whole.unsigned_abs());
                 (
@@ -211,7 +219,7 @@ impl Shape {
                     },
                 )
             }
-            (Some('d' | 'i' | 'u' | 'x' | 'X' | 'o' | 'b'), _) => return wrong("no whole number"),
+            (Some('d' | 'i' | 'u' | 'x' | 'X' | 'o' | 'b'), _) => return wrong("an integer"),
             (Some('f' | 'F'), Some(number)) => fixed(number, self.precision.unwrap_or(6)),
             (None, Some(number @ Number::Exact(..))) if self.precision.is_some() => {
                 fixed(number, self.precision.unwrap_or(0))
@@ -236,7 +244,7 @@ impl Shape {
                 Some(digits) => (true, digits.to_string()),
                 None => (false, value.text.to_string()),
             },
-            (Some(kind), Some(_)) => return Err(format!("there is no form {kind:?}")),
+            (Some(kind), Some(_)) => return Err(format!("unknown format specifier {kind:?}")),
         };
         let digits = if self.groups { grouped(&digits) } else { digits };
         let sign = match (sign, self.sign) {
@@ -360,16 +368,17 @@ fn braces(pattern: &str, values: &[Value<'_>]) -> Result<String, String> {
             continue;
         }
         let place = rest.split_once('}').filter(|_| brace == "{");
-        let (place, behind) = place.ok_or_else(|| format!("a single {brace}"))?;
+        let (place, behind) = place.ok_or_else(|| format!("unmatched {brace}"))?;
         let (number, shape) = place.split_once(':').unwrap_or((place, ""));
         let idx = if number.is_empty() {
             next += 1;
             next - 1
         } else {
-            number.parse().map_err(|_| format!("{{{place}}} is no place"))?
+            number.parse().map_err(|_| format!("invalid placeholder {{{place}}}"))?
         };
-        let shape = Shape::parsed(shape).ok_or_else(|| format!("{{{place}}} is no place"))?;
-        let value = values.get(idx).ok_or_else(|| format!("there is no value {idx}"))?;
+        let shape =
+            FormatSpec::parsed(shape).ok_or_else(|| format!("invalid placeholder {{{place}}}"))?;
+        let value = values.get(idx).ok_or_else(|| format!("no argument at index {idx}"))?;
         text.push_str(&shape.show(value)?);
         rest = behind;
     }
@@ -392,7 +401,7 @@ fn percent(pattern: &str, values: &[Value<'_>]) -> Result<String, String> {
             rest = tail;
             continue;
         }
-        let mut shape = Shape { align: Some('>'), ..Shape::default() };
+        let mut shape = FormatSpec { align: Some('>'), ..FormatSpec::default() };
         while let [flag @ ('-' | '+' | ' ' | '0' | ',' | '\''), tail @ ..] = rest {
             match flag {
                 '-' => shape.align = Some('<'),
@@ -406,15 +415,15 @@ fn percent(pattern: &str, values: &[Value<'_>]) -> Result<String, String> {
             shape.align = None;
         }
         let zeros = shape.zeros;
-        rest = shape.sized(rest).ok_or("a width too large")?;
+        rest = shape.sized(rest).ok_or("the width is too large")?;
         shape.zeros |= zeros;
         // Lengths of C's types.
         while let ['l' | 'h', tail @ ..] = rest {
             rest = tail;
         }
-        let [kind, tail @ ..] = rest else { return Err("a single %".to_string()) };
+        let [kind, tail @ ..] = rest else { return Err("incomplete % placeholder".to_string()) };
         (shape.kind, rest) = (Some(*kind), tail);
-        let value = values.get(next).ok_or_else(|| format!("there is no value {next}"))?;
+        let value = values.get(next).ok_or_else(|| format!("no argument at index {next}"))?;
         next += 1;
         text.push_str(&shape.show(value)?);
     }

@@ -1,5 +1,5 @@
-//! `regexp_extract_all` and `regexp_split_to_array`: all that a pattern finds, and what lies between; and a faster
-//! `regexp_replace`.
+//! Regular expression functions: `regexp_extract_all` returns all matches, `regexp_split_to_array`
+//! returns the parts between them, and `regexp_replace` has a fast path.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,6 +19,7 @@ use regex_syntax::ast::parse::Parser;
 
 use super::regexp_fast_path::Steps;
 use crate::common::error::Error;
+use crate::functions::cast::nested_to_string::quote_value;
 
 /// `regexp_extract_all(text, pattern [, group])`: each match, or a group of each.
 pub(crate) fn extract_all() -> ScalarUDF {
@@ -26,27 +27,27 @@ pub(crate) fn extract_all() -> ScalarUDF {
     let with_group = [&texts[..], &[DataType::Int64]].concat();
     let signatures = vec![TypeSignature::Exact(texts), TypeSignature::Exact(with_group)];
     let signature = Signature::one_of(signatures, Volatility::Immutable);
-    ScalarUDF::new_from_impl(Pieces { are_between: false, signature })
+    ScalarUDF::new_from_impl(RegexpList { are_between: false, signature })
 }
 
 /// `regexp_split_to_array(text, pattern)`: what lies between the matches.
 pub(crate) fn split() -> ScalarUDF {
     let signature = Signature::exact(vec![DataType::Utf8View; 2], Volatility::Immutable);
-    ScalarUDF::new_from_impl(Pieces { are_between: true, signature })
+    ScalarUDF::new_from_impl(RegexpList { are_between: true, signature })
 }
 
 /// `regexp_replace(text, pattern, replacement [, flags])`: DataFusion's, but for whole texts that a group of them stands
 /// for, such as the host of an address.
 pub(crate) fn replace() -> ScalarUDF {
-    ScalarUDF::new_from_impl(Replace { inner: RegexpReplaceFunc::new() })
+    ScalarUDF::new_from_impl(RegexpReplace { inner: RegexpReplaceFunc::new() })
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Replace {
+struct RegexpReplace {
     inner: RegexpReplaceFunc,
 }
 
-impl ScalarUDFImpl for Replace {
+impl ScalarUDFImpl for RegexpReplace {
     as_inner! {
         fn name(&self) -> &str;
         fn signature(&self) -> &Signature;
@@ -107,12 +108,12 @@ fn between<'t>(regex: &Regex, text: &'t str) -> Vec<&'t str> {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Pieces {
+struct RegexpList {
     are_between: bool,
     signature: Signature,
 }
 
-impl ScalarUDFImpl for Pieces {
+impl ScalarUDFImpl for RegexpList {
     fn name(&self) -> &str {
         if self.are_between { "regexp_split_to_array" } else { "regexp_extract_all" }
     }
@@ -143,9 +144,9 @@ impl ScalarUDFImpl for Pieces {
             let pattern = patterns.value(row);
             if !compiled.contains_key(pattern) {
                 let regex = Regex::new(pattern).map_err(|error| {
-                    Error::sql(format!("{}: {pattern:?} is no pattern: {error}", self.name())).hint(
-                        "a backslash makes a sign of the pattern a letter: '\\(' is a bracket",
-                    )
+                    let (name, pattern) = (self.name(), quote_value(pattern));
+                    Error::sql(format!("invalid regular expression {pattern} in `{name}`: {error}"))
+                        .hint("to match a special character, escape it with a backslash: '\\('")
                 })?;
                 compiled.insert(pattern, regex);
             }
@@ -153,8 +154,11 @@ impl ScalarUDFImpl for Pieces {
             let group = usize::try_from(group).ok().filter(|group| *group < regex.captures_len());
             let group = group.ok_or_else(|| {
                 let count = regex.captures_len() - 1;
-                Error::sql(format!("{}: {pattern:?} has {count} groups", self.name()))
-                    .hint("0 is the whole match, 1 what the first brackets hold")
+                let (name, pattern) = (self.name(), quote_value(pattern));
+                Error::sql(format!(
+                    "invalid group number in `{name}`: {pattern} has {count} groups"
+                ))
+                .hint("group 0 is the whole match, and group 1 is the first pair of parentheses")
             })?;
             let text = texts.value(row);
             if self.are_between {

@@ -1,8 +1,10 @@
-//! Patterns that can be followed step by step from the start of a text to its end.
+//! Regular expression fast path for anchored patterns that can be matched in one left-to-right
+//! pass.
 //!
-//! `^https?://(?:www\.)?([^/]+)/.*$` is a sequence of texts, of texts that may be missing, and of runs of characters that
-//! end at whatever may come next. No step leaves a choice but that of a missing text, so a group is found at the speed of a search
-//! for one character; an engine for all patterns looks at every byte, for some of them twice.
+//! `^https?://(?:www\.)?([^/]+)/.*$` is a sequence of literals, optional literals, and runs of
+//! characters that end at whatever may follow. Only an optional literal leaves a choice, so a
+//! capture group is found at the speed of a search for one character. A general regex engine
+//! inspects every byte, and some of them twice.
 
 use std::ops::Range;
 

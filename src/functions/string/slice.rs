@@ -1,4 +1,4 @@
-//! `typeof`, slices of texts and `sparkline`.
+//! String slicing (`s[a:b]`), `typeof` and `sparkline`.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use datafusion::logical_expr::{
     Signature, Volatility, lit,
 };
 
-use crate::common::error::Error;
+use crate::common::error::{Error, ErrorCode};
 use crate::functions::of_arrays;
 
 /// `typeof(x)`: the type of a value as SQL writes it.
@@ -103,8 +103,9 @@ impl ScalarUDFImpl for Sparkline {
             [DataType::List(item) | DataType::LargeList(item)] if item.data_type().is_numeric() => {
                 Ok(DataType::Utf8View)
             }
-            _ => Err(Error::sql("sparkline takes a list of numbers")
-                .hint("sparkline(list(amount ORDER BY day))")
+            _ => Err(Error::sql("`sparkline` requires a list of numbers")
+                .with_code(ErrorCode::DatatypeMismatch)
+                .hint("example: sparkline(list(amount ORDER BY day))")
                 .into()),
         }
     }

@@ -1,7 +1,8 @@
-//! Window functions that are never turned around.
+//! Non-reversible window functions.
 //!
-//! Where rows are sorted the other way already, DataFusion (55) runs the opposite function on them: `lag` as `lead`,
-//! whose own stops at NULLs that it is to ignore. (Lists would come out backwards: see `sliding.rs`.)
+//! If the input is already sorted in the opposite order, DataFusion 55 evaluates the reverse
+//! function: `lag` becomes `lead`, which stops at NULLs that it should ignore. Reversal would also
+//! turn lists around; see `sliding_aggregate.rs`.
 
 use std::sync::Arc;
 

@@ -1,7 +1,8 @@
-//! Aggregates over windows that move.
+//! Sliding window aggregation without retraction.
 //!
-//! DataFusion (55) takes what leaves a window off variances and their kin, which cancels: after a large
-//! value they were negative, or NaN. Other aggregates it refuses there.
+//! For variance and related aggregates, DataFusion 55 subtracts the rows that leave the frame. That
+//! causes catastrophic cancellation: after a large value, the result is negative or NaN. It rejects
+//! other aggregates over sliding frames altogether.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -76,7 +77,7 @@ pub(crate) fn register(context: &mut SessionContext) {
     for (name, how) in by_states.into_iter().chain(by_rows).chain(one_way) {
         if let Ok(inner) = context.udaf(name) {
             let inner = inner.as_ref().clone();
-            let slides = AggregateUDF::new_from_impl(Slides { inner, how });
+            let slides = AggregateUDF::new_from_impl(SlidingAggregate { inner, how });
             SessionContext::register_udaf(context, slides);
         }
     }
@@ -84,20 +85,25 @@ pub(crate) fn register(context: &mut SessionContext) {
 
 /// An aggregate that can also slide.
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Slides {
+struct SlidingAggregate {
     inner: AggregateUDF,
     how: How,
 }
 
-impl AggregateUDFImpl for Slides {
+impl AggregateUDFImpl for SlidingAggregate {
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         let made = || AccumulatorFactory::new(self.inner.clone(), &args);
         Ok(match self.how {
             How::OneWay => return self.inner.create_sliding_accumulator(args),
-            How::ByStates if !args.is_distinct => {
-                Box::new(OfStates { of: made(), old: Vec::new(), new: Vec::new(), total: None })
+            How::ByStates if !args.is_distinct => Box::new(StateMergingAccumulator {
+                of: made(),
+                old: Vec::new(),
+                new: Vec::new(),
+                total: None,
+            }),
+            How::ByStates | How::ByRows => {
+                Box::new(RecomputingAccumulator { of: made(), rows: VecDeque::new() })
             }
-            How::ByStates | How::ByRows => Box::new(OfRows { of: made(), rows: VecDeque::new() }),
         })
     }
 
@@ -135,7 +141,7 @@ impl AggregateUDFImpl for Slides {
     ) -> Result<Option<Arc<dyn AggregateUDFImpl>>> {
         let changed = self.inner.clone().with_beneficial_ordering(beneficial_ordering)?;
         Ok(changed.map(|inner| -> Arc<dyn AggregateUDFImpl> {
-            Arc::new(Slides { inner, how: self.how })
+            Arc::new(SlidingAggregate { inner, how: self.how })
         }))
     }
 
@@ -143,7 +149,7 @@ impl AggregateUDFImpl for Slides {
         match self.inner.reverse_udf() {
             _ if self.how == How::OneWay => ReversedUDAF::NotSupported,
             ReversedUDAF::Reversed(inner) => {
-                let inner = Slides { inner: inner.as_ref().clone(), how: self.how };
+                let inner = SlidingAggregate { inner: inner.as_ref().clone(), how: self.how };
                 ReversedUDAF::Reversed(Arc::new(AggregateUDF::new_from_impl(inner)))
             }
             other => other,
@@ -210,7 +216,7 @@ fn state_of(accumulator: &mut dyn Accumulator) -> Result<State> {
 /// A window as two stacks: the states of its older rows, each with those behind it, and its newer rows.
 /// Nothing is taken off a state.
 #[derive(Debug)]
-struct OfStates {
+struct StateMergingAccumulator {
     of: AccumulatorFactory,
     /// The oldest row is on top: the state of each with those below it.
     old: Vec<State>,
@@ -219,7 +225,7 @@ struct OfStates {
     total: Option<Box<dyn Accumulator>>,
 }
 
-impl Accumulator for OfStates {
+impl Accumulator for StateMergingAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         let total = match &mut self.total {
             Some(total) => total,
@@ -270,11 +276,11 @@ impl Accumulator for OfStates {
     }
 
     fn merge_batch(&mut self, _states: &[ArrayRef]) -> Result<()> {
-        internal_err!("a window has no partial states")
+        internal_err!("a sliding window accumulator has no partial state")
     }
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        internal_err!("a window has no partial states")
+        internal_err!("a sliding window accumulator has no partial state")
     }
 
     fn size(&self) -> usize {
@@ -285,12 +291,12 @@ impl Accumulator for OfStates {
 
 /// The rows of a window, which are looked at anew for each answer.
 #[derive(Debug)]
-struct OfRows {
+struct RecomputingAccumulator {
     of: AccumulatorFactory,
     rows: VecDeque<Vec<ArrayRef>>,
 }
 
-impl Accumulator for OfRows {
+impl Accumulator for RecomputingAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         if values.first().is_some_and(|values| !values.is_empty()) {
             self.rows.push_back(values.to_vec());
@@ -334,11 +340,11 @@ impl Accumulator for OfRows {
     }
 
     fn merge_batch(&mut self, _states: &[ArrayRef]) -> Result<()> {
-        internal_err!("a window has no partial states")
+        internal_err!("a sliding window accumulator has no partial state")
     }
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        internal_err!("a window has no partial states")
+        internal_err!("a sliding window accumulator has no partial state")
     }
 
     fn size(&self) -> usize {

@@ -1,0 +1,276 @@
+//! Timestamp arithmetic: `age`, `make_timestamp`, adding an interval in a time zone, and clamping
+//! to the nanosecond range.
+//!
+//! Months and days are added on the local calendar; the rest of an interval is elapsed time.
+
+use std::str::FromStr;
+use std::sync::Arc;
+
+use chrono::{DateTime, Datelike, Months, NaiveDate, Offset, TimeDelta, TimeZone};
+use datafusion::arrow::array::timezone::Tz;
+use datafusion::arrow::array::{
+    Array, IntervalMonthDayNanoArray, TimestampMicrosecondArray, TimestampNanosecondArray,
+};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, IntervalMonthDayNano, IntervalUnit, TimeUnit};
+use datafusion::common::cast::{
+    as_float64_array, as_int64_array, as_interval_mdn_array, as_timestamp_microsecond_array,
+    as_timestamp_nanosecond_array,
+};
+use datafusion::common::{Result, internal_err};
+use datafusion::logical_expr::{
+    ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, SimpleScalarUDF,
+    Volatility,
+};
+
+use super::TIMESTAMP;
+use super::time_zone::local_to_utc;
+use crate::common::error::{Error, ErrorCode};
+use crate::functions::of_arrays;
+
+/// `age(to, from)`: years, months, days and a time of day from one time to another.
+pub(crate) fn age() -> ScalarUDF {
+    let returned = DataType::Interval(IntervalUnit::MonthDayNano);
+    let ages = |args: &[ColumnarValue]| {
+        // Dates, texts and times of any unit.
+        let times: Vec<_> =
+            args.iter().map(|time| time.cast_to(&TIMESTAMP, None)).collect::<Result<_>>()?;
+        let arrays = ColumnarValue::values_to_arrays(&times)?;
+        let (to, from) = (
+            as_timestamp_microsecond_array(&arrays[0])?,
+            as_timestamp_microsecond_array(&arrays[1])?,
+        );
+        let ages: IntervalMonthDayNanoArray = to
+            .iter()
+            .zip(from.iter())
+            .map(|(to, from)| Some(calendar_difference(to?, from?)))
+            .collect();
+        Ok(ColumnarValue::Array(Arc::new(ages)))
+    };
+    let signature = Signature::any(2, Volatility::Immutable);
+    SimpleScalarUDF::new_with_signature("age", signature, returned, Arc::new(ages)).into()
+}
+
+/// `make_timestamp(year, month, day, hour, minute, second)`: the time of these parts, or an error.
+pub(crate) fn make_timestamp() -> ScalarUDF {
+    let mut arguments = vec![DataType::Int64; 5];
+    arguments.push(DataType::Float64);
+    of_arrays("make_timestamp", arguments, TIMESTAMP, |arrays| {
+        let wholes = arrays[..5].iter().map(|array| as_int64_array(array));
+        let wholes: Vec<_> = wholes.collect::<Result<_>>()?;
+        let seconds = as_float64_array(&arrays[5])?;
+        let time_of = |row: usize| -> Result<Option<i64>> {
+            if arrays.iter().any(|array| array.is_null(row)) {
+                return Ok(None);
+            }
+            let parts: Vec<i64> = wholes.iter().map(|part| part.value(row)).collect();
+            timestamp_from_parts(&parts, seconds.value(row)).map(Some).ok_or_else(|| {
+                let parts: Vec<String> = parts.iter().map(ToString::to_string).collect();
+                let error = format!(
+                    "invalid timestamp fields: {}, {}",
+                    parts.join(", "),
+                    seconds.value(row)
+                );
+                Error::data(error)
+                    .with_code(ErrorCode::DatetimeOverflow)
+                    .hint("hours range from 0 to 23, minutes and seconds from 0 to 59")
+                    .into()
+            })
+        };
+        let times =
+            (0..seconds.len()).map(time_of).collect::<Result<TimestampMicrosecondArray>>()?;
+        Ok(Arc::new(times))
+    })
+}
+
+/// Microseconds since 1970 of year, month, day, hour and minute, and of seconds to the microsecond.
+fn timestamp_from_parts(parts: &[i64], seconds: f64) -> Option<i64> {
+    let part = |at: usize| u32::try_from(parts[at]).ok();
+    let date = NaiveDate::from_ymd_opt(i32::try_from(parts[0]).ok()?, part(1)?, part(2)?)?;
+    let micros = (seconds * 1e6).round();
+    if !(0.0..60e6).contains(&micros) {
+        return None;
+    }
+    let (whole, rest) = (micros as u32 / 1_000_000, micros as u32 % 1_000_000);
+    let time = date.and_hms_micro_opt(part(3)?, part(4)?, whole, rest)?;
+    Some(time.and_utc().timestamp_micros())
+}
+
+/// As PostgreSQL counts: each part by itself; days that are missing come from the month of the earlier time.
+fn calendar_difference(to: i64, from: i64) -> IntervalMonthDayNano {
+    let (early, late, sign) = if to < from { (to, from, -1) } else { (from, to, 1) };
+    let time = |micros| DateTime::from_timestamp_micros(micros).unwrap_or_default();
+    let (early, late) = (time(early), time(late));
+    let years = late.year() - early.year();
+    let mut months = years * 12 + late.month() as i32 - early.month() as i32;
+    let mut days = late.day() as i32 - early.day() as i32;
+    let mut clock = late.time() - early.time();
+    if clock < TimeDelta::zero() {
+        clock += TimeDelta::days(1);
+        days -= 1;
+    }
+    if days < 0 {
+        days += i32::from(early.num_days_in_month());
+        months -= 1;
+    }
+    let nanos = clock.num_nanoseconds().unwrap_or(0);
+    IntervalMonthDayNano::new(sign * months, sign * days, i64::from(sign) * nanos)
+}
+
+/// The name of [`within_reach`]; no statement calls it.
+pub(crate) const WITHIN_REACH: &str = "swath_within_reach";
+
+/// Microseconds as nanoseconds; times beyond those are the last one, or the first.
+pub(crate) fn within_reach() -> ScalarUDF {
+    ScalarUDF::new_from_impl(ClampToNanoseconds {
+        signature: Signature::any(1, Volatility::Immutable),
+    })
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct ClampToNanoseconds {
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for ClampToNanoseconds {
+    fn name(&self) -> &str {
+        WITHIN_REACH
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, arguments: &[DataType]) -> Result<DataType> {
+        match &arguments[0] {
+            DataType::Timestamp(_, zone) => {
+                Ok(DataType::Timestamp(TimeUnit::Nanosecond, zone.clone()))
+            }
+            other => internal_err!("{WITHIN_REACH} requires a timestamp, got {other}"),
+        }
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let arrays = ColumnarValue::values_to_arrays(&args.args)?;
+        let times = as_timestamp_microsecond_array(&arrays[0])?;
+        let times: TimestampNanosecondArray = times.unary(|time| time.saturating_mul(1_000));
+        let times = times.with_timezone_opt(match args.return_field.data_type() {
+            DataType::Timestamp(_, zone) => zone.clone(),
+            _ => None,
+        });
+        Ok(ColumnarValue::Array(Arc::new(times)))
+    }
+}
+
+/// The name of [`later`]; no statement calls it.
+pub(crate) const LATER: &str = "swath_later";
+
+/// An instant with a zone, so much later: months and days by what clocks there show, the rest by what passes.
+pub(crate) fn later() -> ScalarUDF {
+    ScalarUDF::new_from_impl(AddInterval { signature: Signature::any(2, Volatility::Immutable) })
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct AddInterval {
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for AddInterval {
+    fn name(&self) -> &str {
+        LATER
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, arguments: &[DataType]) -> Result<DataType> {
+        Ok(arguments[0].clone())
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let DataType::Timestamp(_, Some(zone)) = args.args[0].data_type() else {
+            return internal_err!("{LATER} requires a timestamp with a time zone");
+        };
+        let fine = DataType::Timestamp(TimeUnit::Nanosecond, Some(Arc::clone(&zone)));
+        let interval = DataType::Interval(IntervalUnit::MonthDayNano);
+        let times = args.args[0].cast_to(&fine, None)?.to_array(args.number_rows)?;
+        let spans = args.args[1].cast_to(&interval, None)?.to_array(args.number_rows)?;
+        let (times, spans) =
+            (as_timestamp_nanosecond_array(&times)?, as_interval_mdn_array(&spans)?);
+        let own = Tz::from_str(&zone)?;
+        let later = times.iter().zip(spans.iter()).map(|(time, span)| match (time, span) {
+            (Some(time), Some(span)) => add_interval(time, span, &own).map(Some).ok_or_else(|| {
+                Error::data("timestamp plus interval is out of range")
+                    .with_code(ErrorCode::DatetimeOverflow)
+                    .hint("timestamps with a time zone cover the years 1677 to 2262")
+                    .into()
+            }),
+            _ => Ok(None),
+        });
+        let later = later.collect::<Result<TimestampNanosecondArray>>()?.with_timezone(zone);
+        Ok(ColumnarValue::Array(cast(&later, args.return_field.data_type())?))
+    }
+}
+
+/// Nanoseconds since 1970.
+fn add_interval(time: i64, span: IntervalMonthDayNano, zone: &Tz) -> Option<i64> {
+    let mut time = time;
+    if span.months != 0 || span.days != 0 {
+        let utc = DateTime::from_timestamp_nanos(time).naive_utc();
+        let clock = utc + zone.offset_from_utc_datetime(&utc).fix();
+        let months = Months::new(span.months.unsigned_abs());
+        let clock = match span.months < 0 {
+            true => clock.checked_sub_months(months)?,
+            false => clock.checked_add_months(months)?,
+        };
+        let clock = clock.checked_add_signed(TimeDelta::days(span.days.into()))?;
+        time = local_to_utc(clock.and_utc().timestamp_nanos_opt()?, zone)?;
+    }
+    time.checked_add(span.nanoseconds)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::parse::parse_timestamp;
+    use super::*;
+
+    #[test]
+    fn days_are_those_of_clocks_and_hours_those_that_pass() {
+        let zone = Tz::from_str("America/New_York").expect("a zone");
+        let check = |text: &str, span: (i32, i32, i64), expected: &str| {
+            let time = |text| parse_timestamp(text, "%Y-%m-%d %H:%M").expect("a time") * 1_000;
+            let span = IntervalMonthDayNano::new(span.0, span.1, span.2 * 3_600_000_000_000);
+            assert_eq!(add_interval(time(text), span, &zone), Some(time(expected)), "{text}");
+        };
+        check("2024-03-09 17:00", (0, 1, 0), "2024-03-10 16:00");
+        check("2024-03-09 17:00", (0, 0, 24), "2024-03-10 17:00");
+        // Half past two, which no clock shows on that day.
+        check("2024-03-09 07:30", (0, 1, 0), "2024-03-10 07:30");
+        check("2024-03-31 16:00", (-1, 0, 0), "2024-02-29 17:00");
+    }
+
+    #[test]
+    fn parts_make_a_time_or_none() {
+        assert_eq!(timestamp_from_parts(&[1970, 1, 1, 0, 0], 1.5), Some(1_500_000));
+        assert_eq!(timestamp_from_parts(&[1970, 1, 1, 24, 0], 0.0), None);
+        assert_eq!(timestamp_from_parts(&[1970, 13, 1, 0, 0], 0.0), None);
+        assert_eq!(timestamp_from_parts(&[1970, 1, 1, 0, 0], 60.0), None);
+        assert_eq!(timestamp_from_parts(&[1970, 1, 1, 0, 0], f64::NAN), None);
+    }
+
+    #[test]
+    fn ages_are_counted_in_months_first() {
+        let check = |to: &str, from: &str, expected: (i32, i32, i64)| {
+            let time = |text| parse_timestamp(text, "%Y-%m-%d").expect("a date");
+            let found = calendar_difference(time(to), time(from));
+            assert_eq!((found.months, found.days, found.nanoseconds), expected, "{to} {from}");
+        };
+        check("2024-03-01", "2024-01-31", (1, 1, 0));
+        check("2024-01-31", "2024-03-01", (-1, -1, 0));
+        check("2024-12-31", "2000-01-01", (299, 30, 0));
+        check("2024-01-01", "2024-01-01", (0, 0, 0));
+        check("2023-01-01", "2022-12-31", (0, 1, 0));
+        check("2001-04-10", "1957-06-13", (525, 27, 0));
+    }
+}

@@ -1,0 +1,185 @@
+//! Timestamp parsing with format strings: `strptime` and `try_strptime`.
+//!
+//! Both accept one format or a list, of which the first that matches is used. The result has a time
+//! zone if a format reads an offset.
+
+use std::sync::Arc;
+
+use chrono::TimeDelta;
+use chrono::format::Parsed;
+use datafusion::arrow::array::{ArrayRef, AsArray, TimestampMicrosecondArray};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, TimeUnit};
+use datafusion::common::Result;
+use datafusion::common::cast::as_string_view_array;
+use datafusion::logical_expr::{
+    ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    Volatility,
+};
+
+use super::TIMESTAMP;
+use crate::common::error::{Error, ErrorCode};
+use crate::formats::text::parse::{names_offset, parts_by};
+use crate::functions::cast::nested_to_string::quote_value;
+
+/// `strptime(text, format)`: the time that a text is, or an error.
+pub(crate) fn strptime() -> ScalarUDF {
+    ScalarUDF::new_from_impl(Strptime::new("strptime", false))
+}
+
+/// `try_strptime(text, format)`: the time that a text is, or NULL.
+pub(crate) fn try_strptime() -> ScalarUDF {
+    ScalarUDF::new_from_impl(Strptime::new("try_strptime", true))
+}
+
+/// Reads times in one format or in the first of a list that fits. An instant if formats ask for an offset.
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Strptime {
+    name: &'static str,
+    /// What cannot be read is NULL.
+    tries: bool,
+    signature: Signature,
+}
+
+impl Strptime {
+    fn new(name: &'static str, tries: bool) -> Self {
+        Strptime { name, tries, signature: Signature::any(2, Volatility::Immutable) }
+    }
+
+    fn read(&self, text: Option<&str>, formats: &[String]) -> Result<Option<i64>> {
+        let Some(text) = text else { return Ok(None) };
+        let time = formats.iter().find_map(|format| parse_timestamp(text, format));
+        if time.is_some() || self.tries || formats.is_empty() {
+            return Ok(time);
+        }
+        let formats: Vec<String> = formats.iter().map(|format| quote_value(format)).collect();
+        let error =
+            format!("cannot parse {} with format {}", quote_value(text), formats.join(" or "));
+        Err(Error::data(error)
+            .with_code(ErrorCode::InvalidDatetimeFormat)
+            .hint("to get NULL for such values, use try_strptime")
+            .into())
+    }
+}
+
+/// The format, or the list of them, in a row; none if it is NULL.
+fn formats_in(formats: &ArrayRef, row: usize) -> Result<Vec<String>> {
+    let texts = match formats.as_list_opt::<i32>() {
+        Some(lists) => lists.value(row),
+        None => formats.slice(row, 1),
+    };
+    let texts = cast(&texts, &DataType::Utf8View)?;
+    Ok(as_string_view_array(&texts)?.iter().flatten().map(str::to_string).collect())
+}
+
+impl ScalarUDFImpl for Strptime {
+    fn name(&self) -> &str {
+        self.name
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, _: &[DataType]) -> Result<DataType> {
+        Ok(TIMESTAMP)
+    }
+
+    fn return_field_from_args(&self, args: ReturnFieldArgs) -> Result<FieldRef> {
+        let formats = match args.scalar_arguments[1] {
+            Some(formats) => formats_in(&formats.to_array()?, 0)?,
+            None => Vec::new(),
+        };
+        if formats.iter().any(|format| format.contains("%Z")) {
+            return Err(Error::unsupported(format!(
+                "parsing time zone names with `{}`",
+                self.name
+            ))
+            .hint(
+                "use %z for offsets such as +02:00; for a known time zone: \
+                     strptime(...) AT TIME ZONE 'Asia/Tokyo'",
+            )
+            .into());
+        }
+        let is_zoned = formats.iter().any(|format| names_offset(format));
+        let returned = DataType::Timestamp(TimeUnit::Microsecond, is_zoned.then(|| "UTC".into()));
+        Ok(Arc::new(Field::new(self.name, returned, true)))
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let texts = args.args[0].cast_to(&DataType::Utf8View, None)?.to_array(args.number_rows)?;
+        let texts = as_string_view_array(&texts)?.iter();
+        let times: TimestampMicrosecondArray = match &args.args[1] {
+            ColumnarValue::Scalar(formats) => {
+                let formats = formats_in(&formats.to_array()?, 0)?;
+                texts.map(|text| self.read(text, &formats)).collect::<Result<_>>()?
+            }
+            ColumnarValue::Array(formats) => {
+                let read = |(row, text)| self.read(text, &formats_in(formats, row)?);
+                texts.enumerate().map(read).collect::<Result<_>>()?
+            }
+        };
+        let zone = match args.return_field.data_type() {
+            DataType::Timestamp(_, zone) => zone.clone(),
+            _ => None,
+        };
+        Ok(ColumnarValue::Array(Arc::new(times.with_timezone_opt(zone))))
+    }
+}
+
+/// Microseconds since 1970.
+pub(super) fn parse_timestamp(text: &str, format: &str) -> Option<i64> {
+    // Elsewhere %f is a fraction of a second, here it would be nanoseconds.
+    let format = &format.replace(".%f", "%.f").replace(".%g", "%.3f");
+    let mut parts = parts_by(text, format)?;
+    if parts.timestamp().is_none() {
+        with_defaults(&mut parts)?;
+    }
+    let offset = if names_offset(format) { parts.offset()? } else { 0 };
+    let clock = parts.to_naive_datetime_with_offset(offset).ok()?;
+    Some((clock - TimeDelta::seconds(offset.into())).and_utc().timestamp_micros())
+}
+
+/// What a format leaves out is that of the beginning of 1900.
+fn with_defaults(parts: &mut Parsed) -> Option<()> {
+    let years = [parts.year(), parts.year_mod_100(), parts.isoyear(), parts.isoyear_mod_100()];
+    if years.iter().all(Option::is_none) {
+        parts.set_year(1900).ok()?;
+    }
+    let week = parts.week_from_mon().or(parts.week_from_sun()).or(parts.isoweek());
+    if parts.ordinal().is_none() && week.is_none() {
+        parts.set_month(parts.month().unwrap_or(1).into()).ok()?;
+        parts.set_day(parts.day().unwrap_or(1).into()).ok()?;
+    }
+    match (parts.hour_mod_12(), parts.hour_div_12()) {
+        (None, _) => parts.set_hour(0).ok()?,
+        (Some(_), None) => parts.set_ampm(false).ok()?,
+        _ => {}
+    }
+    parts.set_minute(parts.minute().unwrap_or(0).into()).ok()?;
+    Some(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn texts_are_times_or_nothing() {
+        assert_eq!(parse_timestamp("01/02/1970", "%d/%m/%Y"), Some(31 * 86_400_000_000));
+        assert_eq!(parse_timestamp("1970-01-01 00:00:01", "%Y-%m-%d %H:%M:%S"), Some(1_000_000));
+        assert_eq!(parse_timestamp("1970-01-01 00:00:00.5", "%Y-%m-%d %H:%M:%S.%f"), Some(500_000));
+        assert_eq!(parse_timestamp("1970-02", "%Y-%m"), Some(31 * 86_400_000_000));
+        assert_eq!(parse_timestamp("1970", "%Y"), Some(0));
+        assert_eq!(
+            parse_timestamp("12:30 AM", "%I:%M %p"),
+            parse_timestamp("1900-01-01 00:30", "%Y-%m-%d %H:%M")
+        );
+        assert_eq!(parse_timestamp("1700000000", "%s"), Some(1_700_000_000_000_000));
+        assert_eq!(parse_timestamp("1970-01-01 -0100", "%Y-%m-%d %z"), Some(3_600_000_000));
+        assert_eq!(parse_timestamp("1970-01-01 10", "%Y-%m-%d %I"), Some(36_000_000_000));
+        assert_eq!(parse_timestamp("70-032", "%y-%j"), Some(31 * 86_400_000_000));
+        assert_eq!(parse_timestamp("x", "%Y"), None);
+        assert_eq!(parse_timestamp("1970-01-01", "%Q"), None);
+    }
+}

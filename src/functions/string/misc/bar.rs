@@ -1,0 +1,38 @@
+//! Text bar charts: `bar` draws a value with Unicode block characters.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, StringViewArray};
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::Result;
+use datafusion::common::cast::as_float64_array;
+use datafusion::logical_expr::ScalarUDF;
+
+use super::TEXT;
+use crate::functions::of_arrays;
+
+/// `bar(x, low, high, width)`: a bar whose length is where x lies between low and high.
+pub(super) fn bar() -> ScalarUDF {
+    /// A character, from an eighth to seven of it.
+    const PARTS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
+    /// Longer bars are no pictures.
+    const WIDTH_MAX: f64 = 1_000.0;
+    let bar_of = |value: f64, low: f64, high: f64, width: f64| {
+        let width = width.clamp(0.0, WIDTH_MAX).floor();
+        let share = ((value - low) / (high - low)).clamp(0.0, 1.0);
+        let eighths = if share.is_nan() { 0 } else { (share * width * 8.0).round() as usize };
+        let (whole, part) = (eighths / 8, PARTS[eighths % 8]);
+        let len = whole + usize::from(!part.is_empty());
+        format!("{}{part}{}", "█".repeat(whole), " ".repeat((width as usize).saturating_sub(len)))
+    };
+    of_arrays("bar", vec![DataType::Float64; 4], TEXT, move |arrays| {
+        let numbers = arrays.iter().map(|array| as_float64_array(array));
+        let numbers: Vec<_> = numbers.collect::<Result<_>>()?;
+        let bars = (0..numbers[0].len()).map(|row| {
+            let [value, low, high, width] =
+                [0, 1, 2, 3].map(|at| numbers[at].is_valid(row).then(|| numbers[at].value(row)));
+            Some(bar_of(value?, low?, high?, width?))
+        });
+        Ok(Arc::new(bars.collect::<StringViewArray>()))
+    })
+}
