@@ -10,7 +10,7 @@ use crate::common::error::Detail;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::units::BOM;
 use crate::console::{Destination, Failure, Interrupt, Job, Settings};
-use crate::engine::Engine;
+use crate::engine::{Engine, Session, Statement};
 use crate::output::OutputFormat;
 use crate::shell;
 
@@ -47,25 +47,10 @@ pub(super) fn run(
     let session = engine.default_session();
     let mut statements = Vec::new();
     for text in &texts {
-        let parsed = session.parse(text).map_err(|error| match subcommands::meant(text) {
-            Some(hint) if error.has_detail(&Detail::ExpectedStatement) => {
-                failed(&error.hint(hint), Some(text))
-            }
-            _ => failed(&error, Some(text)),
-        })?;
+        let parsed = parse(session, text).map_err(|error| failed(&error, Some(text)))?;
         statements.extend(parsed.into_iter().map(|statement| (statement, text)));
     }
-    if statements.is_empty() {
-        let error = Error::sql("no statement given").hint("try: swath \"SELECT 42\"");
-        return Err(failed(&error, None));
-    }
-    // What creates or drops something has no answer that could be written.
-    let last = statements.iter().rposition(|(statement, _)| statement.gives_rows());
-    if let (None, false, Some(path)) = (last, args.rows_if_any, &args.output) {
-        let error = Error::usage(format!("no statement has rows for {}", path.display()))
-            .hint("-o takes the rows of the last SELECT; leave it out, or add one");
-        return Err(failed(&error, None));
-    }
+    let last = last_with_rows(args, &statements).map_err(|error| failed(&error, None))?;
     let output = args.output.as_deref().filter(|_| last.is_some());
     let last = last.unwrap_or(statements.len() - 1);
     // Among rows that a program reads, a count of those that were written would be one more.
@@ -102,6 +87,33 @@ pub(super) fn run(
     }
     // `swath check` is for scripts: whatever it finds makes it fail.
     if found_any { Err(ErrorKind::Data) } else { Ok(()) }
+}
+
+/// Parses a script, and suggests a subcommand if the script does not start like SQL.
+fn parse(session: &Session, text: &str) -> Result<Vec<Statement>> {
+    session.parse(text).map_err(|error| match subcommands::meant(text) {
+        Some(hint) if error.has_detail(&Detail::ExpectedStatement) => error.hint(hint),
+        _ => error,
+    })
+}
+
+/// The index of the last statement that returns rows, which is the one that `-o` writes.
+///
+/// # Errors
+/// When there is no statement, or `-o` has no rows to write.
+fn last_with_rows(args: &Args, statements: &[(Statement, &String)]) -> Result<Option<usize>> {
+    if statements.is_empty() {
+        return Err(Error::sql("no statement given").hint("example: swath \"SELECT 42\""));
+    }
+    let last = statements.iter().rposition(|(statement, _)| statement.gives_rows());
+    if let (None, false, Some(path)) = (last, args.rows_if_any, &args.output) {
+        return Err(Error::usage(format!(
+            "no statement returns rows to write to {}",
+            path.display()
+        ))
+        .hint("-o writes the result of the last query; add a query or remove -o"));
+    }
+    Ok(last)
 }
 
 /// The texts to run: those that a verb stands for, and then plain arguments, `-c` and `-f` as they were given; else

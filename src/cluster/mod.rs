@@ -9,19 +9,21 @@
 //! Everything up to the physical plan happens in the session, as it does without a cluster: locations,
 //! schema, guesses, pruning, places of errors. Only this module names Ballista.
 
+mod address;
 mod client;
 mod codec;
 mod compact;
 mod distribute;
 mod executor;
+mod executor_process;
 mod explain;
 mod flight_actions;
 mod functions;
 mod job_ids;
 mod jobs;
 mod operator;
-mod roles;
 mod scan_codec;
+mod scheduler;
 mod shuffle_audit;
 mod tls;
 mod verify;
@@ -33,11 +35,13 @@ use datafusion::config::ConfigOptions;
 use datafusion::optimizer::OptimizerRule;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 
+pub use self::address::Running;
 pub(crate) use self::client::Cluster;
+pub use self::executor_process::{ExecutorOptions, run_executor};
 pub(crate) use self::explain::stages;
 pub(crate) use self::jobs::{JobRecord, JobState, Submission};
 pub(crate) use self::operator::placed;
-pub use self::roles::{ExecutorOptions, Running, SchedulerOptions, run_executor, run_scheduler};
+pub use self::scheduler::{SchedulerOptions, run_scheduler};
 pub use flight_actions::Member;
 pub use tls::Key;
 
@@ -45,6 +49,8 @@ pub use tls::Key;
 pub const PORT_DEFAULT: u16 = 50050;
 /// The longest message between two processes, in bytes: a plan over very many files.
 const MESSAGE_LEN_MAX: usize = 256 << 20;
+/// The interval at which executors send heartbeats.
+const HEARTBEAT_SECONDS: u64 = 2;
 
 /// What plans for a cluster are made with: nothing that only works within one process.
 pub fn configure(options: &mut ConfigOptions) {

@@ -45,9 +45,9 @@ impl Report {
             return;
         }
         match SourceSnippet::of(error.place(), sql) {
-            Some(excerpt) => {
+            Some(snippet) => {
                 let width = std::io::stderr().is_terminal().then(terminal_width).flatten();
-                say!("{}", excerpt.draw(error.message(), self.color, width));
+                say!("{}", snippet.draw(error.message(), self.color, width));
             }
             None => {
                 say!("{} {}", self.paint("1;31", "error:"), error.message());

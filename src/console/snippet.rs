@@ -28,7 +28,7 @@ pub(super) struct SourceSnippet {
 }
 
 impl SourceSnippet {
-    /// The excerpt of a place, if its line can be shown.
+    /// The snippet of a place, if its line can be shown.
     pub(super) fn of(place: Option<&Place>, sql: Option<&str>) -> Option<Self> {
         match (place?, sql) {
             (Place::Sql { line, column }, Some(sql)) => {
@@ -138,13 +138,13 @@ mod tests {
     #[test]
     fn the_mark_is_under_what_is_wrong() {
         let place = Place::Sql { line: 2, column: 5 };
-        let excerpt =
+        let snippet =
             SourceSnippet::of(Some(&place), Some("SELECT 1,\n\tä, nme FROM t")).expect("shown");
-        insta::assert_snapshot!(excerpt.draw("no column named `nme`", false, None));
+        insta::assert_snapshot!(snippet.draw("column `nme` does not exist", false, None));
         let place =
             Place::File { path: "testdata/traps/zeros.csv".into(), line: Some(2), column: Some(1) };
-        let excerpt = SourceSnippet::of(Some(&place), None).expect("shown");
-        insta::assert_snapshot!(excerpt.draw("not a number", false, None));
+        let snippet = SourceSnippet::of(Some(&place), None).expect("shown");
+        insta::assert_snapshot!(snippet.draw("not a number", false, None));
         let place = Place::File { path: "no/such".into(), line: Some(2), column: Some(1) };
         assert_eq!(SourceSnippet::of(Some(&place), None), None);
     }

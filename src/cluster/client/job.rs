@@ -1,0 +1,207 @@
+//! Job lifecycle: submitting a plan to Ballista, collecting its result, and canceling it.
+//!
+//! Scalar subqueries run first, as jobs of their own. A job that is dropped before it has finished
+//! is canceled on the scheduler.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use ballista_core::serde::protobuf::execute_query_params::Query;
+use ballista_core::serde::protobuf::execute_query_result::Result as Submitted;
+use ballista_core::serde::protobuf::scheduler_grpc_client::SchedulerGrpcClient;
+use ballista_core::serde::protobuf::{
+    CancelJobParams, ExecuteQueryParams, KeyValuePair, RemoveSessionParams,
+};
+use ballista_core::version::insert_version_header;
+use datafusion::arrow::array::RecordBatch;
+use datafusion::common::ScalarValue;
+use datafusion::config::ConfigOptions;
+use datafusion::physical_plan::ExecutionPlan;
+use futures::{Stream, StreamExt, TryStreamExt};
+use tonic::Request;
+
+use super::Cluster;
+use super::errors::unexpected_reply;
+use super::fetch::{JobData, fetch_partition};
+use crate::cluster::distribute::{self, Subqueries};
+use crate::cluster::flight_actions::{Answer, End, Question, connect};
+use crate::cluster::{codec, scan_codec};
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::notes::{Notes, Record};
+use crate::exec::progress::RemoteProgress;
+
+/// How long a stopped statement waits for the scheduler to hear of it.
+const CANCEL_WAIT: Duration = Duration::from_secs(2);
+
+impl Cluster {
+    /// Runs a plan and gives its rows; scalar subqueries run before.
+    ///
+    /// # Errors
+    /// Those of the statement, and of the cluster.
+    pub(in crate::cluster) async fn run(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        options: &ConfigOptions,
+        notes: &Notes,
+        elsewhere: &RemoteProgress,
+    ) -> Result<impl Stream<Item = Result<RecordBatch>> + Send + use<>> {
+        for Subqueries { links, results } in distribute::subqueries(&plan) {
+            results.clear();
+            for link in links {
+                let job = self.submit(&link.plan, options).await?;
+                let rows = job.rows(notes, elsewhere).await?;
+                results.set(link.index, scalar_value(rows, &link.plan).await?)?;
+            }
+        }
+        let files = scan_codec::files_of(&plan);
+        elsewhere.set_total(files.len() as u64, files.iter().map(|file| file.len).sum());
+        let job = self.submit(&plan, options).await?;
+        job.rows(notes, elsewhere).await
+    }
+
+    async fn submit(&self, plan: &Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Result<Job> {
+        let bytes = codec::encoded(plan, &self.inner.codec)?;
+        let settings = options
+            .entries()
+            .into_iter()
+            .filter(|entry| is_sent(&entry.key))
+            .map(|entry| KeyValuePair { key: entry.key, value: entry.value })
+            .chain(crate::cluster::settings())
+            .collect();
+        let session = self.new_session();
+        let params = ExecuteQueryParams {
+            session_id: session.clone(),
+            settings,
+            operation_id: session.clone(),
+            query: Some(Query::PhysicalPlan(bytes)),
+        };
+        let mut request = Request::new(params);
+        insert_version_header(request.metadata_mut());
+        let answer = self.scheduler().await?.execute_query(request).await;
+        let answer = answer.map_err(|status| self.reset_and_map_error(&status))?.into_inner();
+        match answer.result {
+            Some(Submitted::Success(success)) => {
+                Ok(Job { cluster: self.clone(), id: success.job_id, session, is_open: true })
+            }
+            Some(Submitted::Failure(failure)) => {
+                Err(Error::new(ErrorKind::Internal, format!("the scheduler refuses: {failure:?}")))
+            }
+            None => Err(unexpected_reply("a job")),
+        }
+    }
+
+    /// A name that no other client gives.
+    fn new_session(&self) -> String {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_nanos());
+        let nth = self.inner.next_session.fetch_add(1, Ordering::Relaxed);
+        format!("swath-{}-{now:x}-{nth}", std::process::id())
+    }
+}
+
+/// Settings that decide what tasks do.
+fn is_sent(key: &str) -> bool {
+    key.starts_with("datafusion.execution.") || key.starts_with("datafusion.optimizer.")
+}
+
+/// The value of a scalar subquery: NULL without rows, and an error with several.
+async fn scalar_value(
+    rows: impl Stream<Item = Result<RecordBatch>>,
+    plan: &Arc<dyn ExecutionPlan>,
+) -> Result<ScalarValue> {
+    let batches: Vec<RecordBatch> = rows.try_collect().await?;
+    let mut filled = batches.iter().filter(|batch| batch.num_rows() > 0);
+    match (filled.next(), filled.next()) {
+        (None, _) => Ok(ScalarValue::try_from(plan.schema().field(0).data_type())?),
+        (Some(one), None) if one.num_rows() == 1 => {
+            Ok(ScalarValue::try_from_array(one.column(0), 0)?)
+        }
+        _ => Err(Error::scalar_subquery_rows()),
+    }
+}
+
+/// A job of the scheduler; cancelled when it is dropped before its end.
+pub(super) struct Job {
+    pub(super) cluster: Cluster,
+    pub(super) id: String,
+    session: String,
+    pub(super) is_open: bool,
+}
+
+impl Job {
+    /// Waits until the job has ended; its rows, in the order of its partitions.
+    async fn rows(
+        mut self,
+        notes: &Notes,
+        elsewhere: &RemoteProgress,
+    ) -> Result<impl Stream<Item = Result<RecordBatch>> + Send + use<>> {
+        let locations = self.wait_until_finished(elsewhere).await?;
+        let end = self.end().await?;
+        let mut records: BTreeMap<Record, u64> = BTreeMap::new();
+        for (record, count) in end.said {
+            *records.entry(record).or_default() += count;
+        }
+        for (record, count) in records {
+            notes.take_over(record, count);
+        }
+        elsewhere.add_measured(end.stages);
+        self.is_open = false;
+        let parts = locations.into_iter().map(Ok::<_, Error>);
+        let key = self.cluster.inner.key.of_ballista();
+        let fetched = move |location| fetch_partition(location, key.clone());
+        let rows = futures::stream::iter(parts).map_ok(fetched).try_flatten();
+        // The job's data is of no use behind the last row, or where nobody wants one any more.
+        let data = JobData { cluster: self.cluster.clone(), id: self.id.clone() };
+        let session = self.session.clone();
+        drop(tokio::spawn(forget_session(self.cluster.clone(), session)));
+        Ok(rows.inspect(move |_| {
+            let _kept = &data;
+        }))
+    }
+
+    /// What there is to be known of the job once it has ended, if its rows can be believed.
+    async fn end(&self) -> Result<End> {
+        let answer = self.cluster.ask_scheduler(Question::Ended(self.id.clone())).await?;
+        let Answer::Ended(end) = answer else { return Err(unexpected_reply("the end of a job")) };
+        match &end.fault {
+            None => Ok(end),
+            Some(fault) => Err(Error::data(format!("the cluster lost track of rows: {fault}"))
+                .hint("executors were lost while the statement ran: run it again")
+                .transient()),
+        }
+    }
+}
+
+impl Drop for Job {
+    fn drop(&mut self) {
+        if !self.is_open {
+            return;
+        }
+        let (cluster, id) = (Arc::clone(&self.cluster.inner), self.id.clone());
+        // The runtime may be on its way down: the scheduler is told from a thread of its own, and
+        // whoever stopped the statement waits a moment for that.
+        let (sender, receiver) = std::sync::mpsc::channel();
+        let told = std::thread::Builder::new().name("swath-cancel".into()).spawn(move || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            if let Ok(runtime) = runtime {
+                let cancel = async {
+                    let channel = connect(&cluster.address, &cluster.key).await.ok()?;
+                    let params = CancelJobParams { job_id: id };
+                    SchedulerGrpcClient::new(channel).cancel_job(params).await.ok()
+                };
+                let _ = runtime.block_on(async { tokio::time::timeout(CANCEL_WAIT, cancel).await });
+            }
+            let _ = sender.send(());
+        });
+        if told.is_ok() {
+            let _ = receiver.recv_timeout(CANCEL_WAIT);
+        }
+    }
+}
+
+async fn forget_session(cluster: Cluster, session_id: String) {
+    if let Ok(mut scheduler) = cluster.scheduler().await {
+        let _ = scheduler.remove_session(RemoveSessionParams { session_id }).await;
+    }
+}

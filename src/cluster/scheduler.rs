@@ -1,0 +1,282 @@
+//! The scheduler process: Ballista's scheduler, our Flight actions and the job queue on one port.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use arrow_flight::flight_service_server::FlightServiceServer;
+use ballista_core::config::TaskSchedulingPolicy;
+use ballista_core::error::BallistaError;
+use ballista_core::extension::BallistaConfigGrpcEndpoint;
+use ballista_core::flight_proxy_service::BallistaFlightProxyService;
+use ballista_core::serde::protobuf::scheduler_grpc_server::SchedulerGrpcServer;
+use ballista_scheduler::cluster::{BallistaCluster, JobState};
+use ballista_scheduler::config::{SchedulerConfig, TaskDistributionPolicy};
+use ballista_scheduler::scheduler_process::create_scheduler;
+use ballista_scheduler::scheduler_server::SchedulerServer;
+use ballista_scheduler::state::execution_graph::ExecutionGraphBox;
+use ballista_scheduler::state::execution_stage::ExecutionStage;
+use datafusion::physical_plan::metrics::{MetricValue, MetricsSet};
+use datafusion_proto::protobuf::{LogicalPlanNode, PhysicalPlanNode};
+use futures::FutureExt;
+use tonic::Status;
+use tonic::service::RoutesBuilder;
+
+use super::address::{Running, advertised_host};
+use super::codec::Codec;
+use super::executor::record_of;
+use super::flight_actions::{
+    Answer, Busy, End, Member, Question, Service, StageProgress, ask, connect,
+};
+use super::jobs::{Jobs, Terms};
+use super::tls::Key;
+use super::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX, functions, shuffle_audit};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::notes::Record;
+use crate::exec::stage_graph::Measured;
+use crate::explain::stages::of_metrics;
+use crate::storage::sandbox::Sandbox;
+
+/// An executor without a heartbeat for this long is considered dead.
+const SILENCE_MAX_SECONDS: u64 = 12;
+/// How long jobs wait for executors, if there are none.
+const WITHOUT_EXECUTORS_MAX_SECONDS: u64 = 30;
+/// What nobody fetched is deleted after this time.
+const UNFETCHED_KEPT_SECONDS: u64 = 300;
+/// How long the records of a job that has ended may take to be written down.
+const WRITING_MAX: Duration = Duration::from_secs(20);
+
+/// How a scheduler runs.
+#[derive(Debug, Clone)]
+pub struct SchedulerOptions {
+    /// Where it listens; port 0 takes a free one.
+    pub listen: SocketAddr,
+    /// The host that executors and clients reach it by, if it is not the one it listens on.
+    pub advertise: Option<String>,
+    /// Where jobs are kept; None takes none.
+    pub jobs_dir: Option<PathBuf>,
+    /// The folders that jobs may touch; all, if there are none.
+    pub allowed_dirs: Vec<PathBuf>,
+    /// What it asks others for.
+    pub key: Key,
+}
+
+/// Runs a scheduler until `stop`; `started` hears where it listens.
+///
+/// # Errors
+/// When it cannot listen.
+pub async fn run_scheduler(
+    options: SchedulerOptions,
+    started: impl FnOnce(Running),
+    stop: impl Future<Output = ()> + Send + 'static,
+) -> Result<()> {
+    let cannot = |error: std::io::Error| {
+        Error::usage(format!("cannot listen on {}: {error}", options.listen))
+            .hint("another program has the port, or the address is not of this machine")
+    };
+    let listener = tokio::net::TcpListener::bind(options.listen).await.map_err(cannot)?;
+    let address = listener.local_addr().map_err(cannot)?;
+    let host = advertised_host(options.advertise.as_deref(), address.ip())?;
+    let kept = options.jobs_dir.as_deref().map(Jobs::open).transpose()?.map(Arc::new);
+    let own_address = format!("{host}:{}", address.port());
+    let config = Arc::new(SchedulerConfig {
+        external_host: host,
+        bind_host: address.ip().to_string(),
+        bind_port: address.port(),
+        scheduling_policy: TaskSchedulingPolicy::PushStaged,
+        task_distribution: TaskDistributionPolicy::RoundRobin,
+        finished_job_data_clean_up_interval_seconds: UNFETCHED_KEPT_SECONDS,
+        finished_job_state_clean_up_interval_seconds: UNFETCHED_KEPT_SECONDS,
+        grpc_server_max_decoding_message_size: MESSAGE_LEN_MAX as u32,
+        grpc_server_max_encoding_message_size: MESSAGE_LEN_MAX as u32,
+        grpc_client_max_message_size: MESSAGE_LEN_MAX as u32,
+        executor_timeout_seconds: SILENCE_MAX_SECONDS,
+        expire_dead_executor_interval_seconds: HEARTBEAT_SECONDS,
+        no_executors_grace_period_seconds: WITHOUT_EXECUTORS_MAX_SECONDS,
+        override_physical_codec: Some(Arc::new(Codec::default())),
+        override_session_builder: Some(Arc::new(|config| Ok(functions::state(config)))),
+        override_create_grpc_client_endpoint: options.key.of_ballista(),
+        ..SchedulerConfig::default()
+    });
+    let failed = |error: BallistaError| Error::data(format!("the scheduler failed: {error}"));
+    let cluster = BallistaCluster::new_from_config(&config).await.map_err(failed)?;
+    let jobs = cluster.job_state();
+    let scheduler = create_scheduler::<LogicalPlanNode, PhysicalPlanNode>(cluster, config)
+        .await
+        .map_err(failed)?;
+    let grpc = SchedulerGrpcServer::new(scheduler.clone())
+        .max_encoding_message_size(MESSAGE_LEN_MAX)
+        .max_decoding_message_size(MESSAGE_LEN_MAX);
+    let customized =
+        options.key.of_ballista().map(|key| Arc::new(BallistaConfigGrpcEndpoint::new(key)));
+    let proxy =
+        BallistaFlightProxyService::new(MESSAGE_LEN_MAX, MESSAGE_LEN_MAX, false, customized);
+    let asked =
+        Arc::new(ActionHandler { scheduler, jobs, kept: kept.clone(), key: options.key.clone() });
+    let service = Service::new(proxy, move |question| {
+        let asked = Arc::clone(&asked);
+        async move { asked.answer(question).await }.boxed()
+    });
+    let mut routes = RoutesBuilder::default();
+    routes.add_service(grpc).add_service(
+        FlightServiceServer::new(service)
+            .max_encoding_message_size(MESSAGE_LEN_MAX)
+            .max_decoding_message_size(MESSAGE_LEN_MAX),
+    );
+    let roots = Sandbox::of_flags(&options.allowed_dirs)?;
+    started(Running { address });
+    if let Some(jobs) = kept {
+        let key = options.key.clone();
+        drop(tokio::spawn(jobs.work(Terms { scheduler: own_address, roots, key })));
+    }
+    let incoming = tonic::transport::server::TcpIncoming::from(listener).with_nodelay(Some(true));
+    let server = options.key.asked_by(tonic::transport::Server::builder());
+    let mut server = server.map_err(|error| Error::data(format!("no TLS: {error}")))?;
+    let server = server.add_routes(routes.routes());
+    let served = server.serve_with_incoming_shutdown(incoming, stop).await;
+    served.map_err(|error| Error::data(format!("the scheduler stopped: {error}")))
+}
+
+/// What a scheduler answers from.
+struct ActionHandler {
+    scheduler: SchedulerServer<LogicalPlanNode, PhysicalPlanNode>,
+    jobs: Arc<dyn JobState>,
+    kept: Option<Arc<Jobs>>,
+    key: Key,
+}
+
+impl ActionHandler {
+    async fn answer(&self, question: Question) -> Result<Answer, Status> {
+        let (scheduler, jobs) = (&self.scheduler, self.jobs.as_ref());
+        match question {
+            Question::Members => {
+                let executors = scheduler.state.executor_manager.get_executors_state().await;
+                let executors = executors.map_err(|error| Status::internal(error.to_string()))?;
+                let mut members: Vec<Member> = executors
+                    .into_iter()
+                    .map(|(executor, ..)| Member {
+                        id: executor.id,
+                        host: executor.host,
+                        port: executor.port,
+                        cores: executor.specification.vcores,
+                    })
+                    .collect();
+                members.sort_by(|a, b| (&a.host, a.port).cmp(&(&b.host, b.port)));
+                Ok(Answer::Members(members))
+            }
+            Question::Progress(job) => {
+                let jobs = scheduler.state.task_manager.get_running_job_cache();
+                let Some(job) = jobs.get(job.as_str()) else {
+                    return Ok(Answer::Progress(Vec::new()));
+                };
+                let graph = job.execution_graph.read().await;
+                let mut stages: Vec<StageProgress> =
+                    graph.stages().iter().map(|(id, stage)| progress_of(*id, stage)).collect();
+                stages.sort_by_key(|stage| stage.id);
+                Ok(Answer::Progress(stages))
+            }
+            Question::Ended(job) => {
+                let graph = ended_graph(jobs, &job).await?;
+                let mut stages: Vec<_> = graph.stages().iter().collect();
+                stages.sort_by_key(|(id, _)| **id);
+                Ok(Answer::Ended(End {
+                    said: stages.iter().flat_map(|(_, stage)| notes_of(stage)).collect(),
+                    fault: shuffle_audit::fault(&graph),
+                    stages: stages.iter().filter_map(|(_, stage)| measured(stage)).collect(),
+                }))
+            }
+            Question::Recount => {
+                self.recount().await;
+                Ok(Answer::Done)
+            }
+            Question::Submit(_) | Question::Jobs | Question::Cancel(_) | Question::Piece(..) => {
+                handle_queue_action(self.kept.as_deref(), question)
+            }
+            Question::Look(_) | Question::Busy(_) => Err(Status::unimplemented("ask an executor")),
+        }
+    }
+
+    /// Lets executors that run nothing register anew, with all their cores.
+    ///
+    /// Where executors are lost, Ballista may forget to count cores as free that tasks have left.
+    async fn recount(&self) {
+        let manager = &self.scheduler.state.executor_manager;
+        for (executor, ..) in manager.get_executors_state().await.unwrap_or_default() {
+            let address = format!("{}:{}", executor.host, executor.port);
+            let Ok(channel) = connect(&address, &self.key).await else { continue };
+            let busy = ask(channel, &Question::Busy(None)).await;
+            if matches!(busy, Ok(Answer::Busy(Busy { task_count: 0, .. }))) {
+                let reason = Some("its cores are counted anew".to_string());
+                let _ = manager.remove_executor(&executor.id, reason).await;
+            }
+        }
+    }
+}
+
+fn handle_queue_action(jobs: Option<&Jobs>, question: Question) -> Result<Answer, Status> {
+    let Some(jobs) = jobs else {
+        let error = Error::usage("this scheduler keeps no jobs")
+            .hint("start it with --jobs DIR: whoever reaches it may then write files there");
+        return Err(Status::failed_precondition(error.to_word()));
+    };
+    let answer = match question {
+        Question::Submit(submission) => jobs.submit(submission).map(Answer::Submitted),
+        Question::Cancel(id) => jobs.cancel(id).map(|()| Answer::Done),
+        Question::Piece(id, offset) => jobs.piece(id, offset).map(Answer::Piece),
+        _ => Ok(Answer::Jobs(jobs.list())),
+    };
+    answer.map_err(|error| Status::failed_precondition(error.to_word()))
+}
+
+fn progress_of(id: usize, stage: &ExecutionStage) -> StageProgress {
+    let (partition_count, done_count) = match stage {
+        ExecutionStage::Successful(stage) => (stage.partitions, stage.partitions),
+        ExecutionStage::Running(stage) => {
+            let open = stage.available_tasks() + stage.running_tasks().len();
+            (stage.partitions, stage.partitions.saturating_sub(open))
+        }
+        ExecutionStage::Resolved(stage) => (stage.partitions, 0),
+        ExecutionStage::UnResolved(_) | ExecutionStage::Failed(_) => (1, 0),
+    };
+    StageProgress { id, partition_count, done_count }
+}
+
+/// What is known of a job that has ended: its end is told before all of that is written down.
+async fn ended_graph(jobs: &dyn JobState, job: &str) -> Result<ExecutionGraphBox, Status> {
+    let asked = Instant::now();
+    loop {
+        let graph = jobs.get_execution_graph(&job.to_string().into()).await;
+        match graph.map_err(|error| Status::internal(error.to_string()))? {
+            Some(graph) => return Ok(graph),
+            None if asked.elapsed() > WRITING_MAX => {
+                return Err(Status::not_found("there is no such job"));
+            }
+            None => tokio::time::sleep(Duration::from_millis(5)).await,
+        }
+    }
+}
+
+/// What the tasks of a stage noted, which goes with their metrics.
+fn notes_of(stage: &ExecutionStage) -> Vec<(Record, u64)> {
+    let ExecutionStage::Successful(stage) = stage else { return Vec::new() };
+    let metrics = stage.stage_metrics.iter().flat_map(MetricsSet::iter);
+    metrics
+        .filter_map(|metric| match metric.value() {
+            MetricValue::Count { name, count } => Some((record_of(name)?, count.value() as u64)),
+            _ => None,
+        })
+        .collect()
+}
+
+/// What a stage that has ended did.
+fn measured(stage: &ExecutionStage) -> Option<Measured> {
+    let ExecutionStage::Successful(stage) = stage else { return None };
+    // The first operator is the one that writes the rows down.
+    let rows = stage.stage_metrics.first().and_then(MetricsSet::output_rows);
+    Some(Measured {
+        task_done_count: stage.partitions,
+        row_count: rows.unwrap_or(0) as u64,
+        ..of_metrics(stage.stage_metrics.iter().cloned(), stage.partitions)
+    })
+}

@@ -1,0 +1,400 @@
+//! Dot-command handlers: one method of the shell for each command that needs more than a few lines.
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rustyline::EditMode;
+
+use super::help::describe_functions;
+use super::{DEFAULT_SCREEN, Done, Outcome, STAY, tells_format};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::units::quote_literal;
+use crate::console::chart::{Chart, Picture, Request};
+use crate::console::{Screen, inspect_queries, show_rows, show_text, watch};
+use crate::output::OutputFormat;
+use crate::shell::highlight::Palette;
+use crate::shell::{LAST, Output, Shell, script};
+use crate::storage::object_store::is_url;
+
+/// How often a watched statement looks after its files.
+const WATCH_EVERY: Duration = Duration::from_secs(2);
+/// Scripts that read scripts, at most.
+const DEPTH_MAX: usize = 50;
+const CHART_HEIGHT_MAX: usize = 30;
+
+impl Shell<'_> {
+    /// A query about what the user names.
+    pub(super) fn inspect(&mut self, argument: &str, sql: &str, example: &str) -> Done {
+        if argument.is_empty() {
+            return Err(Error::usage("nothing is named").hint(example));
+        }
+        // A path without quotes, where a name would not do.
+        let is_table =
+            || self.table_names().iter().any(|table| table.eq_ignore_ascii_case(argument));
+        let is_path = !argument.contains(['\'', '"', '('])
+            && (argument.contains(['/', '.', '*', '~'])
+                || Path::new(argument).exists() && !is_table());
+        let argument = if is_path { quote_literal(argument) } else { argument.to_string() };
+        Ok(self.run_sql(&sql.replace("{}", &argument)).then_some(Outcome::Stay))
+    }
+
+    /// Runs work that shows one value a line, if nothing else was asked for.
+    pub(in crate::shell) fn upright<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
+        let before = self.settings.format;
+        self.settings.format = before.or(Some(OutputFormat::Line));
+        let result = work(self);
+        self.settings.format = before;
+        result
+    }
+
+    /// Says or changes where statements run.
+    #[cfg(feature = "cluster")]
+    pub(super) fn connect(&self, address: &str) -> Done {
+        let address = address.trim_matches(['\'', '"']);
+        let members = match address {
+            "" => self.session.members()?,
+            "off" => {
+                self.session.connect(None)?;
+                None
+            }
+            _ if self.session.roots().is_confined() => {
+                return Err(Error::usage("with --allow-dir, no other cluster can be named")
+                    .hint("start with --cluster ADDRESS"));
+            }
+            address => Some(self.session.connect(Some(address))?),
+        };
+        let Some(members) = members else {
+            println!("statements run here");
+            return STAY;
+        };
+        let cores: u32 = members.iter().map(|member| member.cores).sum();
+        let of = crate::common::units::format_counted(members.len() as u64, "executor");
+        println!(
+            "statements run on {of} with {}",
+            crate::common::units::format_counted(cores.into(), "core")
+        );
+        for member in members {
+            let cores = crate::common::units::format_counted(member.cores.into(), "core");
+            println!("  {}  {cores}", member.address());
+        }
+        STAY
+    }
+
+    /// The names of all tables but the last result.
+    fn table_names(&self) -> Vec<String> {
+        let mut names = self.session.table_names();
+        names.retain(|name| name != LAST);
+        names
+    }
+
+    pub(super) fn tables(&self) -> Done {
+        self.table_names().iter().for_each(|name| println!("{name}"));
+        STAY
+    }
+
+    pub(super) fn schema(&mut self, name: &str) -> Done {
+        if !name.is_empty() {
+            return self.inspect(name, inspect_queries::SCHEMA, ".schema 'data/sales'");
+        }
+        let names = self.table_names();
+        if names.is_empty() {
+            println!("there are no tables; of a file: .schema 'data/sales'");
+        }
+        let mut done = STAY;
+        for name in names {
+            println!("{name}");
+            let quoted = name.replace('"', "\"\"");
+            done = self.inspect(&format!("\"{quoted}\""), inspect_queries::SCHEMA, "");
+        }
+        done
+    }
+
+    /// Shows one value a line, or tables again.
+    pub(super) fn expanded(&mut self) -> Done {
+        self.settings.format = match self.settings.format {
+            Some(OutputFormat::Line) => None,
+            _ => Some(OutputFormat::Line),
+        };
+        println!("mode is {}", self.settings.format.unwrap_or(OutputFormat::Table).name());
+        STAY
+    }
+
+    /// Lists all functions, or describes those that match a search term.
+    pub(super) fn functions(&self, term: &str) -> Done {
+        let term = term.trim_matches(['(', ')', '\'']).to_lowercase();
+        let (signatures, docs) = (self.session.function_signatures(), self.session.function_docs());
+        show_text(&describe_functions(&term, &signatures, &docs), None)?;
+        STAY
+    }
+
+    pub(super) fn last(&self) -> Done {
+        let kept = self.kept.borrow();
+        let (schema, batches) = kept.rows()?;
+        let table = self.settings.table.whole();
+        let format = self.settings.format.unwrap_or(OutputFormat::Table);
+        show_rows(schema, batches, format, &table, self.screen())?;
+        STAY
+    }
+
+    /// The terminal, if what does not fit on it is paged.
+    pub(in crate::shell) fn screen(&self) -> Option<Screen> {
+        Screen::of_terminal().filter(|_| self.has_pager && self.settings.table.width.is_some())
+    }
+
+    /// Sends the last result to a command.
+    pub(in crate::shell) fn pipe_last(&mut self, to: &str) -> Done {
+        if to.is_empty() {
+            return Err(Error::usage("no command given").hint("| sort"));
+        }
+        self.kept.borrow().rows()?;
+        let sql = format!("FROM {LAST}");
+        let done = self.run_sql_to(&sql, &mut None, &Output::Command(to.to_string()));
+        Ok(done.then_some(Outcome::Stay))
+    }
+
+    pub(super) fn chart(&self, request: &str) -> Done {
+        let (request, file) = match request.split_once('>') {
+            Some((request, file)) => (request, Some(self.path(file))),
+            None => (request, None),
+        };
+        let kept = self.kept.borrow();
+        let (schema, batches) = kept.rows()?;
+        let chart = Chart::of(schema, batches, &Request::parse(request))?;
+        let Some(file) = file else {
+            let screen = Screen::of_terminal().unwrap_or(DEFAULT_SCREEN);
+            let height = screen.height.saturating_sub(4).min(CHART_HEIGHT_MAX);
+            print!("{}", chart.text(screen.width - 1, height, self.settings.table.color));
+            return STAY;
+        };
+        let picture = Picture::of_path(&file).ok_or_else(|| {
+            Error::usage(format!("cannot tell a picture from {}", file.display()))
+                .hint("use .svg, .png or .html")
+        })?;
+        chart.write(picture, self.session.output(&file)?)?;
+        STAY
+    }
+
+    pub(super) fn show_notes(&self) -> Done {
+        if self.notes.is_empty() {
+            println!("nothing was guessed, skipped or left out");
+        }
+        self.notes.iter().for_each(|note| println!("{}: {note}", note.kind.name()));
+        STAY
+    }
+
+    pub(super) fn mode(&mut self, name: &str) -> Done {
+        if name.is_empty() {
+            let names: Vec<_> = OutputFormat::ALL.iter().map(|(name, _)| *name).collect();
+            let mode = self.settings.format.unwrap_or(OutputFormat::Table).name();
+            println!("mode is {mode}, of {}", names.join(", "));
+            return STAY;
+        }
+        let format = OutputFormat::parse(name)?;
+        self.settings.format = (format != OutputFormat::Table).then_some(format);
+        STAY
+    }
+
+    pub(super) fn rows(&mut self, count: &str) -> Done {
+        match count.parse() {
+            Ok(count) => self.settings.table.rows_max = count,
+            Err(_) if count.is_empty() => {
+                println!("{} rows are shown", self.settings.table.rows_max)
+            }
+            Err(_) => {
+                return Err(Error::usage(format!("not a count of rows: {count}")).hint(".rows 100"));
+            }
+        }
+        STAY
+    }
+
+    pub(super) fn watch(&self, words: &str) -> Done {
+        // `.watch 5` and `.watch 500ms SELECT ...`, as psql has it.
+        let (first, rest) = words.split_once(char::is_whitespace).unwrap_or((words, ""));
+        let seconds = first.parse::<u64>().ok().map(Duration::from_secs);
+        let every = seconds.or_else(|| crate::common::units::parse_duration(first).ok());
+        let sql = if every.is_some() { rest.trim() } else { words };
+        let sql = if sql.is_empty() { &self.last_sql } else { sql };
+        if sql.is_empty() {
+            return Err(
+                Error::usage("no statement given").hint(".watch SELECT count(*) FROM 'logs'")
+            );
+        }
+        let every = every.unwrap_or(WATCH_EVERY);
+        watch(&self.session, sql, every, &self.settings, self.interrupt)?;
+        STAY
+    }
+
+    /// Opens the last statement in an editor; what it has become is typed next.
+    pub(in crate::shell) fn edit(&self) -> Done {
+        let editor = ["VISUAL", "EDITOR"].iter().find_map(|name| std::env::var(name).ok());
+        let editor = editor.unwrap_or_else(|| "vi".to_string());
+        let fail = |error: std::io::Error| Error::usage(format!("cannot edit: {error}"));
+        let mut file = tempfile::Builder::new().suffix(".sql").tempfile().map_err(fail)?;
+        file.write_all(self.last_sql.as_bytes()).map_err(fail)?;
+        // The path is an argument of its own: nothing in it is the shell's business.
+        let mut command =
+            crate::console::users_command(&format!("{editor} \"$0\""), self.session.roots())?;
+        let status = command.arg(file.path()).status().map_err(fail)?;
+        if !status.success() {
+            return Err(Error::usage(format!("{editor}: {status}")).hint("set EDITOR"));
+        }
+        let text = std::fs::read_to_string(file.path()).map_err(fail)?;
+        Ok(Some(Outcome::Edit(text.trim_end().to_string())))
+    }
+
+    pub(super) fn read(&mut self, path: &str) -> Done {
+        let path = self.path(path);
+        self.session.roots().check(&path)?;
+        self.run_file(&path)
+    }
+
+    /// Runs a script up to its end, the first error, or where it leaves the shell.
+    pub(in crate::shell) fn run_file(&mut self, path: &Path) -> Done {
+        let shown = path.display();
+        let text = std::fs::read_to_string(path).map_err(|error| {
+            let error = Error::usage(format!("cannot read {shown}: {error}"));
+            crate::dataset::listing::with_nearest(error, &shown.to_string())
+        })?;
+        let text = text.trim_start_matches(crate::common::units::BOM);
+        if self.depth == DEPTH_MAX {
+            return Err(Error::usage(format!("{shown} reads itself")));
+        }
+        self.depth += 1;
+        let mut last = Some(Outcome::Stay);
+        let lines_before = self.lines_before;
+        for (line, item) in script::items(text) {
+            self.lines_before = line - 1;
+            last = self.run_item(item);
+            if last.is_none() {
+                self.settings.report.warn(&format!("stopped in {shown}, line {line}"));
+            }
+            if last != Some(Outcome::Stay) {
+                break;
+            }
+        }
+        (self.depth, self.lines_before) = (self.depth - 1, lines_before);
+        Ok(last)
+    }
+
+    /// Reads a file into a table, which is made if there is none.
+    pub(super) fn import(&mut self, words: &str) -> Done {
+        // The name of a table may have blanks, in quotes.
+        let quoted = words.strip_suffix('"').and_then(|rest| rest.rfind('"'));
+        let at = quoted.or_else(|| Some(words.rfind(char::is_whitespace)? + 1));
+        let (path, table) = words.split_at(at.unwrap_or(0));
+        if path.is_empty() {
+            return Err(
+                Error::usage("a file and a table are wanted").hint(".import sales.csv sales")
+            );
+        }
+        let source = quote_literal(&self.path(path).to_string_lossy());
+        let name = unquoted(table);
+        let is_there =
+            self.session.table_names().iter().any(|known| known.eq_ignore_ascii_case(&name));
+        let verb = match is_there {
+            // Headers may stand in another order.
+            true => format!("INSERT INTO {table} BY NAME"),
+            false => format!("CREATE TABLE {table} AS"),
+        };
+        Ok(self.run_sql(&format!("{verb} SELECT * FROM {source}")).then_some(Outcome::Stay))
+    }
+
+    pub(super) fn set(&mut self, words: &str) -> Done {
+        let sql = match words.split_once(char::is_whitespace) {
+            _ if words.is_empty() => "SHOW ALL".to_string(),
+            None => format!("SHOW {words}"),
+            Some((name, value)) => {
+                let value = value.trim().trim_start_matches('=').trim().trim_matches('\'');
+                format!("SET {} = {}", name.trim_end_matches('='), quote_literal(value))
+            }
+        };
+        Ok(self.run_sql(&sql).then_some(Outcome::Stay))
+    }
+
+    pub(super) fn cd(&self, path: &str) -> Done {
+        let folder = self.path(if path.is_empty() { "~" } else { path });
+        self.session.roots().check(&folder)?;
+        std::env::set_current_dir(&folder)
+            .map_err(|error| Error::usage(format!("cannot go to {}: {error}", folder.display())))?;
+        STAY
+    }
+
+    /// A path as it was typed; `~` is the home folder.
+    fn path(&self, text: &str) -> PathBuf {
+        let path = unquoted(text);
+        let home = self.session.home().filter(|_| path == "~" || path.starts_with("~/"));
+        match home {
+            Some(home) => home.join(path[1..].trim_start_matches('/')),
+            None => PathBuf::from(path),
+        }
+    }
+
+    /// Where answers are to go.
+    pub(super) fn output_to(&self, to: &str) -> Result<Output> {
+        if let Some(line) = to.strip_prefix('|') {
+            return Ok(Output::Command(line.trim().to_string()));
+        }
+        let path = self.path(to);
+        if path.as_os_str().is_empty() || path.as_os_str() == "stdout" {
+            return Ok(Output::Terminal);
+        }
+        if !tells_format(&path) && self.settings.format.is_none() {
+            OutputFormat::of_path(&path)?;
+        }
+        // Before a long query is run for it.
+        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
+        if let Some(folder) = folder.filter(|folder| !is_url(to) && !folder.is_dir()) {
+            return Err(Error::usage(format!("there is no folder {}", folder.display()))
+                .hint(format!("make it first: .shell mkdir -p {}", folder.display())));
+        }
+        Ok(Output::File(path))
+    }
+
+    pub(super) fn keys(&mut self, name: &str) -> Done {
+        self.edit_mode = match name {
+            "emacs" => EditMode::Emacs,
+            "vi" => EditMode::Vi,
+            "" => {
+                println!(
+                    "keys are {}",
+                    if self.edit_mode == EditMode::Vi { "vi" } else { "emacs" }
+                );
+                return STAY;
+            }
+            _ => return Err(Error::usage("keys are emacs or vi").hint(".keys vi")),
+        };
+        STAY
+    }
+
+    pub(super) fn colors(&mut self, name: &str) -> Done {
+        let palette = match name {
+            "" => Some(Palette::of_terminal()),
+            name => Palette::of_name(name)?,
+        };
+        self.palette = palette;
+        self.settings.table.color = palette.is_some();
+        self.settings.report.color = palette.is_some();
+        STAY
+    }
+}
+
+/// A text as it may be written, in quotes or without.
+pub(super) fn unquoted(text: &str) -> String {
+    let text = text.trim();
+    let within = |quote: &str| {
+        let inner = text.strip_prefix(quote)?.strip_suffix(quote)?;
+        Some(inner.replace(&quote.repeat(2), quote))
+    };
+    within("'").or_else(|| within("\"")).unwrap_or_else(|| text.to_string())
+}
+
+pub(super) fn switch(name: &str, word: &str, is_on: &mut bool) -> Done {
+    match word {
+        "on" => *is_on = true,
+        "off" => *is_on = false,
+        "" => println!("{} is {}", &name[1..], if *is_on { "on" } else { "off" }),
+        _ => return Err(Error::usage(format!("{name} is on or off")).hint(format!("{name} on"))),
+    }
+    STAY
+}

@@ -1,0 +1,157 @@
+//! Help texts: `.help` and `.functions`.
+
+use super::{COMMANDS, Command, DEFAULT_SCREEN, Done, STAY, commands, unknown};
+use crate::console::{Screen, show_text};
+use crate::functions::registry::FunctionDoc;
+
+const KEYS: [(&str, &str); 10] = [
+    ("Enter", "runs what ends with ; and goes to the next line else"),
+    ("\\G", "in the place of ; shows one value a line"),
+    ("\\e", "behind what is typed opens it in $EDITOR"),
+    ("; | COMMAND", "behind a statement sends its answer there; | COMMAND alone the last one"),
+    ("Tab", "completes paths, columns, values of partitions, functions, keywords"),
+    ("Up, Down", "move within the statement, then through the history"),
+    ("Ctrl-R", "searches the history, by words or letters"),
+    ("Ctrl-C", "stops what runs, or clears the line"),
+    ("Ctrl-L", "clears the screen"),
+    ("Ctrl-D", "leaves"),
+];
+
+/// Shows one command, or all of them, which may be more than fit on a screen.
+pub(super) fn help(name: &str, screen: Option<Screen>) -> Done {
+    let name = name.trim_start_matches('.');
+    if !name.is_empty() {
+        let dotted = format!(".{name}");
+        let command = commands().find(|command| command.name == dotted);
+        let Command { name, arguments, help, .. } = command.ok_or_else(|| unknown(&dotted))?;
+        println!("{name} {arguments}\n  {help}");
+        return STAY;
+    }
+    let mut text = String::new();
+    for (title, commands) in COMMANDS {
+        text += &format!("{title}\n");
+        for Command { name, arguments, help, .. } in commands {
+            text += &help_lines(&format!("{name} {arguments}"), help);
+        }
+    }
+    text += "Lines and keys\n";
+    text.extend(KEYS.iter().map(|(keys, help)| help_lines(keys, help)));
+    show_text(&text, screen)?;
+    STAY
+}
+
+/// What something does beside its name, in as many lines as it takes.
+fn help_lines(name: &str, help: &str) -> String {
+    const NAME_LEN: usize = 26;
+    let width = Screen::of_terminal().unwrap_or(DEFAULT_SCREEN).width;
+    let room = width.saturating_sub(NAME_LEN + 3).max(20);
+    let mut lines = vec![String::new()];
+    for word in help.split(' ') {
+        match lines.last_mut() {
+            Some(line) if line.is_empty() => line.push_str(word),
+            Some(line) if line.len() + 1 + word.len() <= room => {
+                line.push(' ');
+                line.push_str(word);
+            }
+            _ => lines.push(word.to_string()),
+        }
+    }
+    let (mut name, mut text) = (name, String::new());
+    if name.len() > NAME_LEN {
+        text += &format!("  {name}\n");
+        name = "";
+    }
+    for line in lines {
+        text += &format!("  {name:<NAME_LEN$} {line}\n");
+        name = "";
+    }
+    text
+}
+
+/// The output of `.functions`, given the name and syntax of every function and macro.
+///
+/// Without a search term it lists every syntax. A term that is the name of a function shows that
+/// function in full; any other term lists the matches with their descriptions.
+pub(super) fn describe_functions(
+    term: &str,
+    signatures: &[(String, String)],
+    docs: &[FunctionDoc],
+) -> String {
+    if term.is_empty() {
+        return signatures.iter().map(|(_, syntax)| format!("{syntax}\n")).collect();
+    }
+    let doc = |name: &str| docs.iter().find(|doc| doc.name == name);
+    let summary = |(name, syntax): &(String, String)| {
+        let description = doc(name).map_or("", |doc| doc.description.as_str());
+        let lines: String = description.lines().map(|line| format!("  {line}\n")).collect();
+        format!("{syntax}\n{lines}")
+    };
+    let Some(exact) = signatures.iter().find(|(name, _)| name == term) else {
+        let found =
+            signatures.iter().filter(|(name, syntax)| name.contains(term) || syntax.contains(term));
+        return found.map(summary).collect();
+    };
+    let mut text = summary(exact);
+    if let Some(doc) = doc(term).filter(|doc| !doc.example.is_empty()) {
+        text += &format!("  Example: {}\n", doc.example);
+    }
+    let names = signatures.iter().map(|(name, _)| name.as_str());
+    let others: Vec<&str> = names.filter(|name| *name != term && name.contains(term)).collect();
+    if !others.is_empty() {
+        text += &format!("\nSee also: {}\n", others.join(", "));
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::ALIASES;
+    use super::*;
+    use crate::common::generated_docs::{check_section, table};
+
+    const PAGE: &str = "docs/shell.md";
+
+    #[cfg(feature = "cluster")]
+    #[test]
+    fn the_manual_lists_every_command() {
+        let groups = COMMANDS.map(|(title, commands)| {
+            let rows = commands.iter().map(|Command { name, arguments, help, .. }| {
+                [format!("`{}`", format!("{name} {arguments}").trim_end()), help.to_string()]
+            });
+            format!("### {title}\n\n{}", table(["Command", "Description"], rows))
+        });
+        check_section(PAGE, "commands", &groups.join("\n"));
+    }
+
+    #[test]
+    fn the_manual_lists_every_alias_and_key() {
+        let aliases = ALIASES.map(|(alias, name)| [format!("`{alias}`"), format!("`{name}`")]);
+        check_section(PAGE, "aliases", &table(["Alias", "Command"], aliases));
+        let keys = KEYS.map(|(key, help)| [format!("`{key}`"), help.to_string()]);
+        check_section(PAGE, "keys", &table(["Input", "Action"], keys));
+    }
+
+    #[test]
+    fn functions_are_listed_searched_and_described() {
+        let signatures = ["my_round", "round"].map(|name| (name.to_string(), format!("{name}(x)")));
+        let docs = [FunctionDoc {
+            name: "round".into(),
+            category: "Math",
+            syntax: "round(x)".into(),
+            description: "Rounds a number.".into(),
+            example: "SELECT round(1.5)".into(),
+        }];
+        for (term, expected) in [
+            ("", "my_round(x)\nround(x)\n"),
+            ("roun", "my_round(x)\nround(x)\n  Rounds a number.\n"),
+            (
+                "round",
+                "round(x)\n  Rounds a number.\n  Example: SELECT round(1.5)\n\nSee also: my_round\n",
+            ),
+            ("my_round", "my_round(x)\n"),
+            ("floor", ""),
+        ] {
+            assert_eq!(describe_functions(term, &signatures, &docs), expected, "{term}");
+        }
+    }
+}

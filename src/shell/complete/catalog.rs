@@ -1,0 +1,94 @@
+//! Catalog lookups for completion: functions, settings, columns and partition values.
+//!
+//! A lookup may read files, so its result is cached for a few seconds. A failed lookup offers
+//! nothing and reports no error.
+
+use std::time::{Duration, Instant};
+
+use datafusion::arrow::array::Array;
+use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
+use rustyline::completion::Pair;
+
+use super::Completion;
+use super::context::Source;
+use super::ranking::matching;
+use crate::common::units::quote_literal;
+
+/// What was looked up is looked up again after this time.
+const CACHE_TTL: Duration = Duration::from_secs(10);
+/// More values of a key than this are no help.
+const VALUES_MAX: usize = 200;
+
+impl Completion {
+    /// Functions with their arguments.
+    pub(super) fn functions(&self, lower: &str) -> Vec<Pair> {
+        let signatures = self.session.function_signatures().into_iter();
+        signatures
+            .filter(|(name, _)| name.to_lowercase().starts_with(lower))
+            .map(|(name, display)| Pair { display, replacement: format!("{name}(") })
+            .collect()
+    }
+
+    pub(super) fn settings(&self, word: &str) -> Vec<Pair> {
+        let names = self.first_column("SELECT name FROM information_schema.df_settings ORDER BY 1");
+        // Of DataFusion's own there are too many to look through.
+        let is_asked_for = |name: &&str| !name.starts_with("datafusion.") || word.starts_with("da");
+        matching(names.iter().map(String::as_str).filter(is_asked_for), word)
+    }
+
+    pub(super) fn columns(&self, source: &Source) -> Vec<String> {
+        self.cached(&format!("columns of {}", source.query), || {
+            self.session.column_names(&source.query)
+        })
+    }
+
+    /// The values of a partition key in what a statement reads that begin with a word.
+    pub(super) fn partition_values(
+        &self,
+        sources: &[Source],
+        key: &str,
+        word: &str,
+    ) -> Vec<String> {
+        let key = key.replace('"', "\"\"");
+        let word = quote_literal(&word.to_lowercase());
+        let of_source = |location: &String| {
+            let sql = format!(
+                "SELECT DISTINCT \"{key}\" FROM partitions({location}) \
+                 WHERE starts_with(lower(CAST(\"{key}\" AS VARCHAR)), {word}) ORDER BY 1 LIMIT {VALUES_MAX}"
+            );
+            self.first_column(&sql)
+        };
+        sources.iter().filter_map(|source| source.location.as_ref()).flat_map(of_source).collect()
+    }
+
+    /// The first column of an answer as texts; nothing if there is none.
+    fn first_column(&self, sql: &str) -> Vec<String> {
+        self.cached(sql, || {
+            let Ok(answer) = self.session.query(sql) else { return Vec::new() };
+            let options = FormatOptions::default();
+            let mut values = Vec::new();
+            for batch in answer.batches() {
+                let Ok(format) = ArrayFormatter::try_new(batch.column(0), &options) else {
+                    continue;
+                };
+                values.extend((0..batch.column(0).len()).map(|row| format.value(row).to_string()));
+            }
+            values
+        })
+    }
+
+    fn cached(&self, key: &str, look: impl FnOnce() -> Vec<String>) -> Vec<String> {
+        if let Some((when, found)) = self.known.borrow().get(key)
+            && when.elapsed() < CACHE_TTL
+        {
+            return found.clone();
+        }
+        let found = look();
+        if found.is_empty() {
+            // It may be made in a moment.
+            return found;
+        }
+        self.known.borrow_mut().insert(key.to_string(), (Instant::now(), found.clone()));
+        found
+    }
+}

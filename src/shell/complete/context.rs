@@ -1,0 +1,208 @@
+//! Cursor context: what the tokens around the cursor expect, and which tables are in scope.
+//!
+//! The statement is usually incomplete, so this works on tokens instead of a syntax tree.
+
+use crate::dataset::options::OPTIONS;
+use crate::engine::statements::copy;
+use crate::output::{Compression, OutputFormat};
+use crate::shell::lexer::{Kind, Piece, pieces};
+use crate::sql::binder::tables::TABLE_FUNCTIONS;
+
+/// Something that a statement reads.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Source {
+    /// A query of all its columns.
+    pub(super) query: String,
+    /// The location, if it is one.
+    pub(super) location: Option<String>,
+    /// The names that it goes by, in lower case.
+    pub(super) names: Vec<String>,
+}
+
+/// Whether a type follows: `x::`, `CAST(x AS`.
+pub(super) fn takes_type(head: &[Piece], text: &str) -> bool {
+    let shown = |piece: &Piece| text[piece.range.clone()].to_lowercase();
+    let Some((last, before)) = head.split_last() else { return false };
+    if shown(last) == "::"
+        || shown(last) == ":" && before.last().is_some_and(|piece| shown(piece) == ":")
+    {
+        return true;
+    }
+    let call = open_bracket(before).and_then(|open| Some(shown(before.get(open.checked_sub(1)?)?)));
+    shown(last) == "as" && call.is_some_and(|call| call == "cast" || call == "try_cast")
+}
+
+/// The bracket that the end of some pieces stands in.
+fn open_bracket(pieces: &[Piece]) -> Option<usize> {
+    let mut depth = 0;
+    pieces.iter().rposition(|piece| {
+        depth += match piece.kind {
+            Kind::Close => 1,
+            Kind::Open => -1,
+            _ => 0,
+        };
+        depth < 0
+    })
+}
+
+/// Whether the name of a column follows where no other value may stand: `UPDATE t SET`, `USING (`, `INSERT INTO t (`.
+pub(super) fn takes_column(head: &[Piece], text: &str) -> bool {
+    let words: Vec<String> =
+        head.iter().map(|piece| text[piece.range.clone()].to_lowercase()).collect();
+    let (Some(verb), Some(last)) = (words.first(), words.last()) else { return false };
+    let is_next = |word: &str| last == word || last == "," && words.iter().any(|one| one == word);
+    let open = words.iter().rposition(|word| word == "(" || word == ")");
+    let behind = |word: &str, distance: usize| {
+        let at =
+            open.filter(|open| words[*open] == "(").and_then(|open| open.checked_sub(distance));
+        at.is_some_and(|at| words[at] == word)
+    };
+    match verb.as_str() {
+        "update" if is_next("set") => true,
+        "pivot" | "unpivot" if is_next("on") => true,
+        _ => ["using", "partition_by"].iter().any(|word| behind(word, 1)) || behind("into", 2),
+    }
+}
+
+/// The options of `read_csv` and its kin, where one of them may stand.
+pub(super) fn reader_options(head: &[Piece], text: &str) -> Option<Vec<String>> {
+    let shown = |piece: &Piece| text[piece.range.clone()].to_lowercase();
+    let function = shown(head.get(open_bracket(head)?.checked_sub(1)?)?);
+    let is_next = head.last().is_some_and(|piece| shown(piece) == ",");
+    let reads = function.starts_with("read_") && TABLE_FUNCTIONS.contains(&function.as_str());
+    (reads && is_next)
+        .then(|| OPTIONS.iter().map(|option| format!("{} => ", option.name)).collect())
+}
+
+/// What may stand in the brackets of `COPY .. TO 'path' (`: options, and the words that one takes.
+pub(super) fn copy_options(head: &[Piece], text: &str) -> Option<Vec<&'static str>> {
+    let shown = |piece: &Piece| text[piece.range.clone()].to_lowercase();
+    let target = open_bracket(head)?.checked_sub(1)?;
+    let is_copy = shown(head.first()?) == "copy" && head[target].kind == Kind::Text;
+    match shown(head.last().filter(|_| is_copy)?).as_str() {
+        "(" | "," => Some(copy::OPTIONS.to_vec()),
+        "format" => Some(OutputFormat::ALL.map(|(name, _)| name).to_vec()),
+        "compression" => Some(Compression::NAMES.to_vec()),
+        _ => None,
+    }
+}
+
+/// The column that what is typed is compared with: `year = `, `year IN (1, `.
+pub(super) fn compared_column(head: &[Piece], text: &str) -> Option<String> {
+    let shown = |piece: &Piece| &text[piece.range.clone()];
+    let mut rest = head;
+    // Back over the list of an IN.
+    if let Some(open) = rest.iter().rposition(|piece| piece.kind == Kind::Open)
+        && open > 0
+        && shown(&rest[open - 1]).eq_ignore_ascii_case("in")
+        && rest[open + 1..]
+            .iter()
+            .all(|piece| matches!(piece.kind, Kind::Number | Kind::Text) || shown(piece) == ",")
+    {
+        rest = &rest[..open - 1];
+    } else {
+        let (operator, before) = rest.split_last()?;
+        const COMPARING: [&str; 10] =
+            ["=", "<>", "!=", "<", ">", "<=", ">=", "like", "ilike", "between"];
+        if !COMPARING.contains(&shown(operator).to_lowercase().as_str()) {
+            return None;
+        }
+        rest = before;
+    }
+    let name = rest.last().filter(|piece| matches!(piece.kind, Kind::Name | Kind::Function))?;
+    Some(shown(name).trim_matches('"').to_string())
+}
+
+/// The names of CTEs, and the text from WITH up to the end of each.
+pub(super) fn ctes(text: &str) -> Vec<(String, String)> {
+    let all: Vec<Piece> =
+        pieces(text).into_iter().filter(|piece| piece.kind != Kind::Blank).collect();
+    let shown = |piece: &Piece| &text[piece.range.clone()];
+    let is = |idx: usize, word: &str| {
+        all.get(idx).is_some_and(|piece: &Piece| shown(piece).eq_ignore_ascii_case(word))
+    };
+    let Some(with) = (0..all.len()).find(|idx| is(*idx, "with")) else { return Vec::new() };
+    let mut found = Vec::new();
+    for idx in with + 1..all.len() {
+        if all[idx].kind != Kind::Name || !is(idx + 1, "as") || !is(idx + 2, "(") {
+            continue;
+        }
+        let Some(close) = closing(&all, idx + 2) else { continue };
+        let prefix = &text[all[with].range.start..all[close].range.end];
+        found.push((shown(&all[idx]).trim_matches('"').to_string(), prefix.to_string()));
+    }
+    found
+}
+
+/// The bracket that closes one.
+fn closing(pieces: &[Piece], open: usize) -> Option<usize> {
+    let mut depth = 0_usize;
+    for (idx, piece) in pieces.iter().enumerate().skip(open) {
+        match piece.kind {
+            Kind::Open => depth += 1,
+            Kind::Close => {
+                depth = depth.saturating_sub(1);
+                if depth == 0 {
+                    return Some(idx);
+                }
+            }
+            _ => {}
+        }
+    }
+    None
+}
+
+/// What stands behind FROM and JOIN.
+pub(super) fn find_sources(text: &str) -> Vec<Source> {
+    let all: Vec<Piece> =
+        pieces(text).into_iter().filter(|piece| piece.kind != Kind::Blank).collect();
+    let shown = |piece: &Piece| &text[piece.range.clone()];
+    let ctes = ctes(text);
+    let mut found = Vec::new();
+    // Behind the last table: a comma there begins another one.
+    let mut behind = usize::MAX;
+    for (idx, piece) in all.iter().enumerate() {
+        let word = shown(piece).to_lowercase();
+        let is_from = ["from", "join", "into", "pivot", "unpivot", "update", "copy"]
+            .contains(&word.as_str())
+            || idx == behind && word == ",";
+        let Some(source) = all.get(idx + 1).filter(|_| is_from) else { continue };
+        let end = match source.kind {
+            Kind::Text | Kind::Name => idx + 1,
+            // The columns of `INSERT INTO t (` look like arguments.
+            Kind::Function if word == "into" => idx + 1,
+            Kind::Function => match closing(&all, idx + 2) {
+                Some(close) => close,
+                None => continue,
+            },
+            // `FROM (SELECT ..) AS q`
+            Kind::Open => match closing(&all, idx + 1) {
+                Some(close) => close,
+                None => continue,
+            },
+            _ => continue,
+        };
+        let written = &text[source.range.start..all[end].range.end];
+        let mut names = Vec::new();
+        if source.kind == Kind::Name || word == "into" {
+            names.push(written.trim_matches('"').to_lowercase());
+        }
+        let mut next = end + 1;
+        if all.get(next).is_some_and(|piece| shown(piece).eq_ignore_ascii_case("as")) {
+            next += 1;
+        }
+        if let Some(alias) = all.get(next).filter(|piece| piece.kind == Kind::Name) {
+            names.push(shown(alias).trim_matches('"').to_lowercase());
+            next += 1;
+        }
+        behind = next;
+        let cte = ctes.iter().find(|(name, _)| name.eq_ignore_ascii_case(written));
+        let query = match cte {
+            Some((name, prefix)) => format!("{prefix} SELECT * FROM {name}"),
+            None => format!("SELECT * FROM {written}"),
+        };
+        let location = (source.kind == Kind::Text).then(|| written.to_string());
+        found.push(Source { query, location, names });
+    }
+    found
+}
