@@ -1,4 +1,4 @@
-//! The `swath` program: how it gets memory; everything else is in the library.
+//! The `swath` binary: allocator setup (mimalloc). Everything else is in the library.
 
 use std::alloc::{GlobalAlloc, Layout};
 
@@ -14,11 +14,11 @@ const KEPT_MS: std::ffi::c_long = 10_000;
 
 fn main() -> std::process::ExitCode {
     keep_free_memory(KEPT_MS);
-    swath::cli::main(hold_little)
+    swath::cli::main(minimize_retained_memory)
 }
 
 /// What is kept counts against a limit, and so does all of a huge page of which little is used.
-fn hold_little() {
+fn minimize_retained_memory() {
     keep_free_memory(0);
     #[cfg(target_os = "linux")]
     #[expect(unsafe_code, reason = "a call of the system")]

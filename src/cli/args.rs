@@ -1,4 +1,5 @@
-//! The flags; their doc comments are the help text.
+//! Command-line flags. Their doc comments are the help text, the man page and the flag reference in
+//! `docs/cli.md`.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -6,31 +7,31 @@ use std::path::PathBuf;
 use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches, Parser, ValueEnum};
 
 use crate::common::error::{Error, Result};
-use crate::console::chart::Picture;
+use crate::console::chart::ImageFormat;
 use crate::dataset::options::{OPTIONS, OptionDoc};
 use crate::engine::{Param, Params};
 use crate::output::OutputFormat;
 
-/// SQL over directories of CSV, Parquet, JSON and Arrow files.
+/// Run SQL on directories of CSV, Parquet, JSON and Arrow files.
 ///
-/// Without a statement, a shell starts (or SQL is read from a pipe). Data goes to stdout, all else
-/// to stderr.
+/// With no statement, swath starts an interactive shell, or reads SQL from stdin if that is not a
+/// terminal. Results go to stdout; errors, notes and progress go to stderr.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "swath", version, max_term_width = 100)]
 pub(super) struct Args {
-    /// Statements to run, in turn: "SELECT count(*) FROM 'data/*.csv'"; or a verb, below
+    /// SQL statements to run in order, or a subcommand and its arguments
     #[arg(value_name = "SQL")]
     pub(super) sql: Vec<String>,
 
-    /// Runs a statement, like a plain argument
+    /// Run a statement (same as passing it as an argument)
     #[arg(short = 'c', long = "command", value_name = "SQL")]
     pub(super) commands: Vec<String>,
 
-    /// Runs the statements in a file
+    /// Run the statements in a file (- for stdin)
     #[arg(short = 'f', long = "file", value_name = "FILE")]
     pub(super) files: Vec<PathBuf>,
 
-    /// Writes the last result into a file, in the format of its extension
+    /// Write the last result to a file, in the format given by its extension
     #[arg(short = 'o', long, value_name = "FILE")]
     pub(super) output: Option<PathBuf>,
 
@@ -38,114 +39,114 @@ pub(super) struct Args {
     #[arg(long, value_name = "NAME")]
     pub(super) format: Option<String>,
 
-    /// Binds $NAME in statements, never as text: -P day=2024-01-01
+    /// Bind a value to the parameter $NAME, e.g. -P day=2024-01-01
     #[arg(short = 'P', long = "param", value_name = "NAME=VALUE")]
     pub(super) params: Vec<String>,
 
-    /// Shows each statement's time on stderr
+    /// Print the run time of each statement to stderr
     #[arg(long)]
     pub(super) timer: bool,
 
-    /// Says each request to an object store on stderr, with its bytes and its time
+    /// Log each object store request to stderr, with its size and duration
     #[arg(long)]
     pub(super) trace_requests: bool,
 
-    /// Leaves out the summary line; notes that change what an answer means stay
+    /// Hide the summary line and informational notes; notes that affect the result are still shown
     #[arg(short, long)]
     pub(super) quiet: bool,
 
-    /// How notes and summary are written to stderr
-    #[arg(long, value_name = "FORM", default_value = "text")]
+    /// Format of notes, errors and the summary on stderr
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub(super) notes: NotesForm,
 
-    /// When to use colours
+    /// When to use colors
     #[arg(long, value_name = "WHEN", default_value = "auto")]
     pub(super) color: Color,
 
-    /// Rows that a table shows at most, half from each end
+    /// Show at most this many rows in a table, half from each end [default: 40 on a terminal]
     #[arg(long, value_name = "COUNT")]
     pub(super) max_rows: Option<usize>,
 
-    /// Writes CSV and tables without the names of columns
+    /// Omit the column names from CSV and table output
     #[arg(long)]
     pub(super) no_header: bool,
 
-    /// Writes this text for NULL
+    /// Print this string for NULL values
     #[arg(long, value_name = "TEXT")]
     pub(super) null: Option<String>,
 
-    /// Memory that statements may use, as in 2GB [default: 70 % of the machine's]
+    /// Limit memory use, e.g. 2GB [default: 70% of system memory]
     #[arg(long, value_name = "SIZE")]
     pub(super) memory: Option<String>,
 
-    /// Threads [default: all cores]
+    /// Number of threads [default: all cores]
     #[arg(long, value_name = "COUNT")]
     pub(super) threads: Option<usize>,
 
-    /// Stops each statement after this time, as in 30s
+    /// Cancel any statement that runs longer than this, e.g. 30s
     #[arg(long, value_name = "TIME")]
     pub(super) timeout: Option<String>,
 
-    /// Refuses statements that would read more than this from files, as in 10GB
+    /// Reject statements that would read more than this from files, e.g. 10GB
     #[arg(long, value_name = "SIZE")]
     pub(super) max_scan_bytes: Option<String>,
 
-    /// Folder for what does not fit into memory [default: the system's]
+    /// Directory for spill files [default: the system temporary directory]
     #[arg(long, value_name = "DIR")]
     pub(super) spill_dir: Option<PathBuf>,
 
-    /// Confines statements to this folder; may be given several times
+    /// Restrict file access to this directory; can be repeated
     #[arg(long = "allow-dir", value_name = "DIR")]
     pub(super) allowed_dirs: Vec<PathBuf>,
 
-    /// Runs statements on the cluster of this scheduler, as in df://localhost:50050
+    /// Run statements on the cluster with this scheduler, e.g. df://localhost:50050
     #[cfg(feature = "cluster")]
     #[arg(long, value_name = "ADDRESS")]
     pub(super) cluster: Option<String>,
 
-    /// The key that the cluster asks for [default: the file that SWATH_CLUSTER_KEY names]
+    /// Cluster key file for mutual TLS [default: $SWATH_CLUSTER_KEY]
     #[cfg(feature = "cluster")]
     #[arg(long, value_name = "FILE")]
     pub(super) cluster_key: Option<PathBuf>,
 
-    /// Runs this share of the files here as well as on the cluster, as in 0.01: rows must be the same
+    /// Also run this fraction of the files locally and fail if the results differ, e.g. 0.01
     #[cfg(feature = "cluster")]
     #[arg(long, value_name = "SHARE", requires = "cluster")]
     pub(super) verify_local: Option<f64>,
 
-    /// Shows how far a statement has come, on stderr [auto: on a terminal, after a second]
-    #[arg(long, value_name = "FORM", default_value = "auto")]
+    /// How to report progress on stderr for statements that take more than a second
+    #[arg(long, value_name = "FORMAT", default_value = "auto")]
     pub(super) progress: ProgressArg,
 
-    /// Writes a page with the stages of the last statement and what each took
+    /// Write the stages of the last statement and their metrics to an HTML file
     #[arg(long, value_name = "FILE")]
     pub(super) explain_html: Option<PathBuf>,
 
-    /// Keeps the partial aggregates of files, and reads only files that have none
+    /// Cache partial aggregates per file, so that later runs read only new and changed files
     #[arg(long, conflicts_with = "no_cache")]
     pub(super) reuse: bool,
 
-    /// How often `swath watch` looks after the files
+    /// Polling interval for `swath watch`
     #[arg(long, value_name = "TIME", default_value = "2s")]
     pub(super) every: String,
 
-    /// Neither uses nor keeps what passes over files have shown (swath cache stats | clear)
+    /// Disable the file statistics cache (see `swath cache`)
     #[arg(long)]
     pub(super) no_cache: bool,
 
-    /// Leaves out what the shell runs at its start (rc.sql in the configuration folder)
+    /// Do not run rc.sql when the shell starts
     #[arg(long)]
     pub(super) no_rc: bool,
 
-    /// Stops what runs when standard input ends, as it does when the process that started it is gone
+    /// Cancel the statement when stdin closes, which happens when the parent process exits
     #[arg(long, hide = true)]
     pub(super) until_stdin_ends: bool,
 
-    /// -o is for the last statement with rows, if there is one: nobody asked for a file
+    /// Accept -o even if no statement returns rows; used for the result file of a job
     #[arg(long, hide = true)]
     pub(super) rows_if_any: bool,
 
-    /// Rows in a batch; answers do not depend on it
+    /// Number of rows per batch; does not affect results
     #[arg(long, value_name = "COUNT", hide = true)]
     pub(super) batch_rows: Option<usize>,
 
@@ -165,7 +166,13 @@ Examples:
   swath -o sales.svg \"SELECT day, sum(amount) FROM 'sales' GROUP BY day\"
   zcat log.csv.gz | swath \"SELECT count(*) FROM stdin\"
 
-Exit codes: 0 done (also if a pipe was closed early), 1 the SQL, 2 the flags, 3 the data, 4 a limit, 130 interrupted";
+Exit codes:
+  0    Success, also if the output pipe was closed early
+  1    SQL error
+  2    Invalid flag, option or setting
+  3    Invalid or unreadable data
+  4    Resource limit reached
+  130  Interrupted";
 
 fn given(matches: &ArgMatches) -> Vec<(&'static str, String)> {
     csv_options()
@@ -191,31 +198,31 @@ fn escaped(argument: OsString) -> OsString {
 /// How notes are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum NotesForm {
-    /// Sentences.
+    /// Plain text.
     Text,
-    /// One JSON object for each statement.
+    /// One JSON object per statement.
     Json,
 }
 
 /// How progress is shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum ProgressArg {
-    /// A bar where stderr is a terminal.
+    /// Show a progress bar if stderr is a terminal.
     Auto,
-    /// Never.
+    /// Do not report progress.
     Never,
-    /// One JSON object each second.
+    /// Print one JSON object per second.
     Json,
 }
 
 /// When colours are used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Color {
-    /// On a terminal, unless NO_COLOR is set.
+    /// Use colors on a terminal, unless NO_COLOR is set.
     Auto,
-    /// Always.
+    /// Always use colors.
     Always,
-    /// Never.
+    /// Never use colors.
     Never,
 }
 
@@ -236,7 +243,9 @@ impl Args {
                 .help(option.help)
                 .allow_hyphen_values(true)
                 .hide_short_help(true)
-                .help_heading("Reading CSV, unless read_csv(...) says otherwise")
+                .help_heading(
+                    "CSV options (defaults for all files; read_csv arguments override them)",
+                )
         });
         Args::command()
             .args(flags)
@@ -276,8 +285,8 @@ impl Args {
                 Some((name, value)) if !name.is_empty() => {
                     Ok((name.trim_start_matches('$').to_string(), Param::parse(value)))
                 }
-                _ => Err(Error::usage(format!("not a parameter: {pair:?}"))
-                    .hint("write -P day=2024-01-01 and use it as $day")),
+                _ => Err(Error::usage(format!("invalid parameter '{pair}': expected NAME=VALUE"))
+                    .hint("use -P day=2024-01-01 and refer to it as $day")),
             })
             .collect()
     }
@@ -290,7 +299,7 @@ impl Args {
         match (&self.format, &self.output) {
             (Some(name), _) => OutputFormat::parse(name).map(Some),
             // A picture is no format of rows.
-            (None, Some(path)) if Picture::of_path(path).is_some() => Ok(None),
+            (None, Some(path)) if ImageFormat::of_path(path).is_some() => Ok(None),
             (None, Some(path)) => OutputFormat::of_path(path).map(Some),
             (None, None) => Ok(None),
         }

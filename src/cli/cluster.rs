@@ -1,5 +1,8 @@
-//! The processes of a cluster: `swath scheduler`, `swath executor`, and `swath cluster up`, which
-//! starts both on this machine.
+//! Cluster subcommands: `scheduler`, `executor`, `cluster up` (which starts both locally), `cluster
+//! key`, and the job queue clients `submit`, `jobs` and `job`.
+//!
+//! Programs parse the first line that a server prints. Its address is the second word for
+//! `scheduler` and `executor`, and the first for `cluster up`, whose line contains "Ctrl-C".
 
 use std::ffi::OsString;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -16,7 +19,7 @@ use crate::cluster::{
     Cluster, ExecutorOptions, JobRecord, JobState, Key, PORT_DEFAULT, Running, SchedulerOptions,
     Submission, run_executor, run_scheduler,
 };
-use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::parse_bytes;
 use crate::dataset::listing::StorageContext;
 use crate::exec::resources::{SpillFolder, default_memory_bytes, default_threads};
@@ -31,62 +34,58 @@ const JOB_POLL: Duration = Duration::from_millis(200);
 
 /// Words that this module answers to, with arguments and meaning.
 pub(super) const ROLES: [(&str, &str, &str); 6] = [
-    ("scheduler", "[--help]", "plans the work of a cluster and hands it out"),
-    ("executor", "[--help]", "does the work that a scheduler gives it"),
-    (
-        "cluster",
-        "up | key FILE [--help]",
-        "starts a cluster on this machine, to try it out; makes a key for one",
-    ),
-    ("submit", "SQL [--help]", "leaves a statement with a scheduler, which keeps its result"),
-    ("jobs", "[--help]", "lists what was left with a scheduler"),
-    ("job", "NUMBER [--help]", "shows the result of a job, or stops it"),
+    ("scheduler", "", "Start a cluster scheduler"),
+    ("executor", "", "Start a cluster executor"),
+    ("cluster", "up|key FILE", "Start a local cluster, or generate a cluster key"),
+    ("submit", "SQL", "Queue a statement as a job on a scheduler"),
+    ("jobs", "", "List the jobs of a scheduler"),
+    ("job", "ID", "Show the result of a job, or cancel it"),
 ];
 
 #[derive(Debug, Parser)]
 #[command(name = "swath", max_term_width = 100)]
-struct Args {
+pub(super) struct Args {
     #[command(subcommand)]
     role: Role,
 }
 
 #[derive(Debug, Subcommand)]
 enum Role {
-    /// Plans the work of a cluster and hands it out to executors.
+    /// Start a scheduler, which splits statements into tasks and assigns them to executors.
     Scheduler {
-        /// Address to listen on; whoever reaches it can read what executors can read
+        /// Address to listen on; anyone who can connect can read all files that executors can read
         #[arg(long, value_name = "HOST:PORT", value_parser = address, default_value_t = SocketAddr::from(([127, 0, 0, 1], PORT_DEFAULT)))]
         listen: SocketAddr,
-        /// Name by which executors and clients reach it [default: the address it listens on]
+        /// Host name that executors and clients connect to [default: the listen address]
         #[arg(long, value_name = "HOST")]
         advertise: Option<String>,
-        /// Folder in which jobs are kept; whoever reaches the scheduler may then write files
+        /// Enable the job queue and store it in this directory; anyone who can connect can then write files
         #[arg(long, value_name = "DIR")]
         jobs: Option<PathBuf>,
-        /// Confines jobs to this folder; may be given several times
+        /// Restrict the file access of jobs to this directory; can be repeated
         #[arg(long = "allow-dir", value_name = "DIR")]
         allowed_dirs: Vec<PathBuf>,
         #[command(flatten)]
         common: Common,
     },
-    /// Does the work that a scheduler gives it.
+    /// Start an executor, which runs the tasks that a scheduler assigns to it.
     Executor {
-        /// The scheduler
+        /// Address of the scheduler
         #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:50050")]
         scheduler: String,
-        /// Address to listen on; whoever reaches it can read what it can read
+        /// Address to listen on; anyone who can connect can read all files that the executor can read
         #[arg(long, value_name = "HOST", value_parser = host, default_value = "127.0.0.1")]
         listen: IpAddr,
-        /// Port on which it gives out rows [default: a free one]
+        /// Port for serving shuffle data and results [default: any free port]
         #[arg(long, value_name = "PORT", default_value_t = 0, hide_default_value = true)]
         port: u16,
-        /// Port on which it takes tasks [default: a free one]
+        /// Port for receiving tasks [default: any free port]
         #[arg(long, value_name = "PORT", default_value_t = 0, hide_default_value = true)]
         task_port: u16,
-        /// Name by which others reach it [default: the address it listens on]
+        /// Host name that other processes connect to [default: the listen address]
         #[arg(long, value_name = "HOST")]
         advertise: Option<String>,
-        /// What errors call it [default: its address]
+        /// Name of the executor in error messages [default: its address]
         #[arg(long, value_name = "NAME")]
         name: Option<String>,
         #[command(flatten)]
@@ -94,38 +93,38 @@ enum Role {
         #[command(flatten)]
         common: Common,
     },
-    /// Leaves a statement with a scheduler, which queues it, runs it and keeps its result.
+    /// Queue a statement as a job and print its ID; the scheduler runs it and stores the result.
     Submit {
-        /// The statement; relative paths begin in this folder, on the scheduler's machine
+        /// Statement to run; relative paths use the current directory, on the scheduler's machine
         sql: String,
-        /// Writes the rows into a file on the scheduler's machine, in the format of its extension
+        /// Write the result to a file on the scheduler's machine, in the format given by its extension
         #[arg(short = 'o', long, value_name = "FILE")]
         output: Option<String>,
         #[command(flatten)]
         at: At,
     },
-    /// Lists what was left with a scheduler.
+    /// List the jobs of a scheduler.
     Jobs {
         #[command(flatten)]
         at: At,
     },
-    /// Shows the result of a job.
+    /// Show the result of a job, or cancel it.
     Job {
-        /// Its number, which `swath submit` has written
+        /// Job ID, as printed by `swath submit`
         id: u64,
-        /// Waits until it has ended
+        /// Wait for the job to finish
         #[arg(long)]
         wait: bool,
-        /// Stops it
+        /// Cancel the job
         #[arg(long, conflicts_with = "wait")]
         cancel: bool,
-        /// Output format: table, csv, json and so on, as of swath itself
+        /// Output format; accepts the same names as `swath --format`
         #[arg(long, value_name = "NAME")]
         format: Option<String>,
         #[command(flatten)]
         at: At,
     },
-    /// Clusters on this machine.
+    /// Start a local cluster, or generate a cluster key.
     Cluster {
         #[command(subcommand)]
         verb: Verb,
@@ -134,15 +133,15 @@ enum Role {
 
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// Starts a scheduler and executors on this machine; Ctrl-C stops them.
+    /// Start a scheduler and executors on this machine; press Ctrl-C to stop them.
     Up {
-        /// How many executors
+        /// Number of executors
         #[arg(long, value_name = "COUNT", default_value_t = 2)]
         executors: usize,
         /// Port of the scheduler
         #[arg(long, value_name = "PORT", default_value_t = PORT_DEFAULT)]
         port: u16,
-        /// Folder in which jobs are kept [default: none are taken]
+        /// Enable the job queue and store it in this directory
         #[arg(long, value_name = "DIR")]
         jobs: Option<PathBuf>,
         #[command(flatten)]
@@ -150,16 +149,16 @@ enum Verb {
         #[command(flatten)]
         key: KeyFile,
     },
-    /// Makes a key; processes that have it talk to each other only, and encrypted.
+    /// Generate a cluster key, with which processes authenticate each other and encrypt traffic.
     Key {
-        /// The file to write; copy it to all machines of the cluster, and to those who use it
+        /// File to create; copy it to every machine of the cluster and to every client
         file: PathBuf,
     },
 }
 
 #[derive(Debug, Clone, clap::Args)]
 struct At {
-    /// The scheduler
+    /// Address of the scheduler
     #[arg(long, value_name = "ADDRESS", default_value = "df://127.0.0.1:50050")]
     cluster: String,
     #[command(flatten)]
@@ -174,7 +173,7 @@ impl At {
 
 #[derive(Debug, Clone, clap::Args)]
 struct KeyFile {
-    /// The key that all processes of the cluster share [default: the file that SWATH_CLUSTER_KEY names]
+    /// Cluster key file for mutual TLS [default: $SWATH_CLUSTER_KEY]
     #[arg(long, value_name = "FILE")]
     cluster_key: Option<PathBuf>,
 }
@@ -193,16 +192,16 @@ pub(super) fn key_file(flag: Option<&Path>) -> Option<PathBuf> {
 
 #[derive(Debug, Clone, clap::Args)]
 struct Limits {
-    /// Tasks that an executor runs at once [default: all cores]
+    /// Concurrent tasks per executor [default: all cores, divided among executors by `cluster up`]
     #[arg(long, value_name = "COUNT")]
     cores: Option<usize>,
-    /// Memory of all its tasks together, as in 8GB [default: 70 % of the machine's, or its share]
+    /// Memory limit per executor, e.g. 8GB [default: 70% of system memory, divided among executors by `cluster up`]
     #[arg(long, value_name = "SIZE")]
     memory: Option<String>,
-    /// Folder for rows between stages [default: the system's]
+    /// Directory for shuffle files [default: the system temporary directory]
     #[arg(long, value_name = "DIR")]
     work_dir: Option<PathBuf>,
-    /// Confines tasks to this folder; may be given several times
+    /// Restrict the file access of tasks to this directory; can be repeated
     #[arg(long = "allow-dir", value_name = "DIR")]
     allowed_dirs: Vec<PathBuf>,
 }
@@ -211,10 +210,10 @@ struct Limits {
 struct Common {
     #[command(flatten)]
     key: KeyFile,
-    /// Writes what happens to stderr, down to this level: error, warn, info, debug
+    /// Log to stderr at this level: error, warn, info, debug
     #[arg(long, value_name = "LEVEL", value_parser = level)]
     log: Option<log::LevelFilter>,
-    /// Ends when standard input does, as it does when the process that started it is gone
+    /// Exit when stdin closes, which happens when the parent process exits
     #[arg(long, hide = true)]
     until_stdin_ends: bool,
 }
@@ -281,7 +280,7 @@ fn address(text: &str) -> Result<SocketAddr, String> {
     let found: Vec<SocketAddr> =
         text.to_socket_addrs().map_err(|error| error.to_string())?.collect();
     let first = found.iter().find(|address| address.is_ipv4()).or(found.first());
-    first.copied().ok_or_else(|| "no host is called so".to_string())
+    first.copied().ok_or_else(|| "host not found".to_string())
 }
 
 fn host(text: &str) -> Result<IpAddr, String> {
@@ -289,7 +288,7 @@ fn host(text: &str) -> Result<IpAddr, String> {
 }
 
 fn level(text: &str) -> Result<log::LevelFilter, String> {
-    text.parse().map_err(|_| "one of error, warn, info, debug".to_string())
+    text.parse().map_err(|_| "valid levels: error, warn, info, debug".to_string())
 }
 
 /// Writes what Ballista logs to stderr.
@@ -386,8 +385,10 @@ fn serve(role: Role) -> Result<()> {
 }
 
 fn submit(sql: String, output: Option<String>, at: &At) -> Result<()> {
-    let folder = std::env::current_dir()
-        .map_err(|error| Error::usage(format!("there is no current folder: {error}")))?;
+    let folder = std::env::current_dir().map_err(|error| {
+        Error::usage(format!("cannot determine the current directory: {error}"))
+            .with_code(ErrorCode::IoError)
+    })?;
     let cluster = at.cluster()?;
     let submission = Submission { sql, folder, output };
     let id = runtime()?.block_on(cluster.submit_job(submission))?;
@@ -420,7 +421,9 @@ fn job(id: u64, wait: bool, cancel: bool, format: Option<String>, at: &At) -> Re
         loop {
             let found = cluster.jobs().await?.into_iter().find(|record| record.id == id);
             let record = found.ok_or_else(|| {
-                Error::usage(format!("there is no job {id}")).hint("swath jobs lists them")
+                Error::usage(format!("job {id} does not exist"))
+                    .with_code(ErrorCode::UndefinedObject)
+                    .hint("to list jobs: swath jobs")
             })?;
             if record.state.has_ended() || !wait {
                 return Ok::<_, Error>(record);
@@ -432,7 +435,7 @@ fn job(id: u64, wait: bool, cancel: bool, format: Option<String>, at: &At) -> Re
     match (record.state, &record.submission.output) {
         (JobState::Done, None) => {}
         (JobState::Done, Some(output)) => {
-            say(&format!("written: {output}"));
+            say(&format!("result written to {output}"));
             return Ok(());
         }
         (JobState::Failed, _) => return Err(Error::data(format!("job {id} failed"))),
@@ -441,7 +444,9 @@ fn job(id: u64, wait: bool, cancel: bool, format: Option<String>, at: &At) -> Re
             return Ok(());
         }
     }
-    let cannot = |error: std::io::Error| Error::data(format!("cannot show the result: {error}"));
+    let cannot = |error: std::io::Error| {
+        Error::data(format!("cannot show the result: {error}")).with_code(ErrorCode::IoError)
+    };
     let mut file = tempfile::Builder::new().suffix(".arrow").tempfile().map_err(cannot)?;
     runtime.block_on(cluster.fetch_job(id, file.as_file_mut()))?;
     if file.as_file().metadata().map_err(cannot)?.len() == 0 {
@@ -456,7 +461,7 @@ fn job(id: u64, wait: bool, cancel: bool, format: Option<String>, at: &At) -> Re
     }
     match shown.status().map_err(cannot)?.success() {
         true => Ok(()),
-        false => Err(Error::data("the result could not be shown")),
+        false => Err(Error::data("cannot show the result")),
     }
 }
 
@@ -494,7 +499,8 @@ struct Part {
 impl Part {
     fn start(arguments: Vec<String>) -> Result<Self> {
         let cannot = |error: std::io::Error| {
-            Error::data(format!("cannot start a process of the cluster: {error}"))
+            Error::data(format!("cannot start a cluster process: {error}"))
+                .with_code(ErrorCode::IoError)
         };
         let program = std::env::current_exe().map_err(cannot)?;
         let mut child = Command::new(program)
@@ -510,7 +516,7 @@ impl Part {
         }
         match line.trim() {
             // It has said why on stderr.
-            "" => Err(Error::data("a process of the cluster did not start")),
+            "" => Err(Error::data("a cluster process failed to start")),
             said => Ok(Part { line: said.to_string(), child, arguments, started: Instant::now() }),
         }
     }
@@ -550,7 +556,7 @@ fn up(
     };
     arguments.extend(key.clone());
     let mut scheduler = Part::start(arguments)?;
-    let address = scheduler.line.trim_start_matches("scheduler ").to_string();
+    let address = scheduler.line.split_whitespace().nth(1).unwrap_or_default().to_string();
     let share = limits.cores.unwrap_or(default_threads().div_ceil(executor_count.max(1)));
     // All of them are on one machine.
     let own_memory = default_memory_bytes() / executor_count.max(1);
@@ -572,7 +578,8 @@ fn up(
         executors.push(Part::start(arguments)?);
     }
     let of = crate::common::units::format_counted(executor_count as u64, "executor");
-    say(&format!("{address} with {of} of {share} cores each; Ctrl-C stops it"));
+    let cores = crate::common::units::format_counted(share as u64, "core");
+    say(&format!("{address} with {of} ({cores} each); press Ctrl-C to stop"));
     let key = key.iter().map(|word| format!("{word} ")).collect::<String>();
     say(&format!("try: swath --cluster {address} {key}\"SELECT 42\""));
     let done = runtime()?.block_on(async {
@@ -580,7 +587,7 @@ fn up(
         loop {
             tokio::select! {
                 _ = &mut stop => return Ok(()),
-                () = tokio::time::sleep(PARTS_LOOK) => look_after(&mut scheduler, &mut executors)?,
+                () = tokio::time::sleep(PARTS_LOOK) => restart_exited(&mut scheduler, &mut executors)?,
             }
         }
     });
@@ -594,18 +601,20 @@ fn up(
 ///
 /// # Errors
 /// When the scheduler has ended, or an executor does not start.
-fn look_after(scheduler: &mut Part, executors: &mut [Part]) -> Result<()> {
+fn restart_exited(scheduler: &mut Part, executors: &mut [Part]) -> Result<()> {
     if let Some(status) = scheduler.ended() {
-        return Err(Error::data(format!("the scheduler has ended: {status}"))
-            .hint("--log info on a scheduler of its own tells more"));
+        return Err(Error::data(format!("the scheduler exited ({status})"))
+            .with_code(ErrorCode::ConnectionFailure)
+            .hint("for details, start it separately: swath scheduler --log info"));
     }
     for executor in executors {
         if let Some(status) = executor.ended() {
             if executor.started.elapsed() < LIFE_MIN {
-                return Err(Error::data(format!("executors end as soon as they start: {status}")));
+                return Err(Error::data(format!(
+                    "an executor exited right after starting ({status})"
+                )));
             }
-            let note =
-                format!("note: an executor has ended ({status}), another one takes its place");
+            let note = format!("note: an executor exited ({status}); starting a replacement");
             let _ = writeln!(std::io::stderr(), "{note}");
             *executor = Part::start(executor.arguments.clone())?;
         }

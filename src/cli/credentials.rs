@@ -1,5 +1,5 @@
-//! What this machine's user says about object stores: in the environment, and in files that the
-//! stores' own tools write.
+//! Object store credentials, from environment variables and from the configuration files that the
+//! cloud vendors' own tools write.
 
 use std::path::Path;
 

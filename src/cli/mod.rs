@@ -1,7 +1,7 @@
-//! The command line: flags, one-shot statements, exit codes.
+//! The command line: flags, subcommands, one-shot execution and exit codes.
 //!
-//! Everything that the library must not do happens here: reading HOME, the environment and the
-//! terminal, deciding colours and exit codes.
+//! The library never reads HOME, the environment or the terminal. That happens here, along with the
+//! choice of colors and exit codes.
 
 mod args;
 #[cfg(feature = "cluster")]
@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use self::args::{Args, Color, NotesForm, ProgressArg};
-use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::format_bytes;
 use crate::console::{Interrupt, ProgressForm, Report, Settings, is_dumb, terminal_width, watch};
 use crate::dataset::metadata_cache::MetadataCache;
@@ -26,8 +26,10 @@ use crate::shell::Files;
 use crate::storage::disk_cache::StoreStats;
 use subcommands::Task;
 
-/// Runs the program with the process's arguments and returns its exit code. Where they limit its memory, it
-/// calls `give_back_at_once`, after which free memory should not be kept.
+/// Runs the program with the arguments of the process and returns its exit code.
+///
+/// If the arguments set a memory limit, it calls `give_back_at_once`, which should make the
+/// allocator return freed memory to the operating system immediately.
 pub fn main(give_back_at_once: fn()) -> ExitCode {
     // A mistake of ours is reported as an error of the statement, not as a panic's text.
     std::panic::set_hook(Box::new(|_| {}));
@@ -67,9 +69,9 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
         settings.report.error(&error, None);
         error.kind()
     };
-    let task = subcommands::task(&args.sql, args.format.as_deref()).map_err(shown)?;
+    let task = subcommands::parse_task(&args.sql, args.format.as_deref()).map_err(shown)?;
     match &task {
-        Some(Task::MetadataCache(what)) => return about_cache(what).map_err(shown),
+        Some(Task::MetadataCache(what)) => return run_cache_command(what).map_err(shown),
         Some(Task::Completions(shell)) => {
             return subcommands::write_completions(*shell).map_err(shown);
         }
@@ -86,8 +88,10 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     if let Some(Task::Watch(sql)) = &task {
         let every = crate::common::units::parse_duration(&args.every).map_err(shown)?;
         if args.output.is_some() {
-            let error = Error::usage("swath watch writes to stdout, not to a file");
-            return Err(shown(error.hint("swath watch \"SELECT ...\" > FILE")));
+            let error = Error::usage("`swath watch` does not support -o");
+            return Err(shown(
+                error.hint("redirect stdout instead: swath watch \"SELECT ...\" > FILE"),
+            ));
         }
         let session = engine.default_session();
         return watch(session, sql, every, settings, &interrupt).map_err(|error| {
@@ -112,12 +116,12 @@ impl Drop for Sweep<'_> {
 }
 
 /// `swath cache stats` and `swath cache clear`.
-fn about_cache(what: &str) -> Result<()> {
+fn run_cache_command(what: &str) -> Result<()> {
     let folder = cache_dir().ok_or_else(|| {
-        Error::usage("there is no folder for a cache").hint("set XDG_CACHE_HOME, or HOME")
+        Error::usage("cannot determine the cache directory").hint("set XDG_CACHE_HOME or HOME")
     })?;
     let stores = [
-        ("what files hold", MetadataCache::new(&folder).store().clone()),
+        ("file statistics", MetadataCache::new(&folder).store().clone()),
         ("partial aggregates", AggregateCache::new(&folder).store().clone()),
     ];
     match what {
@@ -135,10 +139,11 @@ fn about_cache(what: &str) -> Result<()> {
         "clear" => stores.iter().try_for_each(|(_, store)| {
             store.clear().map_err(|error| {
                 Error::data(format!("cannot delete {}: {error}", store.folder().display()))
+                    .with_code(ErrorCode::IoError)
             })
         }),
-        _ => Err(Error::usage(format!("no such thing to do with the cache: {what}"))
-            .hint("swath cache stats, or swath cache clear")),
+        _ => Err(Error::usage(format!("unknown cache action '{what}'"))
+            .hint("valid actions: stats, clear")),
     }
 }
 
@@ -280,3 +285,7 @@ fn own_dir(variable: &str, below_home: &str) -> Option<PathBuf> {
         .or_else(|| Some(home()?.join(below_home)))?;
     Some(base.join("swath"))
 }
+
+#[cfg(test)]
+#[cfg(feature = "cluster")]
+mod reference;

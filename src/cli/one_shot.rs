@@ -1,4 +1,5 @@
-//! One-shot: statements from arguments, files or a pipe, answers to stdout or a file.
+//! One-shot (non-interactive) execution: runs statements from arguments, files or stdin, and writes
+//! the results to stdout or a file.
 
 use std::io::IsTerminal;
 use std::io::{self, Read};
@@ -9,7 +10,7 @@ use super::subcommands::{self, Task};
 use crate::common::error::Detail;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::units::BOM;
-use crate::console::{Destination, Failure, Interrupt, Job, Settings};
+use crate::console::{Destination, Failure, Interrupt, Settings, StatementRunner};
 use crate::engine::{Engine, Session, Statement};
 use crate::output::OutputFormat;
 use crate::shell;
@@ -39,8 +40,8 @@ pub(super) fn run(
     let texts = texts(args, own_texts).map_err(|error| failed(&error, None))?;
     if texts.iter().any(|text| shell::has_commands(text)) {
         if args.output.is_some() {
-            let error = Error::sql("-o does not go with dot-commands");
-            return Err(failed(&error.hint("the script may say .output FILE"), None));
+            let error = Error::sql("-o cannot be combined with dot-commands");
+            return Err(failed(&error.hint("use .output FILE in the script"), None));
         }
         return shell::run_scripts(engine, settings.clone(), interrupt, &texts);
     }
@@ -59,11 +60,11 @@ pub(super) fn run(
             && statements.iter().any(|(one, _)| one.gives_rows() && !one.gives_count());
     let mut found_any = false;
     for (idx, (statement, text)) in statements.iter().enumerate() {
-        let job = Job {
+        let job = StatementRunner {
             session,
             params: &settings.params,
             destination: match output.filter(|_| idx == last) {
-                Some(path) if args.rows_if_any => Destination::OfScheduler(path),
+                Some(path) if args.rows_if_any => Destination::JobResult(path),
                 Some(path) => Destination::File(path),
                 None if has_data && statement.gives_count() => Destination::Nowhere,
                 None => Destination::Stdout,
@@ -91,7 +92,7 @@ pub(super) fn run(
 
 /// Parses a script, and suggests a subcommand if the script does not start like SQL.
 fn parse(session: &Session, text: &str) -> Result<Vec<Statement>> {
-    session.parse(text).map_err(|error| match subcommands::meant(text) {
+    session.parse(text).map_err(|error| match subcommands::suggest(text) {
         Some(hint) if error.has_detail(&Detail::ExpectedStatement) => error.hint(hint),
         _ => error,
     })

@@ -1,4 +1,4 @@
-//! Verbs: words before a path that stand for a statement, or for something besides statements.
+//! Subcommands. Most expand to a statement; the others manage the cache or print documentation.
 //!
 //! ```text
 //! swath schema 'sales/*.csv'      DESCRIBE SELECT * FROM 'sales/*.csv'
@@ -11,24 +11,24 @@ use clap::{Arg, Command, ValueEnum, ValueHint};
 use clap_complete::Shell;
 
 use super::args::Args;
-use crate::common::error::{Error, Result, nearest};
+use crate::common::error::{Error, ErrorCode, Result, nearest};
 use crate::common::units::quote_literal;
 use crate::console::inspect_queries;
 use crate::output::OutputFormat;
 
 /// Name, arguments, what it does.
-const VERBS: [(&str, &str, &str); 11] = [
-    ("schema", "PATH...", "columns and types"),
-    ("head", "PATH...", "the first ten rows"),
-    ("summarize", "PATH...", "each column's range, quantiles and NULLs"),
-    ("files", "PATH...", "the files, their sizes and formats"),
-    ("sniff", "PATH...", "how files are written, and the call that reads them so"),
-    ("check", "PATH...", "all that is wrong with files; exit code 3 if anything"),
-    ("convert", "PATH FILE", "writes all rows into one file, by its extension"),
-    ("watch", "SQL", "answers again whenever files change"),
-    ("cache", "stats|clear", "what is kept of files"),
-    ("completions", "SHELL", "a script that completes flags: bash, zsh, fish, ..."),
-    ("man", "", "the manual page, as roff"),
+const SUBCOMMANDS: [(&str, &str, &str); 11] = [
+    ("schema", "PATH...", "Show column names and types"),
+    ("head", "PATH...", "Show the first 10 rows"),
+    ("summarize", "PATH...", "Show the range, quantiles and NULL percentage of each column"),
+    ("files", "PATH...", "List the files with their sizes and formats"),
+    ("sniff", "PATH...", "Show the detected format and a call that reads it explicitly"),
+    ("check", "PATH...", "Validate the files; exit with code 3 if there are problems"),
+    ("convert", "PATH FILE", "Write all rows to FILE, in the format given by its extension"),
+    ("watch", "SQL", "Rerun a query whenever its files change"),
+    ("cache", "stats|clear", "Show the size of the disk cache, or clear it"),
+    ("completions", "SHELL", "Print a completion script for bash, zsh, fish, elvish or powershell"),
+    ("man", "", "Print the man page in roff format"),
 ];
 
 /// What a verb asks for.
@@ -52,9 +52,9 @@ pub(super) enum Task {
 ///
 /// # Errors
 /// When the verb's arguments are wrong.
-pub(super) fn task(words: &[String], format: Option<&str>) -> Result<Option<Task>> {
+pub(super) fn parse_task(words: &[String], format: Option<&str>) -> Result<Option<Task>> {
     let Some((verb, rest)) = words.split_first() else { return Ok(None) };
-    let Some((name, arguments, _)) = VERBS.iter().find(|(name, ..)| name == verb) else {
+    let Some((name, arguments, _)) = SUBCOMMANDS.iter().find(|(name, ..)| name == verb) else {
         return Ok(None);
     };
     let for_each = |sql: &str| -> Vec<String> {
@@ -89,17 +89,17 @@ pub(super) fn task(words: &[String], format: Option<&str>) -> Result<Option<Task
             Task::Completions(Shell::from_str(shell, true).map_err(|_| {
                 let names: Vec<_> =
                     Shell::value_variants().iter().map(ToString::to_string).collect();
-                Error::usage(format!("no completions for {shell}"))
-                    .hint(format!("there are {}", names.join(", ")))
+                Error::usage(format!("unknown shell '{shell}'"))
+                    .hint(format!("valid shells: {}", names.join(", ")))
             })?)
         }
         ("man", []) => Task::Manual,
         _ => {
             return Err(Error::usage(format!(
-                "swath {name} takes {}",
-                if arguments.is_empty() { "nothing more" } else { arguments }
+                "wrong arguments for `swath {name}`: expected {}",
+                if arguments.is_empty() { "none" } else { arguments }
             ))
-            .hint(format!("swath {name} {arguments}").trim_end().to_string()));
+            .hint(format!("usage: swath {name} {arguments}").trim_end().to_string()));
         }
     }))
 }
@@ -108,38 +108,41 @@ pub(super) fn task(words: &[String], format: Option<&str>) -> Result<Option<Task
 pub(super) fn help_of(words: &[String]) -> Option<String> {
     let (verb, rest) = words.split_first()?;
     let asks = rest.iter().any(|word| word == "--help" || word == "-h");
-    let (name, arguments, help) = VERBS.iter().find(|(name, ..)| name == verb && asks)?;
+    let (name, arguments, help) = SUBCOMMANDS.iter().find(|(name, ..)| name == verb && asks)?;
     let call = format!("swath {name} {arguments}");
     Some(format!(
-        "{}: {help}\n\nThe flags of `swath --help` go with it, such as --format csv, -o FILE and --max-rows 100.\n",
+        "{help}\n\nUsage: {}\n\nThe options listed by `swath --help` also apply, such as --format csv and -o FILE.\n",
         call.trim_end()
     ))
 }
 
 /// The verb that may have been meant, or what to do with a path alone.
-pub(super) fn meant(text: &str) -> Option<String> {
+pub(super) fn suggest(text: &str) -> Option<String> {
     if std::path::Path::new(text).exists() {
-        return Some(format!("to look at it: swath head {text}"));
+        return Some(format!("to preview it: swath head {text}"));
     }
     let word = text.split_whitespace().next()?;
-    let verb = nearest(word, VERBS.iter().map(|(name, ..)| *name))?;
+    let verb = nearest(word, SUBCOMMANDS.iter().map(|(name, ..)| *name))?;
     Some(format!("did you mean swath {verb}?"))
 }
 
 /// The verbs, with those of clusters.
-fn all() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
+pub(super) fn all() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
     #[cfg(feature = "cluster")]
     let roles = super::cluster::ROLES;
     #[cfg(not(feature = "cluster"))]
     let roles = [("", "", ""); 0];
-    VERBS.into_iter().chain(roles)
+    SUBCOMMANDS.into_iter().chain(roles)
 }
 
 /// The verbs for the help text.
 pub(super) fn help() -> String {
     let lines = all()
         .map(|(name, arguments, help)| format!("  {:<22} {help}\n", format!("{name} {arguments}")));
-    format!("Instead of SQL:\n{}", lines.collect::<String>())
+    format!(
+        "Subcommands (run `swath SUBCOMMAND --help` for details):\n{}",
+        lines.collect::<String>()
+    )
 }
 
 /// Writes the script that completes flags and verbs.
@@ -168,7 +171,8 @@ pub(super) fn write_completions(shell: Shell) -> Result<()> {
 fn write_all(text: &[u8]) -> Result<()> {
     match std::io::stdout().write_all(text) {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
-            Err(Error::data(format!("cannot write to stdout: {error}")))
+            Err(Error::data(format!("cannot write to stdout: {error}"))
+                .with_code(ErrorCode::IoError))
         }
         _ => Ok(()),
     }
@@ -180,9 +184,9 @@ fn write_all(text: &[u8]) -> Result<()> {
 /// When stdout cannot be written to.
 pub(super) fn write_manual() -> Result<()> {
     let mut page = Vec::new();
-    clap_mangen::Man::new(Args::whole_command())
-        .render(&mut page)
-        .map_err(|error| Error::data(format!("cannot write the manual: {error}")))?;
+    clap_mangen::Man::new(Args::whole_command()).render(&mut page).map_err(|error| {
+        Error::data(format!("cannot render the man page: {error}")).with_code(ErrorCode::IoError)
+    })?;
     write_all(&page)
 }
 
@@ -192,8 +196,9 @@ mod tests {
 
     #[test]
     fn a_verb_stands_before_what_it_needs() {
-        let task =
-            |words: &[&str]| task(&words.iter().map(ToString::to_string).collect::<Vec<_>>(), None);
+        let task = |words: &[&str]| {
+            parse_task(&words.iter().map(ToString::to_string).collect::<Vec<_>>(), None)
+        };
         assert_eq!(task(&["SELECT 1"]).expect("fine"), None);
         assert_eq!(
             task(&["schema", "it's"]).expect("fine"),

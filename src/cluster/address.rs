@@ -4,10 +4,10 @@ use std::net::{IpAddr, SocketAddr, TcpListener};
 
 use crate::common::error::{Error, Result};
 
-/// A role that has started.
+/// A scheduler or executor that has started.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Running {
-    /// Where it is reached.
+    /// The address that it listens on.
     pub address: SocketAddr,
 }
 
@@ -17,8 +17,8 @@ pub(super) fn advertised_host(named: Option<&str>, listen: IpAddr) -> Result<Str
         Some(name) => Ok(name.to_string()),
         None if listen.is_ipv6() && !listen.is_unspecified() => Ok(format!("[{listen}]")),
         None if listen.is_unspecified() => {
-            Err(Error::usage(format!("listening on {listen}: by which name do others reach this?"))
-                .hint("say it with --advertise HOST"))
+            Err(Error::usage(format!("cannot advertise the wildcard address {listen}"))
+                .hint("use --advertise HOST to give the name that other machines connect to"))
         }
         None => Ok(listen.to_string()),
     }
@@ -28,7 +28,7 @@ pub(super) fn advertised_host(named: Option<&str>, listen: IpAddr) -> Result<Str
 pub(super) fn free_port(host: IpAddr, port: u16) -> Result<u16> {
     let cannot = |error: std::io::Error| {
         Error::usage(format!("cannot listen on {host}:{port}: {error}"))
-            .hint("take an address of this machine, and a port that is free; 0 finds one")
+            .hint("use an address of this machine and a free port; port 0 picks one")
     };
     let listener = TcpListener::bind((host, port)).map_err(cannot)?;
     Ok(listener.local_addr().map_err(cannot)?.port())

@@ -1,4 +1,5 @@
-//! Plans as bytes: what DataFusion and Ballista have no words for.
+//! Physical plan codec: serializes the operators and functions that DataFusion and Ballista do not
+//! know.
 
 use std::sync::Arc;
 
@@ -84,7 +85,7 @@ impl PhysicalExtensionCodec for Codec {
                     bytes.extend(sent);
                     Ok(())
                 }
-                Err(error) => internal_err!("an operator cannot be described: {error}"),
+                Err(error) => internal_err!("cannot encode an operator: {error}"),
             };
         }
         if node.is::<PropertyBarrierExec>() {
@@ -106,13 +107,13 @@ impl PhysicalExtensionCodec for Codec {
             (Some((&SCAN, rest)), _) => scan_codec::decode(rest, context, self, converter),
             (Some((&GROUP_TOP, rest)), [input]) => {
                 let Ok(sent) = postcard::from_bytes::<SentTop>(rest) else {
-                    return internal_err!("an operator whose description makes no sense");
+                    return internal_err!("cannot decode an operator");
                 };
                 let decoding = PhysicalPlanDecodeContext::new(context, self);
                 let schema = input.schema();
                 let expr = |bytes: &Vec<u8>| match PhysicalExprNode::decode(bytes.as_slice()) {
                     Ok(node) => converter.proto_to_physical_expr(&node, &schema, &decoding),
-                    Err(error) => internal_err!("an expression that makes no sense: {error}"),
+                    Err(error) => internal_err!("cannot decode an expression: {error}"),
                 };
                 let keys = sent.keys.iter().map(expr).collect::<Result<_>>()?;
                 let options =
@@ -133,14 +134,14 @@ impl PhysicalExtensionCodec for Codec {
             (Some((&BALLISTA, rest)), _) => {
                 self.ballista.try_decode(rest, inputs, context, converter)
             }
-            _ => internal_err!("an operator that nobody here knows"),
+            _ => internal_err!("cannot decode an operator of unknown type"),
         }
     }
 
     fn try_decode_udf(&self, name: &str, _bytes: &[u8]) -> Result<Arc<ScalarUDF>> {
         match functions::of_rules(name) {
             Some(function) => Ok(Arc::new(function)),
-            None => not_impl_err!("there is no function {name} on the cluster"),
+            None => not_impl_err!("function `{name}` does not exist on the cluster"),
         }
     }
 
@@ -151,7 +152,7 @@ impl PhysicalExtensionCodec for Codec {
     ) -> Result<Arc<HigherOrderUDF>> {
         match higher_order::functions().into_iter().find(|function| function.name() == name) {
             Some(function) => Ok(Arc::new(function)),
-            None => not_impl_err!("there is no function {name} on the cluster"),
+            None => not_impl_err!("function `{name}` does not exist on the cluster"),
         }
     }
 }
@@ -160,7 +161,7 @@ impl PhysicalExtensionCodec for Codec {
 ///
 /// # Errors
 /// When something of it cannot be sent.
-pub(super) fn encoded(plan: &Arc<dyn ExecutionPlan>, codec: &Codec) -> Result<Vec<u8>> {
+pub(super) fn encode_plan(plan: &Arc<dyn ExecutionPlan>, codec: &Codec) -> Result<Vec<u8>> {
     let node = Sending.execution_plan_to_proto(plan, codec)?;
     let mut bytes = Vec::new();
     node.try_encode(&mut bytes)?;
@@ -213,7 +214,7 @@ impl PhysicalProtoConverterExtension for Sending {
                 ColumnarValue::Scalar(value) => {
                     Ok(Transformed::yes(Arc::new(Literal::new(value)) as Arc<dyn PhysicalExpr>))
                 }
-                ColumnarValue::Array(_) => internal_err!("a scalar subquery with many values"),
+                ColumnarValue::Array(_) => internal_err!("a scalar subquery evaluated to an array"),
             }
         });
         serialize_physical_expr_with_converter(&valued.data()?, codec, self)

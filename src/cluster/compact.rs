@@ -1,9 +1,9 @@
-//! What executors do to the batches of a stage on their way.
+//! Batch compaction and cooperative yielding on executors.
 //!
-//! Before a stage writes them, they lose what they do not need: texts lie in blocks that batches share, and behind a
-//! sort each batch points into all blocks of its input, and would take them all along into its file.
+//! Batches are compacted before a shuffle write. String views point into shared buffers, and after
+//! a sort each batch references all buffers of its input, which would all be written with it.
 //!
-//! Behind a scan, tasks let go of their thread every so often: only then can they be stopped.
+//! After a scan, tasks yield periodically; otherwise they could not be canceled.
 
 use std::fmt;
 use std::sync::Arc;
@@ -93,7 +93,7 @@ impl ExecutionPlan for StepExec {
                 let properties = Arc::clone(input.properties());
                 Ok(Arc::new(StepExec { input, properties, step: self.step }))
             }
-            Err(_) => internal_err!("a step has one input"),
+            Err(_) => internal_err!("StepExec requires exactly one input"),
         }
     }
 

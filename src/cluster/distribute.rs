@@ -1,8 +1,8 @@
-//! What of a plan may run on a cluster, and in which shape.
+//! Plan distribution: decides whether a plan can run on a cluster, and reshapes it to do so.
 //!
-//! Ballista cuts a plan at its exchanges and gives each task some partitions of a stage. That is right
-//! only for operators that keep to their own partition, or ask for all rows of an input. Of others it
-//! would run copies that know nothing of each other; they are given one task, or run here.
+//! Ballista splits a plan at its exchanges and gives each task some partitions of a stage. That is
+//! correct only for operators that stay within their partition or require all rows of an input. Any
+//! other operator would run as independent copies, so it gets a single task or runs locally.
 
 use std::sync::Arc;
 
@@ -64,27 +64,27 @@ pub(super) fn is_known(name: &str) -> bool {
 const MEMORY_BYTES_MAX: usize = 4 << 20;
 
 /// Where a plan runs.
-pub(super) enum Fit {
+pub(super) enum Placement {
     /// On the cluster, in this shape.
-    There(Arc<dyn ExecutionPlan>),
+    Remote(Arc<dyn ExecutionPlan>),
     /// Here; with the reason, if it reads files and might have run there.
-    Here(Option<String>),
+    Local(Option<String>),
 }
 
 /// Decides where a plan runs.
-pub(super) fn distribute(plan: &Arc<dyn ExecutionPlan>) -> Result<Fit> {
+pub(super) fn distribute(plan: &Arc<dyn ExecutionPlan>) -> Result<Placement> {
     let mut reason = None;
     let mut reads_files = false;
     plan.apply(|node| {
         let name = node.name();
         let mut found = match name {
             _ if !KNOWN.contains(&name) => {
-                Some(format!("{} has no form for a cluster", plain(name)))
+                Some(format!("operator {} cannot be distributed", plain(name)))
             }
             "RepartitionExec" => node
                 .downcast_ref::<RepartitionExec>()
                 .filter(|exchange| exchange.preserve_order())
-                .map(|_| "an exchange keeps the order of rows".to_string()),
+                .map(|_| "an order-preserving exchange cannot be distributed".to_string()),
             _ => None,
         };
         if let Some(scan) = node.downcast_ref::<DataSourceExec>() {
@@ -93,7 +93,7 @@ pub(super) fn distribute(plan: &Arc<dyn ExecutionPlan>) -> Result<Fit> {
                     let batches = memory.partitions().iter().flatten();
                     let len: usize = batches.map(|batch| batch.get_array_memory_size()).sum();
                     if len > MEMORY_BYTES_MAX {
-                        found = Some("a table in memory is too long to be sent".into());
+                        found = Some("an in-memory table is too large to send".into());
                     }
                 }
                 None => reads_files = true,
@@ -101,7 +101,7 @@ pub(super) fn distribute(plan: &Arc<dyn ExecutionPlan>) -> Result<Fit> {
         }
         node.apply_expressions(&mut |expr| {
             if let Some(name) = unknown_function(expr)? {
-                found = Some(format!("the function {name} exists only here"));
+                found = Some(format!("function `{name}` is only registered locally"));
             }
             Ok(TreeNodeRecursion::Continue)
         })?;
@@ -109,7 +109,7 @@ pub(super) fn distribute(plan: &Arc<dyn ExecutionPlan>) -> Result<Fit> {
         Ok(TreeNodeRecursion::Continue)
     })?;
     if !reads_files || reason.is_some() {
-        return Ok(Fit::Here(reason.filter(|_| reads_files)));
+        return Ok(Placement::Local(reason.filter(|_| reads_files)));
     }
     let sent = shaped(plan)?.transform_up(|node| {
         let scan = node
@@ -126,8 +126,8 @@ pub(super) fn distribute(plan: &Arc<dyn ExecutionPlan>) -> Result<Fit> {
     });
     let sent = sent.data()?;
     Ok(match reason {
-        Some(why) => Fit::Here(Some(why)),
-        None => Fit::There(sent),
+        Some(why) => Placement::Local(Some(why)),
+        None => Placement::Remote(sent),
     })
 }
 

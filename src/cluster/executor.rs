@@ -1,4 +1,5 @@
-//! An executor: Ballista's, with our files, functions, errors and notes.
+//! Task execution: wraps Ballista's execution engine to open our scans and to carry our errors and
+//! notes back to the client.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -190,7 +191,9 @@ impl Task {
         let own = found.flatten().unwrap_or(own);
         let own = match own.kind() {
             // Which machine is short of memory is of use.
-            ErrorKind::Limit => own.hint(format!("this was executor {}", self.counted.host.name)),
+            ErrorKind::Limit => {
+                own.hint(format!("the limit was reached on executor {}", self.counted.host.name))
+            }
             _ => own,
         };
         DataFusionError::Execution(own.to_word())

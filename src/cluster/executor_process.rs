@@ -49,33 +49,34 @@ const STOP_LOOK: Duration = Duration::from_millis(100);
 const WORK_KEPT_SECONDS: u64 = 24 * 3600;
 const WORK_SWEEP_SECONDS: u64 = 600;
 
-/// How an executor runs.
+/// Options for [`run_executor`].
 #[derive(Debug, Clone)]
 pub struct ExecutorOptions {
     /// Host and port of the scheduler.
     pub scheduler: String,
     /// The address that it listens on.
     pub listen: IpAddr,
-    /// The ports on which it gives out data and takes tasks; 0 takes free ones.
+    /// The ports for serving shuffle data and for receiving tasks. 0 selects a free port.
     pub ports: (u16, u16),
-    /// The host that others reach it by, if it is not the one it listens on.
+    /// The host name that other processes connect to, if it differs from the listen address.
     pub advertise: Option<String>,
-    /// What errors call it.
+    /// Its name in error messages. The default is its address.
     pub name: Option<String>,
-    /// Tasks that run at once.
+    /// The number of concurrent tasks.
     pub cores: usize,
-    /// Memory of all tasks together, in bytes.
+    /// The memory limit for all tasks together, in bytes.
     pub memory_bytes: Option<u64>,
-    /// Where rows lie between stages.
+    /// The directory for shuffle files.
     pub work_dir: PathBuf,
-    /// The folders that tasks may read, and the object stores.
+    /// The directories and object stores that tasks may read.
     pub places: StorageContext,
-    /// What it asks others for.
+    /// The cluster key that peers must present.
     pub key: Key,
 }
 
-/// Runs an executor until the process is told to stop, which `is_stopped` knows; `started` hears where it gives out
-/// data. If the scheduler lets go of it, it comes back.
+/// Runs an executor until `is_stopped` returns true, reconnecting if the scheduler drops it.
+///
+/// `started` is called with the address on which it serves data, once the scheduler is reachable.
 ///
 /// # Errors
 /// When it cannot listen, cannot use its work directory, or finds no scheduler.
@@ -87,7 +88,7 @@ pub async fn run_executor(
     std::fs::create_dir_all(&options.work_dir)
         .map_err(|error| Error::cannot_write(&options.work_dir, &error))?;
     let Some(work_dir) = options.work_dir.to_str().map(str::to_string) else {
-        return Err(Error::usage("the work directory's name is not UTF-8"));
+        return Err(Error::usage("the path of the work directory is not valid UTF-8"));
     };
     let endpoints = Endpoints::resolve(&options)?;
     let task_address = internal_task_address(&options.key, endpoints.tasks)?;
@@ -122,12 +123,12 @@ struct Endpoints {
 impl Endpoints {
     fn resolve(options: &ExecutorOptions) -> Result<Self> {
         let Some((scheduler_host, port)) = options.scheduler.rsplit_once(':') else {
-            return Err(Error::usage(format!("no address of a scheduler: {}", options.scheduler))
-                .hint("its host and port, as in localhost:50050"));
+            return Err(Error::usage(format!("invalid scheduler address '{}'", options.scheduler))
+                .hint("use HOST:PORT, for example localhost:50050"));
         };
         let scheduler_port = port.parse().map_err(|_| {
-            Error::usage(format!("no port: {port}"))
-                .hint("a number up to 65535, as in localhost:50050")
+            Error::usage(format!("invalid port '{port}'"))
+                .hint("use a number up to 65535, for example localhost:50050")
         })?;
         let data_port = free_port(options.listen, options.ports.0)?;
         let task_port = free_port(options.listen, options.ports.1)?;
@@ -268,14 +269,20 @@ async fn run_until_stopped(
         }
         was_in |= has_joined.swap(false, Ordering::Relaxed);
         if let (Err(error), false) = (&done, was_in) {
-            return Err(Error::data(format!("the executor cannot join {scheduler}: {error}"))
-                .hint("start the scheduler first: swath scheduler"));
+            return Err(Error::data(format!(
+                "cannot register with the scheduler at {scheduler}: {error}"
+            ))
+            .with_code(ErrorCode::ConnectionFailure)
+            .hint("start the scheduler first: swath scheduler"));
         }
         // The scheduler took it for dead, as after a pause of the machine, or is gone itself: another one may come.
-        let reason = done.map_or_else(|error| error.to_string(), |()| "it was let go".to_string());
+        let reason = done.map_or_else(
+            |error| error.to_string(),
+            |()| "the scheduler removed the executor".to_string(),
+        );
         let _ = writeln!(
             std::io::stderr(),
-            "note: the executor lost its scheduler ({reason}) and asks for it again"
+            "note: lost the connection to the scheduler ({reason}); reconnecting"
         );
         tokio::time::sleep(RETURN_PAUSE).await;
     }
@@ -289,8 +296,9 @@ async fn wait_for_scheduler(scheduler: &str) -> Result<()> {
             Ok(_) => return Ok(()),
             Err(error) if started.elapsed() > SCHEDULER_WAIT => {
                 return Err(Error::data(format!(
-                    "no scheduler can be reached at {scheduler}: {error}"
+                    "cannot reach the scheduler at {scheduler}: {error}"
                 ))
+                .with_code(ErrorCode::ConnectionFailure)
                 .hint("start it first: swath scheduler"));
             }
             Err(_) => tokio::time::sleep(RETURN_PAUSE).await,
@@ -302,7 +310,7 @@ async fn handle_action(host: Arc<Host>, question: Question) -> Result<Answer, St
     let files = match question {
         Question::Look(files) => files,
         Question::Busy(job) => return Ok(Answer::Busy(host.busy(job.as_deref()))),
-        _ => return Err(Status::unimplemented("ask the scheduler")),
+        _ => return Err(Status::unimplemented("this request must be sent to the scheduler")),
     };
     let looked = tokio::task::spawn_blocking(move || find_changed_files(&host, &files)).await;
     looked.map(Answer::Missing).map_err(|error| Status::internal(error.to_string()))

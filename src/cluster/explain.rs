@@ -1,4 +1,5 @@
-//! The stages that a scheduler will make of a plan, found out with its own planner.
+//! EXPLAIN STAGES for a cluster: the stages that the scheduler will create, computed with
+//! Ballista's own planner.
 
 use std::sync::Arc;
 
@@ -12,8 +13,8 @@ use datafusion::physical_plan::scalar_subquery::ScalarSubqueryExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 
-use super::distribute::{self, Fit};
-use crate::common::error::{Error, ErrorKind, Result};
+use super::distribute::{self, Placement};
+use crate::common::error::{Error, Result};
 use crate::exec::stage_graph::{Exchange, StageGraph};
 use crate::explain::stages::{keys_of, order_of, stage_of};
 
@@ -25,7 +26,7 @@ type Plan = Arc<dyn ExecutionPlan>;
 /// # Errors
 /// When Ballista cannot plan them.
 pub(crate) fn stages(plan: &Plan, options: &ConfigOptions) -> Result<Option<StageGraph>> {
-    if let Fit::Here(_) = distribute::distribute(plan)? {
+    if let Placement::Local(_) = distribute::distribute(plan)? {
         return Ok(None);
     }
     let plan = distribute::shaped(plan)?;
@@ -49,7 +50,7 @@ fn add(plan: &Plan, options: &ConfigOptions, graph: &mut StageGraph) -> Result<(
     let job = JobId::new("explain".to_string());
     let mut planner = DefaultDistributedPlanner::new();
     let stages = planner.plan_query_stages(&job, plan.data()?, options).map_err(|error| {
-        Error::new(ErrorKind::Internal, format!("the cluster cannot plan this: {error}"))
+        Error::internal(format!("cannot plan the statement for the cluster: {error}"))
     })?;
     let before = graph.stages.len();
     let input = |node: &Plan| {

@@ -1,5 +1,5 @@
-//! Questions between the processes of a cluster that Ballista has no words for, as actions of Arrow
-//! Flight beside its own.
+//! Custom Arrow Flight actions: requests between cluster processes that Ballista's protocol lacks,
+//! served alongside its own.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -95,21 +95,21 @@ pub(super) struct Busy {
     pub(super) bytes_read: u64,
 }
 
-/// An executor.
+/// An executor that is registered with a scheduler.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Its name.
+    /// Its unique ID.
     pub id: String,
-    /// Where it is reached.
+    /// Its host name.
     pub host: String,
-    /// Where it gives out data.
+    /// The port on which it serves data.
     pub port: u16,
-    /// Tasks that it runs at once.
+    /// The number of tasks that it runs concurrently.
     pub cores: u32,
 }
 
 impl Member {
-    /// Host and port.
+    /// Its address as `host:port`.
     pub fn address(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
@@ -157,8 +157,11 @@ fn to_bytes(message: &impl Serialize) -> Vec<u8> {
 }
 
 fn from_bytes<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Status> {
-    postcard::from_bytes(bytes)
-        .map_err(|_| Status::invalid_argument("another version of swath speaks here"))
+    postcard::from_bytes(bytes).map_err(|_| {
+        Status::invalid_argument(
+            "cannot decode the message: the processes run different versions of swath",
+        )
+    })
 }
 
 /// Connects to a process of the cluster.
@@ -196,7 +199,7 @@ pub(super) async fn ask(channel: Channel, question: &Question) -> Result<Answer,
     let mut results = client.do_action(action).await?.into_inner();
     match results.message().await? {
         Some(result) => from_bytes(&result.body),
-        None => Err(Status::internal("no answer")),
+        None => Err(Status::internal("empty response")),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The functions that all sides of a cluster know.
+//! The function registry that the client, the scheduler and the executors have in common.
 
 use std::sync::{Arc, LazyLock};
 

@@ -1,4 +1,5 @@
-//! Ids of jobs, as others send them. Ballista names the folder of a job's rows by its id, whatever that is: `/home` too.
+//! Job ID validation against path traversal. Ballista uses the ID it receives as the name of the
+//! shuffle directory without checking it, even if it is `/home`.
 
 use std::sync::Arc;
 
@@ -36,7 +37,7 @@ fn check(job_id: &JobId) -> Result<()> {
     if job_id.to_string().chars().all(is_plain) {
         Ok(())
     } else {
-        plan_err!("{job_id} is no id of a job")
+        plan_err!("invalid job ID '{job_id}'")
     }
 }
 

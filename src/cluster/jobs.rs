@@ -1,9 +1,10 @@
-//! Jobs: statements that a scheduler keeps, runs one after the other, tries again, and whose results
-//! can be fetched later.
+//! The job queue: statements that a scheduler persists, runs one at a time and retries, and whose
+//! results can be fetched later.
 //!
-//! Each is a file in a folder, so that a scheduler that is started anew goes on where it stopped. It
-//! runs as a process of this program in the folder of whoever submitted it, on the scheduler's cluster;
-//! the process ends with the scheduler, and the job then waits again.
+//! Each job is a file in a directory, so a restarted scheduler resumes where it stopped. A job runs
+//! as a child swath process on the scheduler's cluster, in the submitter's working directory. The
+//! child exits with the scheduler, and the job is then queued again. Retries depend only on its
+//! exit code.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -18,7 +19,7 @@ use tokio::io::AsyncReadExt;
 use tokio::sync::Notify;
 
 use super::tls::Key;
-use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::storage::object_store;
 use crate::storage::sandbox::Sandbox;
 
@@ -129,7 +130,7 @@ impl Jobs {
             std::path::absolute(folder).map_err(|error| Error::cannot_write(folder, &error))?;
         let mut records = BTreeMap::new();
         let listing = std::fs::read_dir(&folder)
-            .map_err(|error| Error::io("list folder", &folder.to_string_lossy(), &error))?;
+            .map_err(|error| Error::io("list directory", &folder.to_string_lossy(), &error))?;
         for entry in listing.flatten() {
             if entry.path().extension().is_none_or(|extension| extension != "json") {
                 continue;
@@ -204,7 +205,9 @@ impl Jobs {
 
     pub(super) fn get(&self, id: u64) -> Result<JobRecord> {
         self.records.lock().get(&id).cloned().ok_or_else(|| {
-            Error::usage(format!("there is no job {id}")).hint("swath jobs lists them")
+            Error::usage(format!("job {id} does not exist"))
+                .with_code(ErrorCode::UndefinedObject)
+                .hint("to list jobs: swath jobs")
         })
     }
 
@@ -224,7 +227,8 @@ impl Jobs {
         use std::io::{Read, Seek, SeekFrom};
         let path = self.result_path(id);
         let cannot = |error: std::io::Error| {
-            Error::data(format!("the result of job {id} cannot be read: {error}"))
+            Error::data(format!("cannot read the result of job {id}: {error}"))
+                .with_code(ErrorCode::IoError)
         };
         let mut file = match std::fs::File::open(path) {
             // A statement without rows leaves none behind.
@@ -300,7 +304,9 @@ impl Jobs {
     /// Runs a job once; its exit code and what it said, or None if it was cancelled.
     async fn attempt(&self, record: &JobRecord, terms: &Terms) -> Result<Option<(i32, String)>> {
         let Terms { scheduler, roots, key } = terms;
-        let cannot = |error: std::io::Error| Error::data(format!("cannot run a job: {error}"));
+        let cannot = |error: std::io::Error| {
+            Error::data(format!("cannot run the job: {error}")).with_code(ErrorCode::IoError)
+        };
         let program = std::env::current_exe().map_err(cannot)?;
         let Submission { sql, folder, output } = &record.submission;
         if let Some(output) = output {

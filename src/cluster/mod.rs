@@ -1,13 +1,13 @@
-//! The same statement on a cluster: Apache Ballista, with our files, functions, notes and errors.
+//! Distributed execution on Apache Ballista, extended with our scans, functions, notes and errors.
 //!
 //! ```text
-//! client     plan of this session -> distribute -> codec -> job of the scheduler -> rows
-//! scheduler  Ballista's: stages, tasks, retries; and our service (members, progress)
-//! executor   Ballista's: scans are opened here, files must be those that the client saw
+//! client     physical plan -> distribute -> codec -> job on the scheduler -> rows
+//! scheduler  Ballista (stages, tasks, retries) and our actions (executor list, progress)
+//! executor   Ballista; reopens the scans, whose files must be those that the client listed
 //! ```
 //!
-//! Everything up to the physical plan happens in the session, as it does without a cluster: locations,
-//! schema, guesses, pruning, places of errors. Only this module names Ballista.
+//! Everything up to the physical plan happens in the client session, as it does locally: listing,
+//! schema and type inference, pruning and error positions. Only this module names Ballista.
 
 mod address;
 mod client;
@@ -45,14 +45,14 @@ pub use self::scheduler::{SchedulerOptions, run_scheduler};
 pub use flight_actions::Member;
 pub use tls::Key;
 
-/// Where a scheduler listens unless told otherwise.
+/// The default port of a scheduler.
 pub const PORT_DEFAULT: u16 = 50050;
 /// The longest message between two processes, in bytes: a plan over very many files.
 const MESSAGE_LEN_MAX: usize = 256 << 20;
 /// The interval at which executors send heartbeats.
 const HEARTBEAT_SECONDS: u64 = 2;
 
-/// What plans for a cluster are made with: nothing that only works within one process.
+/// Disables the optimizations that only work within one process, for planning a cluster query.
 pub fn configure(options: &mut ConfigOptions) {
     let optimizer = &mut options.optimizer;
     // A filter that one task sets for another does not cross to its machine.
@@ -80,7 +80,7 @@ fn widest(plan: &Arc<dyn ExecutionPlan>) -> usize {
     plan.children().into_iter().map(widest).fold(own, usize::max)
 }
 
-/// Ballista's rules for plans of a cluster, before DataFusion's.
+/// Returns Ballista's logical optimizer rules followed by the given ones.
 pub fn optimizer_rules(
     rules: &[Arc<dyn OptimizerRule + Send + Sync>],
 ) -> Vec<Arc<dyn OptimizerRule + Send + Sync>> {

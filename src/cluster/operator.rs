@@ -1,4 +1,5 @@
-//! A whole plan as one operator that runs on the cluster.
+//! `ClusterExec`: the operator that runs a whole plan on the cluster, with a fallback to local
+//! execution.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Pla
 use futures::TryStreamExt;
 
 use super::client::Cluster;
-use super::distribute::{self, Fit};
+use super::distribute::{self, Placement};
 use super::verify;
 use crate::common::notes::{NoteKind, Notes};
 use crate::exec::ordered_coalesce::in_turn;
@@ -44,16 +45,17 @@ pub(crate) async fn placed(
     elsewhere: &RemoteProgress,
 ) -> crate::Result<Arc<dyn ExecutionPlan>> {
     match distribute::distribute(&plan)? {
-        Fit::Here(reason) => {
+        Placement::Local(reason) => {
             let plan = optimizer::where_it_runs(plan)?;
             let Some(reason) = reason else {
                 // It reads no files: its few rows come in their order.
                 return Ok(in_turn(plan)?);
             };
-            notes.add(NoteKind::RanHere, format!("ran here, not on the cluster: {reason}"));
+            notes
+                .add(NoteKind::RanHere, format!("ran locally instead of on the cluster: {reason}"));
             Ok(plan)
         }
-        Fit::There(sent) => {
+        Placement::Remote(sent) => {
             let sample = match cluster.verified_share() {
                 Some(share) => Some((optimizer::where_it_runs(plan)?, share)),
                 None => None,
@@ -111,7 +113,7 @@ impl ExecutionPlan for ClusterExec {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match children.is_empty() {
             true => Ok(self),
-            false => internal_err!("an operator without inputs got one"),
+            false => internal_err!("ClusterExec cannot have inputs"),
         }
     }
 

@@ -47,22 +47,22 @@ const UNFETCHED_KEPT_SECONDS: u64 = 300;
 /// How long the records of a job that has ended may take to be written down.
 const WRITING_MAX: Duration = Duration::from_secs(20);
 
-/// How a scheduler runs.
+/// Options for [`run_scheduler`].
 #[derive(Debug, Clone)]
 pub struct SchedulerOptions {
-    /// Where it listens; port 0 takes a free one.
+    /// The address to listen on. Port 0 selects a free port.
     pub listen: SocketAddr,
-    /// The host that executors and clients reach it by, if it is not the one it listens on.
+    /// The host name that executors and clients connect to, if it differs from the listen address.
     pub advertise: Option<String>,
-    /// Where jobs are kept; None takes none.
+    /// The directory of the job queue. `None` disables the queue.
     pub jobs_dir: Option<PathBuf>,
-    /// The folders that jobs may touch; all, if there are none.
+    /// The directories that jobs may access. Empty means no restriction.
     pub allowed_dirs: Vec<PathBuf>,
-    /// What it asks others for.
+    /// The cluster key that peers must present.
     pub key: Key,
 }
 
-/// Runs a scheduler until `stop`; `started` hears where it listens.
+/// Runs a scheduler until `stop` completes. `started` is called once it is listening.
 ///
 /// # Errors
 /// When it cannot listen.
@@ -73,7 +73,7 @@ pub async fn run_scheduler(
 ) -> Result<()> {
     let cannot = |error: std::io::Error| {
         Error::usage(format!("cannot listen on {}: {error}", options.listen))
-            .hint("another program has the port, or the address is not of this machine")
+            .hint("check that the port is free and that the address belongs to this machine")
     };
     let listener = tokio::net::TcpListener::bind(options.listen).await.map_err(cannot)?;
     let address = listener.local_addr().map_err(cannot)?;
@@ -132,10 +132,13 @@ pub async fn run_scheduler(
     }
     let incoming = tonic::transport::server::TcpIncoming::from(listener).with_nodelay(Some(true));
     let server = options.key.asked_by(tonic::transport::Server::builder());
-    let mut server = server.map_err(|error| Error::data(format!("no TLS: {error}")))?;
+    let mut server = server.map_err(|error| Error::data(format!("cannot set up TLS: {error}")))?;
     let server = server.add_routes(routes.routes());
     let served = server.serve_with_incoming_shutdown(incoming, stop).await;
-    served.map_err(|error| Error::data(format!("the scheduler stopped: {error}")))
+    served.map_err(|error| {
+        Error::data(format!("the scheduler stopped: {error}"))
+            .with_code(ErrorCode::ConnectionFailure)
+    })
 }
 
 /// What a scheduler answers from.
@@ -182,7 +185,7 @@ impl ActionHandler {
                 stages.sort_by_key(|(id, _)| **id);
                 Ok(Answer::Ended(End {
                     said: stages.iter().flat_map(|(_, stage)| notes_of(stage)).collect(),
-                    fault: shuffle_audit::fault(&graph),
+                    fault: shuffle_audit::find_fault(&graph),
                     stages: stages.iter().filter_map(|(_, stage)| measured(stage)).collect(),
                 }))
             }
@@ -193,7 +196,9 @@ impl ActionHandler {
             Question::Submit(_) | Question::Jobs | Question::Cancel(_) | Question::Piece(..) => {
                 handle_queue_action(self.kept.as_deref(), question)
             }
-            Question::Look(_) | Question::Busy(_) => Err(Status::unimplemented("ask an executor")),
+            Question::Look(_) | Question::Busy(_) => {
+                Err(Status::unimplemented("this request must be sent to an executor"))
+            }
         }
     }
 
@@ -207,7 +212,7 @@ impl ActionHandler {
             let Ok(channel) = connect(&address, &self.key).await else { continue };
             let busy = ask(channel, &Question::Busy(None)).await;
             if matches!(busy, Ok(Answer::Busy(Busy { task_count: 0, .. }))) {
-                let reason = Some("its cores are counted anew".to_string());
+                let reason = Some("re-registering to reset its free core count".to_string());
                 let _ = manager.remove_executor(&executor.id, reason).await;
             }
         }
@@ -216,8 +221,9 @@ impl ActionHandler {
 
 fn handle_queue_action(jobs: Option<&Jobs>, question: Question) -> Result<Answer, Status> {
     let Some(jobs) = jobs else {
-        let error = Error::usage("this scheduler keeps no jobs")
-            .hint("start it with --jobs DIR: whoever reaches it may then write files there");
+        let error = Error::usage("the job queue is not enabled on this scheduler").hint(
+            "start it with --jobs DIR; anyone who can connect can then write files on its machine",
+        );
         return Err(Status::failed_precondition(error.to_word()));
     };
     let answer = match question {
@@ -250,7 +256,7 @@ async fn ended_graph(jobs: &dyn JobState, job: &str) -> Result<ExecutionGraphBox
         match graph.map_err(|error| Status::internal(error.to_string()))? {
             Some(graph) => return Ok(graph),
             None if asked.elapsed() > WRITING_MAX => {
-                return Err(Status::not_found("there is no such job"));
+                return Err(Status::not_found("the job does not exist"));
             }
             None => tokio::time::sleep(Duration::from_millis(5)).await,
         }

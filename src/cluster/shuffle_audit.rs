@@ -1,10 +1,9 @@
-//! Whether a job that has ended read each row once.
+//! Shuffle consistency check: verifies that a finished job read every shuffle output exactly once.
 //!
-//! When an executor is lost, Ballista runs tasks again and rolls stages back. Version 55 may then leave
-//! what an earlier attempt of a stage gave among the inputs of the next one, which reads it as well: an
-//! answer with rows too many, and no error. So a job's records are checked before its rows are taken:
-//! what each stage has read must be just what the tasks gave that count, each once. A job that does not
-//! stand the check has its statement run again.
+//! When an executor is lost, Ballista retries tasks and rolls stages back. Version 55 can then
+//! leave the output of an earlier attempt among the inputs of the next stage, which yields
+//! duplicate rows and no error. So before the result is fetched, the inputs of each stage must
+//! equal the outputs of the successful tasks. If they do not, the statement runs again.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +15,7 @@ use ballista_scheduler::state::execution_stage::{ExecutionStage, SuccessfulStage
 type Given = (usize, usize, Option<u64>);
 
 /// What is wrong with the records of a job, if anything is.
-pub(super) fn fault(graph: &ExecutionGraphBox) -> Option<String> {
+pub(super) fn find_fault(graph: &ExecutionGraphBox) -> Option<String> {
     let stages: Option<Vec<&SuccessfulStage>> = graph
         .stages()
         .values()
@@ -25,7 +24,7 @@ pub(super) fn fault(graph: &ExecutionGraphBox) -> Option<String> {
             _ => None,
         })
         .collect();
-    let Some(stages) = stages else { return Some("a stage has not ended".into()) };
+    let Some(stages) = stages else { return Some("a stage has not finished".into()) };
     for stage in &stages {
         let id = stage.stage_id;
         let expected = match given(stage) {
@@ -50,10 +49,12 @@ pub(super) fn fault(graph: &ExecutionGraphBox) -> Option<String> {
                 })
                 .collect();
             if taken.len() != count {
-                return Some(format!("rows of stage {id} were read twice"));
+                return Some(format!("the output of stage {id} was read twice"));
             }
             if taken != expected {
-                return Some(format!("what stage {id} gave is not what was read of it"));
+                return Some(format!(
+                    "the output of stage {id} differs from what was read from it"
+                ));
             }
         }
     }
@@ -68,7 +69,7 @@ fn given(stage: &SuccessfulStage) -> Result<BTreeSet<Given>, &'static str> {
         let Status::Successful(done) = &task.task_status else { continue };
         for partition in &task.global_input_partition_ids {
             if !partitions.insert(*partition) {
-                return Err("two tasks count for one partition");
+                return Err("two successful tasks cover the same partition");
             }
         }
         for written in &done.partitions {

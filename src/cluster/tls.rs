@@ -1,7 +1,8 @@
-//! The key of a cluster: whoever shows it may connect, and all that is said is encrypted.
+//! Mutual TLS with a shared cluster key: only holders of the key can connect, and all traffic is
+//! encrypted.
 //!
-//! It is a certificate that has signed itself, with its private key, in one file that every process has. Each side of a
-//! connection shows it and trusts no other (mutual TLS), whatever the hosts are called.
+//! The key is one file with a self-signed certificate and its private key, which every process has.
+//! Both ends of a connection present that certificate and trust no other, regardless of host names.
 
 use std::fs::OpenOptions;
 use std::io::{ErrorKind, Write};
@@ -20,7 +21,7 @@ use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig, crypto};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity, Server, ServerTlsConfig};
 
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 
 /// The name in each certificate: it is the same for all hosts.
 const NAME: &str = "swath";
@@ -33,7 +34,7 @@ const SHOWING_MAX: Duration = Duration::from_secs(10);
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-/// What the processes of a cluster show each other: by default nothing, and then nothing is encrypted.
+/// A cluster key for mutual TLS. The default is no key: no authentication and no encryption.
 #[derive(Debug, Clone, Default)]
 pub struct Key(Option<Arc<Pem>>);
 
@@ -49,13 +50,13 @@ impl std::fmt::Debug for Pem {
 }
 
 impl Key {
-    /// Makes a new key and writes it into a file that only its owner can read.
+    /// Generates a key and writes it to a new file that only its owner can read.
     ///
     /// # Errors
-    /// When there is such a file, or it cannot be written.
+    /// When the file already exists or cannot be written.
     pub fn create(path: &Path) -> Result<()> {
         let made = rcgen::generate_simple_self_signed([NAME.to_string()]);
-        let made = made.map_err(|error| Error::data(format!("cannot make a key: {error}")))?;
+        let made = made.map_err(|error| Error::data(format!("cannot generate a key: {error}")))?;
         let text = made.cert.pem() + &made.signing_key.serialize_pem();
         let mut options = OpenOptions::new();
         options.write(true).create_new(true);
@@ -67,8 +68,8 @@ impl Key {
         });
         written.map_err(|error| match error.kind() {
             ErrorKind::AlreadyExists => {
-                Error::usage(format!("{} is there already", path.display()))
-                    .hint("who has the old key would be shut out; take another name")
+                Error::usage(format!("{} already exists", path.display())).with_code(ErrorCode::DuplicateFile)
+                    .hint("choose another file name; replacing the key would lock out processes that use it")
             }
             _ => Error::cannot_write(path, &error),
         })
@@ -77,20 +78,22 @@ impl Key {
     /// Reads the key that [`create`](Self::create) has written.
     ///
     /// # Errors
-    /// When the file cannot be read, or holds something else.
+    /// When the file cannot be read or is not a cluster key.
     pub fn read(path: &Path) -> Result<Self> {
         let read = path.canonicalize().and_then(|path| Ok((std::fs::read(&path)?, path)));
         let (text, path) = read.map_err(|error| {
-            Error::usage(format!("cannot read the key {}: {error}", path.display())).hint(
-                "swath cluster key FILE makes one; every process of the cluster needs the same",
-            )
+            Error::usage(format!("cannot read the cluster key {}: {error}", path.display()))
+                .with_code(ErrorCode::IoError)
+                .hint(
+                    "to generate one: swath cluster key FILE; all processes must use the same key",
+                )
         })?;
         let key = Key(Some(Arc::new(Pem { path, text })));
         key.acceptor()?;
         Ok(key)
     }
 
-    /// Whether there is one.
+    /// Whether this is a key, as opposed to the default of none.
     pub fn is_set(&self) -> bool {
         self.0.is_some()
     }
@@ -159,8 +162,9 @@ impl Key {
             Ok(config)
         };
         let config = config().map_err(|error| {
-            Error::usage(format!("{} holds no key of a cluster: {error}", pem.path.display()))
-                .hint("swath cluster key FILE makes one")
+            Error::usage(format!("{} is not a valid cluster key: {error}", pem.path.display()))
+                .with_code(ErrorCode::BadFileFormat)
+                .hint("to generate one: swath cluster key FILE")
         })?;
         Ok(Some(TlsAcceptor::from(Arc::new(config))))
     }
@@ -173,7 +177,7 @@ impl Key {
         let Some(acceptor) = self.acceptor()? else { return Ok(()) };
         let listener = TcpListener::bind(address).await.map_err(|error| {
             Error::usage(format!("cannot listen on {address}: {error}"))
-                .hint("another program has the port, or the address is not of this machine")
+                .hint("check that the port is free and that the address belongs to this machine")
         })?;
         drop(tokio::spawn(async move {
             loop {

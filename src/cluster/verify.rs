@@ -1,4 +1,5 @@
-//! A sample of what a statement reads, run on the cluster and here: both must give the same rows.
+//! Result verification (`--verify-local`): runs a plan over a sample of its files both on the
+//! cluster and locally, and requires the same rows.
 
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use futures::TryStreamExt;
 
 use super::client::Cluster;
-use super::distribute::{self, Fit};
+use super::distribute::{self, Placement};
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::notes::{NoteKind, Notes};
 use crate::exec::progress::RemoteProgress;
@@ -33,7 +34,7 @@ pub(super) async fn verify(
 ) -> Result<()> {
     let (sample, taken, all) = sampled(plan, share)?;
     let options = super::job_options(context.session_config().options(), &sample);
-    let Fit::There(sent) = distribute::distribute(&sample)? else {
+    let Placement::Remote(sent) = distribute::distribute(&sample)? else {
         return Ok(());
     };
     let (unheard, unseen) = (Notes::default(), RemoteProgress::default());
@@ -51,8 +52,8 @@ pub(super) async fn verify(
     there.sort();
     here.sort();
     if there == here {
-        let of = format!("{taken} of {all} files and pieces");
-        notes.add(NoteKind::Verified, format!("{of} gave the same rows here and on the cluster"));
+        let of = format!("{taken} of {all} file splits");
+        notes.add(NoteKind::Verified, format!("verified {of}: local and cluster results match"));
         return Ok(());
     }
     let only = |these: &[Row], those: &[Row]| {
@@ -60,10 +61,10 @@ pub(super) async fn verify(
         let cells = row.into_iter().flatten().map(|cell| cell.as_deref().unwrap_or("NULL"));
         cells.collect::<Vec<_>>().join(", ")
     };
-    let counts = format!("{} rows there, {} here", there.len(), here.len());
-    Err(Error::data(format!("over a sample of the files the cluster gives other rows: {counts}"))
-        .hint(format!("only there: {}", only(&there, &here)))
-        .hint(format!("only here: {}", only(&here, &there))))
+    let counts = format!("{} rows on the cluster, {} locally", there.len(), here.len());
+    Err(Error::data(format!("cluster and local results differ on a sample of the files: {counts}"))
+        .hint(format!("only on the cluster: {}", only(&there, &here)))
+        .hint(format!("only locally: {}", only(&here, &there))))
 }
 
 /// The plan over some of its files and pieces, how many these are, and how many there are.

@@ -1,4 +1,4 @@
-//! The stages of a statement as one HTML page that needs nothing else.
+//! EXPLAIN as HTML: renders the stage graph of a statement as one self-contained page.
 
 use std::collections::HashMap;
 use std::fmt::Write;
@@ -24,10 +24,10 @@ pre { background: #fff; border: 1px solid #d8dde6; padding: .8rem; overflow: aut
 }";
 
 /// The page: the statement, then the stages, those that are read above those that read them.
-pub(super) fn stage_page(sql: &str, graph: &StageGraph) -> String {
+pub(super) fn render_stage_page(sql: &str, graph: &StageGraph) -> String {
     let mut page = format!(
-        "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><title>swath: stages</title>\n\
-         <style>{STYLE}</style>\n<h1>Stages</h1>\n<pre>{}</pre>\n",
+        "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><title>swath: query stages</title>\n\
+         <style>{STYLE}</style>\n<h1>Query stages</h1>\n<pre>{}</pre>\n",
         escape(sql.trim())
     );
     let depths = depths(graph);
@@ -83,7 +83,7 @@ fn write_stage(page: &mut String, stage: &Stage, slowest: f64) {
     for scan in &stage.scans {
         let _ = writeln!(
             page,
-            "<div>reads {} of {}, {}</div>",
+            "<div>scans {} of {}, {}</div>",
             show_count(scan.file_count as u64),
             format_counted(scan.file_total as u64, "file"),
             format_bytes(scan.len_bytes)
@@ -131,7 +131,7 @@ mod tests {
             ],
             run: None,
         };
-        let page = stage_page("SELECT 1 < 2", &graph);
+        let page = render_stage_page("SELECT 1 < 2", &graph);
         let at = |text: &str| page.find(text).unwrap_or_else(|| panic!("{text} in {page}"));
         assert!(at("<h2>Stage 1:") < at("<h2>Stage 2:"));
         assert!(at("<h2>Stage 2:") < at("<h2>Stage 3:"));

@@ -1,4 +1,5 @@
-//! What verbs and dot-commands ask about files; `{}` stands for the location, in quotes.
+//! SQL templates for the subcommands and dot-commands that inspect files. `{}` is replaced by the
+//! quoted location.
 
 /// Columns and types.
 pub(crate) const SCHEMA: &str = "DESCRIBE SELECT * FROM {}";

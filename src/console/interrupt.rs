@@ -1,6 +1,6 @@
-//! Ctrl-C and SIGTERM: the running statement stops, what it wrote is cleaned up.
+//! Signal handling: Ctrl-C and SIGTERM cancel the running statement, which cleans up its output.
 //!
-//! The third Ctrl-C ends the process at once, but for a shell.
+//! The third Ctrl-C exits immediately, except in the shell.
 
 use std::io::Write;
 use std::sync::Arc;

@@ -1,11 +1,12 @@
-//! The last result: kept so that it can be looked at again without running the statement again.
+//! The last result, retained so that the shell can show, plot or query it without running the
+//! statement again.
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::units::format_bytes;
 use crate::output::with_unique_names;
 
@@ -62,14 +63,15 @@ impl LastResult {
     /// When there is no result, or it was too large to keep.
     pub(crate) fn rows(&self) -> Result<(&SchemaRef, &[RecordBatch])> {
         let Some(schema) = &self.schema else {
-            return Err(Error::usage("there is no result yet").hint("run a query first"));
+            return Err(Error::usage("there is no previous result").hint("run a query first"));
         };
         if self.len_bytes > LEN_MAX_BYTES {
             let max = format_bytes(LEN_MAX_BYTES as u64);
             return Err(Error::usage(format!(
-                "the last result has more than {max} and was not kept"
+                "the last result was not retained because it is larger than {max}"
             ))
-            .hint("run it again with fewer rows, or write it to a file with .once FILE"));
+            .with_code(ErrorCode::LimitExceeded)
+            .hint("rerun the query with a LIMIT, or write its result to a file with .once FILE"));
         }
         Ok((schema, &self.batches))
     }

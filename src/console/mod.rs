@@ -1,7 +1,7 @@
-//! The console: what one-shot and shell share of the terminal.
+//! Terminal input and output shared by one-shot execution and the shell.
 //!
-//! Running a statement under Ctrl-C, writing its answer, saying on stderr how it went. What the
-//! terminal is like comes from `cli`.
+//! This module runs a statement with Ctrl-C handling, writes its result, and reports on stderr. The
+//! terminal settings come from `cli`.
 
 pub(crate) mod chart;
 mod explain_html;
@@ -18,12 +18,12 @@ mod watch;
 
 pub(crate) use self::interrupt::{Interrupt, next_stop};
 pub(crate) use self::pager::{Screen, is_dumb, terminal_width};
-pub(crate) use self::pipe::{Pipe, users_command};
+pub(crate) use self::pipe::{Pipe, external_command};
 pub(crate) use self::report::Report;
 pub(crate) use self::watch::watch;
 pub(crate) use last_result::LastResult;
 pub(crate) use progress::ProgressForm;
-pub(crate) use run_statement::{Destination, Failure, Job, show_rows, show_text};
+pub(crate) use run_statement::{Destination, Failure, StatementRunner, show_rows, show_text};
 
 use crate::engine::Params;
 use crate::output::{OutputFormat, TableOptions};

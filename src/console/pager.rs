@@ -1,6 +1,6 @@
-//! The pager: an answer that does not fit on the screen is shown by a program made for that.
+//! Paging: output that does not fit the screen goes to an external or built-in pager.
 //!
-//! Nothing is held back longer than it takes to see that it does not fit: then it streams.
+//! Output is buffered only until it is known not to fit; after that it streams.
 
 use std::io::{self, Write};
 use std::process::{Child, Command, Stdio};
@@ -81,7 +81,7 @@ impl Pages {
         for line in bytes.split_inclusive(|byte| *byte == b'\n') {
             if !self.has_left && self.line_count + 1 >= self.height {
                 self.line_count = 0;
-                write!(out, "-- more: space, line: Enter, end: q --")?;
+                write!(out, "-- more (Space: page, Enter: line, q: quit) --")?;
                 out.flush()?;
                 match asked_key()? {
                     KeyCode::Char('q') | KeyCode::Esc => self.has_left = true,

@@ -1,10 +1,10 @@
-//! A program that takes answers at its stdin.
+//! Piping results to an external command.
 
 use std::io::Write;
 use std::process::{Child, Command, Stdio};
 
 use super::pager::shell_command;
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::storage::sandbox::Sandbox;
 
 /// A running program; it is waited for when this goes.
@@ -20,8 +20,10 @@ impl Pipe {
     /// # Errors
     /// When there is no shell to run it, or it may not be run.
     pub(crate) fn open(line: &str, roots: &Sandbox) -> Result<Self> {
-        let child = users_command(line, roots)?.stdin(Stdio::piped()).spawn();
-        let child = child.map_err(|error| Error::usage(format!("cannot run {line}: {error}")))?;
+        let child = external_command(line, roots)?.stdin(Stdio::piped()).spawn();
+        let child = child.map_err(|error| {
+            Error::usage(format!("cannot run `{line}`: {error}")).with_code(ErrorCode::IoError)
+        })?;
         Ok(Pipe { line: line.to_string(), child })
     }
 
@@ -41,8 +43,9 @@ impl Pipe {
         let line = &self.line;
         match self.child.wait() {
             Ok(status) if status.success() => Ok(()),
-            Ok(status) => Err(Error::usage(format!("{line}: {status}"))),
-            Err(error) => Err(Error::usage(format!("cannot wait for {line}: {error}"))),
+            Ok(status) => Err(Error::usage(format!("command `{line}` failed: {status}"))),
+            Err(error) => Err(Error::usage(format!("cannot wait for `{line}`: {error}"))
+                .with_code(ErrorCode::IoError)),
         }
     }
 }
@@ -51,10 +54,13 @@ impl Pipe {
 ///
 /// # Errors
 /// When there are roots, of which other programs know nothing.
-pub(crate) fn users_command(line: &str, roots: &Sandbox) -> Result<Command> {
+pub(crate) fn external_command(line: &str, roots: &Sandbox) -> Result<Command> {
     if roots.is_confined() {
-        return Err(Error::usage("other programs could go outside the allowed folders")
-            .hint("start without --allow-dir, or pipe all that swath prints: swath ... | sort"));
+        return Err(Error::usage(
+            "cannot run external programs: they could access files outside the allowed directories",
+        )
+        .with_code(ErrorCode::InsufficientPrivilege)
+        .hint("start without --allow-dir, or pipe the whole output: swath ... | sort"));
     }
     Ok(shell_command(line))
 }

@@ -1,4 +1,4 @@
-//! The progress of a statement on stderr: a bar for people, lines of JSON for programs.
+//! Progress reporting on stderr: a progress bar, or JSON lines for programs.
 
 use std::io::Write;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};

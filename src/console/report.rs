@@ -1,4 +1,4 @@
-//! What goes to stderr: errors, notes, the summary line, times.
+//! Diagnostics on stderr: errors, notes, the summary line and timings.
 
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -44,7 +44,7 @@ impl Report {
             say!("{object}");
             return;
         }
-        match SourceSnippet::of(error.place(), sql) {
+        match SourceSnippet::from_place(error.place(), sql) {
             Some(snippet) => {
                 let width = std::io::stderr().is_terminal().then(terminal_width).flatten();
                 say!("{}", snippet.draw(error.message(), self.color, width));
@@ -122,7 +122,7 @@ fn summary(notes: &Notes, elapsed: Duration) -> Option<String> {
     };
     let reused = match load(&counts.files_reused) {
         0 => String::new(),
-        count => format!(", {} reused", show_count(count)),
+        count => format!(", {} from the aggregate cache", show_count(count)),
     };
     let len = match (load(&counts.bytes_read), load(&counts.bytes_in_memory)) {
         (read, 0) => format_bytes(read),

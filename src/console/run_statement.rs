@@ -1,4 +1,5 @@
-//! A job: one statement from its start to the last byte of its answer.
+//! Statement execution for the console: runs one statement and writes its result to stdout, a
+//! pager, a file or a command.
 
 use std::cell::RefCell;
 use std::io::{self, IsTerminal, Write};
@@ -9,21 +10,21 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 
 use super::chart::{self, Chart, Request};
-use super::explain_html::stage_page;
+use super::explain_html::render_stage_page;
 use super::interrupt::Interrupt;
 use super::last_result::LastResult;
 use super::pager::{Paged, Screen};
 use super::pipe::Pipe;
 use super::progress::{Bar, ProgressForm};
 use super::report::Report;
-use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::notes::{NoteKind, Notes};
 use crate::engine::{Answer, AnswerKind, AnswerStream, Handle, Params, Session, Statement};
 use crate::output::{FileOptions, OutputFile, OutputFormat, RowWriter, TableOptions};
 use crate::storage::sandbox::Sandbox;
 
 /// How to run one statement.
-pub(crate) struct Job<'a> {
+pub(crate) struct StatementRunner<'a> {
     /// Where it runs.
     pub session: &'a Session,
     /// Its parameters.
@@ -52,9 +53,9 @@ pub(crate) enum Destination<'a> {
     /// Into a file, whole or not at all.
     File(&'a Path),
     /// The same for the file in which a scheduler keeps it, which lies outside the roots.
-    OfScheduler(&'a Path),
+    JobResult(&'a Path),
     /// Into a file, behind what is there.
-    Behind(&'a Path),
+    Append(&'a Path),
     /// To a program that is started for it.
     Command(&'a str),
     /// To a program that also takes others.
@@ -63,7 +64,7 @@ pub(crate) enum Destination<'a> {
 
 /// How a statement went.
 #[derive(Debug)]
-pub(crate) struct Ran {
+pub(crate) struct RunSummary {
     /// Whether it had an answer, and not only something to do.
     pub has_answer: bool,
     /// Rows of the answer.
@@ -89,7 +90,7 @@ impl From<Error> for Failure {
     }
 }
 
-impl Job<'_> {
+impl StatementRunner<'_> {
     /// Runs the statement, writes its answer and reports on it.
     ///
     /// # Errors
@@ -99,7 +100,7 @@ impl Job<'_> {
         statement: &Statement,
         report: &Report,
         interrupt: &Interrupt,
-    ) -> Result<Ran, Failure> {
+    ) -> Result<RunSummary, Failure> {
         let started = Instant::now();
         let handle = interrupt.start();
         // A program that reads the answer may have the terminal, as a pager does.
@@ -110,7 +111,7 @@ impl Job<'_> {
         };
         let bar = Bar::start(progress, &handle);
         let table = TableOptions { wraps: statement.is_summary(), ..self.table.clone() };
-        let result = Job { table, ..*self }.answer(statement, &handle, bar, started);
+        let result = StatementRunner { table, ..*self }.answer(statement, &handle, bar, started);
         interrupt.end();
         if let (Err(_), Some(kept)) = (&result, self.kept) {
             kept.borrow_mut().forget();
@@ -122,13 +123,13 @@ impl Job<'_> {
         if let Some(path) = self.stage_page {
             match handle.stages() {
                 Some(stages) => {
-                    let page = stage_page(&statement.to_string(), &stages);
+                    let page = render_stage_page(&statement.to_string(), &stages);
                     self.session.output(path)?.publish_bytes(page.as_bytes())?;
                 }
                 // What it did is done.
-                None => {
-                    report.warn("--explain-html: this statement has no stages, no page is written")
-                }
+                None => report.warn(
+                    "--explain-html: no file was written because the statement has no stages",
+                ),
             }
         }
         report.statement(&ran.notes, ran.row_count, ran.elapsed);
@@ -141,15 +142,15 @@ impl Job<'_> {
         handle: &Handle,
         bar: Bar,
         started: Instant,
-    ) -> Result<Ran, Failure> {
+    ) -> Result<RunSummary, Failure> {
         let answer = self.session.run(statement, self.params, handle)?;
         let is_shown = match self.destination {
             Destination::Stdout => io::stdout().is_terminal(),
             Destination::Screen(_) => true,
             Destination::Nowhere
             | Destination::File(_)
-            | Destination::OfScheduler(_)
-            | Destination::Behind(_) => false,
+            | Destination::JobResult(_)
+            | Destination::Append(_) => false,
             Destination::Command(_) | Destination::Pipe(_) => false,
         };
         // Rows and bar do not mix.
@@ -164,9 +165,9 @@ impl Job<'_> {
             }
             AnswerKind::Text => {
                 let answer = answer.collect_all()?;
-                if let Destination::File(path) | Destination::OfScheduler(path) = self.destination {
+                if let Destination::File(path) | Destination::JobResult(path) = self.destination {
                     self.text_to_file(&answer, path)?;
-                    return Ok(Ran {
+                    return Ok(RunSummary {
                         has_answer: true,
                         row_count: answer.row_count() as u64,
                         notes,
@@ -184,10 +185,10 @@ impl Job<'_> {
                     kept.borrow_mut().start(answer.schema());
                 }
                 match self.destination {
-                    Destination::File(path) | Destination::OfScheduler(path) => {
+                    Destination::File(path) | Destination::JobResult(path) => {
                         timed(self.to_file(answer, path)?)
                     }
-                    Destination::Behind(path) => timed(self.behind(answer, path)?),
+                    Destination::Append(path) => timed(self.append_to_file(answer, path)?),
                     Destination::Screen(screen) if self.format.is_none() => {
                         self.to_screen(answer, screen, timed)?
                     }
@@ -195,7 +196,7 @@ impl Job<'_> {
                 }
             }
         };
-        Ok(Ran { has_answer, row_count, notes, elapsed })
+        Ok(RunSummary { has_answer, row_count, notes, elapsed })
     }
 
     /// Runs work that writes to the destination, which is no file.
@@ -223,8 +224,8 @@ impl Job<'_> {
             Destination::Nowhere => work(Box::new(io::sink())),
             Destination::Stdout
             | Destination::File(_)
-            | Destination::OfScheduler(_)
-            | Destination::Behind(_) => work(Box::new(io::stdout())),
+            | Destination::JobResult(_)
+            | Destination::Append(_) => work(Box::new(io::stdout())),
         }
     }
 
@@ -244,8 +245,8 @@ impl Job<'_> {
             _ => io::stdout().is_terminal(),
         };
         if format.is_binary() && is_terminal {
-            return Err(Error::usage(format!("{} is not for a terminal", format.name()))
-                .hint("write it to a file with -o, or into a pipe")
+            return Err(Error::usage(format!("cannot write {} to a terminal", format.name()))
+                .hint("use -o FILE, or redirect stdout")
                 .into());
         }
         let schema = std::sync::Arc::clone(answer.schema());
@@ -276,7 +277,7 @@ impl Job<'_> {
 
     fn output(&self, path: &Path) -> Result<OutputFile> {
         match self.destination {
-            Destination::OfScheduler(_) => {
+            Destination::JobResult(_) => {
                 OutputFile::create(path, self.session.objects(), &Sandbox::default())
             }
             _ => self.session.output(path),
@@ -313,7 +314,7 @@ impl Job<'_> {
 
     fn to_file(&self, answer: AnswerStream, path: &Path) -> Result<u64, Failure> {
         if self.format.is_none()
-            && let Some(picture) = chart::Picture::of_path(path)
+            && let Some(picture) = chart::ImageFormat::of_path(path)
         {
             return Ok(self.draw(answer, picture, path)?);
         }
@@ -372,7 +373,7 @@ impl Job<'_> {
     }
 
     /// Adds a text to what a file holds.
-    fn behind(&self, answer: AnswerStream, path: &Path) -> Result<u64, Failure> {
+    fn append_to_file(&self, answer: AnswerStream, path: &Path) -> Result<u64, Failure> {
         let format = match self.format.map_or_else(|| OutputFormat::of_path(path), Ok) {
             Ok(format) if !format.is_binary() => format,
             // Of these a file has one.
@@ -389,12 +390,12 @@ impl Job<'_> {
     }
 
     /// Draws the answer into a file, and returns the count of its rows.
-    fn draw(&self, answer: AnswerStream, picture: chart::Picture, path: &Path) -> Result<u64> {
+    fn draw(&self, answer: AnswerStream, picture: chart::ImageFormat, path: &Path) -> Result<u64> {
         let answer = answer.collect_all()?;
         if let Some(kept) = self.kept {
             answer.batches().iter().for_each(|batch| kept.borrow_mut().push(batch));
         }
-        let chart = Chart::of(answer.schema(), answer.batches(), &Request::default())?;
+        let chart = Chart::from_result(answer.schema(), answer.batches(), &Request::default())?;
         chart.write(picture, self.session.output(path)?)?;
         Ok(answer.row_count() as u64)
     }
@@ -503,5 +504,8 @@ fn failed_write(error: io::Error) -> Failure {
             None => current.source(),
         };
     }
-    Failure::Error(Error::new(ErrorKind::Data, format!("cannot write the answer: {error}")))
+    Failure::Error(
+        Error::new(ErrorKind::Data, format!("cannot write the result: {error}"))
+            .with_code(ErrorCode::IoError),
+    )
 }

@@ -1,4 +1,5 @@
-//! Excerpts: the line that an error points to, of the statement or of a file, with a mark under it.
+//! Source snippets: the line of the statement or file that an error points to, with carets under
+//! the location.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
@@ -29,7 +30,7 @@ pub(super) struct SourceSnippet {
 
 impl SourceSnippet {
     /// The snippet of a place, if its line can be shown.
-    pub(super) fn of(place: Option<&Place>, sql: Option<&str>) -> Option<Self> {
+    pub(super) fn from_place(place: Option<&Place>, sql: Option<&str>) -> Option<Self> {
         match (place?, sql) {
             (Place::Sql { line, column }, Some(sql)) => {
                 let line_number = usize::try_from(*line).ok()?;
@@ -138,14 +139,14 @@ mod tests {
     #[test]
     fn the_mark_is_under_what_is_wrong() {
         let place = Place::Sql { line: 2, column: 5 };
-        let snippet =
-            SourceSnippet::of(Some(&place), Some("SELECT 1,\n\tä, nme FROM t")).expect("shown");
+        let snippet = SourceSnippet::from_place(Some(&place), Some("SELECT 1,\n\tä, nme FROM t"))
+            .expect("shown");
         insta::assert_snapshot!(snippet.draw("column `nme` does not exist", false, None));
         let place =
             Place::File { path: "testdata/traps/zeros.csv".into(), line: Some(2), column: Some(1) };
-        let snippet = SourceSnippet::of(Some(&place), None).expect("shown");
+        let snippet = SourceSnippet::from_place(Some(&place), None).expect("shown");
         insta::assert_snapshot!(snippet.draw("not a number", false, None));
         let place = Place::File { path: "no/such".into(), line: Some(2), column: Some(1) };
-        assert_eq!(SourceSnippet::of(Some(&place), None), None);
+        assert_eq!(SourceSnippet::from_place(Some(&place), None), None);
     }
 }

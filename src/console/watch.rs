@@ -1,10 +1,10 @@
-//! A watched statement: its answer, and a new one after each change of the files.
+//! Watch mode: shows the result of a query, and a new result whenever its files change.
 
 use std::io::{IsTerminal, Write};
 use std::time::{Duration, Instant};
 
 use super::{Interrupt, Screen, Settings};
-use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::engine::{Answer, Handle, Session};
 use crate::output::{OutputFormat, Table, TableOptions};
 
@@ -69,7 +69,7 @@ fn show_answers(answers: impl Iterator<Item = Result<Answer>>, settings: &Settin
         let answer = match answer {
             Err(error) if error.kind() == ErrorKind::Data => {
                 settings.report.error(&error, None);
-                settings.report.warn("waiting for the files to change; Ctrl-C ends it");
+                settings.report.warn("waiting for the files to change; press Ctrl-C to stop");
                 continue;
             }
             answer => answer?,
@@ -98,14 +98,16 @@ fn screen(answer: &Answer, settings: &Settings) -> String {
     let now = chrono::DateTime::<chrono::Utc>::from(std::time::SystemTime::now());
     let now = now.format("%H:%M:%S");
     let clear = if super::pager::is_dumb() { "\n" } else { "\x1b[H\x1b[2J" };
-    format!("{clear}{table}\n{}as of {now} UTC; Ctrl-C ends it\n", notes.concat())
+    format!("{clear}{table}\n{}updated at {now} UTC; press Ctrl-C to stop\n", notes.concat())
 }
 
 /// One JSON object: the rows, and what is to be known about them.
 fn line(answer: &Answer, settings: &Settings) -> Result<String> {
     let format = settings.format.unwrap_or(OutputFormat::Json);
     let mut bytes = Vec::new();
-    let fail = |error: std::io::Error| Error::data(format!("cannot write the answer: {error}"));
+    let fail = |error: std::io::Error| {
+        Error::data(format!("cannot write the result: {error}")).with_code(ErrorCode::IoError)
+    };
     {
         let schema = answer.schema();
         let mut writer =

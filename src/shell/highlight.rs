@@ -1,4 +1,4 @@
-//! Colours as one types: what each piece is, and which brackets and quotes have no partner.
+//! Syntax highlighting: colors tokens by kind, and marks unmatched brackets and quotes.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use terminal_colorsaurus::{QueryOptions, ThemeMode, theme_mode};
 
 use super::command::is_command;
-use super::lexer::{Kind, pieces};
+use super::lexer::{Kind, tokenize};
 use crate::common::error::{Error, Result};
 
 /// Longer texts are shown as they are: each key would be felt.
@@ -59,8 +59,8 @@ impl Palette {
             "dark" => Ok(Some(DARK)),
             "light" => Ok(Some(LIGHT)),
             "off" => Ok(None),
-            _ => Err(Error::usage("colours are for dark or light terminals, or off")
-                .hint(".colors light")),
+            _ => Err(Error::usage(format!("unknown color theme '{name}'"))
+                .hint("valid themes: dark, light, off")),
         }
     }
 
@@ -69,7 +69,7 @@ impl Palette {
         if text.len() > TEXT_LEN_MAX_BYTES || is_command(text) {
             return text.to_string();
         }
-        let pieces = pieces(text);
+        let pieces = tokenize(text);
         let shown: Vec<(&str, Kind)> =
             pieces.iter().map(|piece| (&text[piece.range.clone()], piece.kind)).collect();
         let lonely = lonely(&shown);
@@ -81,9 +81,9 @@ impl Palette {
                 Kind::Text => self.text,
                 Kind::Number => self.number,
                 Kind::Comment => self.comment,
-                Kind::Endless => self.wrong,
+                Kind::Unclosed => self.wrong,
                 Kind::Open | Kind::Close if lonely.contains(&idx) => self.wrong,
-                Kind::Name | Kind::Open | Kind::Close | Kind::Blank | Kind::Other => "",
+                Kind::Name | Kind::Open | Kind::Close | Kind::Whitespace | Kind::Other => "",
             };
             if code.is_empty() {
                 colored.push_str(text);

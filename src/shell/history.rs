@@ -1,4 +1,4 @@
-//! History: what was typed, and how Ctrl-R finds it.
+//! Command history with fuzzy search (Ctrl-R).
 
 use std::path::Path;
 

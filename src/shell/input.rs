@@ -1,5 +1,6 @@
-//! Input: when a line is complete, what may complete it, how it looks. A statement ends with `;`, a
-//! dot-command with its line.
+//! Line editor hooks for rustyline: multi-line validation, completion, hints and highlighting.
+//!
+//! A statement ends with `;` and a dot-command at the end of its line.
 
 use std::borrow::Cow;
 
@@ -13,23 +14,23 @@ use unicode_width::UnicodeWidthStr;
 use super::command::{is_command, of_word};
 use super::complete::Completion;
 use super::highlight::Palette;
-use super::lexer::{Kind, is_whole, pieces};
+use super::lexer::{Kind, is_whole, tokenize};
 use crate::console::Screen;
 
 /// Tells rustyline whether more lines must follow, what Tab offers, and the colours.
-pub(super) struct Statements {
+pub(super) struct EditorHelper {
     completion: Completion,
     /// None shows no colours.
     pub(super) palette: Option<Palette>,
 }
 
-impl Statements {
+impl EditorHelper {
     pub(super) fn new(completion: Completion) -> Self {
-        Statements { completion, palette: None }
+        EditorHelper { completion, palette: None }
     }
 }
 
-impl Validator for Statements {
+impl Validator for EditorHelper {
     fn validate(&self, context: &mut ValidationContext<'_>) -> Result<ValidationResult> {
         let text = context.input();
         let complete = is_command(of_word(text.trim())) || is_whole(text);
@@ -37,7 +38,7 @@ impl Validator for Statements {
     }
 }
 
-impl Completer for Statements {
+impl Completer for EditorHelper {
     type Candidate = Pair;
 
     fn complete(
@@ -80,25 +81,25 @@ impl Hint for Reminder {
     }
 }
 
-impl Hinter for Statements {
+impl Hinter for EditorHelper {
     type Hint = Reminder;
 
     /// On an empty line that a statement goes on in; only where it looks unlike what is typed.
     fn hint(&self, line: &str, position: usize, _context: &Context<'_>) -> Option<Reminder> {
         let goes_on = position == line.len() && line.ends_with('\n') && !is_whole(line);
-        let open = pieces(line).pop().filter(|piece| piece.kind == Kind::Endless);
+        let open = tokenize(line).pop().filter(|piece| piece.kind == Kind::Unclosed);
         let text = match open.map(|piece| &line[piece.range]) {
             Some(open) => {
                 let mark = open.get(..2).filter(|mark| ["/*", "$$"].contains(mark));
-                format!("  {} is not closed yet", mark.unwrap_or(&open[..1]))
+                format!("  unclosed {}", mark.unwrap_or(&open[..1]))
             }
-            None => "  ; ends the statement".to_string(),
+            None => "  end the statement with ;".to_string(),
         };
         (goes_on && self.palette.is_some()).then_some(Reminder(text))
     }
 }
 
-impl Highlighter for Statements {
+impl Highlighter for EditorHelper {
     fn highlight<'l>(&self, line: &'l str, _position: usize) -> Cow<'l, str> {
         match self.palette {
             Some(palette) => Cow::Owned(palette.highlight(line)),
@@ -127,4 +128,4 @@ impl Highlighter for Statements {
     }
 }
 
-impl Helper for Statements {}
+impl Helper for EditorHelper {}

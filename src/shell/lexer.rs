@@ -1,4 +1,5 @@
-//! A text of SQL in pieces, whole or not: what the shell colours and completes by.
+//! An error-tolerant SQL lexer for highlighting and completion. Its tokens cover the whole input,
+//! even if a quote or comment is unclosed.
 
 use std::ops::Range;
 
@@ -23,38 +24,38 @@ pub(super) enum Kind {
     Open,
     Close,
     /// A quote or comment that has no end yet, up to the end of the text.
-    Endless,
-    Blank,
+    Unclosed,
+    Whitespace,
     Other,
 }
 
 /// A piece of a text, by bytes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Piece {
+pub(super) struct Lexeme {
     pub(super) range: Range<usize>,
     pub(super) kind: Kind,
 }
 
 /// Cuts a text into pieces that cover all of it.
-pub(super) fn pieces(text: &str) -> Vec<Piece> {
+pub(super) fn tokenize(text: &str) -> Vec<Lexeme> {
     let mut tokens = Vec::new();
     let is_whole = Tokenizer::new(&SwathDialect::default(), text)
         .tokenize_with_location_into_buf(&mut tokens)
         .is_ok();
     let mut offsets = Offsets::new(text);
-    let mut pieces: Vec<Piece> = Vec::with_capacity(tokens.len() + 1);
+    let mut pieces: Vec<Lexeme> = Vec::with_capacity(tokens.len() + 1);
     for found in &tokens {
         let range = offsets.of(found.span.start)..offsets.of(found.span.end);
-        pieces.push(Piece { range, kind: kind_of(&found.token) });
+        pieces.push(Lexeme { range, kind: kind_of(&found.token) });
     }
     let end = pieces.last().map_or(0, |piece| piece.range.end);
     if !is_whole && end < text.len() {
-        pieces.push(Piece { range: end..text.len(), kind: Kind::Endless });
+        pieces.push(Lexeme { range: end..text.len(), kind: Kind::Unclosed });
     }
     for idx in 0..pieces.len() {
         let is_called = pieces[idx + 1..]
             .iter()
-            .find(|piece| piece.kind != Kind::Blank)
+            .find(|piece| piece.kind != Kind::Whitespace)
             .is_some_and(|piece| &text[piece.range.clone()] == "(");
         if pieces[idx].kind == Kind::Name && is_called {
             pieces[idx].kind = Kind::Function;
@@ -65,9 +66,10 @@ pub(super) fn pieces(text: &str) -> Vec<Piece> {
 
 /// Statements and the command behind a bar that their answer goes to: `SELECT 1; | sort`.
 pub(super) fn piped(text: &str) -> Option<(&str, &str)> {
-    let said = pieces(text);
-    let mut said = said.iter().filter(|piece| !matches!(piece.kind, Kind::Blank | Kind::Comment));
-    let shown = |piece: &Piece| &text[piece.range.clone()];
+    let said = tokenize(text);
+    let mut said =
+        said.iter().filter(|piece| !matches!(piece.kind, Kind::Whitespace | Kind::Comment));
+    let shown = |piece: &Lexeme| &text[piece.range.clone()];
     let mut is_end = false;
     let bar = said
         .find(|piece| std::mem::replace(&mut is_end, shown(piece) == ";") && shown(piece) == "|")?;
@@ -102,8 +104,8 @@ pub(super) fn ended(text: &str) -> Option<(&str, Ending)> {
         LAST_WORDS.iter().find_map(|(word, ending)| Some((text.strip_suffix(word)?, *ending)));
     // Within a text or a comment it is one of its words.
     found.filter(|(sql, _)| {
-        let last = pieces(sql).pop();
-        last.is_some_and(|last| !matches!(last.kind, Kind::Endless | Kind::Comment))
+        let last = tokenize(sql).pop();
+        last.is_some_and(|last| !matches!(last.kind, Kind::Unclosed | Kind::Comment))
             && !sql.trim().is_empty()
     })
 }
@@ -121,7 +123,7 @@ fn kind_of(token: &Token) -> Kind {
         Token::Whitespace(
             Whitespace::SingleLineComment { .. } | Whitespace::MultiLineComment(_),
         ) => Kind::Comment,
-        Token::Whitespace(_) => Kind::Blank,
+        Token::Whitespace(_) => Kind::Whitespace,
         Token::LParen | Token::LBracket | Token::LBrace => Kind::Open,
         Token::RParen | Token::RBracket | Token::RBrace => Kind::Close,
         Token::SingleQuotedString(_)
@@ -140,10 +142,10 @@ mod tests {
 
     /// The pieces that are not blank, with their kinds.
     fn cut(text: &str) -> Vec<(&str, Kind)> {
-        let pieces = pieces(text);
+        let pieces = tokenize(text);
         assert!(pieces.windows(2).all(|pair| pair[0].range.end == pair[1].range.start));
         assert_eq!(pieces.last().map_or(0, |piece| piece.range.end), text.len());
-        let shown = pieces.into_iter().filter(|piece| piece.kind != Kind::Blank);
+        let shown = pieces.into_iter().filter(|piece| piece.kind != Kind::Whitespace);
         shown.map(|piece| (&text[piece.range], piece.kind)).collect()
     }
 
@@ -197,7 +199,7 @@ mod tests {
                 ("SELECT", Kind::Keyword),
                 ("1", Kind::Number),
                 (",", Kind::Other),
-                ("'to be", Kind::Endless),
+                ("'to be", Kind::Unclosed),
             ]
         );
         assert!(cut("").is_empty());

@@ -1,7 +1,7 @@
-//! The shell: lines in, statements and dot-commands out, until the user leaves.
+//! The interactive shell (REPL): reads lines and runs them as statements or dot-commands.
 //!
-//! Ctrl-C stops what runs, or clears the line; Ctrl-D leaves. History lives in the XDG state folder,
-//! what runs at the start in the XDG config folder.
+//! Ctrl-C cancels the running statement or clears the line; Ctrl-D exits. The history is in the XDG
+//! state directory and the startup script in the XDG config directory.
 #![expect(clippy::print_stdout, reason = "the shell talks to its user")]
 
 mod command;
@@ -25,11 +25,11 @@ use self::command::{Outcome, STAY};
 use self::complete::Completion;
 use self::highlight::Palette;
 use self::history::FuzzyHistory;
-use self::input::Statements;
+use self::input::EditorHelper;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::notes::Note;
 use crate::console::{
-    Destination, Failure, Interrupt, Job, LastResult, Pipe, Screen, Settings, is_dumb,
+    Destination, Failure, Interrupt, LastResult, Pipe, Screen, Settings, StatementRunner, is_dumb,
     terminal_width,
 };
 use crate::engine::{Engine, Session};
@@ -80,7 +80,7 @@ pub(crate) fn run(
     if shell.settings.table.color {
         shell.palette = Some(Palette::of_terminal());
     }
-    editor.set_helper(Some(Statements::new(Completion::new(shell.session.clone()))));
+    editor.set_helper(Some(EditorHelper::new(Completion::new(shell.session.clone()))));
     if let Some(path) = &files.history {
         if let Some(folder) = path.parent() {
             let _ = std::fs::create_dir_all(folder);
@@ -89,7 +89,7 @@ pub(crate) fn run(
         let _ = editor.load_history(path);
     }
     println!(
-        "swath {}: SQL over files. .help for help, Ctrl-D to leave.",
+        "swath {}: SQL over files. Type .help for help, Ctrl-D to exit.",
         env!("CARGO_PKG_VERSION")
     );
     let mut outcome = match &files.rc {
@@ -120,7 +120,7 @@ pub(crate) fn run(
                 // At once: a terminal may be closed while something runs.
                 if let Some(Err(error)) = history.map(|path| editor.append_history(path)) {
                     history = None;
-                    let message = format!("what is typed is not kept: {error}");
+                    let message = format!("cannot save the history: {error}");
                     shell.settings.report.warn(&message);
                 }
                 outcome = shell.take(&line);
@@ -231,7 +231,7 @@ impl Output {
             Output::Answers(path) => command::holds_one(path).then(|| path.display().to_string()),
             Output::Pipe(_) => {
                 let format = format.filter(|format| format.is_binary())?;
-                Some(format!("a pipe of {}", format.name()))
+                Some(format!("a pipe in {} format", format.name()))
             }
             _ => None,
         }
@@ -344,9 +344,11 @@ impl<'a> Shell<'a> {
             let output = &once.clone().unwrap_or_else(|| rest.clone());
             let full = output.holds_one(self.settings.format).filter(|_| self.has_answers);
             if let Some(full) = full {
-                let error = Error::usage(format!("{full} can hold one answer only"));
+                let error = Error::usage(format!("{full} can hold only one result"));
                 self.failure = Some(error.kind());
-                self.settings.report.error(&error.hint(".output goes back to the terminal"), None);
+                self.settings
+                    .report
+                    .error(&error.hint("to send results to the terminal again: .output"), None);
                 return false;
             }
             // Windows change their size.
@@ -356,12 +358,12 @@ impl<'a> Shell<'a> {
             let destination = match output {
                 Output::Terminal => self.screen().map_or(Destination::Stdout, Destination::Screen),
                 Output::File(path) => Destination::File(path),
-                Output::Answers(path) if self.has_answers => Destination::Behind(path),
+                Output::Answers(path) if self.has_answers => Destination::Append(path),
                 Output::Answers(path) => Destination::File(path),
                 Output::Command(line) => Destination::Command(line),
                 Output::Pipe(pipe) => Destination::Pipe(pipe),
             };
-            let job = Job {
+            let job = StatementRunner {
                 session: &self.session,
                 params: &self.settings.params,
                 destination,
@@ -390,7 +392,7 @@ impl<'a> Shell<'a> {
                 Err(Failure::ClosedPipe) => match output {
                     Output::Command(_) => {}
                     Output::Pipe(_) => {
-                        let said = "the command reads no more: answers are shown here again";
+                        let said = "the command closed its input; results go to the terminal again";
                         self.settings.report.warn(said);
                         (self.output, self.has_answers) = (Output::Terminal, false);
                         rest = Output::Terminal;

@@ -1,4 +1,4 @@
-//! Scripts: texts of statements and dot-commands, one after the other.
+//! Script splitting: divides a script into statements and dot-commands.
 
 use super::command::is_command;
 use super::lexer::{ends_by_word, is_whole};

@@ -11,7 +11,7 @@ use crate::common::error::{Error, ErrorCode, ErrorKind};
 
 /// What to do where someone is there, and does not understand.
 const SAME_KEY: &str =
-    "if its processes have a key, show the same: --cluster-key FILE, or SWATH_CLUSTER_KEY";
+    "if the cluster uses a key, pass the same one with --cluster-key FILE or SWATH_CLUSTER_KEY";
 
 impl Cluster {
     /// The error for a connection that could not be established.
@@ -19,10 +19,11 @@ impl Cluster {
         let address = &self.inner.address;
         // What the system says is that nobody is there.
         let hint = match cause.contains("os error") || !self.inner.key.is_set() {
-            true => "start one: swath cluster up, or swath scheduler --listen HOST:PORT",
+            true => "to start one: swath cluster up, or swath scheduler --listen HOST:PORT",
             false => SAME_KEY,
         };
-        let error = Error::data(format!("cannot reach the scheduler at {address}: {cause}"));
+        let error = Error::data(format!("cannot reach the scheduler at {address}: {cause}"))
+            .with_code(ErrorCode::ConnectionFailure);
         // It was there: somebody may be starting it anew.
         match self.had_members() {
             true => error.hint(hint).transient(),
@@ -42,17 +43,24 @@ impl Cluster {
         let is_there = !text.contains("tcp connect error");
         match status.code() {
             _ if is_there && !is_from_it && !self.had_members() => {
-                Error::data(format!("the scheduler at {address} does not talk to us: {text}"))
+                Error::data(format!("the scheduler at {address} rejected the connection: {text}"))
+                    .with_code(ErrorCode::ConnectionFailure)
                     .hint(SAME_KEY)
             }
-            Code::Unimplemented => {
-                Error::data(format!("the scheduler at {address} is not one of swath"))
-                    .hint("start it with swath scheduler: it must know our files and functions")
+            Code::Unimplemented => Error::data(format!(
+                "the server at {address} is not a swath scheduler"
+            ))
+            .with_code(ErrorCode::ConnectionFailure)
+            .hint(
+                "start it with swath scheduler; a plain Ballista scheduler cannot run swath plans",
+            ),
+            Code::Unavailable => {
+                Error::data(format!("lost the connection to the scheduler at {address}: {text}"))
+                    .with_code(ErrorCode::ConnectionFailure)
+                    .hint("run the statement again when the scheduler is back")
+                    .transient()
             }
-            Code::Unavailable => Error::data(format!("the scheduler at {address} is gone: {text}"))
-                .hint("once it is back, run the statement again")
-                .transient(),
-            _ => Error::data(format!("the scheduler at {address} says: {text}")),
+            _ => Error::data(format!("the scheduler at {address} returned an error: {text}")),
         }
     }
 
@@ -66,10 +74,7 @@ impl Cluster {
 }
 
 pub(super) fn unexpected_reply(what: &str) -> Error {
-    Error::new(
-        ErrorKind::Internal,
-        format!("asked for {what}, the cluster answered something else"),
-    )
+    Error::internal(format!("unexpected reply from the cluster: expected {what}"))
 }
 
 /// The error that a job ended with.
@@ -78,14 +83,14 @@ pub(super) fn job_error(text: &str) -> Error {
         return own;
     }
     if text.contains("Cancelled") || text.contains("cancelled") {
-        return Error::new(ErrorKind::Interrupted, "the job was cancelled on the cluster");
+        return Error::new(ErrorKind::Interrupted, "the job was canceled on the cluster");
     }
     if text.contains("No space left on device") {
-        let message = "the disk of an executor is full: rows between stages have no room";
-        return Error::new(ErrorKind::Limit, message)
+        return Error::new(ErrorKind::Limit, "no space left for shuffle files on an executor")
+            .with_code(ErrorCode::DiskFull)
             .hint("start executors with --work-dir on a larger disk");
     }
-    let error = Error::data(format!("the cluster could not run the statement: {text}"));
+    let error = Error::data(format!("the statement failed on the cluster: {text}"));
     // A disk that fails stays so; of lost executors the next attempt knows.
     if text.contains("IO error") { error } else { error.transient() }
 }

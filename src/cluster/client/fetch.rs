@@ -48,13 +48,14 @@ pub(super) fn fetch_partition(
         let layout = location.layout();
         let (Some(executor), Some(partition)) = (location.executor_meta, location.partition_id)
         else {
-            return Err(unexpected_reply("rows"));
+            return Err(unexpected_reply("the location of a partition"));
         };
         let lost = {
             let place = format!("{}:{}", executor.host, executor.port);
             move |error: &dyn fmt::Display| {
-                Error::data(format!("executor {place} was lost with rows of the answer: {error}"))
-                    .hint("run the statement again: the others take over")
+                Error::data(format!("cannot fetch the result from executor {place}: {error}"))
+                    .with_code(ErrorCode::ConnectionFailure)
+                    .hint("run the statement again; it will use the remaining executors")
                     .transient()
             }
         };

@@ -28,7 +28,7 @@ use super::fetch::{JobData, fetch_partition};
 use crate::cluster::distribute::{self, Subqueries};
 use crate::cluster::flight_actions::{Answer, End, Question, connect};
 use crate::cluster::{codec, scan_codec};
-use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::error::{Error, Result};
 use crate::common::notes::{Notes, Record};
 use crate::exec::progress::RemoteProgress;
 
@@ -62,7 +62,7 @@ impl Cluster {
     }
 
     async fn submit(&self, plan: &Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Result<Job> {
-        let bytes = codec::encoded(plan, &self.inner.codec)?;
+        let bytes = codec::encode_plan(plan, &self.inner.codec)?;
         let settings = options
             .entries()
             .into_iter()
@@ -86,9 +86,9 @@ impl Cluster {
                 Ok(Job { cluster: self.clone(), id: success.job_id, session, is_open: true })
             }
             Some(Submitted::Failure(failure)) => {
-                Err(Error::new(ErrorKind::Internal, format!("the scheduler refuses: {failure:?}")))
+                Err(Error::internal(format!("the scheduler rejected the job: {failure:?}")))
             }
-            None => Err(unexpected_reply("a job")),
+            None => Err(unexpected_reply("a job ID")),
         }
     }
 
@@ -163,11 +163,13 @@ impl Job {
     /// What there is to be known of the job once it has ended, if its rows can be believed.
     async fn end(&self) -> Result<End> {
         let answer = self.cluster.ask_scheduler(Question::Ended(self.id.clone())).await?;
-        let Answer::Ended(end) = answer else { return Err(unexpected_reply("the end of a job")) };
+        let Answer::Ended(end) = answer else {
+            return Err(unexpected_reply("the final job status"));
+        };
         match &end.fault {
             None => Ok(end),
-            Some(fault) => Err(Error::data(format!("the cluster lost track of rows: {fault}"))
-                .hint("executors were lost while the statement ran: run it again")
+            Some(fault) => Err(Error::data(format!("shuffle consistency check failed: {fault}"))
+                .hint("executors were lost during execution; run the statement again")
                 .transient()),
         }
     }

@@ -16,7 +16,7 @@ impl Cluster {
     pub(crate) async fn submit_job(&self, submission: Submission) -> Result<u64> {
         match self.ask_scheduler(Question::Submit(submission)).await? {
             Answer::Submitted(id) => Ok(id),
-            _ => Err(unexpected_reply("a number")),
+            _ => Err(unexpected_reply("a job ID")),
         }
     }
 
@@ -27,7 +27,7 @@ impl Cluster {
     pub(crate) async fn jobs(&self) -> Result<Vec<JobRecord>> {
         match self.ask_scheduler(Question::Jobs).await? {
             Answer::Jobs(jobs) => Ok(jobs),
-            _ => Err(unexpected_reply("its jobs")),
+            _ => Err(unexpected_reply("the list of jobs")),
         }
     }
 

@@ -79,8 +79,8 @@ impl Cluster {
     pub(crate) fn new(address: &str) -> Result<Self> {
         let bare = address.strip_prefix("df://").unwrap_or(address).trim_end_matches('/');
         let fail = || {
-            Error::usage(format!("no address of a cluster: {address}"))
-                .hint("the scheduler's host and port, as in df://localhost:50050")
+            Error::usage(format!("invalid cluster address '{address}'"))
+                .hint("use the host and port of the scheduler, for example df://localhost:50050")
         };
         let bare = match bare.rsplit_once(':') {
             Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok() => {
@@ -140,7 +140,7 @@ impl Cluster {
     async fn members_now(&self) -> Result<Vec<Member>> {
         match self.ask_scheduler(Question::Members).await? {
             Answer::Members(members) => Ok(members),
-            _ => Err(unexpected_reply("its members")),
+            _ => Err(unexpected_reply("the list of executors")),
         }
     }
 
@@ -170,7 +170,7 @@ impl Cluster {
             0 | 1 => error,
             _ => {
                 let others = crate::common::units::format_counted(count - 1, "other file");
-                error.hint(format!("and it is the same with {others}"))
+                error.hint(format!("the same applies to {others}"))
             }
         })
     }

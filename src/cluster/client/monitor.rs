@@ -66,8 +66,9 @@ impl Job {
                         // A scheduler that was started anew knows nothing of the job.
                         None if was_away || pause == POLL_LAST => {
                             self.is_open = false;
-                            return Err(Error::data("the scheduler has lost the statement")
-                                .hint("it was started anew; run the statement again")
+                            return Err(Error::data("the scheduler no longer knows the job")
+                                .with_code(ErrorCode::ConnectionFailure)
+                                .hint("the scheduler was restarted; run the statement again")
                                 .transient());
                         }
                         Some(JobStatus::Running(_)) if asked.elapsed() > POLL_LAST => {
@@ -93,8 +94,9 @@ impl Job {
         if still.is_stuck(&self.cluster, &self.id, &stages).await? {
             self.cluster.ask_scheduler(Question::Recount).await?;
             tokio::time::sleep(RECOUNT_WAIT).await;
-            return Err(Error::data("the cluster does not go on")
-                .hint("executors were lost: run it again")
+            return Err(Error::data("the job has stalled on the cluster")
+                .with_code(ErrorCode::ConnectionFailure)
+                .hint("executors were lost; run the statement again")
                 .transient());
         }
         elsewhere.set(stages.iter().map(|stage| (stage.done_count, stage.partition_count)));
@@ -166,8 +168,9 @@ impl StallDetector {
         if !members.is_empty() {
             self.has_members_at = Instant::now();
         } else if self.has_members_at.elapsed() > MEMBERS_WAIT {
-            return Err(Error::data("the cluster has no executors any more")
-                .hint("swath executor --scheduler HOST:PORT starts one"));
+            return Err(Error::data("the cluster has no executors left")
+                .with_code(ErrorCode::ConnectionFailure)
+                .hint("to start one: swath executor --scheduler HOST:PORT"));
         }
         // Without executors the scheduler waits for some, and then gives the job up, or does not.
         Ok(was_idle && !is_busy && !members.is_empty())

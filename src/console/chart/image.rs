@@ -1,4 +1,4 @@
-//! Charts as pictures: SVG, PNG, or a page with the SVG in it.
+//! Chart rendering to images: SVG, PNG, or an HTML page with embedded SVG.
 
 use std::ops::Range;
 use std::path::Path;
@@ -8,7 +8,7 @@ use plotters::prelude::*;
 use plotters::style::{FontStyle, register_font};
 
 use super::{Chart, Series, Shape, bounds, show, x_labels};
-use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::error::{Error, Result};
 use crate::output::escape;
 
 const SIZE: (u32, u32) = (960, 540);
@@ -16,7 +16,7 @@ const LABELS: usize = 8;
 
 /// How a picture is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Picture {
+pub(crate) enum ImageFormat {
     /// Scalable Vector Graphics.
     Svg,
     /// Portable Network Graphics.
@@ -25,19 +25,19 @@ pub(crate) enum Picture {
     Html,
 }
 
-impl Picture {
+impl ImageFormat {
     /// The picture that a file's extension asks for.
     pub(crate) fn of_path(path: &Path) -> Option<Self> {
         match path.extension()?.to_str()?.to_lowercase().as_str() {
-            "svg" => Some(Picture::Svg),
-            "png" => Some(Picture::Png),
-            "html" | "htm" => Some(Picture::Html),
+            "svg" => Some(ImageFormat::Svg),
+            "png" => Some(ImageFormat::Png),
+            "html" | "htm" => Some(ImageFormat::Html),
             _ => None,
         }
     }
 }
 
-pub(super) fn draw(chart: &Chart, picture: Picture) -> Result<Vec<u8>> {
+pub(super) fn draw(chart: &Chart, picture: ImageFormat) -> Result<Vec<u8>> {
     static FONT: Once = Once::new();
     FONT.call_once(|| {
         let font = epaint_default_fonts::UBUNTU_LIGHT;
@@ -45,9 +45,9 @@ pub(super) fn draw(chart: &Chart, picture: Picture) -> Result<Vec<u8>> {
         let _ = register_font("sans-serif", FontStyle::Normal, font);
     });
     match picture {
-        Picture::Svg => svg(chart).map(String::into_bytes),
-        Picture::Png => png(chart),
-        Picture::Html => {
+        ImageFormat::Svg => svg(chart).map(String::into_bytes),
+        ImageFormat::Png => png(chart),
+        ImageFormat::Html => {
             let title = escape(&chart.title);
             let svg = svg(chart)?;
             Ok(format!(
@@ -78,7 +78,7 @@ fn png(chart: &Chart) -> Result<Vec<u8>> {
 }
 
 fn failed(error: impl std::fmt::Display) -> Error {
-    Error::new(ErrorKind::Internal, format!("the picture could not be drawn: {error}"))
+    Error::internal(format!("cannot render the chart: {error}"))
 }
 
 fn paint<B: DrawingBackend>(

@@ -1,10 +1,12 @@
-//! Charts: what a result looks like, guessed from its columns and drawn in a terminal or a picture.
+//! Charts: infers the axes and chart type from the columns of a result, and renders it in the
+//! terminal or as an image.
 //!
 //! ```text
-//! rows -> what is x, what is y, which kind (said in the title) -> shape -> terminal | SVG, PNG, HTML
+//! rows -> axes (named in the title) and chart type -> shape -> terminal | SVG, PNG, HTML
 //! ```
 //!
-//! Invariant: what is not drawn (NULL, bars beyond the last, columns) is counted in the caption.
+//! Invariant: the caption accounts for everything that is not plotted (NULLs, excess bars,
+//! columns).
 
 mod image;
 mod terminal;
@@ -14,10 +16,10 @@ use datafusion::arrow::compute::{cast, concat_batches};
 use datafusion::arrow::datatypes::{DataType, Float64Type, SchemaRef, TimeUnit};
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::units::{format_counted, show_count};
 use crate::output::OutputFile;
-pub(crate) use image::Picture;
+pub(crate) use image::ImageFormat;
 
 /// More bars are no picture.
 const BARS_MAX: usize = 40;
@@ -129,24 +131,27 @@ impl Chart {
     ///
     /// # Errors
     /// When there is nothing in it to draw, or a column that was asked for is not there.
-    pub(crate) fn of(
+    pub(crate) fn from_result(
         schema: &SchemaRef,
         batches: &[RecordBatch],
         request: &Request,
     ) -> Result<Self> {
         let row_count: usize = batches.iter().map(RecordBatch::num_rows).sum();
         if row_count == 0 {
-            return Err(Error::usage("no rows to draw").hint("a chart is of the last result"));
+            return Err(Error::usage("cannot plot a result with no rows")
+                .hint("run a query that returns rows first"));
         }
         if row_count > POINTS_MAX {
             return Err(Error::usage(format!(
-                "{} rows are too many for a chart",
-                show_count(row_count as u64)
+                "cannot plot {} rows: the limit is {}",
+                show_count(row_count as u64),
+                show_count(POINTS_MAX as u64)
             ))
+            .with_code(ErrorCode::LimitExceeded)
             .hint("aggregate them first: SELECT time_bucket(...), avg(...) ... GROUP BY ALL"));
         }
         let rows = concat_batches(schema, batches)
-            .map_err(|error| Error::usage(format!("cannot draw the result: {error}")))?;
+            .map_err(|error| Error::usage(format!("cannot plot the result: {error}")))?;
         let plan = Plan::guess(&rows, request)?;
         plan.draw(&rows)
     }
@@ -155,7 +160,7 @@ impl Chart {
     ///
     /// # Errors
     /// When it cannot be drawn or written.
-    pub(crate) fn write(&self, picture: Picture, file: OutputFile) -> Result<()> {
+    pub(crate) fn write(&self, picture: ImageFormat, file: OutputFile) -> Result<()> {
         file.publish_bytes(&image::draw(self, picture)?)
     }
 
@@ -181,8 +186,9 @@ impl Plan {
             found.ok_or_else(|| {
                 let names: Vec<_> =
                     schema.fields().iter().map(|field| field.name().as_str()).collect();
-                Error::usage(format!("the result has no column named {name}"))
-                    .hint(format!("there are {}", names.join(", ")))
+                Error::usage(format!("column `{name}` does not exist in the result"))
+                    .with_code(ErrorCode::UndefinedColumn)
+                    .hint(format!("available columns: {}", names.join(", ")))
             })
         };
         let roles: Vec<Role> =
@@ -192,8 +198,11 @@ impl Plan {
         let mut ys = request.ys.iter().map(position).collect::<Result<Vec<_>>>()?;
         if let Some(wrong) = ys.iter().find(|idx| roles[**idx] != Role::Number) {
             let wrong = schema.field(*wrong).name();
-            return Err(Error::usage(format!("{wrong} is no column of numbers"))
-                .hint(format!("as x it can be anything: .chart x={wrong}")));
+            return Err(Error::usage(format!(
+                "cannot plot column `{wrong}` on the y axis: it is not numeric"
+            ))
+            .with_code(ErrorCode::DatatypeMismatch)
+            .hint(format!("to use it as the category axis: .chart {wrong}")));
         }
         if request.kind != Some(Kind::Histogram) && x.is_none() {
             let number_count = roles.iter().filter(|role| **role == Role::Number).count();
@@ -221,8 +230,9 @@ impl Plan {
             ys.extend(x.take());
         }
         if ys.is_empty() {
-            return Err(Error::usage("there is no column of numbers to draw")
-                .hint("for example: SELECT region, count(*) FROM ... GROUP BY region"));
+            return Err(Error::usage("cannot plot the result: it has no numeric column")
+                .with_code(ErrorCode::DatatypeMismatch)
+                .hint("example: SELECT region, count(*) FROM ... GROUP BY region"));
         }
         let kind = match (request.kind, x.map(|x| roles[x])) {
             (Some(kind), _) => kind,
@@ -237,10 +247,11 @@ impl Plan {
         };
         if matches!(kind, Kind::Line | Kind::Scatter) && x.is_none_or(|x| roles[x] == Role::Label) {
             return Err(Error::usage(format!(
-                "a {} chart needs a number or a time along x",
+                "a {} chart requires a numeric, date or timestamp column on the x axis",
                 kind.name()
             ))
-            .hint("name it: .chart line day amount"));
+            .with_code(ErrorCode::DatatypeMismatch)
+            .hint("name the columns, for example: .chart line day amount"));
         }
         Ok(Plan { kind, x, ys })
     }
@@ -258,7 +269,7 @@ impl Plan {
         let drawn =
             if matches!(self.kind, Kind::Line | Kind::Scatter) { &names[..] } else { &names[..1] };
         if drawn.len() < names.len() {
-            left_out.push(format!("not drawn: {}", names[drawn.len()..].join(", ")));
+            left_out.push(format!("not plotted: {}", names[drawn.len()..].join(", ")));
         }
         let title = match (self.kind, self.x) {
             (Kind::Histogram, _) => format!("rows by {}", drawn[0]),
@@ -290,12 +301,14 @@ impl Plan {
             all.filter_map(|(label, value)| Some((label, value?))).collect();
         say_nulls(rows.num_rows() - bars.len(), left_out);
         if bars.len() > BARS_MAX {
-            left_out
-                .push(format!("{} more", format_counted((bars.len() - BARS_MAX) as u64, "bar")));
+            left_out.push(format!(
+                "{} not shown",
+                format_counted((bars.len() - BARS_MAX) as u64, "bar")
+            ));
             bars.truncate(BARS_MAX);
         }
         if bars.is_empty() {
-            return Err(Error::usage("all values are NULL"));
+            return Err(Error::usage("cannot plot the result: all values are NULL"));
         }
         Ok(Shape::Bars { bars })
     }
@@ -318,7 +331,7 @@ impl Plan {
         }
         say_nulls(null_count, left_out);
         if series.iter().all(|series| series.points.is_empty()) {
-            return Err(Error::usage("all values are NULL"));
+            return Err(Error::usage("cannot plot the result: all values are NULL"));
         }
         Ok(Shape::Points {
             x_name: schema.field(x).name().clone(),
@@ -331,7 +344,10 @@ impl Plan {
 
 fn say_nulls(count: usize, left_out: &mut Vec<String>) {
     if count > 0 {
-        left_out.push(format!("{} without a value", format_counted(count as u64, "point")));
+        left_out.push(format!(
+            "skipped {} with NULL or non-finite values",
+            format_counted(count as u64, "point")
+        ));
     }
 }
 
@@ -342,7 +358,7 @@ fn histogram(values: &[Option<f64>], left_out: &mut Vec<String>) -> Result<Shape
     let low = found.iter().copied().fold(f64::INFINITY, f64::min);
     let high = found.iter().copied().fold(f64::NEG_INFINITY, f64::max);
     if found.is_empty() {
-        return Err(Error::usage("all values are NULL"));
+        return Err(Error::usage("cannot plot the result: all values are NULL"));
     }
     // Sturges' rule, with ends that people can read.
     let wanted = (found.len() as f64).log2().ceil() + 1.0;
@@ -374,7 +390,7 @@ fn round_step(width: f64) -> f64 {
 
 /// The values of a column as numbers, times in seconds; what is not finite is no value.
 fn numbers(column: &ArrayRef) -> Result<Vec<Option<f64>>> {
-    let fail = |error| Error::usage(format!("cannot draw a column: {error}"));
+    let fail = |error| Error::usage(format!("cannot plot a column: {error}"));
     let (column, divisor) = if role(column.data_type()) == Role::Time {
         let zone = match column.data_type() {
             DataType::Timestamp(_, zone) => zone.clone(),
@@ -397,7 +413,7 @@ fn numbers(column: &ArrayRef) -> Result<Vec<Option<f64>>> {
 fn texts(column: &ArrayRef) -> Result<Vec<String>> {
     let options = FormatOptions::default().with_null("NULL");
     let format = ArrayFormatter::try_new(column, &options)
-        .map_err(|error| Error::usage(format!("cannot draw a column: {error}")))?;
+        .map_err(|error| Error::usage(format!("cannot plot a column: {error}")))?;
     let plain = |text: String| text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
     Ok((0..column.len()).map(|row| plain(format.value(row).to_string())).collect())
 }
@@ -472,7 +488,8 @@ mod tests {
 
     fn chart(sql: &str, request: &str) -> Result<String> {
         let answer = Engine::open().expect("opens").query(sql).expect("answers");
-        let chart = Chart::of(answer.schema(), answer.batches(), &Request::parse(request))?;
+        let chart =
+            Chart::from_result(answer.schema(), answer.batches(), &Request::parse(request))?;
         Ok(chart.text(60, 12, false))
     }
 
@@ -498,9 +515,9 @@ mod tests {
     #[test]
     fn what_cannot_be_drawn_is_said() {
         let error = chart("SELECT 'x' AS a", "").expect_err("no number").to_string();
-        assert!(error.contains("no column of numbers"), "{error}");
+        assert!(error.contains("no numeric column"), "{error}");
         let error = chart("SELECT 1 AS a", "bar b").expect_err("no column").to_string();
-        assert!(error.contains("there are a"), "{error}");
+        assert!(error.contains("available columns: a"), "{error}");
         let error = chart("SELECT 1 AS a WHERE false", "").expect_err("no rows").to_string();
         assert!(error.contains("no rows"), "{error}");
     }

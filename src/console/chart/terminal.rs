@@ -1,4 +1,4 @@
-//! Charts as text: bars of blocks, points and lines of braille dots.
+//! Chart rendering in the terminal: block characters for bars, braille dots for points and lines.
 
 use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::Rect;

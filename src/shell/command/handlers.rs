@@ -10,7 +10,7 @@ use super::help::describe_functions;
 use super::{DEFAULT_SCREEN, Done, Outcome, STAY, tells_format};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::units::quote_literal;
-use crate::console::chart::{Chart, Picture, Request};
+use crate::console::chart::{Chart, ImageFormat, Request};
 use crate::console::{Screen, inspect_queries, show_rows, show_text, watch};
 use crate::output::OutputFormat;
 use crate::shell::highlight::Palette;
@@ -27,7 +27,7 @@ impl Shell<'_> {
     /// A query about what the user names.
     pub(super) fn inspect(&mut self, argument: &str, sql: &str, example: &str) -> Done {
         if argument.is_empty() {
-            return Err(Error::usage("nothing is named").hint(example));
+            return Err(Error::usage("no path given").hint(format!("example: {example}")));
         }
         // A path without quotes, where a name would not do.
         let is_table =
@@ -59,13 +59,16 @@ impl Shell<'_> {
                 None
             }
             _ if self.session.roots().is_confined() => {
-                return Err(Error::usage("with --allow-dir, no other cluster can be named")
-                    .hint("start with --cluster ADDRESS"));
+                return Err(Error::usage(
+                    "cannot connect to another cluster when --allow-dir is set",
+                )
+                .with_code(ErrorCode::InsufficientPrivilege)
+                .hint("start swath with --cluster ADDRESS"));
             }
             address => Some(self.session.connect(Some(address))?),
         };
         let Some(members) = members else {
-            println!("statements run here");
+            println!("statements run locally");
             return STAY;
         };
         let cores: u32 = members.iter().map(|member| member.cores).sum();
@@ -99,7 +102,7 @@ impl Shell<'_> {
         }
         let names = self.table_names();
         if names.is_empty() {
-            println!("there are no tables; of a file: .schema 'data/sales'");
+            println!("no tables are defined; to describe files: .schema 'data/sales'");
         }
         let mut done = STAY;
         for name in names {
@@ -145,7 +148,7 @@ impl Shell<'_> {
     /// Sends the last result to a command.
     pub(in crate::shell) fn pipe_last(&mut self, to: &str) -> Done {
         if to.is_empty() {
-            return Err(Error::usage("no command given").hint("| sort"));
+            return Err(Error::usage("no command given").hint("example: | sort"));
         }
         self.kept.borrow().rows()?;
         let sql = format!("FROM {LAST}");
@@ -160,15 +163,15 @@ impl Shell<'_> {
         };
         let kept = self.kept.borrow();
         let (schema, batches) = kept.rows()?;
-        let chart = Chart::of(schema, batches, &Request::parse(request))?;
+        let chart = Chart::from_result(schema, batches, &Request::parse(request))?;
         let Some(file) = file else {
             let screen = Screen::of_terminal().unwrap_or(DEFAULT_SCREEN);
             let height = screen.height.saturating_sub(4).min(CHART_HEIGHT_MAX);
             print!("{}", chart.text(screen.width - 1, height, self.settings.table.color));
             return STAY;
         };
-        let picture = Picture::of_path(&file).ok_or_else(|| {
-            Error::usage(format!("cannot tell a picture from {}", file.display()))
+        let picture = ImageFormat::of_path(&file).ok_or_else(|| {
+            Error::usage(format!("cannot determine the image format of {}", file.display()))
                 .hint("use .svg, .png or .html")
         })?;
         chart.write(picture, self.session.output(&file)?)?;
@@ -177,7 +180,7 @@ impl Shell<'_> {
 
     pub(super) fn show_notes(&self) -> Done {
         if self.notes.is_empty() {
-            println!("nothing was guessed, skipped or left out");
+            println!("the last statement has no notes");
         }
         self.notes.iter().for_each(|note| println!("{}: {note}", note.kind.name()));
         STAY
@@ -187,7 +190,7 @@ impl Shell<'_> {
         if name.is_empty() {
             let names: Vec<_> = OutputFormat::ALL.iter().map(|(name, _)| *name).collect();
             let mode = self.settings.format.unwrap_or(OutputFormat::Table).name();
-            println!("mode is {mode}, of {}", names.join(", "));
+            println!("mode is {mode}; available modes: {}", names.join(", "));
             return STAY;
         }
         let format = OutputFormat::parse(name)?;
@@ -199,10 +202,12 @@ impl Shell<'_> {
         match count.parse() {
             Ok(count) => self.settings.table.rows_max = count,
             Err(_) if count.is_empty() => {
-                println!("{} rows are shown", self.settings.table.rows_max)
+                println!("tables show at most {} rows", self.settings.table.rows_max)
             }
             Err(_) => {
-                return Err(Error::usage(format!("not a count of rows: {count}")).hint(".rows 100"));
+                return Err(
+                    Error::usage(format!("invalid row count '{count}'")).hint("example: .rows 100")
+                );
             }
         }
         STAY
@@ -216,9 +221,8 @@ impl Shell<'_> {
         let sql = if every.is_some() { rest.trim() } else { words };
         let sql = if sql.is_empty() { &self.last_sql } else { sql };
         if sql.is_empty() {
-            return Err(
-                Error::usage("no statement given").hint(".watch SELECT count(*) FROM 'logs'")
-            );
+            return Err(Error::usage("no statement given")
+                .hint("example: .watch SELECT count(*) FROM 'logs'"));
         }
         let every = every.unwrap_or(WATCH_EVERY);
         watch(&self.session, sql, every, &self.settings, self.interrupt)?;
@@ -229,15 +233,18 @@ impl Shell<'_> {
     pub(in crate::shell) fn edit(&self) -> Done {
         let editor = ["VISUAL", "EDITOR"].iter().find_map(|name| std::env::var(name).ok());
         let editor = editor.unwrap_or_else(|| "vi".to_string());
-        let fail = |error: std::io::Error| Error::usage(format!("cannot edit: {error}"));
+        let fail = |error: std::io::Error| {
+            Error::usage(format!("cannot run the editor: {error}")).with_code(ErrorCode::IoError)
+        };
         let mut file = tempfile::Builder::new().suffix(".sql").tempfile().map_err(fail)?;
         file.write_all(self.last_sql.as_bytes()).map_err(fail)?;
         // The path is an argument of its own: nothing in it is the shell's business.
         let mut command =
-            crate::console::users_command(&format!("{editor} \"$0\""), self.session.roots())?;
+            crate::console::external_command(&format!("{editor} \"$0\""), self.session.roots())?;
         let status = command.arg(file.path()).status().map_err(fail)?;
         if !status.success() {
-            return Err(Error::usage(format!("{editor}: {status}")).hint("set EDITOR"));
+            return Err(Error::usage(format!("editor `{editor}` failed: {status}"))
+                .hint("set VISUAL or EDITOR to choose an editor"));
         }
         let text = std::fs::read_to_string(file.path()).map_err(fail)?;
         Ok(Some(Outcome::Edit(text.trim_end().to_string())))
@@ -258,7 +265,10 @@ impl Shell<'_> {
         })?;
         let text = text.trim_start_matches(crate::common::units::BOM);
         if self.depth == DEPTH_MAX {
-            return Err(Error::usage(format!("{shown} reads itself")));
+            return Err(Error::usage(format!(
+                "cannot read {shown}: .read is nested more than {DEPTH_MAX} levels deep"
+            ))
+            .with_code(ErrorCode::LimitExceeded));
         }
         self.depth += 1;
         let mut last = Some(Outcome::Stay);
@@ -284,9 +294,8 @@ impl Shell<'_> {
         let at = quoted.or_else(|| Some(words.rfind(char::is_whitespace)? + 1));
         let (path, table) = words.split_at(at.unwrap_or(0));
         if path.is_empty() {
-            return Err(
-                Error::usage("a file and a table are wanted").hint(".import sales.csv sales")
-            );
+            return Err(Error::usage("`.import` requires a file and a table name")
+                .hint("example: .import sales.csv sales"));
         }
         let source = quote_literal(&self.path(path).to_string_lossy());
         let name = unquoted(table);
@@ -315,8 +324,10 @@ impl Shell<'_> {
     pub(super) fn cd(&self, path: &str) -> Done {
         let folder = self.path(if path.is_empty() { "~" } else { path });
         self.session.roots().check(&folder)?;
-        std::env::set_current_dir(&folder)
-            .map_err(|error| Error::usage(format!("cannot go to {}: {error}", folder.display())))?;
+        std::env::set_current_dir(&folder).map_err(|error| {
+            Error::usage(format!("cannot change directory to {}: {error}", folder.display()))
+                .with_code(ErrorCode::IoError)
+        })?;
         STAY
     }
 
@@ -345,8 +356,9 @@ impl Shell<'_> {
         // Before a long query is run for it.
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
         if let Some(folder) = folder.filter(|folder| !is_url(to) && !folder.is_dir()) {
-            return Err(Error::usage(format!("there is no folder {}", folder.display()))
-                .hint(format!("make it first: .shell mkdir -p {}", folder.display())));
+            return Err(Error::usage(format!("directory {} does not exist", folder.display()))
+                .with_code(ErrorCode::UndefinedFile)
+                .hint(format!("to create it: .shell mkdir -p {}", folder.display())));
         }
         Ok(Output::File(path))
     }
@@ -357,12 +369,15 @@ impl Shell<'_> {
             "vi" => EditMode::Vi,
             "" => {
                 println!(
-                    "keys are {}",
+                    "key bindings are {}",
                     if self.edit_mode == EditMode::Vi { "vi" } else { "emacs" }
                 );
                 return STAY;
             }
-            _ => return Err(Error::usage("keys are emacs or vi").hint(".keys vi")),
+            _ => {
+                return Err(Error::usage(format!("unknown key bindings '{name}'"))
+                    .hint("use .keys emacs or .keys vi"));
+            }
         };
         STAY
     }
@@ -393,8 +408,11 @@ pub(super) fn switch(name: &str, word: &str, is_on: &mut bool) -> Done {
     match word {
         "on" => *is_on = true,
         "off" => *is_on = false,
-        "" => println!("{} is {}", &name[1..], if *is_on { "on" } else { "off" }),
-        _ => return Err(Error::usage(format!("{name} is on or off")).hint(format!("{name} on"))),
+        "" => println!("{}: {}", &name[1..], if *is_on { "on" } else { "off" }),
+        _ => {
+            return Err(Error::usage(format!("`{name}` requires on or off, got '{word}'"))
+                .hint(format!("example: {name} on")));
+        }
     }
     STAY
 }

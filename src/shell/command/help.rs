@@ -4,17 +4,18 @@ use super::{COMMANDS, Command, DEFAULT_SCREEN, Done, STAY, commands, unknown};
 use crate::console::{Screen, show_text};
 use crate::functions::registry::FunctionDoc;
 
-const KEYS: [(&str, &str); 10] = [
-    ("Enter", "runs what ends with ; and goes to the next line else"),
-    ("\\G", "in the place of ; shows one value a line"),
-    ("\\e", "behind what is typed opens it in $EDITOR"),
-    ("; | COMMAND", "behind a statement sends its answer there; | COMMAND alone the last one"),
-    ("Tab", "completes paths, columns, values of partitions, functions, keywords"),
-    ("Up, Down", "move within the statement, then through the history"),
-    ("Ctrl-R", "searches the history, by words or letters"),
-    ("Ctrl-C", "stops what runs, or clears the line"),
-    ("Ctrl-L", "clears the screen"),
-    ("Ctrl-D", "leaves"),
+const KEYS: [(&str, &str); 11] = [
+    ("Enter", "Run the statement if it ends with `;`, otherwise start a new line"),
+    ("\\G", "Instead of `;`, run the statement and show one value per line"),
+    ("\\e", "After a statement, open it in $EDITOR"),
+    ("; | COMMAND", "After a statement, pipe its result to a command"),
+    ("| COMMAND", "On a line of its own, pipe the last result to a command"),
+    ("Tab", "Complete paths, columns, partition values, functions and keywords"),
+    ("Up, Down", "Move within the statement, then through the history"),
+    ("Ctrl-R", "Search the history (fuzzy)"),
+    ("Ctrl-C", "Cancel the running statement, or clear the line"),
+    ("Ctrl-L", "Clear the screen"),
+    ("Ctrl-D", "Exit the shell"),
 ];
 
 /// Shows one command, or all of them, which may be more than fit on a screen.
@@ -34,7 +35,7 @@ pub(super) fn help(name: &str, screen: Option<Screen>) -> Done {
             text += &help_lines(&format!("{name} {arguments}"), help);
         }
     }
-    text += "Lines and keys\n";
+    text += "Keys and statement endings\n";
     text.extend(KEYS.iter().map(|(keys, help)| help_lines(keys, help)));
     show_text(&text, screen)?;
     STAY

@@ -12,7 +12,7 @@ use self::handlers::{switch, unquoted};
 use self::help::help;
 use super::{Output, Shell};
 use crate::common::error::{Error, ErrorCode, Result, nearest};
-use crate::console::chart::Picture;
+use crate::console::chart::ImageFormat;
 use crate::console::{Pipe, Screen, inspect_queries};
 use crate::output::OutputFormat;
 
@@ -41,41 +41,44 @@ struct Command {
 /// All commands, in groups.
 const COMMANDS: [(&str, &[Command]); 4] = [
     (
-        "Looking at files",
+        "Inspecting data",
         &[
             command(
                 ".schema",
                 "[NAME or 'PATH']",
-                "shows columns and types, without a name of all tables",
+                "Show columns and types (of all tables if no name is given)",
                 |shell, name| shell.schema(name),
             ),
             command(
                 ".files",
                 "'PATH'",
-                "lists the files, their sizes and formats",
+                "List the files with their sizes and formats",
                 |shell, path| shell.inspect(path, inspect_queries::FILES, ".files 'data/sales'"),
             ),
-            command(".partitions", "'PATH'", "lists the partitions", |shell, path| {
+            command(".partitions", "'PATH'", "List the partitions", |shell, path| {
                 shell.inspect(path, "SELECT * FROM partitions({})", ".partitions 'data/sales'")
             }),
             command(
                 ".sniff",
                 "'PATH'",
-                "shows how files are written, and the call that reads them so",
+                "Show the detected format and a call that reads it explicitly",
                 |shell, path| {
                     shell.upright(|shell| {
                         shell.inspect(path, inspect_queries::SNIFF, ".sniff 'data.csv'")
                     })
                 },
             ),
-            command(".check", "'PATH'", "lists all that is wrong with files", |shell, path| {
-                shell.inspect(path, inspect_queries::CHECK, ".check 'data/sales'")
-            }),
-            command(".tables", "", "lists tables and views", |shell, _| shell.tables()),
+            command(
+                ".check",
+                "'PATH'",
+                "Validate the files and list all problems",
+                |shell, path| shell.inspect(path, inspect_queries::CHECK, ".check 'data/sales'"),
+            ),
+            command(".tables", "", "List tables and views", |shell, _| shell.tables()),
             command(
                 ".functions",
-                "[TEXT]",
-                "lists functions, with their arguments",
+                "[NAME]",
+                "List all functions, describe one, or search by part of a name",
                 |shell, text| shell.functions(text),
             ),
         ],
@@ -83,28 +86,28 @@ const COMMANDS: [(&str, &[Command]); 4] = [
     (
         "Results",
         &[
-            command(".last", "", "shows all of the last result; FROM _ queries it", |shell, _| {
-                shell.last()
-            }),
+            command(
+                ".last",
+                "",
+                "Show all rows of the last result (query it with `FROM _`)",
+                |shell, _| shell.last(),
+            ),
             command(
                 ".chart",
                 "[bar|line|scatter|histogram] [X] [Y...] [> FILE]",
-                "draws the last result; FILE is .svg, .png or .html",
+                "Plot the last result, in the terminal or to a .svg, .png or .html file",
                 |shell, request| shell.chart(request),
             ),
-            command(
-                ".notes",
-                "",
-                "shows what there is to be known about the last answer",
-                |shell, _| shell.show_notes(),
-            ),
-            command(".mode", "[FORMAT]", "sets the output format", |shell, format| {
+            command(".notes", "", "Show the notes of the last statement", |shell, _| {
+                shell.show_notes()
+            }),
+            command(".mode", "[FORMAT]", "Show or set the output format", |shell, format| {
                 shell.mode(format)
             }),
             command(
                 ".output",
                 "[FILE or |COMMAND]",
-                "sends answers there, one behind the other, or to the terminal again",
+                "Send all following results to a file or command (no argument: back to the terminal)",
                 |shell, to| {
                     let output = shell.output_to(to)?;
                     // First: the next program may read what this one writes.
@@ -119,30 +122,40 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                     STAY
                 },
             ),
-            command(".once", "FILE or |COMMAND", "sends the next answer there", |shell, to| {
-                if to.is_empty() {
-                    return Err(Error::usage("no file given").hint(".once totals.parquet"));
-                }
-                shell.once = Some(shell.output_to(to)?);
-                STAY
-            }),
-            command(".rows", "[COUNT]", "sets how many rows a table shows", |shell, count| {
-                shell.rows(count)
-            }),
-            command(".headers", "[on|off]", "shows the names of columns", |shell, word| {
+            command(
+                ".once",
+                "FILE or |COMMAND",
+                "Send the next result to a file or command",
+                |shell, to| {
+                    if to.is_empty() {
+                        return Err(
+                            Error::usage("no file given").hint("example: .once totals.parquet")
+                        );
+                    }
+                    shell.once = Some(shell.output_to(to)?);
+                    STAY
+                },
+            ),
+            command(
+                ".rows",
+                "[COUNT]",
+                "Show or set the maximum number of rows in a table",
+                |shell, count| shell.rows(count),
+            ),
+            command(".headers", "[on|off]", "Show or hide column names", |shell, word| {
                 switch(".headers", word, &mut shell.settings.table.header)
             }),
-            command(".nullvalue", "[TEXT]", "sets what is shown for NULL", |shell, text| {
+            command(".nullvalue", "[TEXT]", "Set the string shown for NULL", |shell, text| {
                 shell.settings.table.null = (!text.is_empty()).then(|| unquoted(text));
                 STAY
             }),
             command(
                 ".pager",
                 "[on|off]",
-                "shows what does not fit through a pager",
+                "Use a pager for results that do not fit the screen",
                 |shell, word| switch(".pager", word, &mut shell.has_pager),
             ),
-            command(".timer", "[on|off]", "shows each statement's time", |shell, word| {
+            command(".timer", "[on|off]", "Show the run time of each statement", |shell, word| {
                 switch(".timer", word, &mut shell.settings.report.timer)
             }),
         ],
@@ -153,13 +166,13 @@ const COMMANDS: [(&str, &[Command]); 4] = [
             command(
                 ".explain",
                 "[SELECT ...]",
-                "shows the stages of a query, else of the last one",
+                "Show the stages of a query (default: the last statement)",
                 |shell, sql| {
                     let sql = if sql.is_empty() { shell.last_sql.clone() } else { sql.to_string() };
                     let sql = sql.trim_end().trim_end_matches(';');
                     if sql.is_empty() {
                         return Err(Error::usage("no query given")
-                            .hint(".explain SELECT count(*) FROM 'logs'"));
+                            .hint("example: .explain SELECT count(*) FROM 'logs'"));
                     }
                     Ok(shell.run_sql(&format!("EXPLAIN STAGES {sql}")).then_some(Outcome::Stay))
                 },
@@ -167,67 +180,66 @@ const COMMANDS: [(&str, &[Command]); 4] = [
             command(
                 ".watch",
                 "[TIME] [SELECT ...]",
-                "answers again whenever files change, until Ctrl-C; the last statement if none",
+                "Rerun a query whenever its files change, until Ctrl-C (default: the last statement)",
                 |shell, sql| shell.watch(sql),
             ),
             #[cfg(feature = "cluster")]
             command(
                 ".connect",
                 "[ADDRESS|off]",
-                "runs statements on the cluster of a scheduler, or here again",
+                "Run statements on the cluster with this scheduler (off: run locally)",
                 |shell, address| shell.connect(address),
             ),
-            command(".print", "TEXT", "prints a text", |_, text| {
+            command(".print", "TEXT", "Print a line of text", |_, text| {
                 println!("{}", unquoted(text));
                 STAY
             }),
-            command(".shell", "COMMAND", "runs a command of the system", |shell, line| {
-                let status = crate::console::users_command(line, shell.session.roots())?.status();
+            command(".shell", "COMMAND", "Run a command in the system shell", |shell, line| {
+                let status =
+                    crate::console::external_command(line, shell.session.roots())?.status();
                 match status {
                     Ok(status) if status.success() => STAY,
-                    Ok(status) => Err(Error::usage(format!("{line}: {status}"))),
-                    Err(error) => Err(Error::usage(format!("cannot run {line}: {error}"))),
+                    Ok(status) => Err(Error::usage(format!("command `{line}` failed: {status}"))),
+                    Err(error) => Err(Error::usage(format!("cannot run `{line}`: {error}"))
+                        .with_code(ErrorCode::IoError)),
                 }
             }),
-            command(".edit", "", "opens the last statement in $EDITOR", |shell, _| shell.edit()),
+            command(".edit", "", "Open the last statement in $EDITOR", |shell, _| shell.edit()),
             command(
                 ".read",
                 "FILE",
-                "runs the statements and commands in a file",
+                "Run the statements and dot-commands in a file",
                 |shell, path| shell.read(path),
             ),
             command(
                 ".import",
                 "FILE TABLE",
-                "reads a file into a table, behind the rows that it has",
+                "Append the rows of a file to a table, creating the table if needed",
                 |shell, words| shell.import(words),
             ),
         ],
     ),
     (
-        "The shell",
+        "Shell",
         &[
             command(
                 ".set",
                 "[NAME [VALUE]]",
-                "shows the settings, or changes one",
+                "Show all settings, or show or change one",
                 |shell, words| shell.set(words),
             ),
-            command(
-                ".cd",
-                "FOLDER",
-                "changes the folder that relative paths begin in",
-                |shell, path| shell.cd(path),
-            ),
-            command(".keys", "[emacs|vi]", "sets the keys", |shell, name| shell.keys(name)),
-            command(".colors", "[dark|light|off]", "sets the colours", |shell, name| {
+            command(".cd", "DIR", "Change the working directory", |shell, path| shell.cd(path)),
+            command(".keys", "[emacs|vi]", "Show or set the key bindings", |shell, name| {
+                shell.keys(name)
+            }),
+            command(".colors", "[dark|light|off]", "Set the color theme", |shell, name| {
                 shell.colors(name)
             }),
-            command(".help", "[COMMAND]", "shows this list", |shell, name| {
+            command(".help", "[COMMAND]", "List all commands, or describe one", |shell, name| {
                 help(name, shell.screen())
             }),
-            command(".quit", "", "leaves, as Ctrl-D does", |_, _| Ok(Some(Outcome::Leave))),
-            command(".exit", "", "leaves", |_, _| Ok(Some(Outcome::Leave))),
+            command(".quit", "", "Exit the shell", |_, _| Ok(Some(Outcome::Leave))),
+            command(".exit", "", "Exit the shell", |_, _| Ok(Some(Outcome::Leave))),
         ],
     ),
 ];
@@ -321,24 +333,25 @@ impl Shell<'_> {
 
 /// Whether the name of a file says what is written into it; `.txt` takes any text.
 pub(super) fn tells_format(path: &Path) -> bool {
-    Picture::of_path(path).is_some()
+    ImageFormat::of_path(path).is_some()
         || OutputFormat::of_path(path).is_ok_and(|format| format != OutputFormat::Table)
 }
 
 /// Whether nothing can stand behind an answer in a file.
 pub(super) fn holds_one(path: &Path) -> bool {
-    Picture::of_path(path).is_some()
+    ImageFormat::of_path(path).is_some()
         || OutputFormat::of_path(path).is_ok_and(OutputFormat::fills_file)
 }
 
 fn unknown(name: &str) -> Error {
-    let error = Error::usage(format!("no command named {name}"));
+    let error =
+        Error::usage(format!("unknown command `{name}`")).with_code(ErrorCode::UndefinedObject);
     if [".open", ".save", ".backup", ".dump"].contains(&name) {
         return error
-            .hint("tables are files here: FROM 'sales.parquet', COPY sales TO 'sales.parquet'");
+            .hint("swath has no database file; read and write files directly: FROM 'sales.parquet', COPY sales TO 'sales.parquet'");
     }
     match nearest(name, names()) {
         Some(nearest) => error.hint(format!("did you mean {nearest}?")),
-        None => error.hint(".help lists all commands"),
+        None => error.hint("to list all commands: .help"),
     }
 }

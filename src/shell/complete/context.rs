@@ -5,7 +5,7 @@
 use crate::dataset::options::OPTIONS;
 use crate::engine::statements::copy;
 use crate::output::{Compression, OutputFormat};
-use crate::shell::lexer::{Kind, Piece, pieces};
+use crate::shell::lexer::{Kind, Lexeme, tokenize};
 use crate::sql::binder::tables::TABLE_FUNCTIONS;
 
 /// Something that a statement reads.
@@ -20,8 +20,8 @@ pub(super) struct Source {
 }
 
 /// Whether a type follows: `x::`, `CAST(x AS`.
-pub(super) fn takes_type(head: &[Piece], text: &str) -> bool {
-    let shown = |piece: &Piece| text[piece.range.clone()].to_lowercase();
+pub(super) fn takes_type(head: &[Lexeme], text: &str) -> bool {
+    let shown = |piece: &Lexeme| text[piece.range.clone()].to_lowercase();
     let Some((last, before)) = head.split_last() else { return false };
     if shown(last) == "::"
         || shown(last) == ":" && before.last().is_some_and(|piece| shown(piece) == ":")
@@ -33,7 +33,7 @@ pub(super) fn takes_type(head: &[Piece], text: &str) -> bool {
 }
 
 /// The bracket that the end of some pieces stands in.
-fn open_bracket(pieces: &[Piece]) -> Option<usize> {
+fn open_bracket(pieces: &[Lexeme]) -> Option<usize> {
     let mut depth = 0;
     pieces.iter().rposition(|piece| {
         depth += match piece.kind {
@@ -46,7 +46,7 @@ fn open_bracket(pieces: &[Piece]) -> Option<usize> {
 }
 
 /// Whether the name of a column follows where no other value may stand: `UPDATE t SET`, `USING (`, `INSERT INTO t (`.
-pub(super) fn takes_column(head: &[Piece], text: &str) -> bool {
+pub(super) fn takes_column(head: &[Lexeme], text: &str) -> bool {
     let words: Vec<String> =
         head.iter().map(|piece| text[piece.range.clone()].to_lowercase()).collect();
     let (Some(verb), Some(last)) = (words.first(), words.last()) else { return false };
@@ -65,8 +65,8 @@ pub(super) fn takes_column(head: &[Piece], text: &str) -> bool {
 }
 
 /// The options of `read_csv` and its kin, where one of them may stand.
-pub(super) fn reader_options(head: &[Piece], text: &str) -> Option<Vec<String>> {
-    let shown = |piece: &Piece| text[piece.range.clone()].to_lowercase();
+pub(super) fn reader_options(head: &[Lexeme], text: &str) -> Option<Vec<String>> {
+    let shown = |piece: &Lexeme| text[piece.range.clone()].to_lowercase();
     let function = shown(head.get(open_bracket(head)?.checked_sub(1)?)?);
     let is_next = head.last().is_some_and(|piece| shown(piece) == ",");
     let reads = function.starts_with("read_") && TABLE_FUNCTIONS.contains(&function.as_str());
@@ -75,8 +75,8 @@ pub(super) fn reader_options(head: &[Piece], text: &str) -> Option<Vec<String>> 
 }
 
 /// What may stand in the brackets of `COPY .. TO 'path' (`: options, and the words that one takes.
-pub(super) fn copy_options(head: &[Piece], text: &str) -> Option<Vec<&'static str>> {
-    let shown = |piece: &Piece| text[piece.range.clone()].to_lowercase();
+pub(super) fn copy_options(head: &[Lexeme], text: &str) -> Option<Vec<&'static str>> {
+    let shown = |piece: &Lexeme| text[piece.range.clone()].to_lowercase();
     let target = open_bracket(head)?.checked_sub(1)?;
     let is_copy = shown(head.first()?) == "copy" && head[target].kind == Kind::Text;
     match shown(head.last().filter(|_| is_copy)?).as_str() {
@@ -88,8 +88,8 @@ pub(super) fn copy_options(head: &[Piece], text: &str) -> Option<Vec<&'static st
 }
 
 /// The column that what is typed is compared with: `year = `, `year IN (1, `.
-pub(super) fn compared_column(head: &[Piece], text: &str) -> Option<String> {
-    let shown = |piece: &Piece| &text[piece.range.clone()];
+pub(super) fn compared_column(head: &[Lexeme], text: &str) -> Option<String> {
+    let shown = |piece: &Lexeme| &text[piece.range.clone()];
     let mut rest = head;
     // Back over the list of an IN.
     if let Some(open) = rest.iter().rposition(|piece| piece.kind == Kind::Open)
@@ -115,11 +115,11 @@ pub(super) fn compared_column(head: &[Piece], text: &str) -> Option<String> {
 
 /// The names of CTEs, and the text from WITH up to the end of each.
 pub(super) fn ctes(text: &str) -> Vec<(String, String)> {
-    let all: Vec<Piece> =
-        pieces(text).into_iter().filter(|piece| piece.kind != Kind::Blank).collect();
-    let shown = |piece: &Piece| &text[piece.range.clone()];
+    let all: Vec<Lexeme> =
+        tokenize(text).into_iter().filter(|piece| piece.kind != Kind::Whitespace).collect();
+    let shown = |piece: &Lexeme| &text[piece.range.clone()];
     let is = |idx: usize, word: &str| {
-        all.get(idx).is_some_and(|piece: &Piece| shown(piece).eq_ignore_ascii_case(word))
+        all.get(idx).is_some_and(|piece: &Lexeme| shown(piece).eq_ignore_ascii_case(word))
     };
     let Some(with) = (0..all.len()).find(|idx| is(*idx, "with")) else { return Vec::new() };
     let mut found = Vec::new();
@@ -135,7 +135,7 @@ pub(super) fn ctes(text: &str) -> Vec<(String, String)> {
 }
 
 /// The bracket that closes one.
-fn closing(pieces: &[Piece], open: usize) -> Option<usize> {
+fn closing(pieces: &[Lexeme], open: usize) -> Option<usize> {
     let mut depth = 0_usize;
     for (idx, piece) in pieces.iter().enumerate().skip(open) {
         match piece.kind {
@@ -154,9 +154,9 @@ fn closing(pieces: &[Piece], open: usize) -> Option<usize> {
 
 /// What stands behind FROM and JOIN.
 pub(super) fn find_sources(text: &str) -> Vec<Source> {
-    let all: Vec<Piece> =
-        pieces(text).into_iter().filter(|piece| piece.kind != Kind::Blank).collect();
-    let shown = |piece: &Piece| &text[piece.range.clone()];
+    let all: Vec<Lexeme> =
+        tokenize(text).into_iter().filter(|piece| piece.kind != Kind::Whitespace).collect();
+    let shown = |piece: &Lexeme| &text[piece.range.clone()];
     let ctes = ctes(text);
     let mut found = Vec::new();
     // Behind the last table: a comma there begins another one.

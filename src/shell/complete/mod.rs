@@ -30,7 +30,7 @@ use self::paths::{escape_path, list_paths};
 use self::ranking::{matching, to_pairs};
 pub(super) use self::words::is_keyword;
 use super::command;
-use super::lexer::{Piece, pieces};
+use super::lexer::{Lexeme, tokenize};
 use crate::engine::Session;
 use crate::output::OutputFormat;
 
@@ -54,8 +54,8 @@ impl Completion {
             return found;
         }
         // Only the statement that the cursor is in.
-        let all = pieces(line);
-        let is_end = |piece: &&Piece| &line[piece.range.clone()] == ";";
+        let all = tokenize(line);
+        let is_end = |piece: &&Lexeme| &line[piece.range.clone()] == ";";
         let start = all.iter().filter(is_end).map(|piece| piece.range.end);
         let start = start.filter(|end| *end <= cursor).max().unwrap_or(0);
         let end = all.iter().filter(is_end).map(|piece| piece.range.start);

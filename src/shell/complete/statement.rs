@@ -15,7 +15,7 @@ use super::ranking::{match_case, matching, matching_names, rank, to_pairs};
 use super::words::{PARTS, TYPES, VALUES, keyword_continuations, valid_keywords};
 use crate::common::units::quote_literal;
 use crate::functions::registry::{Property, has_property};
-use crate::shell::lexer::{Kind, Piece, pieces};
+use crate::shell::lexer::{Kind, Lexeme, tokenize};
 use crate::sql::binder::tables::TABLE_FUNCTIONS;
 use crate::sql::parser::{Following, following};
 
@@ -27,7 +27,7 @@ struct Cursor<'a> {
     /// The whole statement.
     text: &'a str,
     /// The tokens before the word, without whitespace.
-    head: Vec<Piece>,
+    head: Vec<Lexeme>,
     /// The byte offset of the word.
     start: usize,
     /// The part of the word before the cursor; may be empty.
@@ -38,19 +38,19 @@ struct Cursor<'a> {
 
 impl<'a> Cursor<'a> {
     fn new(text: &'a str, cursor: usize) -> Self {
-        let mut head = pieces(&text[..cursor]);
-        head.retain(|piece| piece.kind != Kind::Blank);
-        let is_word = |piece: &mut Piece| {
+        let mut head = tokenize(&text[..cursor]);
+        head.retain(|piece| piece.kind != Kind::Whitespace);
+        let is_word = |piece: &mut Lexeme| {
             matches!(
                 piece.kind,
-                Kind::Name | Kind::Keyword | Kind::Function | Kind::Number | Kind::Endless
+                Kind::Name | Kind::Keyword | Kind::Function | Kind::Number | Kind::Unclosed
             ) && piece.range.end == cursor
         };
         let start = head.pop_if(is_word).map_or(cursor, |piece| piece.range.start);
         Cursor { text, head, start, word: &text[start..cursor], sources: find_sources(text) }
     }
 
-    fn text_of(&self, piece: &Piece) -> &'a str {
+    fn text_of(&self, piece: &Lexeme) -> &'a str {
         &self.text[piece.range.clone()]
     }
 

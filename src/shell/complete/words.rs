@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::sync::LazyLock;
 
-use crate::shell::lexer::pieces;
+use crate::shell::lexer::tokenize;
 use crate::sql::parser::{Following, following};
 
 /// What statements are made of. Where several words follow each other, Tab gives all of them.
@@ -199,7 +199,7 @@ pub(super) fn valid_keywords(before: &str) -> impl Iterator<Item = &'static str>
     // Where a name may stand, the parser takes many a keyword for one; a comma tells which.
     let takes_names = goes_on("a_name");
     // One row needs no FETCH FIRST, and FROM begins with the same letter.
-    let reads = pieces(&before)
+    let reads = tokenize(&before)
         .iter()
         .any(|piece| before[piece.range.clone()].eq_ignore_ascii_case("from"));
     let keywords = KEYWORDS.into_iter().filter(move |keyword| reads || *keyword != "FETCH FIRST");

@@ -1,0 +1,71 @@
+//! Generates the subcommand and flag reference in `docs/cli.md` from the clap definitions.
+
+use clap::{Arg, Command, CommandFactory};
+
+use super::args::Args;
+use super::{cluster, subcommands};
+use crate::common::generated_docs::{check_section, table};
+
+const PAGE: &str = "docs/cli.md";
+
+/// Escapes the characters of a help text that Markdown would interpret, except in code spans.
+fn to_markdown(help: &str) -> String {
+    let parts = help.split('`').enumerate().map(|(idx, part)| match idx % 2 {
+        0 => part.replace('*', "\\*").replace('<', "\\<").replace('$', "\\$"),
+        _ => part.to_string(),
+    });
+    parts.collect::<Vec<_>>().join("`")
+}
+
+fn flag_row(flag: &Arg) -> [String; 2] {
+    let takes_value = flag.get_action().takes_values();
+    let short = flag.get_short().map(|short| format!("-{short},"));
+    let long = flag.get_long().map(|long| format!("--{long}"));
+    let value = flag.get_value_names().and_then(<[_]>::first).filter(|_| takes_value);
+    let usage: Vec<String> =
+        short.into_iter().chain(long).chain(value.map(ToString::to_string)).collect();
+    let mut help = flag.get_help().map(ToString::to_string).unwrap_or_default();
+    let choices = flag.get_possible_values();
+    if takes_value && !choices.is_empty() {
+        let names: Vec<&str> = choices.iter().map(|choice| choice.get_name()).collect();
+        help += &format!(" [values: {}]", names.join(", "));
+    }
+    if let [default] = flag.get_default_values()
+        && takes_value
+        && !flag.is_hide_default_value_set()
+    {
+        help += &format!(" [default: {}]", default.to_string_lossy());
+    }
+    [format!("`{}`", usage.join(" ")), to_markdown(&help)]
+}
+
+fn flag_table<'a>(flags: impl Iterator<Item = &'a Arg>) -> String {
+    table(["Argument", "Description"], flags.filter(|flag| !flag.is_hide_set()).map(flag_row))
+}
+
+/// One section for each subcommand below `command` that has no subcommands of its own.
+fn sections(path: &str, command: &Command) -> Vec<String> {
+    if command.has_subcommands() {
+        let below = |sub: &Command| sections(&format!("{path} {}", sub.get_name()), sub);
+        return command.get_subcommands().flat_map(below).collect();
+    }
+    let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+    vec![format!("### {path}\n\n{about}.\n\n{}", flag_table(command.get_arguments()))]
+}
+
+#[test]
+fn the_manual_lists_every_subcommand() {
+    let rows = subcommands::all().map(|(name, arguments, help)| {
+        [format!("`{}`", format!("swath {name} {arguments}").trim_end()), to_markdown(help)]
+    });
+    check_section(PAGE, "subcommands", &table(["Subcommand", "Description"], rows));
+}
+
+#[test]
+fn the_manual_lists_every_flag() {
+    let main = Args::whole_command();
+    let is_csv = |flag: &&Arg| flag.get_help_heading().is_some();
+    check_section(PAGE, "flags", &flag_table(main.get_arguments().filter(|flag| !is_csv(flag))));
+    check_section(PAGE, "csv-flags", &flag_table(main.get_arguments().filter(is_csv)));
+    check_section(PAGE, "cluster-flags", &sections("swath", &cluster::Args::command()).join("\n"));
+}
