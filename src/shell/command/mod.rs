@@ -1,0 +1,357 @@
+//! Dot-commands: the command table, aliases from other shells, and dispatch.
+//!
+//! `.help`, completion and the reference in `docs/shell.md` are all generated from the table.
+
+mod handlers;
+mod help;
+
+use std::path::Path;
+use std::rc::Rc;
+
+use self::handlers::{switch, unquoted};
+use self::help::help;
+use super::{Output, Shell};
+use crate::common::error::{Error, ErrorCode, Result, nearest};
+use crate::console::chart::ImageFormat;
+use crate::console::{Pipe, Screen, inspect_queries};
+use crate::output::OutputFormat;
+
+/// The assumed size of a terminal that does not report one.
+const DEFAULT_SCREEN: Screen = Screen { width: 80, height: 24 };
+
+/// What happens after a command.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Stay,
+    Leave,
+    /// The next line begins with this text.
+    Edit(String),
+}
+
+/// None stands for an error that was shown.
+type Done = Result<Option<Outcome>>;
+
+struct Command {
+    name: &'static str,
+    arguments: &'static str,
+    help: &'static str,
+    run: fn(&mut Shell<'_>, &str) -> Done,
+}
+
+/// All commands, in groups.
+const COMMANDS: [(&str, &[Command]); 4] = [
+    (
+        "Inspecting data",
+        &[
+            command(
+                ".schema",
+                "[NAME or 'PATH']",
+                "Show columns and types (of all tables if no name is given)",
+                |shell, name| shell.schema(name),
+            ),
+            command(
+                ".files",
+                "'PATH'",
+                "List the files with their sizes and formats",
+                |shell, path| shell.inspect(path, inspect_queries::FILES, ".files 'data/sales'"),
+            ),
+            command(".partitions", "'PATH'", "List the partitions", |shell, path| {
+                shell.inspect(path, "SELECT * FROM partitions({})", ".partitions 'data/sales'")
+            }),
+            command(
+                ".sniff",
+                "'PATH'",
+                "Show the detected format and a call that reads it explicitly",
+                |shell, path| {
+                    shell.upright(|shell| {
+                        shell.inspect(path, inspect_queries::SNIFF, ".sniff 'data.csv'")
+                    })
+                },
+            ),
+            command(
+                ".check",
+                "'PATH'",
+                "Validate the files and list all problems",
+                |shell, path| shell.inspect(path, inspect_queries::CHECK, ".check 'data/sales'"),
+            ),
+            command(".tables", "", "List tables and views", |shell, _| shell.tables()),
+            command(
+                ".functions",
+                "[NAME]",
+                "List all functions, describe one, or search by part of a name",
+                |shell, text| shell.functions(text),
+            ),
+        ],
+    ),
+    (
+        "Results",
+        &[
+            command(
+                ".last",
+                "",
+                "Show all rows of the last result (query it with `FROM _`)",
+                |shell, _| shell.last(),
+            ),
+            command(
+                ".chart",
+                "[bar|line|scatter|histogram] [X] [Y...] [> FILE]",
+                "Plot the last result, in the terminal or to a .svg, .png or .html file",
+                |shell, request| shell.chart(request),
+            ),
+            command(".notes", "", "Show the notes of the last statement", |shell, _| {
+                shell.show_notes()
+            }),
+            command(".mode", "[FORMAT]", "Show or set the output format", |shell, format| {
+                shell.mode(format)
+            }),
+            command(
+                ".output",
+                "[FILE or |COMMAND]",
+                "Send all following results to a file or command (no argument: back to the terminal)",
+                |shell, to| {
+                    let output = shell.output_to(to)?;
+                    // First: the next program may read what this one writes.
+                    shell.end_output()?;
+                    shell.output = match output {
+                        Output::File(path) => Output::Answers(path),
+                        Output::Command(line) => {
+                            Output::Pipe(Rc::new(Pipe::open(&line, shell.session.roots())?))
+                        }
+                        other => other,
+                    };
+                    STAY
+                },
+            ),
+            command(
+                ".once",
+                "FILE or |COMMAND",
+                "Send the next result to a file or command",
+                |shell, to| {
+                    if to.is_empty() {
+                        return Err(
+                            Error::usage("no file given").hint("example: .once totals.parquet")
+                        );
+                    }
+                    shell.once = Some(shell.output_to(to)?);
+                    STAY
+                },
+            ),
+            command(
+                ".rows",
+                "[COUNT]",
+                "Show or set the maximum number of rows in a table",
+                |shell, count| shell.rows(count),
+            ),
+            command(".headers", "[on|off]", "Show or hide column names", |shell, word| {
+                switch(".headers", word, &mut shell.settings.table.header)
+            }),
+            command(".nullvalue", "[TEXT]", "Set the string shown for NULL", |shell, text| {
+                shell.settings.table.null = (!text.is_empty()).then(|| unquoted(text));
+                STAY
+            }),
+            command(
+                ".pager",
+                "[on|off]",
+                "Use a pager for results that do not fit the screen",
+                |shell, word| switch(".pager", word, &mut shell.has_pager),
+            ),
+            command(".timer", "[on|off]", "Show the run time of each statement", |shell, word| {
+                switch(".timer", word, &mut shell.settings.report.timer)
+            }),
+        ],
+    ),
+    (
+        "Statements",
+        &[
+            command(
+                ".explain",
+                "[SELECT ...]",
+                "Show the stages of a query (default: the last statement)",
+                |shell, sql| {
+                    let sql = if sql.is_empty() { shell.last_sql.clone() } else { sql.to_string() };
+                    let sql = sql.trim_end().trim_end_matches(';');
+                    if sql.is_empty() {
+                        return Err(Error::usage("no query given")
+                            .hint("example: .explain SELECT count(*) FROM 'logs'"));
+                    }
+                    Ok(shell.run_sql(&format!("EXPLAIN STAGES {sql}")).then_some(Outcome::Stay))
+                },
+            ),
+            command(
+                ".watch",
+                "[TIME] [SELECT ...]",
+                "Rerun a query whenever its files change, until Ctrl-C (default: the last statement)",
+                |shell, sql| shell.watch(sql),
+            ),
+            #[cfg(feature = "cluster")]
+            command(
+                ".connect",
+                "[ADDRESS|off]",
+                "Run statements on the cluster with this scheduler (off: run locally)",
+                |shell, address| shell.connect(address),
+            ),
+            command(".print", "TEXT", "Print a line of text", |_, text| {
+                println!("{}", unquoted(text));
+                STAY
+            }),
+            command(".shell", "COMMAND", "Run a command in the system shell", |shell, line| {
+                let status =
+                    crate::console::external_command(line, shell.session.roots())?.status();
+                match status {
+                    Ok(status) if status.success() => STAY,
+                    Ok(status) => Err(Error::usage(format!("command `{line}` failed: {status}"))),
+                    Err(error) => Err(Error::usage(format!("cannot run `{line}`: {error}"))
+                        .with_code(ErrorCode::IoError)),
+                }
+            }),
+            command(".edit", "", "Open the last statement in $EDITOR", |shell, _| shell.edit()),
+            command(
+                ".read",
+                "FILE",
+                "Run the statements and dot-commands in a file",
+                |shell, path| shell.read(path),
+            ),
+            command(
+                ".import",
+                "FILE TABLE",
+                "Append the rows of a file to a table, creating the table if needed",
+                |shell, words| shell.import(words),
+            ),
+        ],
+    ),
+    (
+        "Shell",
+        &[
+            command(
+                ".set",
+                "[NAME [VALUE]]",
+                "Show all settings, or show or change one",
+                |shell, words| shell.set(words),
+            ),
+            command(".cd", "DIR", "Change the working directory", |shell, path| shell.cd(path)),
+            command(".keys", "[emacs|vi]", "Show or set the key bindings", |shell, name| {
+                shell.keys(name)
+            }),
+            command(".colors", "[dark|light|off]", "Set the color theme", |shell, name| {
+                shell.colors(name)
+            }),
+            command(".help", "[COMMAND]", "List all commands, or describe one", |shell, name| {
+                help(name, shell.screen())
+            }),
+            command(".quit", "", "Exit the shell", |_, _| Ok(Some(Outcome::Leave))),
+            command(".exit", "", "Exit the shell", |_, _| Ok(Some(Outcome::Leave))),
+        ],
+    ),
+];
+
+pub(super) const STAY: Done = Ok(Some(Outcome::Stay));
+
+const fn command(
+    name: &'static str,
+    arguments: &'static str,
+    help: &'static str,
+    run: fn(&mut Shell<'_>, &str) -> Done,
+) -> Command {
+    Command { name, arguments, help, run }
+}
+
+fn commands() -> impl Iterator<Item = &'static Command> {
+    COMMANDS.iter().flat_map(|(_, commands)| commands.iter())
+}
+
+/// What other shells call commands of ours; any of them may be written with a backslash as well.
+const ALIASES: [(&str, &str); 17] = [
+    (".databases", ".tables"),
+    (".header", ".headers"),
+    (".maxrows", ".rows"),
+    (".show", ".set"),
+    (".system", ".shell"),
+    ("\\!", ".shell"),
+    ("\\echo", ".print"),
+    ("\\?", ".help"),
+    ("\\d", ".schema"),
+    ("\\df", ".functions"),
+    ("\\dt", ".tables"),
+    ("\\e", ".edit"),
+    ("\\i", ".read"),
+    ("\\l", ".tables"),
+    ("\\o", ".output"),
+    ("\\q", ".quit"),
+    ("\\timing", ".timer"),
+];
+
+/// Whether a line is a command, and no SQL.
+pub(super) fn is_command(line: &str) -> bool {
+    line.trim_start().starts_with(['.', '\\', '|'])
+}
+
+/// The command that a word stands for by which people leave other programs, or ask them; else the line.
+pub(super) fn of_word(line: &str) -> &str {
+    match line.trim_end_matches(';').trim_end() {
+        "exit" | "quit" => ".quit",
+        "help" => ".help",
+        _ => line,
+    }
+}
+
+/// The name of a command as it stands in the table.
+pub(super) fn canonical_name(name: &str) -> String {
+    let lower = name.to_lowercase();
+    match ALIASES.iter().find(|(elsewhere, _)| *elsewhere == lower) {
+        Some((_, own)) => own.to_string(),
+        None => lower.replacen('\\', ".", 1),
+    }
+}
+
+/// The names of all commands.
+pub(super) fn names() -> Vec<&'static str> {
+    commands().map(|command| command.name).collect()
+}
+
+impl Shell<'_> {
+    /// Runs a dot-command.
+    ///
+    /// # Errors
+    /// When there is none of that name, or it fails.
+    pub(super) fn command(&mut self, line: &str) -> Done {
+        if let Some(to) = line.strip_prefix('|') {
+            return self.pipe_last(to.trim());
+        }
+        let line = line.trim_end_matches(';').trim_end();
+        let (name, argument) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
+        let own = match (name, argument.trim()) {
+            // Without a name it lists what there is to be described.
+            ("\\d", "") => ".tables".to_string(),
+            ("\\x", "") => return self.expanded(),
+            _ => canonical_name(name),
+        };
+        let command =
+            commands().find(|command| command.name == own).ok_or_else(|| unknown(name))?;
+        (command.run)(self, argument.trim())
+    }
+}
+
+/// Whether the name of a file says what is written into it; `.txt` takes any text.
+pub(super) fn tells_format(path: &Path) -> bool {
+    ImageFormat::of_path(path).is_some()
+        || OutputFormat::of_path(path).is_ok_and(|format| format != OutputFormat::Table)
+}
+
+/// Whether nothing can stand behind an answer in a file.
+pub(super) fn holds_one(path: &Path) -> bool {
+    ImageFormat::of_path(path).is_some()
+        || OutputFormat::of_path(path).is_ok_and(OutputFormat::fills_file)
+}
+
+fn unknown(name: &str) -> Error {
+    let error =
+        Error::usage(format!("unknown command `{name}`")).with_code(ErrorCode::UndefinedObject);
+    if [".open", ".save", ".backup", ".dump"].contains(&name) {
+        return error
+            .hint("swath has no database file; read and write files directly: FROM 'sales.parquet', COPY sales TO 'sales.parquet'");
+    }
+    match nearest(name, names()) {
+        Some(nearest) => error.hint(format!("did you mean {nearest}?")),
+        None => error.hint("to list all commands: .help"),
+    }
+}
