@@ -40,7 +40,7 @@ pub(crate) use self::client::Cluster;
 pub use self::executor_process::{ExecutorOptions, run_executor};
 pub(crate) use self::explain::stages;
 pub(crate) use self::jobs::{JobRecord, JobState, Submission};
-pub(crate) use self::operator::placed;
+pub(crate) use self::operator::submit;
 pub use self::scheduler::{SchedulerOptions, run_scheduler};
 pub use flight_actions::Member;
 pub use tls::Key;

@@ -38,7 +38,7 @@ pub(crate) struct ClusterExec {
 ///
 /// # Errors
 /// When executors do not see the plan's files as they were seen here.
-pub(crate) async fn placed(
+pub(crate) async fn submit(
     plan: Arc<dyn ExecutionPlan>,
     cluster: &Cluster,
     notes: &Notes,

@@ -89,7 +89,7 @@ impl Attempt {
         if error.code() == ErrorCode::DiskFull && !self.remote.is_set() {
             return error.at(Place::file(engine.spill_folder.path().to_string_lossy()));
         }
-        let error = self.casts.placed(error);
+        let error = self.casts.locate(error);
         if !error.is_nameless() {
             return error;
         }

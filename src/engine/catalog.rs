@@ -53,9 +53,12 @@ impl Session {
         signatures.into_iter().collect()
     }
 
-    /// The description of every function except the user's macros, sorted by name.
+    /// The description of every function that no macro of the user replaces, sorted by name.
     pub(crate) fn function_docs(&self) -> Vec<FunctionDoc> {
-        registry::describe(&self.shared.context.state())
+        let mut docs = registry::describe(&self.shared.context.state());
+        let macros = self.shared.macros.lock();
+        docs.retain(|doc| macros.keys().all(|(name, _)| *name != doc.name));
+        docs
     }
 
     /// Gives a location a name, as `CREATE VIEW name AS SELECT * FROM 'location'` does.
@@ -120,6 +123,11 @@ impl Session {
                     .with_code(ErrorCode::UndefinedFunction);
             }
             drop(macros);
+            if tables::TABLE_FUNCTIONS.iter().any(|known| known.eq_ignore_ascii_case(name)) {
+                return Error::sql(format!("`{name}` is a table function"))
+                    .with_code(ErrorCode::UndefinedFunction)
+                    .hint(format!("use it in FROM: SELECT * FROM {name}(...)"));
+            }
             let signatures = self.function_signatures();
             let known = signatures.iter().filter(|(known, _)| known.eq_ignore_ascii_case(name));
             let calls: Vec<&str> = known.map(|(_, call)| call.as_str()).collect();

@@ -75,7 +75,7 @@ impl Session {
         let started = done(self.shared.engine.workers.wait(work)).await?;
         started
             .and_then(|started| started)
-            .map_err(|error| error_span::placed(self.with_name_hints(error), &text))
+            .map_err(|error| error_span::locate(self.with_name_hints(error), &text))
     }
 
     /// Plans a statement and runs it until its first batch.
@@ -174,7 +174,7 @@ impl Session {
             started: attempt.started,
             elsewhere: elsewhere.clone(),
         }));
-        attempt.remote.placed(physical, &attempt.notes, &elsewhere).await
+        attempt.remote.submit(physical, &attempt.notes, &elsewhere).await
     }
 
     /// Rejects a plan that would scan more bytes than allowed.

@@ -138,7 +138,7 @@ pub(super) fn bind(
         };
         let name = placeholder.trim_start_matches(['$', ':', '@']);
         let undefined = || {
-            Error::sql(format!("no value for the parameter {placeholder}"))
+            Error::sql(format!("no value for parameter {placeholder}"))
                 .with_code(ErrorCode::UndefinedParameter)
                 .hint(format!("use SET VARIABLE {name} = ..., or swath -P {name}=VALUE"))
         };

@@ -70,14 +70,14 @@ impl Remote {
     }
 
     /// The plan as it is to be run.
-    pub(super) async fn placed(
+    pub(super) async fn submit(
         &self,
         plan: Arc<dyn ExecutionPlan>,
         notes: &Notes,
         elsewhere: &RemoteProgress,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match &self.cluster {
-            Some(cluster) => crate::cluster::placed(plan, cluster, notes, elsewhere).await,
+            Some(cluster) => crate::cluster::submit(plan, cluster, notes, elsewhere).await,
             None => Ok(plan),
         }
     }
@@ -101,7 +101,7 @@ impl Remote {
         Ok(None)
     }
 
-    pub(super) async fn placed(
+    pub(super) async fn submit(
         &self,
         plan: Arc<dyn ExecutionPlan>,
         _notes: &Notes,

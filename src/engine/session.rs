@@ -100,7 +100,7 @@ impl Session {
             let statements = crate::sql::parser::parse(sql)?;
             for parsed in &statements {
                 unsupported::check(&parsed.statement)
-                    .map_err(|error| error_span::placed(error, sql))?;
+                    .map_err(|error| error_span::locate(error, sql))?;
             }
             let text: Arc<str> = sql.into();
             let parsed_in = started.elapsed().div_f64(statements.len().max(1) as f64);

@@ -40,6 +40,7 @@ pub(crate) mod aggregate;
 pub(crate) mod cast;
 pub(crate) mod conditional;
 pub(crate) mod datetime;
+mod errors;
 pub(crate) mod json;
 pub(crate) mod list;
 pub(crate) mod math;
@@ -66,11 +67,11 @@ use aggregate::{
     sum,
 };
 use cast::{json_uuid, lossless, nested_to_string};
-use datetime::{temporal, to_timestamp};
+use datetime::to_timestamp;
 use json::{contains, strict};
 use list::{compare, higher_order, range};
 use math::{bit_count, checked_arithmetic, range_check, round, seeded_random, shift_right};
-use string::{format, misc, regexp, slice};
+use string::{format, regexp, slice};
 use window::{non_reversible, sliding_aggregate};
 
 /// Holds the values of every integer type.
@@ -122,18 +123,18 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         round::round(),
         round::trunc(),
         seeded_random::seeded_random(),
-        temporal::age(),
-        temporal::at_time_zone(),
-        temporal::date_bin(),
-        temporal::date_trunc(),
-        temporal::make_timestamp(),
-        temporal::strptime(),
-        temporal::try_strptime(),
+        datetime::age(),
+        datetime::at_time_zone(),
+        datetime::date_bin(),
+        datetime::date_trunc(),
+        datetime::make_timestamp(),
+        datetime::strptime(),
+        datetime::try_strptime(),
     ];
     operators::functions()
         .chain(format::functions())
         .chain(json_uuid::functions())
-        .chain(misc::functions())
+        .chain(string::functions())
         .chain(single)
         .collect()
 });
@@ -155,11 +156,11 @@ fn of_arrays(
 pub(crate) fn of_rules(name: &str) -> Option<ScalarUDF> {
     match name {
         nested_to_string::SHOWN => Some(nested_to_string::shown()),
-        temporal::LATER => Some(temporal::later()),
-        temporal::CLOCK_TEXT => Some(temporal::clock_text()),
-        temporal::TIME_TEXT => Some(temporal::time_text()),
-        temporal::DATE_TEXT => Some(temporal::date_text()),
-        temporal::WITHIN_REACH => Some(temporal::within_reach()),
+        datetime::LATER => Some(datetime::later()),
+        datetime::CLOCK_TEXT => Some(datetime::clock_text()),
+        datetime::TIME_TEXT => Some(datetime::time_text()),
+        datetime::DATE_TEXT => Some(datetime::date_text()),
+        datetime::WITHIN_REACH => Some(datetime::within_reach()),
         shift_right::NAME => Some(shift_right::function()),
         lossless::NAME => Some(lossless::function()),
         canonical_nan::NAME => Some(canonical_nan::function().as_ref().clone()),

@@ -35,6 +35,7 @@ use datafusion::sql::sqlparser::ast::BinaryOperator;
 
 use super::of_arrays;
 use crate::common::error::{Detail, Error, ErrorCode};
+use super::errors::wrong_argument_type;
 
 /// Plans operators that DataFusion has not, or has with another meaning.
 #[derive(Debug)]
@@ -55,7 +56,7 @@ impl ExprPlanner for OperatorPlanner {
         }
         if expr.op == BinaryOperator::PGBitwiseShiftLeft {
             let args = vec![expr.left, expr.right];
-            return Ok(PlannerResult::Planned(super::string::misc::shift_left().call(args)));
+            return Ok(PlannerResult::Planned(super::string::shift_left().call(args)));
         }
         if expr.op == BinaryOperator::PGBitwiseShiftRight {
             let args = vec![expr.left, expr.right];
@@ -526,16 +527,7 @@ impl ScalarUDFImpl for OverloadedFunction {
     }
 }
 
-/// The error for an argument of the wrong type; `expected` reads like "a list".
-pub(super) fn wrong_argument_type(function: &str, expected: &str, given: &DataType) -> Error {
-    let given = crate::common::sql_type::sql_type_name(given);
-    let error = Error::sql(format!("`{function}` requires {expected}, got {given}"))
-        .with_code(ErrorCode::DatatypeMismatch);
-    match given.as_str() {
-        "VARCHAR" => error.with_detail(Detail::StringOperand),
-        _ => error,
-    }
-}
+
 
 #[cfg(test)]
 mod tests {

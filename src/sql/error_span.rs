@@ -21,7 +21,7 @@ use crate::common::units::quote_literal;
 use crate::sql::ast::visit::visit_expressions;
 
 /// The error with its place in the text, if that can be told.
-pub(crate) fn placed(error: Error, text: &str) -> Error {
+pub(crate) fn locate(error: Error, text: &str) -> Error {
     let is_ours = matches!(error.kind(), ErrorKind::Sql | ErrorKind::Data | ErrorKind::Usage);
     // Where a value comes from is known by then.
     let is_found = error.kind() == ErrorKind::Data && error.place().is_some();
@@ -105,7 +105,7 @@ impl WrittenCasts {
     }
 
     /// The error of a value with the place of its cast, unless several may have given it.
-    pub(crate) fn placed(&self, error: Error) -> Error {
+    pub(crate) fn locate(&self, error: Error) -> Error {
         const SHOWN_LEN_MAX: usize = 40;
         if error.kind() != ErrorKind::Data || error.place().is_some() {
             return error;
@@ -215,7 +215,7 @@ mod tests {
         if let Some((line, column)) = at {
             error = error.at(Place::Sql { line, column });
         }
-        placed(error, text).place().map(ToString::to_string)
+        locate(error, text).place().map(ToString::to_string)
     }
 
     #[test]
@@ -237,7 +237,7 @@ mod tests {
 
     #[test]
     fn keywords_locate_an_unsupported_feature() {
-        let error = placed(Error::unsupported("PREWHERE"), "SELECT a FROM t prewhere a");
+        let error = locate(Error::unsupported("PREWHERE"), "SELECT a FROM t prewhere a");
         assert_eq!(error.place(), Some(&Place::Sql { line: 1, column: 17 }));
     }
 }

@@ -157,8 +157,8 @@ impl Session {
     ) -> Result<Vec<Vec<RecordBatch>>> {
         // This is execution, so it does not count as planning time.
         let _paused = attempt.clock.pause();
-        let placed = self.prepare_to_run(physical, attempt).await?;
-        let batches = collect_partitioned(placed, self.shared.context.task_ctx());
+        let plan = self.prepare_to_run(physical, attempt).await?;
+        let batches = collect_partitioned(plan, self.shared.context.task_ctx());
         attempt.stop.bounded(async { Ok(batches.await?) }).await
     }
 }

@@ -78,7 +78,7 @@ impl Session {
         if analyze {
             self.check_scan(&physical)?;
             let progress = RemoteProgress::default();
-            physical = attempt.remote.placed(physical, &attempt.notes, &progress).await?;
+            physical = attempt.remote.submit(physical, &attempt.notes, &progress).await?;
             let context = self.shared.context.task_ctx();
             let pool = Arc::clone(context.memory_pool());
             run = Some(measure(execute_stream(Arc::clone(&physical), context)?, &pool).await?);

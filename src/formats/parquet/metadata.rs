@@ -33,7 +33,7 @@ const FOOTER_GUESS_LEN_BYTES: u64 = 64 * 1024;
 ///
 /// # Errors
 /// When the file is packed, cut short, or malformed footer.
-pub(super) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Result<FileLayout> {
+pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Result<FileLayout> {
     let fail = |message: String| Error::data(message).at(Place::file(&file.name));
     if compression != Compression::None || file.is_stream() {
         return Err(fail(

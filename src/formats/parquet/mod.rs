@@ -26,6 +26,7 @@ use super::{
     Capabilities, Detection, FileFormat, FileLayout, FilePart, FormatOptions, ReadRequest, Rows,
 };
 use crate::common::error::{Error, Result};
+pub(crate) use self::metadata::inspect;
 pub(crate) use diagnose::InFlight;
 pub(crate) use reader::{Readers, source};
 
@@ -95,20 +96,6 @@ impl FileFormat for ParquetFormat {
     ) -> Result<()> {
         diagnose::diagnose(file).map_or(Ok(()), Err)
     }
-}
-
-/// The result of [`inspect`].
-pub(crate) struct Inspected {
-    /// The footer.
-    pub parquet: Option<ParquetLayout>,
-}
-
-/// Reads the footer of a file that is not part of a dataset.
-///
-/// # Errors
-/// When the file is not a valid Parquet file.
-pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Result<Inspected> {
-    Ok(Inspected { parquet: metadata::inspect(file, compression)?.parquet().cloned() })
 }
 
 /// What the footer of a Parquet file says.

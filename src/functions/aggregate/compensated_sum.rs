@@ -22,7 +22,7 @@ use datafusion::logical_expr::{
 
 use super::{avg, sum};
 use crate::common::error::{Error, ErrorCode};
-use crate::functions::operators::wrong_argument_type;
+use crate::functions::errors::wrong_argument_type;
 
 /// `avg`, also called `mean`, under the name of the one it replaces.
 pub(crate) fn avg() -> AggregateUDF {

@@ -13,7 +13,8 @@ use datafusion::logical_expr::{
 use serde::de::IgnoredAny;
 use uuid::Uuid;
 
-use super::nested_to_string::{self, quote_value};
+use super::nested_to_string;
+use crate::functions::errors::quote_value;
 use crate::common::error::{Detail, Error, ErrorCode};
 
 /// The functions that casts to these kinds call, with and without TRY.

@@ -114,15 +114,4 @@ fn json(array: &ArrayRef) -> Result<ArrayRef> {
     Ok(Arc::new(texts.finish()))
 }
 
-/// A value in single quotes for an error message. Control characters are escaped, so that data
-/// cannot break the line or send commands to a terminal.
-pub(crate) fn quote_value(value: &str) -> String {
-    let mut quoted = String::from("'");
-    for character in value.chars() {
-        match character {
-            '"' | '\'' | '\\' => quoted.push(character),
-            _ => quoted.extend(character.escape_debug()),
-        }
-    }
-    quoted + "'"
-}
+

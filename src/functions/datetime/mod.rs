@@ -1,5 +1,23 @@
-//! Date and time functions.
+//! Date and time functions: parsing, bucketing, time zones and arithmetic, including timestamps
+//! outside the nanosecond range.
 
 pub(crate) mod catalog;
-pub(crate) mod temporal;
 pub(crate) mod to_timestamp;
+mod arithmetic;
+mod bucket;
+mod normalize;
+mod parse;
+mod time_zone;
+
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
+
+pub(crate) use arithmetic::{LATER, WITHIN_REACH, age, later, make_timestamp, within_reach};
+pub(crate) use bucket::{date_bin, date_trunc};
+pub(crate) use normalize::{
+    CLOCK_TEXT, DATE_TEXT, TIME_TEXT, clock_of, clock_text, date_of, date_text, time_of, time_text,
+};
+pub(crate) use parse::{strptime, try_strptime};
+pub(crate) use time_zone::at_time_zone;
+
+/// The Arrow type of the SQL type TIMESTAMP.
+const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);

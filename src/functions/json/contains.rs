@@ -8,7 +8,7 @@ use datafusion::common::Result;
 use datafusion::logical_expr::ScalarUDF;
 use serde_json::Value;
 
-use crate::functions::json::strict::invalid_json;
+use crate::functions::errors::invalid_json;
 use crate::functions::of_arrays;
 
 /// The function.

@@ -15,7 +15,7 @@ use datafusion::prelude::SessionContext;
 use serde::de::IgnoredAny;
 
 use crate::common::error::{Error, ErrorCode};
-use crate::functions::cast::nested_to_string::quote_value;
+use crate::functions::errors::invalid_json;
 
 /// So many characters of a text are shown.
 const SHOWN_LEN_MAX: usize = 60;
@@ -85,8 +85,4 @@ fn missing(found: &ColumnarValue) -> Result<Option<Vec<bool>>> {
     })
 }
 
-/// The error for a string that is not valid JSON.
-pub(crate) fn invalid_json(text: &str, cause: &serde_json::Error) -> Error {
-    Error::data(format!("invalid JSON {}: {cause}", quote_value(text)))
-        .with_code(ErrorCode::InvalidTextRepresentation)
-}
+

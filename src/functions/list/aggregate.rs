@@ -17,7 +17,7 @@ use datafusion::physical_expr::aggregate::AggregateExprBuilder;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::prelude::SessionContext;
 
-use crate::functions::operators::wrong_argument_type;
+use crate::functions::errors::wrong_argument_type;
 
 /// The aggregates that lists have too.
 pub(crate) const AGGREGATES: [&str; 8] =

@@ -15,7 +15,7 @@ use datafusion::logical_expr::{
 };
 
 use crate::common::error::Error;
-use crate::functions::cast::nested_to_string::quote_value;
+use crate::functions::errors::quote_value;
 
 /// Both functions.
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {

@@ -2,8 +2,54 @@
 
 pub(crate) mod catalog;
 pub(crate) mod format;
-pub(crate) mod misc;
 pub(crate) mod regexp;
 pub(crate) mod regexp_catalog;
 pub(crate) mod regexp_fast_path;
 pub(crate) mod slice;
+mod bar;
+mod byte_size;
+mod encoding;
+mod json;
+mod shift_left;
+mod similarity;
+mod split;
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::StringViewArray;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::Result;
+use datafusion::common::cast::{as_int64_array, as_string_view_array};
+use datafusion::logical_expr::ScalarUDF;
+
+use crate::common::error::Error;
+use crate::functions::of_arrays;
+
+pub(crate) use shift_left::shift_left;
+
+const TEXT: DataType = DataType::Utf8View;
+
+/// The functions of the private submodules.
+pub(crate) fn functions() -> Vec<ScalarUDF> {
+    let mut all = vec![bar::bar(), shift_left(), split::split_text()];
+    all.extend(byte_size::functions());
+    all.extend(encoding::functions());
+    all.extend(json::functions());
+    all.extend(similarity::functions());
+    all
+}
+
+fn string_to_string(name: &str, work: fn(&str) -> Result<String, Error>) -> ScalarUDF {
+    of_arrays(name, vec![TEXT], TEXT, move |arrays| {
+        let texts = as_string_view_array(&arrays[0])?.iter();
+        let texts = texts.map(|text| text.map(work).transpose());
+        Ok(Arc::new(texts.collect::<Result<StringViewArray, Error>>()?))
+    })
+}
+
+fn integer_to_string(name: &str, work: fn(i64) -> String) -> ScalarUDF {
+    of_arrays(name, vec![DataType::Int64], TEXT, move |arrays| {
+        let texts = as_int64_array(&arrays[0])?.iter().map(|number| number.map(work));
+        Ok(Arc::new(texts.collect::<StringViewArray>()))
+    })
+}

@@ -19,7 +19,7 @@ use regex_syntax::ast::parse::Parser;
 
 use super::regexp_fast_path::Steps;
 use crate::common::error::Error;
-use crate::functions::cast::nested_to_string::quote_value;
+use crate::functions::errors::quote_value;
 
 /// `regexp_extract_all(text, pattern [, group])`: each match, or a group of each.
 pub(crate) fn extract_all() -> ScalarUDF {

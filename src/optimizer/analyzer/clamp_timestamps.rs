@@ -11,7 +11,7 @@ use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::expr::Cast;
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, cast, lit};
 
-use crate::functions::datetime::temporal;
+use crate::functions::datetime;
 use crate::optimizer::rule::ExprRule;
 
 /// The rule.
@@ -68,7 +68,7 @@ fn bounded(side: &Expr, schema: &DFSchema) -> Option<Expr> {
         return ScalarValue::from(last).cast_to(wanted).ok().map(lit);
     }
     let is_coarse = is_coarse(&inner.get_type(schema).ok()?);
-    is_coarse.then(|| temporal::within_reach().call(vec![cast(inner.clone(), far)]))
+    is_coarse.then(|| datetime::within_reach().call(vec![cast(inner.clone(), far)]))
 }
 
 /// Compares a DATE and a literal by microseconds, if the literal is so many; says whether it did.

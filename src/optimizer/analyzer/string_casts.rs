@@ -14,7 +14,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable, ScalarUDF, cast, lit};
 use regex::Regex;
 
 use crate::functions::cast::nested_to_string;
-use crate::functions::datetime::temporal;
+use crate::functions::datetime;
 use crate::optimizer::rule::ExprRule;
 
 /// A timestamp to the minute, and a zone.
@@ -39,19 +39,19 @@ fn rewrite_cast(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
             if let Some(text) = text_of(inner) {
                 let spelled = match has_zone {
                     true => with_seconds(text).unwrap_or_else(|| text.to_string()),
-                    false => temporal::clock_of(text).into_owned(),
+                    false => datetime::clock_of(text).into_owned(),
                 };
                 *inner = lit(spelled);
             } else if !has_zone && inner.get_type(schema).is_ok_and(|given| given.is_string()) {
                 let text = cast(std::mem::take(inner), DataType::Utf8View);
-                *inner = temporal::clock_text().call(vec![text]);
+                *inner = datetime::clock_text().call(vec![text]);
             } else {
                 return Transformed::no(expr);
             }
             Transformed::yes(expr)
         }
-        DataType::Date32 => respelled(expr, schema, temporal::date_of, temporal::date_text),
-        DataType::Time64(_) => respelled(expr, schema, temporal::time_of, temporal::time_text),
+        DataType::Date32 => respelled(expr, schema, datetime::date_of, datetime::date_text),
+        DataType::Time64(_) => respelled(expr, schema, datetime::time_of, datetime::time_text),
         DataType::Utf8 | DataType::LargeUtf8 | DataType::Utf8View
             if inner.get_type(schema).is_ok_and(|given| {
                 let is_time = matches!(

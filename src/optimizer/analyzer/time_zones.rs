@@ -3,7 +3,7 @@
 //! DataFusion simplifies `CAST(x AS TIMESTAMPTZ) = literal` to `x = literal`, which loses the
 //! offset. It also casts a TIMESTAMPTZ to the wall-clock time in UTC, although it extracts the date
 //! and hour in the value's zone. This rule turns such casts into calls of
-//! [`temporal::at_time_zone`]. It runs after type coercion, which inserts most of them.
+//! [`datetime::at_time_zone`]. It runs after type coercion, which inserts most of them.
 //!
 //! A TIMESTAMPTZ is displayed in the session time zone, whichever zone it was written in, and its
 //! epoch seconds are the same in every zone. DataFusion computes them from the wall-clock time of
@@ -18,7 +18,7 @@ use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Operator, cast, lit};
 use datafusion::optimizer::AnalyzerRule;
 
-use crate::functions::datetime::temporal;
+use crate::functions::datetime;
 use crate::optimizer::rule::ExprRule;
 
 /// The rule.
@@ -109,7 +109,7 @@ fn by_clocks(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
     for time in &mut call.args {
         if let Some(zone) = zone_of(time, schema) {
             *time =
-                temporal::at_time_zone().call(vec![std::mem::take(time), lit(zone.to_string())]);
+                datetime::at_time_zone().call(vec![std::mem::take(time), lit(zone.to_string())]);
             is_changed = true;
         }
     }
@@ -126,7 +126,7 @@ fn later(expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
         (None, Some(_), Operator::Plus) => vec![right, left],
         _ => return Transformed::no(expr),
     };
-    Transformed::yes(temporal::later().call(args))
+    Transformed::yes(datetime::later().call(args))
 }
 
 /// An instant less a time without a zone, or the other way round.
@@ -141,7 +141,7 @@ fn between(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
     if !matches!(clock.get_type(schema), Ok(DataType::Timestamp(_, None))) {
         return Transformed::no(expr);
     }
-    *clock = temporal::at_time_zone().call(vec![std::mem::take(clock), lit(zone.to_string())]);
+    *clock = datetime::at_time_zone().call(vec![std::mem::take(clock), lit(zone.to_string())]);
     Transformed::yes(expr)
 }
 
@@ -156,7 +156,7 @@ fn called(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
         _ => return Transformed::no(expr),
     };
     let time = std::mem::take(inner);
-    *inner = temporal::at_time_zone().call(vec![time, lit(zone)]);
+    *inner = datetime::at_time_zone().call(vec![time, lit(zone)]);
     Transformed::yes(expr)
 }
 

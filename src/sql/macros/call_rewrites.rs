@@ -11,7 +11,7 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::builtin::find_builtin;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::functions::datetime::temporal::clock_of;
+use crate::functions::datetime::clock_of;
 use crate::functions::list::aggregate::AGGREGATES;
 use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build;

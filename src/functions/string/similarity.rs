@@ -10,7 +10,7 @@ use datafusion::logical_expr::ScalarUDF;
 
 use super::TEXT;
 use crate::common::error::Error;
-use crate::functions::cast::nested_to_string::quote_value;
+use crate::functions::errors::quote_value;
 use crate::functions::of_arrays;
 
 /// The similarity functions.

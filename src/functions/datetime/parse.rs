@@ -20,7 +20,7 @@ use datafusion::logical_expr::{
 use super::TIMESTAMP;
 use crate::common::error::{Error, ErrorCode};
 use crate::formats::text::parse::{names_offset, parts_by};
-use crate::functions::cast::nested_to_string::quote_value;
+use crate::functions::errors::quote_value;
 
 /// `strptime(text, format)`: the time that a text is, or an error.
 pub(crate) fn strptime() -> ScalarUDF {

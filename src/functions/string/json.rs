@@ -5,7 +5,7 @@ use datafusion::logical_expr::ScalarUDF;
 
 use super::string_to_string;
 use crate::common::error::Error;
-use crate::functions::json::strict::invalid_json;
+use crate::functions::errors::invalid_json;
 
 /// The JSON functions.
 pub(super) fn functions() -> Vec<ScalarUDF> {

@@ -17,7 +17,7 @@ use datafusion::logical_expr::{
 };
 
 use crate::common::error::{Error, ErrorCode};
-use crate::functions::cast::nested_to_string::quote_value;
+use crate::functions::errors::quote_value;
 
 /// `x AT TIME ZONE zone`: of a time without a zone the instant at which clocks there show it, of an
 /// instant what they show.

@@ -20,7 +20,7 @@ use datafusion::logical_expr::{
 
 use super::TIMESTAMP;
 use crate::common::error::{Error, ErrorCode};
-use crate::functions::operators::wrong_argument_type;
+use crate::functions::errors::wrong_argument_type;
 
 /// `date_bin(width, time)`: DataFusion's, with an error where that gives NULL for a time that it does not reach.
 pub(crate) fn date_bin() -> ScalarUDF {

@@ -1,0 +1,36 @@
+//! Error messages that several functions share.
+
+use datafusion::arrow::datatypes::{DataType};
+
+use crate::common::error::{Detail, Error, ErrorCode};
+
+/// The error for an argument of the wrong type; `expected` reads like "a list".
+pub(super) fn wrong_argument_type(function: &str, expected: &str, given: &DataType) -> Error {
+    let given = crate::common::sql_type::sql_type_name(given);
+    let error = Error::sql(format!("`{function}` requires {expected}, got {given}"))
+        .with_code(ErrorCode::DatatypeMismatch);
+    match given.as_str() {
+        "VARCHAR" => error.with_detail(Detail::StringOperand),
+        _ => error,
+    }
+}
+
+/// A value in single quotes for an error message. Control characters are escaped, so that data
+/// cannot break the line or send commands to a terminal.
+pub(crate) fn quote_value(value: &str) -> String {
+    let mut quoted = String::from("'");
+    for character in value.chars() {
+        match character {
+            '"' | '\'' | '\\' => quoted.push(character),
+            _ => quoted.extend(character.escape_debug()),
+        }
+    }
+    quoted + "'"
+}
+
+/// The error for a string that is not valid JSON.
+pub(crate) fn invalid_json(text: &str, cause: &serde_json::Error) -> Error {
+    Error::data(format!("invalid JSON {}: {cause}", quote_value(text)))
+        .with_code(ErrorCode::InvalidTextRepresentation)
+}
+
