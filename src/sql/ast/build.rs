@@ -1,22 +1,34 @@
-//! Parts of syntax trees that are made here: texts and names that mean the same after they were printed and parsed again,
-//! numbers, casts and aliases.
+//! Builders for syntax tree nodes: literals, names, operators, calls and queries.
 //!
-//! Much sugar is written as text (see `sugar.rs`), with parts of the statement in it. The printer of the syntax tree
-//! (sqlparser 0.62) takes `''` and `\'` within a text for quotes that are escaped already: `'it''''s'` came back as
-//! `'it''s'`, and a value that ends in `\'` closed its own quotes. Such texts are quoted by dollars, such names by backticks.
+//! Rewrites build nodes with these functions instead of formatting SQL and parsing it, which would
+//! lose source spans and could fail. Each builder returns the node that the parser produces for the
+//! same SQL.
+//!
+//! Trees are still printed for column names and view definitions, so the printed form must mean the
+//! same as the tree. The operator builders therefore parenthesize operands where precedence
+//! requires it. Also, the printer of sqlparser 0.62 treats `''` and `\'` in a string as quotes that
+//! are already escaped: `'it''''s'` prints as `'it''s'`, and a value that ends in `\'` closes its
+//! own quotes. Such strings are dollar-quoted, and such names are quoted with backticks.
 
 use std::borrow::Cow;
 use std::ops::ControlFlow;
 use std::sync::LazyLock;
 
-use crate::sql::ast::visit::walk_mut;
+use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
-    CastKind, DataType, DollarQuotedString, Expr, Ident, TableAlias, Value, ValueWithSpan,
-    VisitMut, VisitorMut,
+    Array, BinaryOperator, CaseWhen, CastKind, DataType, DollarQuotedString, ExcludeSelectItem,
+    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments,
+    GroupByExpr, Ident, Interval, LambdaFunction, LambdaFunctionParameter, LambdaSyntax,
+    ObjectName, OneOrManyWithParens, OrderByExpr, Query, Select, SelectFlavor, SelectItem, SetExpr,
+    SetOperator, SetQuantifier, TableAlias, TableAliasColumnDef, TableFactor, TableFunctionArgs,
+    TableWithJoins, TypedString, UnaryOperator, Value, ValueWithSpan, VisitMut, VisitorMut,
+    WildcardAdditionalOptions, WindowSpec, WindowType,
 };
 use regex::{Captures, Regex};
 
-/// A text as a literal.
+use crate::sql::ast::visit::walk_mut;
+
+/// A string literal.
 pub(crate) fn text(text: impl Into<String>) -> Expr {
     Expr::Value(value(text.into()).into())
 }
@@ -30,7 +42,7 @@ fn value(text: String) -> Value {
     Value::DollarQuotedString(DollarQuotedString { value: text, tag })
 }
 
-/// The text that a literal is.
+/// The value of a string literal.
 pub(crate) fn text_of(value: &Value) -> Option<&str> {
     match value {
         Value::SingleQuotedString(text) => Some(text),
@@ -48,7 +60,7 @@ pub(crate) fn name(name: impl Into<String>) -> Ident {
     }
 }
 
-/// A number as a literal.
+/// A numeric literal.
 pub(crate) fn number(number: impl ToString) -> Expr {
     Expr::Value(Value::Number(number.to_string(), false).into())
 }
@@ -58,9 +70,434 @@ pub(crate) fn cast(expr: Expr, data_type: DataType) -> Expr {
     Expr::Cast { kind: CastKind::Cast, expr: Box::new(expr), data_type, array: false, format: None }
 }
 
-/// What a table is called; its columns keep their names.
+/// A table alias that does not rename columns.
 pub(crate) fn alias(name: Ident) -> TableAlias {
     TableAlias { explicit: true, name, columns: Vec::new(), at: None }
+}
+
+/// `AS name (columns)`
+pub(crate) fn alias_with_columns(
+    name: Ident,
+    columns: impl IntoIterator<Item = Ident>,
+) -> TableAlias {
+    let columns = columns.into_iter().map(|name| TableAliasColumnDef { name, data_type: None });
+    TableAlias { columns: columns.collect(), ..alias(name) }
+}
+
+/// `NULL`
+pub(crate) fn null() -> Expr {
+    Expr::Value(Value::Null.into())
+}
+
+/// `true` or `false`
+pub(crate) fn boolean(value: bool) -> Expr {
+    Expr::Value(Value::Boolean(value).into())
+}
+
+/// The number that `text` spells, if it is one. As in the parser, a sign is a unary operator.
+pub(crate) fn signed_number(text: &str) -> Option<Expr> {
+    let digits = text.strip_prefix(['-', '+']).unwrap_or(text);
+    // Rust also parses `inf` and `nan`, which are not SQL numbers.
+    if !digits.starts_with(|c: char| c.is_ascii_digit() || c == '.') || text.parse::<f64>().is_err()
+    {
+        return None;
+    }
+    let signed = |op| Expr::UnaryOp { op, expr: Box::new(number(digits)) };
+    Some(match text.chars().next() {
+        Some('-') => signed(UnaryOperator::Minus),
+        Some('+') => signed(UnaryOperator::Plus),
+        _ => number(digits),
+    })
+}
+
+/// `-1`
+pub(crate) fn minus_one() -> Expr {
+    Expr::UnaryOp { op: UnaryOperator::Minus, expr: Box::new(number(1)) }
+}
+
+/// A typed literal such as `DATE '2024-01-31'`.
+pub(crate) fn typed_string(data_type: DataType, text: impl Into<String>) -> Expr {
+    let value = value(text.into()).into();
+    Expr::TypedString(TypedString { data_type, value, uses_odbc_syntax: false })
+}
+
+/// `INTERVAL 'length'`
+pub(crate) fn interval(length: impl Into<String>) -> Expr {
+    Expr::Interval(Interval {
+        value: Box::new(text(length)),
+        leading_field: None,
+        leading_precision: None,
+        last_field: None,
+        fractional_seconds_precision: None,
+    })
+}
+
+/// `[a, b, ..]`
+pub(crate) fn array(items: impl IntoIterator<Item = Expr>) -> Expr {
+    Expr::Array(Array { elem: items.into_iter().collect(), named: false })
+}
+
+/// An unquoted identifier, for names that a rewrite introduces. User names go through [`name`].
+pub(crate) fn identifier(name: impl Into<String>) -> Expr {
+    Expr::Identifier(Ident::new(name))
+}
+
+/// A name of one unquoted part.
+pub(crate) fn object_name(name: impl Into<String>) -> ObjectName {
+    ObjectName::from(vec![Ident::new(name)])
+}
+
+/// A possibly qualified name as a column reference.
+pub(crate) fn column_reference(name: &ObjectName) -> Expr {
+    let parts: Vec<Ident> = name.0.iter().filter_map(|part| part.as_ident().cloned()).collect();
+    match &parts[..] {
+        [only] => Expr::Identifier(only.clone()),
+        _ => Expr::CompoundIdentifier(parts),
+    }
+}
+
+/// The type `TIMESTAMP_NS`.
+pub(crate) fn timestamp_ns_type() -> DataType {
+    DataType::Custom(object_name("TIMESTAMP_NS"), Vec::new())
+}
+
+/// `(expr)`
+pub(crate) fn nested(expr: Expr) -> Expr {
+    Expr::Nested(Box::new(expr))
+}
+
+/// How tightly an operator binds in swath's dialect, loosest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Precedence {
+    /// Not ranked here, so always parenthesized.
+    Unknown,
+    Or,
+    And,
+    Not,
+    Is,
+    Like,
+    Comparison,
+    Concat,
+    Sum,
+    Product,
+    Atom,
+}
+
+impl Precedence {
+    fn of_operator(op: &BinaryOperator) -> Self {
+        use BinaryOperator as Op;
+        match op {
+            Op::Or => Self::Or,
+            Op::And => Self::And,
+            Op::Eq | Op::NotEq | Op::Lt | Op::LtEq | Op::Gt | Op::GtEq => Self::Comparison,
+            Op::StringConcat => Self::Concat,
+            Op::Plus | Op::Minus => Self::Sum,
+            Op::Multiply | Op::Divide | Op::Modulo | Op::DuckIntegerDivide => Self::Product,
+            _ => Self::Unknown,
+        }
+    }
+
+    fn of_expr(expr: &Expr) -> Self {
+        match expr {
+            Expr::BinaryOp { op, .. } => Self::of_operator(op),
+            Expr::UnaryOp { op: UnaryOperator::Not, .. } | Expr::Exists { negated: true, .. } => {
+                Self::Not
+            }
+            Expr::UnaryOp { op: UnaryOperator::Minus | UnaryOperator::Plus, .. } => Self::Atom,
+            Expr::IsNull(_)
+            | Expr::IsNotNull(_)
+            | Expr::IsTrue(_)
+            | Expr::IsNotTrue(_)
+            | Expr::IsFalse(_)
+            | Expr::IsNotFalse(_)
+            | Expr::IsUnknown(_)
+            | Expr::IsNotUnknown(_)
+            | Expr::IsDistinctFrom(..)
+            | Expr::IsNotDistinctFrom(..) => Self::Is,
+            Expr::Like { .. }
+            | Expr::ILike { .. }
+            | Expr::SimilarTo { .. }
+            | Expr::RLike { .. } => Self::Like,
+            Expr::InList { .. }
+            | Expr::InSubquery { .. }
+            | Expr::Between { .. }
+            | Expr::AnyOp { .. }
+            | Expr::AllOp { .. } => Self::Comparison,
+            Expr::UnaryOp { .. } | Expr::Lambda(_) => Self::Unknown,
+            _ => Self::Atom,
+        }
+    }
+}
+
+/// An operand, in parentheses unless its precedence satisfies `binds`.
+fn operand(expr: Expr, binds: impl FnOnce(Precedence) -> bool) -> Box<Expr> {
+    Box::new(if binds(Precedence::of_expr(&expr)) { expr } else { nested(expr) })
+}
+
+/// `left op right`
+pub(crate) fn binary(left: Expr, op: BinaryOperator, right: Expr) -> Expr {
+    let own = Precedence::of_operator(&op);
+    let binds = |other, is_left| match own {
+        Precedence::Unknown => other == Precedence::Atom,
+        // Operators associate to the left.
+        _ => other > own || other == own && is_left,
+    };
+    let left = operand(left, |left| binds(left, true));
+    Expr::BinaryOp { left, op, right: operand(right, |right| binds(right, false)) }
+}
+
+/// `left = right`
+pub(crate) fn eq(left: Expr, right: Expr) -> Expr {
+    binary(left, BinaryOperator::Eq, right)
+}
+
+/// `left AND right`
+pub(crate) fn and(left: Expr, right: Expr) -> Expr {
+    binary(left, BinaryOperator::And, right)
+}
+
+/// `left OR right`
+pub(crate) fn or(left: Expr, right: Expr) -> Expr {
+    binary(left, BinaryOperator::Or, right)
+}
+
+/// `a AND b AND ..`, or `true` for no conditions.
+pub(crate) fn conjunction(conditions: impl IntoIterator<Item = Expr>) -> Expr {
+    conditions.into_iter().reduce(and).unwrap_or_else(|| boolean(true))
+}
+
+/// `a OR b OR ..`, or `false` for no conditions.
+pub(crate) fn disjunction(conditions: impl IntoIterator<Item = Expr>) -> Expr {
+    conditions.into_iter().reduce(or).unwrap_or_else(|| boolean(false))
+}
+
+/// `NOT expr`
+pub(crate) fn not(expr: Expr) -> Expr {
+    Expr::UnaryOp { op: UnaryOperator::Not, expr: operand(expr, |own| own >= Precedence::Not) }
+}
+
+/// `NOT expr` if `negated`, otherwise `expr`.
+pub(crate) fn not_if(negated: bool, expr: Expr) -> Expr {
+    if negated { not(expr) } else { expr }
+}
+
+/// `expr IS NULL`
+pub(crate) fn is_null(expr: Expr) -> Expr {
+    Expr::IsNull(operand(expr, |own| own >= Precedence::Is))
+}
+
+/// `expr IS NOT NULL`
+pub(crate) fn is_not_null(expr: Expr) -> Expr {
+    Expr::IsNotNull(operand(expr, |own| own >= Precedence::Is))
+}
+
+/// `CASE WHEN condition THEN result .. ELSE otherwise END`
+pub(crate) fn case(
+    branches: impl IntoIterator<Item = (Expr, Expr)>,
+    otherwise: Option<Expr>,
+) -> Expr {
+    let branches = branches.into_iter().map(|(condition, result)| CaseWhen { condition, result });
+    Expr::Case {
+        case_token: AttachedToken::empty(),
+        end_token: AttachedToken::empty(),
+        operand: None,
+        conditions: branches.collect(),
+        else_result: otherwise.map(Box::new),
+    }
+}
+
+/// `parameter -> body`
+pub(crate) fn lambda(parameter: &str, body: Expr) -> Expr {
+    let parameter = LambdaFunctionParameter { name: Ident::new(parameter), data_type: None };
+    Expr::Lambda(LambdaFunction {
+        params: OneOrManyWithParens::One(parameter),
+        body: Box::new(body),
+        syntax: LambdaSyntax::Arrow,
+    })
+}
+
+/// `name(args)`. Not for `substr`, `trim`, `floor` and the other forms that have nodes of their own.
+pub(crate) fn call(name: &str, args: impl IntoIterator<Item = Expr>) -> Expr {
+    Expr::Function(function(name, args))
+}
+
+/// [`call`] as a [`Function`], to which the caller adds clauses.
+pub(crate) fn function(name: &str, args: impl IntoIterator<Item = Expr>) -> Function {
+    function_with(name, FunctionArguments::List(argument_list(args.into_iter().map(argument))))
+}
+
+/// A call with arguments that may be named or have clauses.
+pub(crate) fn function_with(name: &str, args: FunctionArguments) -> Function {
+    Function {
+        name: object_name(name),
+        uses_odbc_syntax: false,
+        parameters: FunctionArguments::None,
+        args,
+        filter: None,
+        null_treatment: None,
+        over: None,
+        within_group: Vec::new(),
+    }
+}
+
+/// A positional argument.
+pub(crate) fn argument(expr: Expr) -> FunctionArg {
+    FunctionArg::Unnamed(FunctionArgExpr::Expr(expr))
+}
+
+/// Arguments without DISTINCT or ORDER BY.
+pub(crate) fn argument_list(args: impl IntoIterator<Item = FunctionArg>) -> FunctionArgumentList {
+    FunctionArgumentList {
+        duplicate_treatment: None,
+        args: args.into_iter().collect(),
+        clauses: Vec::new(),
+    }
+}
+
+/// `count(*)`, with `FILTER (WHERE filter)` if there is one.
+pub(crate) fn count_star(filter: Option<Expr>) -> Expr {
+    let args = argument_list([FunctionArg::Unnamed(FunctionArgExpr::Wildcard)]);
+    let count = function_with("count", FunctionArguments::List(args));
+    Expr::Function(Function { filter: filter.map(Box::new), ..count })
+}
+
+/// `get_field(value, 'field')`
+pub(crate) fn get_field(value: Expr, field: &str) -> Expr {
+    call("get_field", [value, text(field)])
+}
+
+/// `function OVER (PARTITION BY .. ORDER BY ..)`
+pub(crate) fn over(
+    function: Function,
+    partition_by: Vec<Expr>,
+    order_by: Vec<OrderByExpr>,
+) -> Expr {
+    let window = WindowSpec { window_name: None, partition_by, order_by, window_frame: None };
+    Expr::Function(Function { over: Some(WindowType::WindowSpec(window)), ..function })
+}
+
+/// `row_number() OVER (PARTITION BY .. ORDER BY ..)`
+pub(crate) fn row_number(partition_by: Vec<Expr>, order_by: Vec<OrderByExpr>) -> Expr {
+    over(function("row_number", []), partition_by, order_by)
+}
+
+/// A sort key with the default direction.
+pub(crate) fn sort_key(expr: Expr) -> OrderByExpr {
+    OrderByExpr { expr, options: Default::default(), with_fill: None }
+}
+
+/// The select item `expr AS alias`.
+pub(crate) fn item(expr: Expr, alias: Ident) -> SelectItem {
+    SelectItem::ExprWithAlias { expr, alias }
+}
+
+/// The select item `*`.
+pub(crate) fn wildcard() -> SelectItem {
+    SelectItem::Wildcard(WildcardAdditionalOptions::default())
+}
+
+/// The select item `* EXCLUDE (names)`.
+pub(crate) fn wildcard_excluding(names: impl IntoIterator<Item = ObjectName>) -> SelectItem {
+    let opt_exclude = Some(ExcludeSelectItem::Multiple(names.into_iter().collect()));
+    SelectItem::Wildcard(WildcardAdditionalOptions { opt_exclude, ..Default::default() })
+}
+
+/// `SELECT items FROM tables`, to which the caller adds clauses.
+pub(crate) fn select(
+    items: impl IntoIterator<Item = SelectItem>,
+    tables: impl IntoIterator<Item = TableFactor>,
+) -> Select {
+    let from = tables.into_iter().map(|relation| TableWithJoins { relation, joins: Vec::new() });
+    Select {
+        select_token: AttachedToken::empty(),
+        optimizer_hints: Vec::new(),
+        distinct: None,
+        select_modifiers: None,
+        top: None,
+        top_before_distinct: false,
+        projection: items.into_iter().collect(),
+        exclude: None,
+        into: None,
+        from: from.collect(),
+        lateral_views: Vec::new(),
+        prewhere: None,
+        selection: None,
+        connect_by: Vec::new(),
+        group_by: GroupByExpr::Expressions(Vec::new(), Vec::new()),
+        cluster_by: Vec::new(),
+        distribute_by: Vec::new(),
+        sort_by: Vec::new(),
+        having: None,
+        named_window: Vec::new(),
+        qualify: None,
+        window_before_qualify: false,
+        value_table_mode: None,
+        flavor: SelectFlavor::Standard,
+    }
+}
+
+/// A query that has only a body.
+pub(crate) fn query(body: SetExpr) -> Query {
+    Query {
+        with: None,
+        body: Box::new(body),
+        order_by: None,
+        limit_clause: None,
+        fetch: None,
+        locks: Vec::new(),
+        for_clause: None,
+        settings: None,
+        format_clause: None,
+        pipe_operators: Vec::new(),
+    }
+}
+
+/// A query that is only a SELECT.
+pub(crate) fn select_query(select: Select) -> Query {
+    query(SetExpr::Select(Box::new(select)))
+}
+
+/// The query `SELECT items FROM table`.
+pub(crate) fn select_from(
+    items: impl IntoIterator<Item = SelectItem>,
+    table: TableFactor,
+) -> Query {
+    select_query(select(items, [table]))
+}
+
+/// `left op quantifier right`; `right` must not be a set operation itself.
+pub(crate) fn set_operation(
+    left: SetExpr,
+    op: SetOperator,
+    set_quantifier: SetQuantifier,
+    right: SetExpr,
+) -> SetExpr {
+    SetExpr::SetOperation { left: Box::new(left), op, set_quantifier, right: Box::new(right) }
+}
+
+/// The derived table `(query) AS alias`.
+pub(crate) fn derived(query: Query, alias: Option<TableAlias>) -> TableFactor {
+    TableFactor::Derived { lateral: false, subquery: Box::new(query), alias, sample: None }
+}
+
+/// `name AS alias`, or the table function `name(args) AS alias`.
+pub(crate) fn table(
+    name: &str,
+    args: Option<Vec<FunctionArg>>,
+    alias: Option<TableAlias>,
+) -> TableFactor {
+    TableFactor::Table {
+        name: object_name(name),
+        alias,
+        args: args.map(|args| TableFunctionArgs { args, settings: None }),
+        with_hints: Vec::new(),
+        version: None,
+        with_ordinality: false,
+        partitions: Vec::new(),
+        json_path: None,
+        sample: None,
+        index_hints: Vec::new(),
+    }
 }
 
 /// Whether the printer would take quotes within a text for escapes.
@@ -118,6 +555,40 @@ mod tests {
         let dialect = SwathDialect::default();
         let parser = Parser::new(&dialect).try_with_sql(&expr.to_string());
         parser.and_then(|mut parser| parser.parse_expr()).expect("parses")
+    }
+
+    #[test]
+    fn nodes_are_those_of_the_parser() {
+        use BinaryOperator::{Minus, Multiply, Plus};
+        let check = |built: Expr, sql: &str| {
+            assert_eq!(built.to_string(), sql);
+            assert_eq!(reparsed(&built), built, "{sql}");
+        };
+        let (a, b) = (|| identifier("a"), || identifier("b"));
+        check(binary(binary(a(), Plus, b()), Multiply, minus_one()), "(a + b) * -1");
+        check(binary(binary(a(), Minus, b()), Minus, binary(a(), Minus, b())), "a - b - (a - b)");
+        check(conjunction([or(a(), b()), not(eq(a(), b()))]), "(a OR b) AND NOT a = b");
+        check(is_null(and(a(), b())), "(a AND b) IS NULL");
+        check(case([(a(), null())], Some(array([]))), "CASE WHEN a THEN NULL ELSE [] END");
+        check(call("f", [lambda("a", a())]), "f(a -> a)");
+        check(count_star(Some(a())), "count(*) FILTER (WHERE a)");
+        check(
+            row_number(vec![a()], vec![sort_key(b())]),
+            "row_number() OVER (PARTITION BY a ORDER BY b)",
+        );
+        check(cast(a(), timestamp_ns_type()), "CAST(a AS TIMESTAMP_NS)");
+        check(interval("1 day"), "INTERVAL '1 day'");
+        check(typed_string(DataType::Date, "2024-01-31"), "DATE '2024-01-31'");
+        check(signed_number("-1.5").expect("a number"), "-1.5");
+        assert_eq!(signed_number("inf"), None);
+
+        let inner = select_from([wildcard_excluding([object_name("a")])], table("t", None, None));
+        let alias = alias_with_columns(Ident::new("u"), [Ident::new("b")]);
+        let outer = select_from([wildcard()], derived(inner, Some(alias)));
+        check(
+            Expr::Subquery(Box::new(outer)),
+            "(SELECT * FROM (SELECT * EXCLUDE (a) FROM t) AS u (b))",
+        );
     }
 
     #[test]

@@ -1,4 +1,8 @@
-//! Names of items: aliases that other parts of a SELECT use, and those that the planner would confuse.
+//! Column aliases: lateral alias references, and the names of result columns.
+//!
+//! An alias that WHERE, HAVING or a later item uses is replaced by its expression, unless a column
+//! has that name. Items that DataFusion would name alike get distinct names, and computed columns
+//! of subqueries are named as they were written.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::ControlFlow;
@@ -8,11 +12,9 @@ use datafusion::sql::sqlparser::ast::{
     TableFactor, VisitMut, VisitorMut,
 };
 
-use super::{
-    Rewriter, aliased, expr_of, factors, is_aggregate, is_volatile, joins, named, position,
-    wildcard,
-};
-use crate::common::error::{Error, Result};
+use super::syntax::{aliased, each_side, expr_of, factors, is_aggregate, named, position};
+use super::{Rewriter, joins, wildcard};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::walk_mut;
 use crate::sql::ast::visit::{change_own, has_own};
@@ -25,7 +27,11 @@ const OF_UNION: &str = "column_of_union_";
 impl Rewriter<'_> {
     /// Gives another name to what stands beside a wildcard that has a column of that name. The first
     /// keeps its own; behind joins, where columns of a wildcard may share names, the wildcard does.
-    pub(crate) fn wildcards(&self, select: &mut Select, known: &mut Option<Vec<String>>) {
+    pub(crate) fn rename_beside_wildcards(
+        &self,
+        select: &mut Select,
+        known: &mut Option<Vec<String>>,
+    ) {
         let is_single = matches!(&select.from[..], [table] if table.joins.is_empty());
         let sources = source_names(select);
         let is_wild = |item: &SelectItem| match item {
@@ -86,7 +92,7 @@ impl Rewriter<'_> {
 
     /// Puts what aliases stand for in their place in HAVING, where columns may have these names too: a column that is
     /// not grouped by cannot be meant.
-    pub(crate) fn aliases_in_having(&self, select: &mut Select) {
+    pub(crate) fn inline_aliases_in_having(&self, select: &mut Select) {
         let Select { having: Some(having), projection, group_by, .. } = select else { return };
         let mut keys = Vec::new();
         if let GroupByExpr::Expressions(groups, _) = group_by {
@@ -114,13 +120,19 @@ impl Rewriter<'_> {
                 }
                 _ => None,
             })
-            .filter(|(alias, expr)| !keys.contains(alias) && !within(alias) && !is_volatile(expr))
+            .filter(|(alias, expr)| {
+                !keys.contains(alias) && !within(alias) && !self.lookups.has_volatile_call(expr)
+            })
             .collect();
         put_aliases(having, &aliases);
     }
 
     /// Puts what aliases stand for in their place, in WHERE and in the items behind them.
-    pub(crate) fn aliases(&self, select: &mut Select, known: Option<Vec<String>>) -> Result<()> {
+    pub(crate) fn inline_aliases(
+        &self,
+        select: &mut Select,
+        known: Option<Vec<String>>,
+    ) -> Result<()> {
         let mut aliases: Vec<(String, Expr)> = Vec::new();
         let mut is_used = select.selection.as_ref().map(names_in).unwrap_or_default();
         for item in &select.projection {
@@ -150,9 +162,14 @@ impl Rewriter<'_> {
         if aliases.is_empty() {
             return Ok(());
         }
-        if let Some((alias, _)) = aliases.iter().find(|(_, expr)| is_volatile(expr)) {
-            return Err(Error::sql(format!("{alias} would be computed anew wherever it is used"))
-                .hint("compute it in a query of its own: WITH a AS (SELECT ...) SELECT ..."));
+        if let Some((alias, _)) =
+            aliases.iter().find(|(_, expr)| self.lookups.has_volatile_call(expr))
+        {
+            return Err(Error::sql(format!(
+                "alias `{alias}` is volatile and would be evaluated again for each reference"
+            ))
+            .with_code(ErrorCode::FeatureNotSupported)
+            .hint("compute it in a subquery: WITH a AS (SELECT ...) SELECT ..."));
         }
         let mut usable: Vec<(String, Expr)> = Vec::new();
         let mut sizes: HashMap<String, usize> = HashMap::new();
@@ -191,7 +208,7 @@ pub(crate) fn source_names(select: &Select) -> Option<Vec<String>> {
 }
 
 /// Calls a field of a struct by its own name: `s.zip` is zip, as a column of a table would be.
-pub(crate) fn of_fields(select: &mut Select) {
+pub(crate) fn name_struct_fields(select: &mut Select) {
     let Some(sources) = source_names(select) else { return };
     for item in &mut select.projection {
         if let SelectItem::UnnamedExpr(expr @ Expr::CompoundIdentifier(parts)) = &*item
@@ -205,7 +222,7 @@ pub(crate) fn of_fields(select: &mut Select) {
 
 /// Names expressions beside columns in what is united with other rows. The names of the first side are
 /// those of the result, and DataFusion would give them to expressions also where a column has that name.
-pub(crate) fn named_apart(select: &mut Select) {
+pub(crate) fn name_union_items(select: &mut Select) {
     let is_column = |item: &SelectItem| {
         let SelectItem::UnnamedExpr(expr) = item else { return true };
         matches!(expr, Expr::Identifier(_) | Expr::CompoundIdentifier(_))
@@ -223,7 +240,7 @@ pub(crate) fn named_apart(select: &mut Select) {
 
 /// Gives items of one name different ones, because the planner takes no two of one name, and no column
 /// of a table beside another item of its name.
-pub(crate) fn part_names(items: &mut [SelectItem]) {
+pub(crate) fn deduplicate_names(items: &mut [SelectItem]) {
     let aliases: HashSet<String> = items
         .iter()
         .filter_map(|item| match item {
@@ -341,7 +358,7 @@ pub(crate) fn name_items(statement: &mut Statement) {
                     name_item(item, &title);
                 }
             }
-            part_names(&mut select.projection);
+            deduplicate_names(&mut select.projection);
             ControlFlow::Continue(())
         }
     }
@@ -357,7 +374,7 @@ pub(crate) fn name_outer(statement: &mut Statement) {
         type Break = ();
         fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
             let mut names = Vec::new();
-            super::each_side(&mut query.body, true, &mut |side, _| {
+            each_side(&mut query.body, true, &mut |side, _| {
                 if let SetExpr::Select(select) = side {
                     let tables = factors(&select.from).filter_map(joins::name_of);
                     names.extend(tables.map(|table| table.value.to_lowercase()));
@@ -393,19 +410,21 @@ pub(crate) fn name_parts(statement: &mut Statement) {
         type Break = ();
         fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
             let with = query.with.iter_mut().flat_map(|with| &mut with.cte_tables);
-            with.for_each(|table| as_written(&mut table.query));
+            with.for_each(|table| name_as_written(&mut table.query));
             ControlFlow::Continue(())
         }
         fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
             if let TableFactor::Derived { subquery, .. } = table {
-                as_written(subquery);
+                name_as_written(subquery);
             }
             ControlFlow::Continue(())
         }
     }
     match statement {
-        Statement::CreateTable(table) => table.query.iter_mut().for_each(|query| as_written(query)),
-        Statement::CreateView(view) => as_written(&mut view.query),
+        Statement::CreateTable(table) => {
+            table.query.iter_mut().for_each(|query| name_as_written(query))
+        }
+        Statement::CreateView(view) => name_as_written(&mut view.query),
         _ => {}
     }
     let _ = walk_mut(statement, &mut Parts);
@@ -414,7 +433,7 @@ pub(crate) fn name_parts(statement: &mut Statement) {
 /// Names the items of a query whose columns are described as they were written.
 pub(crate) fn name_described(statement: &mut Statement) {
     match statement {
-        Statement::Query(query) => as_written(query),
+        Statement::Query(query) => name_as_written(query),
         Statement::Explain {
             describe_alias: DescribeAlias::Describe | DescribeAlias::Desc,
             statement,
@@ -426,8 +445,8 @@ pub(crate) fn name_described(statement: &mut Statement) {
 
 /// Names the items of a query that is read as a table as they were written; the planner's own names are
 /// `Int64(1) + Int64(1)`. A cast of a column is called by the column, as the planner has it.
-pub(crate) fn as_written(query: &mut Query) {
-    super::each_side(&mut query.body, true, &mut |side, names| {
+pub(crate) fn name_as_written(query: &mut Query) {
+    each_side(&mut query.body, true, &mut |side, names| {
         if let (SetExpr::Select(select), true) = (side, names) {
             select.projection.iter_mut().for_each(item_as_written);
         }
@@ -435,7 +454,7 @@ pub(crate) fn as_written(query: &mut Query) {
 }
 
 /// Names what stands beside a wildcard as it was written.
-pub(crate) fn beside_wildcards(query: &mut Query) {
+pub(crate) fn name_beside_wildcards(query: &mut Query) {
     let is_wild = |item: &SelectItem| {
         !matches!(item, SelectItem::UnnamedExpr(_) | SelectItem::ExprWithAlias { .. })
             || wildcard::names_columns(item)
@@ -501,9 +520,11 @@ fn size_with(expr: &Expr, sizes: &HashMap<String, usize>) -> Result<usize> {
     let of = |name: &String| sizes.get(name).copied().unwrap_or(0);
     let size = names_in(expr).iter().map(of).fold(1_usize, usize::saturating_add);
     if size > ALIASED_SIZE_MAX {
-        return Err(Error::sql("aliases that use each other make an expression too large").hint(
-            "compute the first ones in a query of their own: WITH a AS (SELECT ...) SELECT ...",
-        ));
+        return Err(Error::sql(
+            "expression is too large after expanding aliases that refer to each other",
+        )
+        .with_code(ErrorCode::LimitExceeded)
+        .hint("compute the first ones in a subquery: WITH a AS (SELECT ...) SELECT ..."));
     }
     Ok(size)
 }

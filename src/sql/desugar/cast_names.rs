@@ -1,4 +1,6 @@
-//! Calls and group keys that differ only by a cast: DataFusion names them alike, and refuses two of a name.
+//! Name collisions between calls or grouping keys that differ only by a cast. DataFusion leaves
+//! casts out of the name of an expression and rejects two expressions with the same name, so the
+//! cast is wrapped in a CASE that the optimizer removes.
 //!
 //! ```text
 //! sum(x), sum(x::DOUBLE)      the cast within a CASE that is always true, and gone after planning
@@ -13,13 +15,13 @@ use datafusion::sql::sqlparser::ast::{
     OrderByKind, Select, SelectItem, VisitorMut,
 };
 
-use super::{expr_of, has, is_grouped, parsed};
-use crate::common::units::quote_literal;
+use super::has;
+use super::syntax::{expr_of, is_grouped};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::{visit_expressions, visit_expressions_mut, walk_mut};
 
 /// Tells apart what a SELECT and its ORDER BY call and group by.
-pub(crate) fn told_apart(select: &mut Select, order_by: Option<&mut OrderBy>) {
+pub(crate) fn disambiguate_casts(select: &mut Select, order_by: Option<&mut OrderBy>) {
     let is_cast = |expr: &Expr| matches!(expr, Expr::Cast { .. });
     let has_cast =
         has(select, is_cast) || order_by.as_ref().is_some_and(|keys| has(*keys, is_cast));
@@ -156,8 +158,6 @@ impl VisitorMut for Apart {
 
 /// Gives an expression a name of its own.
 fn mark(expr: &mut Expr, text: &str) {
-    let mark = quote_literal(text);
-    if let Ok(new) = parsed(&format!("CASE WHEN {mark} IS NOT NULL THEN {expr} END")) {
-        *expr = new;
-    }
+    let value = std::mem::replace(expr, build::null());
+    *expr = build::case([(build::is_not_null(build::text(text)), value)], None);
 }

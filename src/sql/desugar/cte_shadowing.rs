@@ -1,4 +1,5 @@
-//! Tables of a WITH that have the name of one around them, which the planner refuses: under names of their own.
+//! CTE shadowing: DataFusion rejects a common table expression that has the name of one in an
+//! enclosing query, so the inner one is renamed, and its references keep the old name as an alias.
 
 use std::ops::ControlFlow;
 
@@ -8,7 +9,11 @@ use crate::sql::ast::build;
 use crate::sql::ast::visit::walk_mut;
 
 /// Gives such tables of a query new names, and what reads them the old ones as aliases.
-pub(crate) fn renamed(query: &mut Query, is_around: impl Fn(&str) -> bool, count: &mut usize) {
+pub(crate) fn rename_shadowing_ctes(
+    query: &mut Query,
+    is_around: impl Fn(&str) -> bool,
+    count: &mut usize,
+) {
     let Some(mut with) = query.with.take() else { return };
     for idx in 0..with.cte_tables.len() {
         let old = with.cte_tables[idx].alias.name.clone();

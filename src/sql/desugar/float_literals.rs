@@ -1,16 +1,19 @@
-//! Literals that are doubles: those with an exponent, and decimals among the doubles of VALUES.
+//! Floating-point literals: a number with an exponent is a DOUBLE, and so are decimal literals in a
+//! column of VALUES that contains doubles.
 
 use std::collections::HashSet;
 
-use datafusion::sql::sqlparser::ast::{DataType as SqlType, ExactNumberInfo, Expr, Value, Values};
+use datafusion::sql::sqlparser::ast::{
+    DataType as SqlType, ExactNumberInfo, Expr, SelectItem, Value, Values,
+};
 
-use super::{Rewriter, has, query};
+use super::{Rewriter, has};
 use crate::common::error::Result;
 use crate::sql::ast::build;
 
 impl Rewriter<'_> {
     /// Decimal literals of VALUES in columns in which a call gives a double: asks what the calls give.
-    pub(crate) fn doubles_beside_calls(&self, values: &mut Values) {
+    pub(crate) fn coerce_values_beside_calls(&self, values: &mut Values) {
         let width = values.rows.first().map_or(0, |row| row.content.len());
         for column in 0..width {
             let mut cells: Vec<&mut Expr> =
@@ -18,10 +21,11 @@ impl Rewriter<'_> {
             if !cells.iter().any(|cell| is_decimal(cell)) {
                 continue;
             }
-            let calls: HashSet<String> =
-                cells.iter().filter(|cell| has_call(cell)).map(ToString::to_string).collect();
-            let is_double = |call: &String| -> Result<bool> {
-                let asked = query(&format!("SELECT typeof({call})"))?;
+            let calls: HashSet<Expr> =
+                cells.iter().filter(|cell| has_call(cell)).map(|cell| (**cell).clone()).collect();
+            let is_double = |call: &Expr| -> Result<bool> {
+                let item = SelectItem::UnnamedExpr(build::call("typeof", [call.clone()]));
+                let asked = build::select_query(build::select([item], []));
                 let given = (self.lookups.values)(self.in_context(asked))?;
                 let given = given.first().map(ToString::to_string).unwrap_or_default();
                 Ok(["'DOUBLE'", "'REAL'"].contains(&given.as_str()))
@@ -36,7 +40,7 @@ impl Rewriter<'_> {
 
 /// Decimal literals among the doubles of a column of VALUES are doubles as well: DataFusion makes all of
 /// them a DECIMAL(30, 15), which holds no 1e-20 and no 1e30.
-pub(crate) fn doubles_of_values(values: &mut Values) {
+pub(crate) fn coerce_values(values: &mut Values) {
     let width = values.rows.first().map_or(0, |row| row.content.len());
     for column in 0..width {
         let mut cells: Vec<&mut Expr> =

@@ -1,11 +1,14 @@
-//! ROLLUP, CUBE and what stands within GROUPING SETS, as the sets that they mean.
+//! Grouping sets: expands ROLLUP, CUBE and nested forms into plain GROUPING SETS, and GROUP BY ALL
+//! into ordinals where DataFusion would resolve it incorrectly.
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr, Ident, Select,
-    SelectItem, Value,
+    DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr, Ident,
+    Select, SelectItem, Value,
 };
 
-use super::{Rewriter, expr_of, is_aggregate, is_window, parsed, position};
+use super::Rewriter;
+use super::syntax::{expr_of, is_aggregate, is_window, position};
+use crate::sql::ast::build;
 use crate::sql::ast::visit::has_own;
 
 /// The groups of a CUBE whose sets are spelled out; more are refused.
@@ -14,7 +17,7 @@ pub(crate) const CUBED_MAX: usize = 12;
 impl Rewriter<'_> {
     /// Spells out GROUP BY ALL, by the places of its items, where HAVING may name them by their aliases, or
     /// the planner would group by a window.
-    pub(crate) fn all_groups(&self, select: &mut Select) {
+    pub(crate) fn expand_group_by_all(&self, select: &mut Select) {
         let is_all =
             matches!(&select.group_by, GroupByExpr::All(modifiers) if modifiers.is_empty());
         let has_window = |item| expr_of(item).is_some_and(|expr| has_own(expr, is_window));
@@ -31,14 +34,14 @@ impl Rewriter<'_> {
                 && !has_own(expr, |expr| {
                     is_window(expr) || is_aggregate(expr, self.lookups.is_aggregate)
                 });
-            places.extend(is_group.then(|| parsed(&(idx + 1).to_string()).ok()).flatten());
+            places.extend(is_group.then(|| build::number(idx + 1)));
         }
         select.group_by = GroupByExpr::Expressions(places, Vec::new());
     }
 }
 
 /// Spells out the sets that the planner does not know.
-pub(crate) fn spelled(select: &mut Select) {
+pub(crate) fn expand_grouping_sets(select: &mut Select) {
     let GroupByExpr::Expressions(keys, _) = &mut select.group_by else { return };
     // `2024 AS year ... GROUP BY year` is no group by the 2024th item.
     let is_number = |name: &Ident| {
@@ -55,9 +58,8 @@ pub(crate) fn spelled(select: &mut Select) {
     for key in keys.iter_mut() {
         if let Expr::Identifier(name) = key
             && is_number(name)
-            && let Ok(constant) = parsed("CAST(0 AS BIGINT)")
         {
-            *key = constant;
+            *key = build::cast(build::number(0), DataType::BigInt(None));
         }
     }
     // What a number within the sets stands for.

@@ -1,24 +1,23 @@
-//! Subqueries about a row by which rows are grouped, or that are aggregated, which the planner refuses: their values
-//! become columns of the table first.
+//! Subquery hoisting: a scalar subquery in GROUP BY or inside an aggregate, which DataFusion
+//! rejects, becomes a hidden column of the table and is computed before grouping.
 //!
 //! ```text
 //! SELECT (SELECT d.title FROM d WHERE d.id = e.d) AS t, count(*) FROM e WHERE e.x > 1 GROUP BY t
 //!   SELECT value0 AS t, count(*) FROM (SELECT *, (SELECT d.title ..) AS value0 FROM e WHERE e.x > 1) AS e GROUP BY t
 //! ```
 
-use datafusion::sql::sqlparser::ast::{
-    Expr, GroupByExpr, Select, SelectItem, TableWithJoins, WildcardAdditionalOptions,
-};
+use datafusion::sql::sqlparser::ast::{Expr, GroupByExpr, Select, SelectItem, TableWithJoins};
 
 use super::aliases::{name_item, name_of};
-use super::{Rewriter, derived, expr_of, is_aggregate, joins, named, position};
+use super::syntax::{expr_of, is_aggregate, named, position};
+use super::{Rewriter, joins};
 use crate::common::error::Result;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::{change_own, has_own};
 
 impl Rewriter<'_> {
     /// Computes what a SELECT needs of each row before it makes groups.
-    pub(crate) fn values_first(&self, select: &mut Select) -> Result<()> {
+    pub(crate) fn hoist_subqueries(&self, select: &mut Select) -> Result<()> {
         let subqueries = self.deciding(select);
         let [TableWithJoins { relation, joins }] = &select.from[..] else { return Ok(()) };
         let (false, true, Some(table)) =
@@ -34,7 +33,7 @@ impl Rewriter<'_> {
         }
         let column = |place: usize| format!("{}value{place}", joins::HIDDEN);
         let mut inner = Select {
-            projection: vec![SelectItem::Wildcard(WildcardAdditionalOptions::default())],
+            projection: vec![build::wildcard()],
             distinct: None,
             group_by: GroupByExpr::Expressions(Vec::new(), Vec::new()),
             having: None,
@@ -47,7 +46,8 @@ impl Rewriter<'_> {
             name_item(&mut item, &column(place));
             inner.projection.push(item);
         }
-        let relation = derived(&inner.to_string(), Some(build::alias(table.clone())))?;
+        let relation =
+            build::derived(build::select_query(inner), Some(build::alias(table.clone())));
         select.from = vec![TableWithJoins { relation, joins: Vec::new() }];
         select.selection = None;
         let put = |expr: &mut Expr| {

@@ -1,4 +1,5 @@
-//! USING and NATURAL: the column is that of the side which has the row, and its name is not ambiguous.
+//! JOIN ... USING and NATURAL JOIN as joins with ON. A merged column takes its value from the side
+//! that has the row, and its unqualified name is not ambiguous.
 //!
 //! ```text
 //! SELECT id, * FROM t FULL JOIN u USING (id)
@@ -12,9 +13,10 @@ use datafusion::sql::sqlparser::ast::{
     TableFactor, TableWithJoins, VisitMut, VisitorMut,
 };
 
+use super::syntax::factors;
 use super::wildcard::{self, ExpandedColumn};
-use super::{Rewriter, call, factors, has, joins, parsed};
-use crate::common::error::{Error, Result};
+use super::{Rewriter, has, joins};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::walk_mut;
 use crate::sql::binder::identifiers::constraint_of;
@@ -42,7 +44,7 @@ impl Side {
 
 impl Rewriter<'_> {
     /// Writes such joins with conditions, and what their columns stand for in the place of these.
-    pub(crate) fn merged(&self, select: &mut Select) -> Result<Vec<Merged>> {
+    pub(crate) fn rewrite_using_joins(&self, select: &mut Select) -> Result<Vec<Merged>> {
         let merges = |join: &Join| {
             let constraint = constraint_of(&mut join.clone()).cloned();
             matches!(constraint, Some(JoinConstraint::Using(_) | JoinConstraint::Natural))
@@ -82,7 +84,7 @@ impl Rewriter<'_> {
                 item if matches!(item, SelectItem::Wildcard(_))
                     || wildcard::names_columns(&item) =>
                 {
-                    items.extend(wildcard::expanded(item, &all)?);
+                    items.extend(wildcard::expand_item(item, &all)?);
                 }
                 SelectItem::UnnamedExpr(Expr::Identifier(name)) => {
                     items.push(match find(&merged, &name.value) {
@@ -145,15 +147,17 @@ impl Rewriter<'_> {
                 });
                 tables.push(right.name.clone());
                 let (Some(own), Some(other)) = (own, right.column(name)) else {
-                    let error = format!("USING (`{name}`): not a column of both sides");
-                    return Err(
-                        Error::sql(error).hint("ON a.x = b.y joins by columns of two names")
+                    let error = format!(
+                        "column `{name}` in USING does not exist on both sides of the join"
                     );
+                    return Err(Error::sql(error)
+                        .with_code(ErrorCode::UndefinedColumn)
+                        .hint("to join columns with different names: ON a.x = b.y"));
                 };
-                conditions.push(format!("{own} = {other}"));
+                conditions.push(build::eq(own.clone(), other.clone()));
                 let expr = match (is_right, is_full) {
                     (true, _) => other,
-                    (_, true) => call("coalesce", &[&own, &other]).unwrap_or(own),
+                    (_, true) => build::call("coalesce", [own, other]),
                     _ => own,
                 };
                 match merged.iter_mut().find(|merged| merged.name.eq_ignore_ascii_case(name)) {
@@ -161,10 +165,8 @@ impl Rewriter<'_> {
                     None => merged.push(Merged { name: name.clone(), expr, tables }),
                 }
             }
-            if !conditions.is_empty() {
-                *constraint = JoinConstraint::On(parsed(&conditions.join(" AND "))?);
-            } else if matches!(constraint, JoinConstraint::Natural) {
-                *constraint = JoinConstraint::On(parsed("true")?);
+            if !conditions.is_empty() || matches!(constraint, JoinConstraint::Natural) {
+                *constraint = JoinConstraint::On(build::conjunction(conditions));
             }
             if hides_left {
                 sides.clear();
@@ -186,8 +188,8 @@ impl Rewriter<'_> {
 
     fn side(&self, table: &TableFactor) -> Result<Side> {
         let name = joins::name_of(table).ok_or_else(|| {
-            Error::sql("USING or NATURAL with a RIGHT or FULL JOIN needs names for its tables")
-                .hint("give each an alias, or write ON a.id = b.id")
+            Error::sql("USING or NATURAL with a RIGHT or FULL JOIN requires named tables")
+                .hint("give each table an alias, or use ON a.id = b.id")
         })?;
         Ok(Side { name, columns: self.columns_of_table(table)? })
     }

@@ -1,4 +1,5 @@
-//! Joins that the planner does not know.
+//! ASOF and POSITIONAL joins as ordinary joins over window functions, with the helper columns
+//! hidden from `*`. Also WITH ORDINALITY, and the column names of series and `unnest` in FROM.
 //!
 //! ```text
 //! t ASOF JOIN u ON t.k = u.k AND t.at >= u.at
@@ -17,9 +18,10 @@ use datafusion::sql::sqlparser::ast::{
     TableAliasColumnDef, TableFactor, VisitorMut, WildcardAdditionalOptions,
 };
 
-use super::{Rewriter, derived, factors, parsed, row_values};
-use crate::common::error::{Error, Result};
-use crate::sql::ast::build::alias;
+use super::syntax::factors;
+use super::{Rewriter, row_values};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::sql::ast::build::{self, alias};
 use crate::sql::ast::visit::walk_mut;
 use crate::sql::binder::identifiers::mentioned_in;
 use crate::sql::parser::token_rewrite::{ASOF_INNER, POSITIONAL};
@@ -28,7 +30,7 @@ pub(crate) use crate::common::units::HIDDEN;
 
 impl Rewriter<'_> {
     /// Writes ASOF and POSITIONAL joins in joins that the planner knows.
-    pub(crate) fn joins(&self, select: &mut Select) -> Result<()> {
+    pub(crate) fn rewrite_special_joins(&self, select: &mut Select) -> Result<()> {
         let mut hidden = Vec::new();
         for table in &mut select.from {
             for idx in 0..table.joins.len() {
@@ -44,15 +46,17 @@ impl Rewriter<'_> {
                 let number = hidden.len();
                 if marker.as_deref() == Some(POSITIONAL) {
                     if idx > 0 {
-                        return Err(Error::sql("POSITIONAL JOIN goes with two tables")
-                            .hint("join the first two in a query of their own"));
+                        return Err(Error::sql("POSITIONAL JOIN requires exactly two tables")
+                            .with_code(ErrorCode::FeatureNotSupported)
+                            .hint("join the first two in a subquery"));
                     }
                     self.counts_rows.set(true);
                     let names = [format!("{HIDDEN}{number}"), format!("{HIDDEN}{}", number + 1)];
                     table.relation = self.numbered(&table.relation, &names[0])?;
                     let right = &mut table.joins[0];
                     right.relation = self.numbered(&right.relation, &names[1])?;
-                    let same = parsed(&format!("{} = {}", names[0], names[1]))?;
+                    let same =
+                        build::eq(build::identifier(&names[0]), build::identifier(&names[1]));
                     right.join_operator = JoinOperator::FullOuter(JoinConstraint::On(same));
                     hidden.extend(names);
                     continue;
@@ -63,19 +67,22 @@ impl Rewriter<'_> {
                     JoinConstraint::Using(names) => {
                         // The last one is the time; `*` shows those of the left table only.
                         let right = &mut table.joins[idx].relation;
-                        let taken = renamed(right, &names, hidden.len())?;
+                        let taken = renamed(right, &names, hidden.len());
                         for (at, (name, other)) in names.iter().zip(&taken).enumerate() {
-                            let operator = if at + 1 == names.len() { ">=" } else { "=" };
-                            conditions.push(parsed(&format!("{name} {operator} {other}"))?);
+                            let is_time = at + 1 == names.len();
+                            let op =
+                                if is_time { BinaryOperator::GtEq } else { BinaryOperator::Eq };
+                            let name = build::column_reference(name);
+                            conditions.push(build::binary(name, op, build::identifier(other)));
                         }
                         hidden.extend(taken);
                     }
                     JoinConstraint::None => {}
                     JoinConstraint::Natural => {
                         return Err(Error::sql(
-                            "NATURAL ASOF JOIN does not say which column is the time",
+                            "NATURAL ASOF JOIN does not specify the time column",
                         )
-                        .hint("ASOF JOIN u ON t.key = u.key AND t.time >= u.time"));
+                        .hint("use ASOF JOIN u ON t.key = u.key AND t.time >= u.time"));
                     }
                 }
                 // As in the tools that have MATCH_CONDITION, rows without a partner stay.
@@ -103,10 +110,9 @@ impl Rewriter<'_> {
     fn numbered(&self, table: &TableFactor, column: &str) -> Result<TableFactor> {
         let name = name_of(table);
         let bare = without_alias(table);
-        let sql = format!("SELECT *, row_number() OVER () AS {column} FROM {bare}");
-        let mut numbered = derived(&sql, name.map(alias))?;
+        let mut numbered = with_row_number(bare, column, name.map(alias));
         if let TableFactor::Derived { subquery, .. } = &mut numbered {
-            self.inner_orders(subquery)?;
+            self.propagate_subquery_orders(subquery)?;
         }
         Ok(numbered)
     }
@@ -115,9 +121,9 @@ impl Rewriter<'_> {
     fn as_of(&self, right: &mut TableFactor, conditions: &[Expr], end: &str) -> Result<Expr> {
         let wrong = || {
             Error::sql(
-                "ASOF JOIN needs equalities and one inequality between a column of each table",
+                "ASOF JOIN requires equalities and one inequality, each comparing a column of one table with a column of the other",
             )
-            .hint("ASOF JOIN u ON t.key = u.key AND t.time >= u.time")
+            .hint("use ASOF JOIN u ON t.key = u.key AND t.time >= u.time")
         };
         let own = name_of(right).ok_or_else(wrong)?;
         let columns = self.columns_of_table(right)?;
@@ -131,7 +137,7 @@ impl Rewriter<'_> {
             }
             _ => false,
         };
-        let (mut keys, mut order, mut others) = (Vec::new(), None, Vec::new());
+        let (mut keys, mut order) = (Vec::new(), None);
         for condition in conditions {
             let Expr::BinaryOp { left, op, right } = condition else { return Err(wrong()) };
             let (mine, theirs, is_turned) = match (is_own(left), is_own(right)) {
@@ -154,27 +160,25 @@ impl Rewriter<'_> {
                 }
                 _ => return Err(wrong()),
             }
-            others.push(condition.to_string());
         }
         let (mine, theirs, is_before, is_strict) = order.ok_or_else(wrong)?;
-        let partition = match keys.len() {
-            0 => String::new(),
-            _ => format!("PARTITION BY {} ", keys.join(", ")),
-        };
         let column = plain(mine);
         let (function, beyond) = match (is_before, is_strict) {
-            (true, false) => ("lead", "<"),
-            (true, true) => ("lead", "<="),
-            (false, false) => ("lag", ">"),
-            (false, true) => ("lag", ">="),
+            (true, false) => ("lead", BinaryOperator::Lt),
+            (true, true) => ("lead", BinaryOperator::LtEq),
+            (false, false) => ("lag", BinaryOperator::Gt),
+            (false, true) => ("lag", BinaryOperator::GtEq),
         };
-        let bare = without_alias(right);
-        let sql = format!(
-            "SELECT *, {function}({column}) OVER ({partition}ORDER BY {column}) AS {end} \
-             FROM {bare} WHERE {column} IS NOT NULL"
-        );
-        *right = derived(&sql, Some(alias(own)))?;
-        parsed(&format!("{} AND ({end} IS NULL OR {theirs} {beyond} {end})", others.join(" AND ")))
+        let next = build::function(function, [column.clone()]);
+        let next = build::over(next, keys, vec![build::sort_key(column.clone())]);
+        let items = [build::wildcard(), build::item(next, Ident::new(end))];
+        let mut select = build::select(items, [without_alias(right)]);
+        select.selection = Some(build::is_not_null(column));
+        *right = build::derived(build::select_query(select), Some(alias(own)));
+        let is_last = build::is_null(build::identifier(end));
+        let is_within = build::binary(theirs.clone(), beyond, build::identifier(end));
+        let is_nearest = build::nested(build::or(is_last, is_within));
+        Ok(build::conjunction(conditions.iter().cloned().chain([is_nearest])))
     }
 }
 
@@ -191,13 +195,19 @@ pub(crate) fn split(condition: &Expr, parts: &mut Vec<Expr>) {
 }
 
 /// A column without the name of its table.
-fn plain(expr: &Expr) -> String {
+fn plain(expr: &Expr) -> Expr {
     match expr {
         Expr::CompoundIdentifier(parts) => {
-            parts.last().map_or_else(String::new, ToString::to_string)
+            parts.last().map_or_else(|| expr.clone(), |name| Expr::Identifier(name.clone()))
         }
-        other => other.to_string(),
+        other => other.clone(),
     }
+}
+
+/// `(SELECT *, row_number() OVER () AS column FROM table) AS alias`
+fn with_row_number(table: TableFactor, column: &str, alias: Option<TableAlias>) -> TableFactor {
+    let number = build::item(build::row_number(Vec::new(), Vec::new()), Ident::new(column));
+    build::derived(build::select_from([build::wildcard(), number], table), alias)
 }
 
 /// The name that a table goes by.
@@ -228,17 +238,17 @@ pub(crate) fn keeps_left(operator: &JoinOperator) -> bool {
 }
 
 /// Gives columns of a table hidden names; returns those.
-fn renamed(table: &mut TableFactor, names: &[ObjectName], from: usize) -> Result<Vec<String>> {
+fn renamed(table: &mut TableFactor, names: &[ObjectName], from: usize) -> Vec<String> {
     let own = name_of(table);
     let taken: Vec<String> =
         (0..names.len()).map(|number| format!("{HIDDEN}{}", from + number)).collect();
-    let list = names.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    let items: Vec<String> =
-        names.iter().zip(&taken).map(|(name, other)| format!("{name} AS {other}")).collect();
-    let bare = without_alias(table);
-    let sql = format!("SELECT * EXCLUDE ({list}), {} FROM {bare}", items.join(", "));
-    *table = derived(&sql, own.map(alias))?;
-    Ok(taken)
+    let renamed = names
+        .iter()
+        .zip(&taken)
+        .map(|(name, other)| build::item(build::column_reference(name), Ident::new(other)));
+    let items = std::iter::once(build::wildcard_excluding(names.to_vec())).chain(renamed);
+    *table = build::derived(build::select_from(items, without_alias(table)), own.map(alias));
+    taken
 }
 
 /// Leaves hidden columns out of `*`, and of `t.*` for the tables that have them.
@@ -274,7 +284,7 @@ pub(crate) fn exclude(options: &mut WildcardAdditionalOptions, hidden: &[ObjectN
 }
 
 /// `unnest(...) WITH ORDINALITY`: its rows with their numbers, from 1.
-pub(crate) fn with_ordinality(table: &TableFactor) -> (String, Option<TableAlias>) {
+pub(crate) fn rewrite_with_ordinality(table: &TableFactor) -> TableFactor {
     let mut bare = table.clone();
     let alias = match &mut bare {
         TableFactor::UNNEST { alias, with_ordinality, .. }
@@ -285,7 +295,7 @@ pub(crate) fn with_ordinality(table: &TableFactor) -> (String, Option<TableAlias
         _ => None,
     };
     name_unnested(&mut bare);
-    (format!("SELECT *, row_number() OVER () AS ordinality FROM {bare}"), alias)
+    with_row_number(bare, "ordinality", alias)
 }
 
 /// Names the columns of series as the statement does: by their functions, `range` or `generate_series`, or else by

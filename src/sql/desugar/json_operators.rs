@@ -1,4 +1,5 @@
-//! JSON by its operators and by the names that other tools have for them.
+//! JSON extraction: the operators `->`, `->>`, `#>` and `#>>`, and `json_extract` and its aliases,
+//! as calls with one argument for each step of the path.
 //!
 //! ```text
 //! j -> 'a', json_extract(j, 'a')             json_get_json(j, 'a'): JSON as text, `"x"` or `{"b":1}`
@@ -6,9 +7,9 @@
 //! j -> '$.a.b[0]'                            json_get_json(j, 'a', 'b', 0)
 //! ```
 //!
-//! The parser takes `j -> 'a' > 1` for a function of j, `j -> ('a' > 1)`, so the arrows that are none are
-//! marked before it runs. What DataFusion's planner makes of `->` is a value of many types,
-//! which nothing can be done with: `'n: ' || (j -> 'n')` was NULL.
+//! The parser reads `j -> 'a' > 1` as the lambda `j -> ('a' > 1)`, so arrows that are operators are
+//! marked in the tokens before it runs. DataFusion would plan `->` as a value of a union type,
+//! which other functions cannot use: `'n: ' || (j -> 'n')` would be NULL.
 
 use std::ops::ControlFlow;
 
@@ -17,8 +18,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 
-use super::expr::text_in;
-use super::{call, parsed};
+use super::syntax::text_in;
 use crate::common::error::{Error, Result};
 use crate::functions::cast::nested_to_string::JSON_OF;
 use crate::functions::registry::{Property, has_property};
@@ -91,7 +91,7 @@ pub(crate) fn unmark_operators(statement: &mut impl VisitMut) {
 ///
 /// # Errors
 /// When a path has steps that are not supported.
-pub(crate) fn getter(expr: &Expr) -> Result<Option<Expr>> {
+pub(crate) fn rewrite_extraction(expr: &Expr) -> Result<Option<Expr>> {
     let (name, args) = match expr {
         Expr::BinaryOp { left, op: BinaryOperator::Arrow, right } => {
             (AS_JSON, vec![left.as_ref(), right.as_ref()])
@@ -106,8 +106,8 @@ pub(crate) fn getter(expr: &Expr) -> Result<Option<Expr>> {
         } => {
             let name = if *op == BinaryOperator::HashArrow { AS_JSON } else { AS_TEXT };
             let Some(steps) = path_of_braces(right) else { return Ok(None) };
-            let args: Vec<&Expr> = std::iter::once(left.as_ref()).chain(&steps).collect();
-            return Ok(call(name, &args));
+            let args = std::iter::once(left.as_ref().clone()).chain(steps);
+            return Ok(Some(build::call(name, args)));
         }
         Expr::Function(call) => {
             let own = call.name.to_string().to_lowercase();
@@ -127,25 +127,22 @@ pub(crate) fn getter(expr: &Expr) -> Result<Option<Expr>> {
     let Some((json, keys)) = args.split_first() else { return Ok(None) };
     if let [Expr::Array(paths)] = keys {
         // Several paths: a list of what is there.
-        let each = paths.elem.iter().map(|path| {
-            let one = got(name, json, &[path])?;
-            Ok(one.map_or_else(String::new, |one| one.to_string()))
-        });
-        let each = each.collect::<Result<Vec<_>>>()?.join(", ");
-        return parsed(&format!("CASE WHEN {json} IS NOT NULL THEN [{each}] END")).map(Some);
+        let each = paths.elem.iter().map(|path| extract_call(name, json, &[path]));
+        let list = build::array(each.collect::<Result<Vec<_>>>()?);
+        return Ok(Some(build::case([(build::is_not_null((*json).clone()), list)], None)));
     }
-    got(name, json, keys)
+    extract_call(name, json, keys).map(Some)
 }
 
 /// What a function of ours gets by keys, positions and paths.
-fn got(name: &str, json: &Expr, keys: &[&Expr]) -> Result<Option<Expr>> {
+fn extract_call(name: &str, json: &Expr, keys: &[&Expr]) -> Result<Expr> {
     // A column may be a struct, as those of JSON files are; `user` is a function to the parser.
     let is_column = match json {
         Expr::Function(function) => matches!(function.args, FunctionArguments::None),
         json => matches!(json, Expr::Identifier(_) | Expr::CompoundIdentifier(_)),
     };
-    let json = if is_column { call(JSON_OF, &[json]) } else { Some(json.clone()) };
-    let mut steps: Vec<Expr> = json.into_iter().collect();
+    let mut steps =
+        vec![if is_column { build::call(JSON_OF, [json.clone()]) } else { json.clone() }];
     for key in keys {
         match (path_in(key), text_in(key).and_then(|text| text.strip_prefix('/'))) {
             (Some(path), _) => steps.extend(steps_of(path)?),
@@ -153,7 +150,7 @@ fn got(name: &str, json: &Expr, keys: &[&Expr]) -> Result<Option<Expr>> {
             _ => steps.push((*key).clone()),
         }
     }
-    Ok(call(name, &steps.iter().collect::<Vec<_>>()))
+    Ok(build::call(name, steps))
 }
 
 /// The steps of PostgreSQL's `'{a,0,b}'`.
@@ -187,8 +184,8 @@ fn path_in(key: &Expr) -> Option<&str> {
 /// The keys and positions of a path such as `$.a."b c"[0]`.
 fn steps_of(path: &str) -> Result<Vec<Expr>> {
     let wrong = || {
-        Error::sql(format!("`{path}` is no path of keys and positions"))
-            .hint("such as '$.items[0].name' or '$.\"a key\"'; other steps are not supported")
+        Error::sql(format!("invalid or unsupported JSON path `{path}`"))
+            .hint("use only keys and array indexes, such as '$.items[0].name' or '$.\"a key\"'")
     };
     let (mut steps, mut rest) = (Vec::new(), path.strip_prefix('$').unwrap_or_default());
     while !rest.is_empty() {

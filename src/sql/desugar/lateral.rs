@@ -1,4 +1,5 @@
-//! What is computed from each row of the tables before it in a FROM.
+//! Lateral joins that need no join: a LATERAL subquery without a FROM is inlined, and `unnest` of a
+//! column moves into the select list of the table that has the column.
 //!
 //! ```text
 //! t, LATERAL (SELECT t.x + 1 AS y) l
@@ -10,11 +11,12 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, Ident, Join, JoinConstraint, JoinOperator, Query, Select, SelectItem,
+    BinaryOperator, Expr, Ident, Join, JoinConstraint, JoinOperator, Query, Select, SelectItem,
     SelectItemQualifiedWildcardKind, SetExpr, TableFactor, TableWithJoins, Value, VisitorMut,
 };
 
-use super::{FunctionTest, Rewriter, call, derived, has_rows, joins};
+use super::syntax::has_rows;
+use super::{Lookups, Rewriter, joins};
 use crate::common::error::Result;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::has_own;
@@ -22,18 +24,17 @@ use crate::sql::ast::visit::{visit_expressions, walk_mut};
 
 impl Rewriter<'_> {
     /// Puts what a LATERAL query without a FROM computes in the place of its columns.
-    pub(crate) fn laterals(&self, select: &mut Select) -> Result<Vec<LateralColumn>> {
+    pub(crate) fn inline_laterals(&self, select: &mut Select) -> Result<Vec<LateralColumn>> {
         let mut made: Vec<LateralColumn> = Vec::new();
         self.unnested(select, &mut made)?;
-        let known = self.lookups.is_aggregate;
         select.from.retain(|table| match (&table.relation, &table.joins[..]) {
-            (relation, []) => !takes(relation, &mut made, known),
+            (relation, []) => !takes(relation, &mut made, self.lookups),
             _ => true,
         });
         for table in &mut select.from {
             table.joins.retain(|join| {
                 !(is_cross(&join.join_operator).is_some()
-                    && takes(&join.relation, &mut made, known))
+                    && takes(&join.relation, &mut made, self.lookups))
             });
         }
         if made.is_empty() {
@@ -145,13 +146,14 @@ impl Rewriter<'_> {
                 continue;
             }
             let hidden = format!("{}item{}", joins::HIDDEN, made.len());
-            let items = if unnest.is_outer {
-                format!("unnest(CASE WHEN cardinality({list}) > 0 THEN {list} ELSE [NULL] END)")
-            } else {
-                format!("unnest({list})")
-            };
-            let sql = format!("SELECT *, {items} AS {hidden} FROM {factor}");
-            *factor = derived(&sql, Some(build::alias(own.clone())))?;
+            if unnest.is_outer {
+                let length = build::call("cardinality", [list.clone()]);
+                let has_items = build::binary(length, BinaryOperator::Gt, build::number(0));
+                list = build::case([(has_items, list)], Some(build::array([build::null()])));
+            }
+            let items = build::item(build::call("unnest", [list]), Ident::new(&hidden));
+            let rows = build::select_from([build::wildcard(), items], factor.clone());
+            *factor = build::derived(rows, Some(build::alias(own.clone())));
             made.push(LateralColumn {
                 table: unnest.table.clone(),
                 name: unnest.column.clone(),
@@ -214,7 +216,7 @@ impl LateralColumn {
 }
 
 /// Takes the columns out of a LATERAL query that has no FROM; whether it is one.
-fn takes(table: &TableFactor, made: &mut Vec<LateralColumn>, known: FunctionTest<'_>) -> bool {
+fn takes(table: &TableFactor, made: &mut Vec<LateralColumn>, lookups: Lookups<'_>) -> bool {
     let TableFactor::Derived { lateral: true, subquery, alias: Some(alias), .. } = table else {
         return false;
     };
@@ -232,7 +234,7 @@ fn takes(table: &TableFactor, made: &mut Vec<LateralColumn>, known: FunctionTest
             _ => return false,
         };
         // What is put in several places must be the same in each.
-        let is_fixed = !has_rows(expr, known) && !super::is_volatile(expr);
+        let is_fixed = !has_rows(expr, lookups.is_aggregate) && !lookups.has_volatile_call(expr);
         let (Some(name), true) = (given.or(own), is_fixed) else { return false };
         found.push(LateralColumn {
             table: alias.name.value.clone(),
@@ -301,12 +303,8 @@ impl VisitorMut for Putter<'_> {
             && let Some(found) = self.made.iter().find(|made| made.is_whole(&name.value))
         {
             // A field of what a list is made of, or one within that.
-            let within = |value: Expr, field: &Ident| {
-                call("get_field", &[&value, &build::text(&field.value)])
-            };
-            if let Some(got) = fields.iter().try_fold(found.expr.clone(), within) {
-                *expr = got;
-            }
+            let within = |value: Expr, field: &Ident| build::get_field(value, &field.value);
+            *expr = fields.iter().fold(found.expr.clone(), within);
         }
         ControlFlow::Continue(())
     }

@@ -1,18 +1,21 @@
-//! Limits and orders that the planner does not know: LIMIT n %, LIMIT n BY, FETCH FIRST, ORDER BY ALL.
+//! LIMIT and ORDER BY variants that DataFusion does not support: LIMIT n %, LIMIT n BY, a subquery
+//! in LIMIT, FETCH FIRST, ORDER BY ALL, and DISTINCT ON with an order that does not start with its
+//! keys.
 
 use datafusion::sql::sqlparser::ast::{
-    Distinct, Expr, LimitClause, OrderByExpr, OrderByKind, Query, Select, SelectItem, SetExpr,
-    Value,
+    BinaryOperator, Distinct, Expr, Ident, LimitClause, OrderBy, OrderByExpr, OrderByKind, Query,
+    Select, SelectItem, SetExpr, Value,
 };
 
-use super::{Rewriter, aliased, both, expr_of, factors, is_grouped, only_arg, parsed};
-use crate::common::error::{Error, Result};
+use super::Rewriter;
+use super::syntax::{aliased, both, expr_of, factors, is_grouped, only_arg};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
 use crate::sql::parser::token_rewrite::PERCENT;
 
 impl Rewriter<'_> {
     /// ORDER BY ALL as positions, which may be of any expressions: the planner would look for names in lower case.
-    pub(crate) fn order_by_all(&self, query: &mut Query) -> Result<()> {
+    pub(crate) fn expand_order_by_all(&self, query: &mut Query) -> Result<()> {
         let Some(OrderByKind::All(options)) = query.order_by.as_ref().map(|by| by.kind.clone())
         else {
             return Ok(());
@@ -46,7 +49,7 @@ impl Rewriter<'_> {
     }
 
     /// LIMIT (subquery): its value is looked up first.
-    pub(crate) fn looked_up(&self, query: &mut Query) -> Result<()> {
+    pub(crate) fn evaluate_limit_subqueries(&self, query: &mut Query) -> Result<()> {
         let Some(LimitClause::LimitOffset { limit, offset, .. }) = &mut query.limit_clause else {
             return Ok(());
         };
@@ -55,9 +58,13 @@ impl Rewriter<'_> {
             if let Expr::Subquery(subquery) = &*limit {
                 let found = (self.lookups.values)(self.in_context(subquery.as_ref().clone()))?;
                 let [found] = &found[..] else {
-                    let message =
-                        format!("LIMIT {limit}: {} rows, where one is wanted", found.len());
-                    return Err(Error::sql(message).hint("(SELECT max(n) FROM ...) is one"));
+                    let message = format!(
+                        "LIMIT {limit}: the subquery must return one row, got {}",
+                        found.len()
+                    );
+                    return Err(Error::sql(message)
+                        .with_code(ErrorCode::CardinalityViolation)
+                        .hint("use an aggregate: (SELECT max(n) FROM ...)"));
                 };
                 *limit = found.clone();
             }
@@ -66,7 +73,7 @@ impl Rewriter<'_> {
     }
 
     /// LIMIT n %: the rows are counted first.
-    pub(crate) fn percent(&self, query: &mut Query) -> Result<()> {
+    pub(crate) fn rewrite_limit_percent(&self, query: &mut Query) -> Result<()> {
         let Some(LimitClause::LimitOffset { limit: Some(Expr::Function(call)), .. }) =
             &query.limit_clause
         else {
@@ -76,12 +83,16 @@ impl Rewriter<'_> {
             return Ok(());
         }
         let share = only_arg(&call.args).map(ToString::to_string).unwrap_or_default();
-        let wrong = || Error::sql(format!("LIMIT {share} %: a percentage is between 0 and 100"));
+        let wrong = || {
+            Error::sql(format!("LIMIT {share} %: the percentage must be between 0 and 100"))
+                .with_code(ErrorCode::InvalidParameterValue)
+        };
         let share: f64 =
             share.parse().ok().filter(|n| (0.0..=100.0).contains(n)).ok_or_else(wrong)?;
         let mut all = query.clone();
         (all.limit_clause, all.order_by) = (None, None);
-        let count = super::query(&format!("SELECT count(*) FROM ({all}) AS rows_of_limit"))?;
+        let all = build::derived(all, Some(build::alias(Ident::new("rows_of_limit"))));
+        let count = build::select_from([SelectItem::UnnamedExpr(build::count_star(None))], all);
         let values = (self.lookups.values)(self.in_context(count))?;
         let count: f64 = values.first().and_then(|n| n.to_string().parse().ok()).unwrap_or(0.0);
         let rows = (count * share / 100.0).floor();
@@ -93,13 +104,13 @@ impl Rewriter<'_> {
 }
 
 /// DISTINCT ON with an order that does not begin with its keys: the first row of each by a numbering.
-pub(crate) fn distinct_on(query: &mut Query) -> Result<()> {
+pub(crate) fn rewrite_distinct_on(query: &mut Query) {
     let (SetExpr::Select(select), Some(OrderByKind::Expressions(order))) =
         (query.body.as_mut(), query.order_by.as_ref().map(|by| &by.kind))
     else {
-        return Ok(());
+        return;
     };
-    let Some(Distinct::On(keys)) = &select.distinct else { return Ok(()) };
+    let Some(Distinct::On(keys)) = &select.distinct else { return };
     let begins_with = |keys: &[Expr], order: &[OrderByExpr]| {
         order.len() >= keys.len() && order[..keys.len()].iter().all(|key| keys.contains(&key.expr))
     };
@@ -108,27 +119,20 @@ pub(crate) fn distinct_on(query: &mut Query) -> Result<()> {
     let Some(keys) =
         keys.iter().map(|key| item_meant(key, select, false)).collect::<Option<Vec<Expr>>>()
     else {
-        return Ok(());
+        return;
     };
     let mut order = order.clone();
     for key in &mut order {
-        let Some(expr) = item_meant(&key.expr, select, true) else { return Ok(()) };
+        let Some(expr) = item_meant(&key.expr, select, true) else { return };
         key.expr = expr;
     }
     let begins_with_keys = is_written_so || begins_with(&keys, &order);
-    let keys: Vec<String> = keys.iter().map(ToString::to_string).collect();
     if begins_with_keys || order.is_empty() || is_grouped(select) {
-        return Ok(());
+        return;
     }
-    let order: Vec<String> = order.iter().map(ToString::to_string).collect();
-    let first = parsed(&format!(
-        "row_number() OVER (PARTITION BY {} ORDER BY {}) = 1",
-        keys.join(", "),
-        order.join(", ")
-    ))?;
+    let first = build::eq(build::row_number(keys, order), build::number(1));
     select.distinct = None;
     select.qualify = Some(both(select.qualify.take(), first));
-    Ok(())
 }
 
 /// What a key stands for, where it is the position of an item or its alias; nothing if a wildcard hides it.
@@ -148,7 +152,7 @@ fn item_meant(key: &Expr, select: &Select, knows_aliases: bool) -> Option<Expr> 
 }
 
 /// FETCH FIRST and LIMIT n BY.
-pub(crate) fn limits(query: &mut Query) -> Result<()> {
+pub(crate) fn rewrite_limits(query: &mut Query) -> Result<()> {
     if let Some(fetch) = query.fetch.take() {
         let offset = match query.limit_clause.take() {
             None => None,
@@ -158,13 +162,13 @@ pub(crate) fn limits(query: &mut Query) -> Result<()> {
                 offset
             }
             Some(_) => {
-                return Err(
-                    Error::sql("LIMIT and FETCH say the same twice").hint("leave one of them out")
-                );
+                return Err(Error::sql("LIMIT and FETCH cannot be used together")
+                    .with_code(ErrorCode::SyntaxError)
+                    .hint("remove one of them"));
             }
         };
         if fetch.with_ties || fetch.percent {
-            return Err(Error::sql(format!("{fetch} is not supported")).hint("use LIMIT"));
+            return Err(Error::unsupported(fetch.to_string()).hint("use LIMIT"));
         }
         let limit = Some(fetch.quantity.unwrap_or_else(|| build::number(1)));
         query.limit_clause = Some(LimitClause::LimitOffset { limit, offset, limit_by: Vec::new() });
@@ -177,20 +181,28 @@ pub(crate) fn limits(query: &mut Query) -> Result<()> {
     }
     let (SetExpr::Select(select), None, Some(count)) = (query.body.as_mut(), &offset, &limit)
     else {
-        return Err(Error::sql("LIMIT ... BY goes with one SELECT and without OFFSET")
-            .hint("SELECT * FROM (SELECT .. LIMIT 2 BY x) OFFSET 5"));
+        return Err(Error::sql("LIMIT ... BY requires a single SELECT without OFFSET")
+            .with_code(ErrorCode::FeatureNotSupported)
+            .hint("use a subquery: SELECT * FROM (SELECT .. LIMIT 2 BY x) OFFSET 5"));
     };
-    let keys: Vec<String> = limit_by.iter().map(ToString::to_string).collect();
     let order = match query.order_by.as_ref().map(|order| &order.kind) {
-        Some(OrderByKind::Expressions(exprs)) => {
-            let exprs: Vec<String> = exprs.iter().map(ToString::to_string).collect();
-            format!(" ORDER BY {}", exprs.join(", "))
-        }
-        _ => String::new(),
+        Some(OrderByKind::Expressions(keys)) => keys.clone(),
+        _ => Vec::new(),
     };
-    let first =
-        parsed(&format!("row_number() OVER (PARTITION BY {}{order}) <= {count}", keys.join(", ")))?;
+    let number = build::row_number(limit_by.clone(), order);
+    let first = build::binary(number, BinaryOperator::LtEq, count.clone());
     select.qualify = Some(both(select.qualify.take(), first));
     query.limit_clause = None;
     Ok(())
+}
+
+/// `select ORDER BY key LIMIT count`
+pub(super) fn first_rows(select: Select, key: Expr, count: Expr) -> Query {
+    let kind = OrderByKind::Expressions(vec![build::sort_key(key)]);
+    let limit = LimitClause::LimitOffset { limit: Some(count), offset: None, limit_by: Vec::new() };
+    Query {
+        order_by: Some(OrderBy { kind, interpolate: None }),
+        limit_clause: Some(limit),
+        ..build::select_query(select)
+    }
 }

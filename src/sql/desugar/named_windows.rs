@@ -1,18 +1,18 @@
-//! Windows that are made of named ones, of which the planner takes the name and forgets the rest:
-//! `OVER (w ORDER BY x)`, and `WINDOW w2 AS (w1 ORDER BY x)`.
+//! Window inheritance: `OVER (w ORDER BY x)` and `WINDOW w2 AS (w1 ORDER BY x)`. DataFusion does
+//! not merge a window with the one that it names, so inherited clauses are copied into it.
 
 use datafusion::sql::sqlparser::ast::{
     Expr, Ident, NamedWindowDefinition, NamedWindowExpr, Select, WindowSpec, WindowType,
 };
 
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::visit::change_own;
 
 /// Spells out what windows inherit.
 ///
 /// # Errors
 /// When a window is not there, or would be ordered or partitioned twice.
-pub(crate) fn spelled(select: &mut Select) -> Result<()> {
+pub(crate) fn inline_named_windows(select: &mut Select) -> Result<()> {
     let mut known: Vec<(Ident, WindowSpec)> = Vec::new();
     for NamedWindowDefinition(name, window) in &mut select.named_window {
         let spec = match window {
@@ -51,8 +51,9 @@ pub(crate) fn spelled(select: &mut Select) -> Result<()> {
 fn find<'a>(name: &Ident, known: &'a [(Ident, WindowSpec)]) -> Result<&'a WindowSpec> {
     let found = known.iter().find(|(known, _)| known.value.eq_ignore_ascii_case(&name.value));
     found.map(|(_, spec)| spec).ok_or_else(|| {
-        Error::sql(format!("no window named {name}"))
-            .hint(format!("WINDOW {name} AS (PARTITION BY ... ORDER BY ...)"))
+        Error::sql(format!("window `{name}` does not exist"))
+            .with_code(ErrorCode::UndefinedObject)
+            .hint(format!("to define it: WINDOW {name} AS (PARTITION BY ... ORDER BY ...)"))
     })
 }
 
@@ -64,8 +65,9 @@ fn inherit(spec: &mut WindowSpec, known: &[(Ident, WindowSpec)]) -> Result<()> {
         || !spec.order_by.is_empty() && !base.order_by.is_empty()
         || base.window_frame.is_some();
     if is_twice {
-        return Err(Error::sql(format!("a window made of {name} cannot override what that has"))
-            .hint("it adds an ORDER BY or a frame, each only where there is none"));
+        return Err(Error::sql(format!("cannot override the clauses of window `{name}`")).hint(
+            "a derived window can only add an ORDER BY or a frame that its base window lacks",
+        ));
     }
     spec.partition_by.clone_from(&base.partition_by);
     if spec.order_by.is_empty() {

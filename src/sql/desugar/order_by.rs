@@ -1,6 +1,6 @@
-//! Orders: what the names in ORDER BY mean.
-//!
-//! A name alone is a column of the result; within an expression it is one of the tables, as in standard SQL.
+//! Name resolution in ORDER BY. As in standard SQL, a bare name is a column of the result, and a
+//! name inside an expression is a column of the input. Sort keys that DataFusion cannot plan become
+//! hidden columns.
 
 use std::ops::ControlFlow;
 
@@ -10,7 +10,8 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::aliases::{name_item, name_of, names_in, put};
 use super::joins::HIDDEN;
-use super::{Rewriter, factors, is_aggregate, is_grouped, joins, lateral, position};
+use super::syntax::{factors, is_aggregate, is_grouped, position};
+use super::{Rewriter, joins, lateral};
 use crate::common::error::Result;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::has_own;
@@ -18,7 +19,7 @@ use crate::sql::ast::visit::visit_expressions_mut;
 
 impl Rewriter<'_> {
     /// Gives names in the ORDER BY of a SELECT their meaning.
-    pub(crate) fn orders(&self, query: &mut Query) -> Result<()> {
+    pub(crate) fn resolve_order_by(&self, query: &mut Query) -> Result<()> {
         let SetExpr::Select(select) = query.body.as_mut() else { return Ok(()) };
         let Some(OrderByKind::Expressions(keys)) =
             query.order_by.as_mut().map(|order_by| &mut order_by.kind)
@@ -52,11 +53,12 @@ impl Rewriter<'_> {
             }
         }
         if !added.is_empty() {
-            let hidden: Vec<String> = (0..added.len()).map(|n| format!("{HIDDEN}key{n}")).collect();
-            let hidden = hidden.join(", ");
+            let hidden = (0..added.len()).map(|n| build::object_name(format!("{HIDDEN}key{n}")));
+            let visible = build::wildcard_excluding(hidden);
             select.projection.append(&mut added);
-            let sql = format!("SELECT * EXCLUDE ({hidden}) FROM ({select}) AS {HIDDEN}keyed");
-            *query.body = *super::query(&sql)?.body;
+            let alias = build::alias(Ident::new(format!("{HIDDEN}keyed")));
+            let keyed = build::derived(build::select_query(select.as_ref().clone()), Some(alias));
+            query.body = build::select_from([visible], keyed).body;
         }
         Ok(())
     }

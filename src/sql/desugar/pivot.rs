@@ -1,16 +1,21 @@
-//! PIVOT and UNPIVOT as subqueries.
+//! PIVOT and UNPIVOT as subqueries: one filtered aggregate for each pivot value, and a UNION ALL
+//! with one SELECT for each unpivoted column. A PIVOT without an IN list queries the table for its
+//! values while the statement is rewritten.
 
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, ExprWithAlias, FunctionArg, FunctionArgExpr, FunctionArguments, NullInclusion,
-    PivotValueSource, SetExpr, TableAlias, TableFactor,
+    Distinct, Expr, ExprWithAlias, FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr,
+    Ident, NullInclusion, PivotValueSource, SelectItem, SetExpr, SetOperator, SetQuantifier,
+    TableFactor,
 };
+use datafusion::sql::sqlparser::tokenizer::Token;
 
+use super::Rewriter;
 use super::aliases::names_in;
-use super::expr::text_in;
-use super::{Rewriter, both, is_aggregate, named, only_arg, parsed, query};
-use crate::common::error::{Error, Result};
+use super::limit::first_rows;
+use super::syntax::{both, is_aggregate, named, only_arg, parse_with, text_in};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::visit_expressions_mut;
 use crate::sql::parser::token_rewrite::{GROUP_BY, PIVOT_VALUE, UNPIVOTED};
@@ -20,7 +25,7 @@ const VALUES_MAX: usize = 1000;
 
 impl Rewriter<'_> {
     /// PIVOT (sum(x) FOR key IN (a, b)): one filtered aggregate for each value.
-    pub(crate) fn pivoted(&self, pivot: &TableFactor) -> Result<(String, Option<TableAlias>)> {
+    pub(crate) fn rewrite_pivot(&self, pivot: &TableFactor) -> Result<TableFactor> {
         let TableFactor::Pivot {
             table,
             aggregate_functions,
@@ -30,8 +35,8 @@ impl Rewriter<'_> {
             alias,
         } = pivot
         else {
-            return Err(Error::sql("this form of PIVOT is not supported")
-                .hint("PIVOT (sum(x) FOR key IN ('a', 'b'))"));
+            return Err(Error::unsupported("this form of PIVOT")
+                .hint("use PIVOT (sum(x) FOR key IN ('a', 'b'))"));
         };
         // Each combination of values, with the name of its column.
         let mut places = vec![(String::new(), Vec::new())];
@@ -39,18 +44,21 @@ impl Rewriter<'_> {
             let values = match value_source {
                 PivotValueSource::List(values) if value_column.len() == 1 => values.clone(),
                 PivotValueSource::List(_) => {
-                    return Err(Error::sql("PIVOT with IN (...) goes FOR one column")
-                        .hint("leave IN (...) out: then all values are columns"));
+                    return Err(Error::sql("PIVOT with IN (...) requires exactly one FOR column")
+                        .with_code(ErrorCode::FeatureNotSupported)
+                        .hint("omit IN (...) to get a column for every value"));
                 }
                 PivotValueSource::Any(_) => self.values_of_key(table, key)?,
                 PivotValueSource::Subquery(_) => {
-                    return Err(Error::sql("PIVOT ... IN (subquery) is not supported")
-                        .hint("leave IN (...) out: then all values are columns"));
+                    return Err(Error::unsupported("PIVOT ... IN (subquery)")
+                        .hint("omit IN (...) to get a column for every value"));
                 }
             };
             if places.len().saturating_mul(values.len()) > VALUES_MAX {
-                let error = format!("PIVOT: more than {VALUES_MAX} combinations of values");
-                return Err(Error::sql(error).hint("only those that are there: ON a || '_' || b"));
+                let error = format!("PIVOT has more than {VALUES_MAX} combinations of values");
+                return Err(Error::sql(error)
+                    .with_code(ErrorCode::LimitExceeded)
+                    .hint("to use only the combinations that occur: ON a || '_' || b"));
             }
             places = combined(&places, key, &values);
         }
@@ -59,17 +67,17 @@ impl Rewriter<'_> {
         let mut used: Vec<String> = value_column.iter().flat_map(names_in).collect();
         used.extend(aggregate_functions.iter().flat_map(|function| names_in(&function.expr)));
         let columns = self.columns_of_table(table)?;
-        let others: Vec<String> = match groups.first() {
+        let others: Vec<Expr> = match groups.first() {
             Some(group_by) => args_of(&group_by.expr),
             None => columns
                 .iter()
                 .filter(|name| !used.contains(&name.to_lowercase()))
-                .map(|name| named(name).to_string())
+                .map(|name| named(name))
                 .collect(),
         };
-        let mut items = others.clone();
+        let mut items: Vec<_> = others.iter().cloned().map(SelectItem::UnnamedExpr).collect();
         for (name, conditions) in places {
-            let condition = parsed(&conditions.join(" AND "))?;
+            let condition = build::conjunction(conditions);
             for function in &aggregate_functions {
                 let value = match &function.expr {
                     all @ Expr::Function(call) if is_call_of(all, PIVOT_VALUE) => {
@@ -82,16 +90,12 @@ impl Rewriter<'_> {
                     (None, 1) => name.clone(),
                     (None, _) => format!("{name}_{value}"),
                 };
-                let title = build::name(title);
-                let aggregate = self.filtered(value, &condition)?;
-                items.push(format!("{aggregate} AS {title}"));
+                items.push(build::item(self.filtered(value, &condition)?, build::name(title)));
             }
         }
-        let group_by = match others.len() {
-            0 => String::new(),
-            _ => format!(" GROUP BY {}", others.join(", ")),
-        };
-        Ok((format!("SELECT {} FROM {table}{group_by}", items.join(", ")), alias.clone()))
+        let mut select = build::select(items, [table.as_ref().clone()]);
+        select.group_by = GroupByExpr::Expressions(others, Vec::new());
+        Ok(build::derived(build::select_query(select), alias.clone()))
     }
 
     /// An expression whose aggregates are about the rows alone for which a condition holds.
@@ -108,18 +112,20 @@ impl Rewriter<'_> {
             ControlFlow::<()>::Continue(())
         });
         if count == 0 {
-            return Err(Error::sql(format!("PIVOT: {expr} has no aggregate"))
-                .hint("PIVOT t ON key USING sum(x)"));
+            return Err(Error::sql(format!("PIVOT requires an aggregate, got {expr}"))
+                .with_code(ErrorCode::GroupingError)
+                .hint("use PIVOT t ON key USING sum(x)"));
         }
         Ok(filtered)
     }
 
     /// UNPIVOT (value FOR name IN (a, b)): one SELECT for each column.
-    pub(crate) fn unpivoted(&self, unpivot: &TableFactor) -> Result<(String, Option<TableAlias>)> {
+    pub(crate) fn rewrite_unpivot(&self, unpivot: &TableFactor) -> Result<TableFactor> {
         let TableFactor::Unpivot { table, value, name, columns, null_inclusion, alias } = unpivot
         else {
-            return Err(Error::sql("this form of UNPIVOT is not supported"));
+            return Err(Error::unsupported("this form of UNPIVOT"));
         };
+        let value = value_name(value).ok_or_else(|| Error::unsupported("this form of UNPIVOT"))?;
         let expanded;
         let columns = match &columns[..] {
             [only] if is_call_of(&only.expr, UNPIVOTED) => {
@@ -129,11 +135,11 @@ impl Rewriter<'_> {
             _ => columns,
         };
         let used: Vec<String> = columns.iter().flat_map(|column| names_in(&column.expr)).collect();
-        let others: Vec<String> = self
+        let others: Vec<SelectItem> = self
             .columns_of_table(table)?
             .iter()
             .filter(|name| !used.contains(&name.to_lowercase()))
-            .map(|name| format!("{}, ", named(name)))
+            .map(|name| SelectItem::UnnamedExpr(named(name)))
             .collect();
         let keeps_nulls = matches!(null_inclusion, Some(NullInclusion::IncludeNulls));
         let part = |column: &ExprWithAlias| {
@@ -141,26 +147,34 @@ impl Rewriter<'_> {
                 Some(alias) => alias.value.clone(),
                 None => column.expr.to_string().replace('"', ""),
             };
-            let title = crate::common::units::quote_literal(&title);
-            let (others, column) = (others.concat(), &column.expr);
-            let filter =
-                if keeps_nulls { String::new() } else { format!(" WHERE {column} IS NOT NULL") };
-            format!("SELECT {others}{title} AS {name}, {column} AS {value} FROM {table}{filter}")
+            let pair = [
+                build::item(build::text(title), name.clone()),
+                build::item(column.expr.clone(), value.clone()),
+            ];
+            let items = others.iter().cloned().chain(pair);
+            let mut select = build::select(items, [table.as_ref().clone()]);
+            select.selection = (!keeps_nulls).then(|| build::is_not_null(column.expr.clone()));
+            SetExpr::Select(Box::new(select))
         };
-        let parts: Vec<String> = columns.iter().map(part).collect();
-        Ok((parts.join(" UNION ALL "), alias.clone()))
+        let union =
+            |left, right| build::set_operation(left, SetOperator::Union, SetQuantifier::All, right);
+        let rows = columns.iter().map(part).reduce(union);
+        let rows = rows.ok_or_else(|| Error::sql("UNPIVOT requires at least one column"))?;
+        Ok(build::derived(build::query(rows), alias.clone()))
     }
 
     /// All values of a key, which are found by asking the table.
     fn values_of_key(&self, table: &TableFactor, key: &Expr) -> Result<Vec<ExprWithAlias>> {
         let limit = VALUES_MAX + 1;
-        let distinct = query(&format!(
-            "SELECT DISTINCT {key} FROM {table} WHERE {key} IS NOT NULL ORDER BY 1 LIMIT {limit}"
-        ))?;
+        let mut select = build::select([SelectItem::UnnamedExpr(key.clone())], [table.clone()]);
+        select.distinct = Some(Distinct::Distinct);
+        select.selection = Some(build::is_not_null(key.clone()));
+        let distinct = first_rows(select, build::number(1), build::number(limit));
         let values = (self.lookups.values)(self.in_context(distinct))?;
         if values.len() == limit {
-            return Err(Error::sql(format!("PIVOT: {key} has more than {VALUES_MAX} values"))
-                .hint(format!("name those that are to be columns: ON {key} IN ('a', 'b')")));
+            return Err(Error::sql(format!("PIVOT key {key} has more than {VALUES_MAX} values"))
+                .with_code(ErrorCode::LimitExceeded)
+                .hint(format!("list the values that become columns: ON {key} IN ('a', 'b')")));
         }
         Ok(values.into_iter().map(|expr| ExprWithAlias { expr, alias: None }).collect())
     }
@@ -171,23 +185,25 @@ impl Rewriter<'_> {
             Expr::Function(function) => only_arg(&function.args).and_then(text_in),
             _ => None,
         };
-        let list = list.unwrap_or_default();
-        let mut listed = query(&format!("SELECT {list} FROM {table}"))?;
-        if let SetExpr::Select(select) = listed.body.as_mut() {
-            self.select(select)?;
-        }
-        let columns = self.columns_of_query(listed)?;
+        // The token rewriter passes them as a string, because the parser accepts only names there.
+        let items = parse_with(list.unwrap_or_default(), |parser| {
+            let items = parser.parse_projection()?;
+            parser.expect_token(&Token::EOF).map(|_| items)
+        })?;
+        let mut listed = build::select(items, [table.clone()]);
+        self.rewrite_select(&mut listed)?;
+        let columns = self.columns_of_query(build::select_query(listed))?;
         Ok(columns.iter().map(|name| ExprWithAlias { expr: named(name), alias: None }).collect())
     }
 }
 
 /// Each place with each value of one more key.
 fn combined(
-    places: &[(String, Vec<String>)],
+    places: &[(String, Vec<Expr>)],
     key: &Expr,
     values: &[ExprWithAlias],
-) -> Vec<(String, Vec<String>)> {
-    let add = |(name, conditions): &(String, Vec<String>), value: &ExprWithAlias| {
+) -> Vec<(String, Vec<Expr>)> {
+    let add = |(name, conditions): &(String, Vec<Expr>), value: &ExprWithAlias| {
         let own = match (&value.alias, &value.expr) {
             (Some(alias), _) => alias.value.clone(),
             (None, Expr::Value(text)) => {
@@ -196,21 +212,33 @@ fn combined(
             (None, other) => other.to_string(),
         };
         let name = if conditions.is_empty() { own } else { format!("{name}_{own}") };
-        let condition = format!("{key} = {}", value.expr);
+        let condition = build::eq(key.clone(), value.expr.clone());
         (name, conditions.iter().cloned().chain([condition]).collect())
     };
     places.iter().flat_map(|place| values.iter().map(move |value| add(place, value))).collect()
+}
+
+/// The name of the value column of an UNPIVOT, which the parser reads as an expression.
+fn value_name(value: &Expr) -> Option<Ident> {
+    match value {
+        Expr::Identifier(name) => Some(name.clone()),
+        // A keyword such as `user`.
+        Expr::Function(function) if function.args == FunctionArguments::None => {
+            function.name.0.last()?.as_ident().cloned()
+        }
+        value => text_in(value).map(build::name),
+    }
 }
 
 fn is_call_of(expr: &Expr, name: &str) -> bool {
     matches!(expr, Expr::Function(function) if function.name.to_string() == name)
 }
 
-fn args_of(expr: &Expr) -> Vec<String> {
+fn args_of(expr: &Expr) -> Vec<Expr> {
     let Expr::Function(function) = expr else { return Vec::new() };
     let FunctionArguments::List(list) = &function.args else { return Vec::new() };
     let args = list.args.iter().filter_map(|arg| match arg {
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr.to_string()),
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr.clone()),
         _ => None,
     });
     args.collect()

@@ -1,20 +1,24 @@
-//! Rows as values: `(a, b) IN ((1, 2), (3, 4))`, `(a, b) < (c, d)`, and `to_json(t)` of a table's row.
+//! Row values: comparisons such as `(a, b) IN ((1, 2), (3, 4))` and `(a, b) < (c, d)`, and
+//! whole-row references such as `to_json(t)`.
+//!
+//! A row comparison becomes comparisons of the fields, with the three-valued logic of the standard.
+//! A row with a volatile field is left as it is, because fields are repeated.
 
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, DataType, Expr, Ident, Query, Select, SelectItem, TableFactor, TimezoneInfo,
-    TypedString,
+    BinaryOperator, DataType, Expr, FunctionArguments, Ident, Query, Select, SelectItem,
+    TableFactor, TimezoneInfo, TypedString,
 };
 
 use super::aliases::put;
 use super::joins::HIDDEN;
-use super::{Rewriter, factors, is_volatile, joins, named, parsed};
+use super::syntax::factors;
+use super::{Lookups, Rewriter, joins};
 use crate::common::error::Result;
-use crate::common::units::quote_literal;
 use crate::functions::registry::{Property, has_property};
-use crate::sql::ast::visit::has_own;
-use crate::sql::ast::visit::visit_expressions;
+use crate::sql::ast::build::{self, nested};
+use crate::sql::ast::visit::{has_own, visit_expressions};
 
 /// What DataFusion calls the column of a series.
 pub(crate) const OF_SERIES: &str = "value";
@@ -22,7 +26,7 @@ pub(crate) const OF_SERIES: &str = "value";
 impl Rewriter<'_> {
     /// The name of a table where a value belongs, unless a column has it: its row, and of `range(3)` the
     /// number.
-    pub(crate) fn whole_rows(&self, select: &mut Select) -> Result<()> {
+    pub(crate) fn resolve_row_references(&self, select: &mut Select) -> Result<()> {
         let is_used = |name: &str| {
             let is_it = |expr: &Expr| matches!(expr, Expr::Identifier(own) if own.value.eq_ignore_ascii_case(name));
             has_own(&select.projection, is_it)
@@ -44,11 +48,11 @@ impl Rewriter<'_> {
                     Some((_, column)) => Expr::Identifier(Ident::new(column)),
                     None => {
                         let columns = self.columns_of_table(table)?;
-                        let fields = columns.iter().map(|column| {
-                            format!("{}, {own}.{}", quote_literal(column), named(column))
+                        let fields = columns.iter().flat_map(|column| {
+                            let parts = vec![own.clone(), build::name(column)];
+                            [build::text(column), Expr::CompoundIdentifier(parts)]
                         });
-                        let fields: Vec<String> = fields.collect();
-                        parsed(&format!("named_struct({})", fields.join(", ")))?
+                        build::call("named_struct", fields)
                     }
                 };
                 meant.push((name, value));
@@ -111,8 +115,8 @@ pub(crate) fn list_of(table: &TableFactor) -> Option<(String, Expr)> {
         _ => return None,
     };
     let name = name.to_string().to_lowercase();
-    let args: Vec<String> = args.iter().map(ToString::to_string).collect();
-    let list = parsed(&format!("{name}({})", args.join(", "))).ok()?;
+    let args = FunctionArguments::List(build::argument_list(args.iter().cloned()));
+    let list = Expr::Function(build::function_with(&name, args));
     has_property(name.as_str(), Property::Series).then_some((name, list))
 }
 
@@ -133,97 +137,103 @@ pub(crate) fn series_of(table: &TableFactor) -> Option<(String, String)> {
     }
 }
 
-/// A comparison of rows, in comparisons of their values.
-pub(crate) fn compared(expr: &Expr) -> Option<Expr> {
-    let sql = match expr {
+/// A comparison of rows as comparisons of their fields.
+pub(crate) fn rewrite_row_comparison(expr: &Expr, lookups: Lookups<'_>) -> Option<Expr> {
+    use BinaryOperator::{Eq, Gt, GtEq, Lt, LtEq, NotEq};
+    let condition = match expr {
         Expr::BinaryOp { left, op, right } => {
-            let (left, right) = (row(left)?, row(right)?);
+            let (left, right) = (row(left, lookups)?, row(right, lookups)?);
             match op {
-                BinaryOperator::Eq => equal(left, right)?,
-                BinaryOperator::NotEq => format!("NOT ({})", equal(left, right)?),
-                BinaryOperator::Lt
-                | BinaryOperator::LtEq
-                | BinaryOperator::Gt
-                | BinaryOperator::GtEq => ordered(left, op, right)?,
+                _ if left.len() != right.len() => return None,
+                Eq => equal(left, right),
+                NotEq => build::not(nested(equal(left, right))),
+                Lt | LtEq | Gt | GtEq => ordered(left, op, right),
                 _ => return None,
             }
         }
         Expr::InList { expr, list, negated } => {
-            let own = row(expr)?;
-            let any: Option<Vec<String>> =
-                list.iter().map(|other| equal(own, row(other)?)).collect();
-            let any = any?.join(") OR (");
-            format!("{}(({any}))", if *negated { "NOT " } else { "" })
+            let own = row(expr, lookups)?;
+            let matches = list.iter().map(|other| {
+                let other = row(other, lookups).filter(|other| other.len() == own.len())?;
+                Some(nested(equal(own, other)))
+            });
+            let matches: Vec<Expr> = matches.collect::<Option<_>>()?;
+            build::not_if(*negated, nested(build::disjunction(matches)))
         }
         Expr::InSubquery { expr, subquery, negated } => {
-            let own = row(expr)?;
-            let found = member(own, subquery, "")?;
-            let unknown = member(own, subquery, " IS NULL")?;
-            format!(
-                "CASE WHEN {found} THEN {} WHEN {unknown} THEN NULL ELSE {negated} END",
-                !negated
-            )
+            let own = row(expr, lookups)?;
+            let found = exists_row(own, subquery, |same| same);
+            let unknown = exists_row(own, subquery, |same| build::is_null(nested(same)));
+            let branches = [(found, build::boolean(!negated)), (unknown, build::null())];
+            build::case(branches, Some(build::boolean(*negated)))
         }
         _ => return None,
     };
-    parsed(&format!("({sql})")).ok()
+    Some(nested(condition))
 }
 
-/// Whether a query has a row that is equal, or for which it cannot be told.
-fn member(own: &[Expr], subquery: &Query, test: &str) -> Option<String> {
-    let names: Vec<String> =
-        (0..own.len()).map(|number| format!("{HIDDEN}value{number}")).collect();
-    let same = own.iter().zip(&names).map(|(value, name)| format!("{name} = ({value})"));
-    let same = same.collect::<Vec<_>>().join(" AND ");
-    let names = names.join(", ");
-    let same = if test.is_empty() { same } else { format!("({same}){test}") };
-    Some(format!("EXISTS (SELECT 1 FROM ({subquery}) AS {HIDDEN}row ({names}) WHERE {same})"))
+/// Whether a query has a row whose equality with `own` passes `test`.
+fn exists_row(own: &[Expr], subquery: &Query, test: impl FnOnce(Expr) -> Expr) -> Expr {
+    let names = || (0..own.len()).map(|number| Ident::new(format!("{HIDDEN}value{number}")));
+    let same = names()
+        .zip(own)
+        .map(|(name, value)| build::eq(Expr::Identifier(name), nested(value.clone())));
+    let alias = build::alias_with_columns(Ident::new(format!("{HIDDEN}row")), names());
+    let rows = build::derived(subquery.clone(), Some(alias));
+    let mut select = build::select([SelectItem::UnnamedExpr(build::number(1))], [rows]);
+    select.selection = Some(test(build::conjunction(same)));
+    Expr::Exists { subquery: Box::new(build::select_query(select)), negated: false }
 }
 
-/// `(a, b) IN (SELECT ..)` as a condition of its own, where NULL and false are the same.
-pub(crate) fn searched(condition: &mut Expr) {
+/// `(a, b) IN (SELECT ..)` as EXISTS, in a condition where NULL and false are the same.
+pub(crate) fn rewrite_in_as_exists(condition: &mut Expr, lookups: Lookups<'_>) {
     match condition {
-        Expr::Nested(inner) => searched(inner),
+        Expr::Nested(inner) => rewrite_in_as_exists(inner, lookups),
         Expr::BinaryOp { left, op: BinaryOperator::And, right } => {
-            searched(left);
-            searched(right);
+            rewrite_in_as_exists(left, lookups);
+            rewrite_in_as_exists(right, lookups);
         }
         Expr::InSubquery { expr, subquery, negated: false } => {
-            let found = row(expr).and_then(|own| member(own, subquery, ""));
-            if let Some(exists) = found.and_then(|found| parsed(&found).ok()) {
-                *condition = exists;
+            if let Some(own) = row(expr, lookups) {
+                *condition = exists_row(own, subquery, |same| same);
             }
         }
         _ => {}
     }
 }
 
-/// The values of a row.
-fn row(expr: &Expr) -> Option<&[Expr]> {
+/// The fields of a row, if it has any and they may be repeated.
+fn row<'e>(expr: &'e Expr, lookups: Lookups<'_>) -> Option<&'e [Expr]> {
     match expr {
-        Expr::Tuple(values) if !values.iter().any(is_volatile) => Some(values),
+        Expr::Tuple(values) if !values.is_empty() && !lookups.has_volatile_call(expr) => {
+            Some(values)
+        }
         _ => None,
     }
 }
 
-fn equal(left: &[Expr], right: &[Expr]) -> Option<String> {
-    let pairs = left.iter().zip(right).map(|(left, right)| format!("({left}) = ({right})"));
-    (left.len() == right.len()).then(|| pairs.collect::<Vec<_>>().join(" AND "))
+fn compare_fields(left: &Expr, op: BinaryOperator, right: &Expr) -> Expr {
+    build::binary(nested(left.clone()), op, nested(right.clone()))
 }
 
-/// The first pair that differs decides.
-fn ordered(left: &[Expr], op: &BinaryOperator, right: &[Expr]) -> Option<String> {
-    if left.len() != right.len() {
-        return None;
+fn equal(left: &[Expr], right: &[Expr]) -> Expr {
+    let pairs = left.iter().zip(right);
+    build::conjunction(pairs.map(|(left, right)| compare_fields(left, BinaryOperator::Eq, right)))
+}
+
+/// Lexicographic comparison of two non-empty rows of the same length.
+fn ordered(left: &[Expr], op: &BinaryOperator, right: &[Expr]) -> Expr {
+    /// Longer rows are split in half, which keeps the tree shallow.
+    const CHAIN_LEN_MAX: usize = 16;
+    if let ([left], [right]) = (left, right) {
+        return compare_fields(left, op.clone(), right);
     }
     let strict = match op {
-        BinaryOperator::Lt | BinaryOperator::LtEq => "<",
-        _ => ">",
+        BinaryOperator::Lt | BinaryOperator::LtEq => BinaryOperator::Lt,
+        _ => BinaryOperator::Gt,
     };
-    let mut pairs = left.iter().zip(right).rev();
-    let (left, right) = pairs.next()?;
-    let last = format!("({left}) {op} ({right})");
-    Some(pairs.fold(last, |rest, (left, right)| {
-        format!("({left}) {strict} ({right}) OR (({left}) = ({right}) AND ({rest}))")
-    }))
+    let at = if left.len() <= CHAIN_LEN_MAX { 1 } else { left.len() / 2 };
+    let ((left, left_rest), (right, right_rest)) = (left.split_at(at), right.split_at(at));
+    let by_rest = build::and(equal(left, right), nested(ordered(left_rest, op, right_rest)));
+    build::or(ordered(left, &strict, right), nested(by_rest))
 }

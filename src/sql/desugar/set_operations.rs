@@ -1,5 +1,6 @@
-//! EXCEPT ALL and INTERSECT ALL, which DataFusion takes for joins that do not count rows: with equal
-//! rows numbered they are EXCEPT and INTERSECT.
+//! EXCEPT ALL and INTERSECT ALL (bag semantics). DataFusion plans them as joins that ignore
+//! duplicates, so equal rows are numbered, which makes plain EXCEPT and INTERSECT give the right
+//! counts.
 //!
 //! ```text
 //! SELECT x FROM t EXCEPT ALL SELECT y FROM u
@@ -9,47 +10,51 @@
 
 use std::collections::HashSet;
 
-use datafusion::sql::sqlparser::ast::{SetExpr, SetOperator, SetQuantifier};
+use datafusion::sql::sqlparser::ast::{
+    Expr, Ident, SelectItem, SetExpr, SetOperator, SetQuantifier,
+};
 
+use super::Rewriter;
 use super::aliases::new_name;
-use super::{Rewriter, bare_query, joins::HIDDEN, query};
+use super::joins::HIDDEN;
 use crate::common::error::Result;
 use crate::sql::ast::build;
 
 impl Rewriter<'_> {
     /// Rewrites all set operations of a query that count equal rows.
-    pub(crate) fn counted_sets(&self, body: &mut SetExpr) -> Result<()> {
+    pub(crate) fn rewrite_bag_operations(&self, body: &mut SetExpr) -> Result<()> {
         let SetExpr::SetOperation { op, set_quantifier, left, right } = body else {
             return Ok(());
         };
-        self.counted_sets(left)?;
-        self.counted_sets(right)?;
+        self.rewrite_bag_operations(left)?;
+        self.rewrite_bag_operations(right)?;
         let counts =
             matches!(op, SetOperator::Except | SetOperator::Intersect | SetOperator::Minus)
                 && *set_quantifier == SetQuantifier::All;
         if !counts {
             return Ok(());
         }
-        let names = self.columns_of_query(bare_query(left.as_ref().clone()))?;
-        let columns: Vec<String> =
-            (0..names.len()).map(|number| format!("{HIDDEN}column{number}")).collect();
-        let all = columns.join(", ");
-        let numbered = |side: &SetExpr, number: usize| {
-            format!(
-                "SELECT {all}, row_number() OVER (PARTITION BY {all}) AS {HIDDEN}row \
-                 FROM ({side}) AS {HIDDEN}side{number} ({all})"
-            )
+        let names = self.columns_of_query(build::query(left.as_ref().clone()))?;
+        let hidden = |name: &str| Ident::new(format!("{HIDDEN}{name}"));
+        let columns: Vec<Ident> =
+            (0..names.len()).map(|number| hidden(&format!("column{number}"))).collect();
+        let all = || columns.iter().cloned().map(Expr::Identifier);
+        let numbered = |side: &SetExpr, name: &str| {
+            let number = build::item(build::row_number(all().collect(), Vec::new()), hidden("row"));
+            let alias = build::alias_with_columns(hidden(name), columns.clone());
+            let side = build::derived(build::query(side.clone()), Some(alias));
+            let items = all().map(SelectItem::UnnamedExpr).chain([number]);
+            SetExpr::Select(Box::new(build::select(items, [side])))
         };
         let mut seen = HashSet::new();
-        let items = names.iter().zip(&columns).map(|(name, column)| {
-            let alias = new_name(name, &mut seen).unwrap_or_else(|| build::name(name));
-            format!("{column} AS {alias}")
+        let items = names.iter().zip(all()).map(|(name, column)| {
+            build::item(column, new_name(name, &mut seen).unwrap_or_else(|| build::name(name)))
         });
-        let items: Vec<String> = items.collect();
-        let (left, right) = (numbered(left, 1), numbered(right, 2));
-        let op = if *op == SetOperator::Intersect { "INTERSECT" } else { "EXCEPT" };
-        let sql = format!("SELECT {} FROM ({left} {op} {right}) AS {HIDDEN}rows", items.join(", "));
-        *body = *query(&sql)?.body;
+        let op = if *op == SetOperator::Minus { SetOperator::Except } else { *op };
+        let (left, right) = (numbered(left, "side1"), numbered(right, "side2"));
+        let rows = build::query(build::set_operation(left, op, SetQuantifier::None, right));
+        let rows = build::derived(rows, Some(build::alias(hidden("rows"))));
+        *body = *build::select_from(items, rows).body;
         Ok(())
     }
 }

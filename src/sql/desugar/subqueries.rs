@@ -1,20 +1,57 @@
-//! Subqueries as values that need none, or another one.
+//! Subquery expressions that become simpler forms: ARRAY subqueries, scalar subqueries without a
+//! FROM, and quantified comparisons (ANY and ALL).
 //!
 //! ```text
 //! ARRAY (SELECT x .. ORDER BY y)        (SELECT array_agg(x ORDER BY y) ..)
 //! (SELECT t.x + 1)                      t.x + 1
-//! x > ALL (SELECT y FROM u)             x > the greatest y, with SQL's three values
+//! x > ALL (SELECT y FROM u)             x > the greatest y, with three-valued logic
 //! ```
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, OrderByExpr, OrderByKind, Query, Select, SelectItem, SetExpr,
+    BinaryOperator, Expr, FunctionArgumentClause, FunctionArguments, Ident, OrderByExpr,
+    OrderByKind, Query, Select, SelectItem, SetExpr,
 };
 
-use super::{FunctionTest, expr_of, has_rows, is_grouped, only_item, parsed};
+use super::syntax::{expr_of, has_rows, is_called, is_grouped, only_item};
+use super::{FunctionTest, Lookups};
+use crate::sql::ast::build::{self, nested};
 use crate::sql::ast::visit::has_own;
 
+/// `ARRAY(SELECT x FROM t)` as an aggregate, which is then rewritten like any other subquery.
+pub(crate) fn rewrite_array_subquery(expr: &Expr, known: FunctionTest<'_>) -> Option<Expr> {
+    let Expr::Function(function) = expr else { return None };
+    let FunctionArguments::Subquery(subquery) = &function.args else { return None };
+    if !is_called(function, "array") {
+        return None;
+    }
+    Some(match as_list(subquery, known) {
+        Some(list) => Expr::Subquery(Box::new(list)),
+        None => {
+            let list = collect_list(build::identifier("item"), Vec::new());
+            aggregate_over(list, subquery, "items", "item")
+        }
+    })
+}
+
+/// `(SELECT aggregate FROM (subquery) AS table (column))`
+fn aggregate_over(aggregate: Expr, subquery: &Query, table: &str, column: &str) -> Expr {
+    let alias = build::alias_with_columns(Ident::new(table), [Ident::new(column)]);
+    let rows = build::derived(subquery.clone(), Some(alias));
+    Expr::Subquery(Box::new(build::select_from([SelectItem::UnnamedExpr(aggregate)], rows)))
+}
+
+/// `coalesce(array_agg(value ORDER BY order), [])`
+fn collect_list(value: Expr, order: Vec<OrderByExpr>) -> Expr {
+    let mut args = build::argument_list([build::argument(value)]);
+    if !order.is_empty() {
+        args.clauses.push(FunctionArgumentClause::OrderBy(order));
+    }
+    let list = build::function_with("array_agg", FunctionArguments::List(args));
+    build::call("coalesce", [Expr::Function(list), build::array([])])
+}
+
 /// The rows of a plain query with one column as a list, in their order.
-pub(crate) fn as_list(subquery: &Query, known: FunctionTest<'_>) -> Option<Query> {
+fn as_list(subquery: &Query, known: FunctionTest<'_>) -> Option<Query> {
     let mut query = subquery.clone();
     if query.limit_clause.is_some() || query.fetch.is_some() {
         return None;
@@ -26,7 +63,7 @@ pub(crate) fn as_list(subquery: &Query, known: FunctionTest<'_>) -> Option<Query
     if !is_plain || has_rows(value, known) {
         return None;
     }
-    *value = parsed(&format!("coalesce(array_agg({value}{order}), [])")).ok()?;
+    *value = collect_list(value.clone(), order);
     query.order_by = None;
     Some(query)
 }
@@ -40,11 +77,11 @@ fn is_plain(select: &Select) -> bool {
 }
 
 /// The order of a query with one column as that of an aggregate; None for ORDER BY ALL.
-fn order_in(query: &Query) -> Option<String> {
+fn order_in(query: &Query) -> Option<Vec<OrderByExpr>> {
     let keys = match query.order_by.as_ref().map(|order_by| &order_by.kind) {
         Some(OrderByKind::Expressions(keys)) => keys,
         Some(OrderByKind::All(_)) => return None,
-        None => return Some(String::new()),
+        None => return Some(Vec::new()),
     };
     let SetExpr::Select(select) = query.body.as_ref() else { return None };
     let item = select.projection.first()?;
@@ -58,13 +95,13 @@ fn order_in(query: &Query) -> Option<String> {
             _ => false,
         };
         let expr = if is_item { expr_of(item)? } else { &key.expr };
-        Some(OrderByExpr { expr: expr.clone(), ..key.clone() }.to_string())
+        Some(OrderByExpr { expr: expr.clone(), ..key.clone() })
     });
-    Some(format!(" ORDER BY {}", keys.collect::<Option<Vec<_>>>()?.join(", ")))
+    keys.collect()
 }
 
 /// The value of `(SELECT t.x + 1)`, which needs no query.
-pub(crate) fn without_tables(subquery: &Query, known: FunctionTest<'_>) -> Option<Expr> {
+pub(crate) fn inline_scalar_subquery(subquery: &Query, lookups: Lookups<'_>) -> Option<Expr> {
     let SetExpr::Select(select) = subquery.body.as_ref() else { return None };
     let [item] = &select.projection[..] else { return None };
     let value = expr_of(item)?;
@@ -75,44 +112,43 @@ pub(crate) fn without_tables(subquery: &Query, known: FunctionTest<'_>) -> Optio
         && subquery.limit_clause.is_none()
         && subquery.fetch.is_none();
     let is_column = |expr: &Expr| matches!(expr, Expr::Identifier(_) | Expr::CompoundIdentifier(_));
-    let is_same =
-        has_own(value, is_column) && !has_rows(value, known) && !super::is_volatile(value);
+    let is_same = has_own(value, is_column)
+        && !has_rows(value, lookups.is_aggregate)
+        && !lookups.has_volatile_call(value);
     (is_value && is_same).then(|| Expr::Nested(Box::new(value.clone())))
 }
 
 /// `x > ALL (subquery)` and `x > ANY (subquery)` by the greatest or the least of its values.
-pub(crate) fn compared(
+pub(crate) fn rewrite_quantified_comparison(
     left: &Expr,
     operator: &BinaryOperator,
     right: &Expr,
     is_all: bool,
+    lookups: Lookups<'_>,
 ) -> Option<Expr> {
     let Expr::Subquery(subquery) = right else { return None };
-    if super::is_volatile(left) {
+    if lookups.has_volatile_call(left) {
         return None;
     }
-    let members = format!("({subquery}) AS members(member)");
-    let of = |what: &str| format!("(SELECT {what} FROM {members})");
+    let of = |aggregate: Expr| aggregate_over(aggregate, subquery, "members", "member");
+    let member = || build::identifier("member");
     let is_up = match operator {
         BinaryOperator::Gt | BinaryOperator::GtEq => true,
         BinaryOperator::Lt | BinaryOperator::LtEq => false,
         _ => return None,
     };
-    let bound = of(if is_up == is_all { "max(member)" } else { "min(member)" });
-    let holds = format!("({left}) {operator} {bound}");
-    let nulls =
-        format!("(({left}) IS NULL OR {} > 0)", of("count(*) FILTER (WHERE member IS NULL)"));
-    let none = format!("{} = 0", of("count(*)"));
-    parsed(&if is_all {
-        format!(
-            "(CASE WHEN {none} THEN true WHEN NOT ({holds}) THEN false \
-             WHEN {nulls} THEN NULL ELSE true END)"
-        )
-    } else {
-        format!(
-            "(CASE WHEN {none} THEN false WHEN {holds} THEN true \
-             WHEN {nulls} THEN NULL ELSE false END)"
-        )
-    })
-    .ok()
+    let bound = of(build::call(if is_up == is_all { "max" } else { "min" }, [member()]));
+    let holds = build::binary(nested(left.clone()), operator.clone(), bound);
+    let null_count = of(build::count_star(Some(build::is_null(member()))));
+    let has_nulls = build::binary(null_count, BinaryOperator::Gt, build::number(0));
+    let is_unknown = nested(build::or(build::is_null(nested(left.clone())), has_nulls));
+    let is_empty = build::eq(of(build::count_star(None)), build::number(0));
+    // One counterexample decides ALL, and one example decides ANY.
+    let is_decided = if is_all { build::not(nested(holds)) } else { holds };
+    let branches = [
+        (is_empty, build::boolean(is_all)),
+        (is_decided, build::boolean(!is_all)),
+        (is_unknown, build::null()),
+    ];
+    Some(nested(build::case(branches, Some(build::boolean(is_all)))))
 }

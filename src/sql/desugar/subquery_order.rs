@@ -1,4 +1,6 @@
-//! Orders of subqueries, which the planner drops: they become orders of what reads the subquery.
+//! Order propagation: DataFusion drops the ORDER BY of a subquery, so its sort keys become hidden
+//! columns and order the outer query and its order-sensitive aggregates and window functions. A
+//! window keeps the rows of its frame.
 //!
 //! ```text
 //! SELECT x FROM (SELECT x FROM t ORDER BY y) WHERE x > 1    ... FROM (SELECT x, y AS k FROM t) ... ORDER BY k
@@ -13,7 +15,8 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use super::joins::{self, HIDDEN};
-use super::{Rewriter, aliased, aliases, position, query};
+use super::syntax::{aliased, each_side, named, position};
+use super::{Rewriter, aliases};
 use crate::common::error::Result;
 use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build;
@@ -21,7 +24,7 @@ use crate::sql::ast::visit::{change_own, has_own};
 
 impl Rewriter<'_> {
     /// Gives a query the orders of the subqueries that it reads.
-    pub(crate) fn inner_orders(&self, query: &mut Query) -> Result<()> {
+    pub(crate) fn propagate_subquery_orders(&self, query: &mut Query) -> Result<()> {
         if let SetExpr::Select(select) = query.body.as_mut() {
             let is_searched = self.around.last().is_some_and(|around| around.is_searched);
             let may_take = query.order_by.is_none() && !is_searched;
@@ -31,7 +34,7 @@ impl Rewriter<'_> {
             return Ok(());
         }
         let mut result = Ok(());
-        super::each_side(&mut query.body, true, &mut |side, _| {
+        each_side(&mut query.body, true, &mut |side, _| {
             if let (SetExpr::Select(select), Ok(())) = (side, &result) {
                 result = self.inner_order(select, false).map(drop);
             }
@@ -158,10 +161,10 @@ impl Rewriter<'_> {
             alias.columns.extend(hidden);
         }
         if !above.is_empty() {
-            let items =
-                above.iter().map(|(output, name)| format!("{} AS {name}", build::name(output)));
-            let items = items.collect::<Vec<_>>().join(", ");
-            inner = query(&format!("SELECT *, {items} FROM ({inner}) AS {HIDDEN}inner"))?;
+            let keys = above.into_iter().map(|(output, name)| build::item(named(&output), name));
+            let alias = build::alias(Ident::new(format!("{HIDDEN}inner")));
+            let items = std::iter::once(build::wildcard()).chain(keys);
+            inner = build::select_from(items, build::derived(inner, Some(alias)));
         }
         **subquery = inner;
         Ok(Some(keys))
@@ -205,12 +208,21 @@ fn order_of(function: &Function) -> Option<Place> {
                 .window_frame
                 .as_ref()
                 .is_some_and(|frame| frame.units == WindowFrameUnits::Rows);
-            let is_whole = window.window_frame.is_none();
+            let is_whole = window.window_frame.as_ref().is_none_or(is_bounded_by_peers);
             let depends = by_rows || has_property(name.as_str(), Property::OrderSensitive);
             (depends && window.window_name.is_none()).then_some(Place::Window { is_whole })
         }
         _ => None,
     }
+}
+
+/// Whether a frame is a RANGE without offsets. Without an order all rows are peers, so such a frame
+/// is the whole partition.
+fn is_bounded_by_peers(frame: &WindowFrame) -> bool {
+    use WindowFrameBound::{CurrentRow, Following, Preceding};
+    frame.units == WindowFrameUnits::Range
+        && matches!(frame.start_bound, Preceding(None) | CurrentRow)
+        && matches!(frame.end_bound, None | Some(Following(None) | CurrentRow))
 }
 
 /// Gives a call that depends on an order this one.

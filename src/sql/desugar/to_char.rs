@@ -1,25 +1,88 @@
-//! Templates of times as PostgreSQL and Spark write them, `to_char(t, 'DD Mon YYYY')`, as formats such as `%d %b %Y`.
+//! Date and time templates of PostgreSQL and Spark, such as `to_char(t, 'DD Mon YYYY')`, as
+//! strftime formats such as `%d %b %Y`. A pattern without a strftime equivalent is computed by an
+//! expression, and an unknown one is an error, never literal text.
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments,
+    BinaryOperator, CeilFloorKind, DataType, DateTimeField, ExactNumberInfo, Expr, Function,
+    FunctionArg, FunctionArgExpr, FunctionArguments,
 };
 
-use super::expr::{is_called, text_in};
-use super::parsed;
-use crate::common::units::quote_literal;
+use super::syntax::{is_called, text_in};
+use crate::sql::ast::build;
 
 /// What a pattern stands for.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Part {
     /// A part of a format.
     Format(&'static str),
-    /// A text that is computed of the time `{}`.
-    Computed(&'static str),
+    /// A string that an expression computes.
+    Computed(Field),
     /// What is not known here: it is an error, and not a text.
     Unknown,
 }
 
+/// A field of a timestamp for which strftime has no specifier.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Field {
+    /// From 1 for Sunday.
+    DayOfWeek,
+    SecondOfDay,
+    Quarter,
+    /// Weeks start on the first day of the year or month.
+    WeekOfYear,
+    WeekOfMonth,
+    Century,
+    /// A strftime format in upper or lower case.
+    Upper(&'static str),
+    Lower(&'static str),
+}
+
+use Field::{Lower, Upper};
 use Part::{Computed, Format, Unknown};
+
+impl Field {
+    /// The expression that gives this field of `time` as a string.
+    fn to_expr(self, time: &Expr) -> Expr {
+        use BinaryOperator::{Divide, Multiply, Plus};
+        let part = |name: &str| build::call("date_part", [build::text(name), time.clone()]);
+        let integer = |value| build::cast(value, DataType::BigInt(None));
+        let string = |value| build::cast(value, DataType::Varchar(None));
+        let floor = |value| Expr::Floor {
+            expr: Box::new(value),
+            field: CeilFloorKind::DateTimeField(DateTimeField::NoDateTime),
+        };
+        // The number of the period, from 1, that contains a part which counts from 1.
+        let period = |name: &str, length: u32| {
+            let shifted = build::binary(part(name), Plus, build::number(length - 1));
+            string(integer(floor(build::binary(shifted, Divide, build::number(length)))))
+        };
+        match self {
+            Field::DayOfWeek => string(build::binary(integer(part("dow")), Plus, build::number(1))),
+            Field::SecondOfDay => {
+                let hours = build::binary(part("hour"), Multiply, build::number(3600));
+                let minutes = build::binary(part("minute"), Multiply, build::number(60));
+                let seconds = build::cast(part("second"), DataType::Double(ExactNumberInfo::None));
+                string(integer(build::binary(
+                    build::binary(hours, Plus, minutes),
+                    Plus,
+                    floor(seconds),
+                )))
+            }
+            Field::Quarter => string(integer(part("quarter"))),
+            Field::WeekOfYear => {
+                build::call("lpad", [period("doy", 7), build::number(2), build::text("0")])
+            }
+            Field::WeekOfMonth => period("day", 7),
+            Field::Century => period("year", 100),
+            Upper(format) => build::call("upper", [format_time(time, format)]),
+            Lower(format) => build::call("lower", [format_time(time, format)]),
+        }
+    }
+}
+
+fn format_time(time: &Expr, format: &str) -> Expr {
+    build::call("to_char", [time.clone(), build::text(format)])
+}
 
 /// Patterns of PostgreSQL that mean the same in capitals and small letters.
 const OF_POSTGRES: [(&str, Part); 36] = [
@@ -29,13 +92,13 @@ const OF_POSTGRES: [(&str, Part); 36] = [
     ("MM", Format("%m")),
     ("DDD", Format("%j")),
     ("DD", Format("%d")),
-    ("D", Computed("CAST(CAST(date_part('dow', {}) AS BIGINT) + 1 AS VARCHAR)")),
+    ("D", Computed(Field::DayOfWeek)),
     ("HH24", Format("%H")),
     ("HH12", Format("%I")),
     ("HH", Format("%I")),
     ("MI", Format("%M")),
-    ("SSSSS", Computed(SECONDS)),
-    ("SSSS", Computed(SECONDS)),
+    ("SSSSS", Computed(Field::SecondOfDay)),
+    ("SSSS", Computed(Field::SecondOfDay)),
     ("SS", Format("%S")),
     ("MS", Format("%3f")),
     ("US", Format("%6f")),
@@ -44,15 +107,10 @@ const OF_POSTGRES: [(&str, Part); 36] = [
     ("IW", Format("%V")),
     ("IYYY", Format("%G")),
     ("ID", Format("%u")),
-    ("Q", Computed("CAST(CAST(date_part('quarter', {}) AS BIGINT) AS VARCHAR)")),
-    (
-        "WW",
-        Computed(
-            "lpad(CAST(CAST(floor((date_part('doy', {}) + 6) / 7) AS BIGINT) AS VARCHAR), 2, '0')",
-        ),
-    ),
-    ("W", Computed("CAST(CAST(floor((date_part('day', {}) + 6) / 7) AS BIGINT) AS VARCHAR)")),
-    ("CC", Computed("CAST(CAST(floor((date_part('year', {}) + 99) / 100) AS BIGINT) AS VARCHAR)")),
+    ("Q", Computed(Field::Quarter)),
+    ("WW", Computed(Field::WeekOfYear)),
+    ("W", Computed(Field::WeekOfMonth)),
+    ("CC", Computed(Field::Century)),
     ("TZ", Unknown),
     ("OF", Unknown),
     ("TH", Unknown),
@@ -66,27 +124,24 @@ const OF_POSTGRES: [(&str, Part); 36] = [
     ("I", Unknown),
 ];
 
-const SECONDS: &str = "CAST(CAST(date_part('hour', {}) * 3600 + date_part('minute', {}) * 60 \
-                       + floor(CAST(date_part('second', {}) AS DOUBLE)) AS BIGINT) AS VARCHAR)";
-
 /// Those of which the letters are those of the text.
 const OF_POSTGRES_SPELLED: [(&str, Part); 16] = [
     ("Month", Format("%B")),
-    ("MONTH", Computed("upper(to_char({}, '%B'))")),
-    ("month", Computed("lower(to_char({}, '%B'))")),
+    ("MONTH", Computed(Upper("%B"))),
+    ("month", Computed(Lower("%B"))),
     ("Mon", Format("%b")),
-    ("MON", Computed("upper(to_char({}, '%b'))")),
-    ("mon", Computed("lower(to_char({}, '%b'))")),
+    ("MON", Computed(Upper("%b"))),
+    ("mon", Computed(Lower("%b"))),
     ("Day", Format("%A")),
-    ("DAY", Computed("upper(to_char({}, '%A'))")),
-    ("day", Computed("lower(to_char({}, '%A'))")),
+    ("DAY", Computed(Upper("%A"))),
+    ("day", Computed(Lower("%A"))),
     ("Dy", Format("%a")),
-    ("DY", Computed("upper(to_char({}, '%a'))")),
-    ("dy", Computed("lower(to_char({}, '%a'))")),
+    ("DY", Computed(Upper("%a"))),
+    ("dy", Computed(Lower("%a"))),
     ("AM", Format("%p")),
     ("PM", Format("%p")),
-    ("am", Computed("lower(to_char({}, '%p'))")),
-    ("pm", Computed("lower(to_char({}, '%p'))")),
+    ("am", Computed(Lower("%p"))),
+    ("pm", Computed(Lower("%p"))),
 ];
 
 /// Patterns of Java and Spark.
@@ -195,50 +250,47 @@ pub(crate) fn unknown_pattern(function: &Function) -> Option<&str> {
 }
 
 /// A call with a template as one with formats.
-pub(crate) fn with_formats(function: &Function) -> Option<Expr> {
+pub(crate) fn rewrite_template_call(function: &Function) -> Option<Expr> {
     let (value, parts) = call_of(function)?;
-    let mut texts: Vec<String> = Vec::new();
+    let mut texts: Vec<Expr> = Vec::new();
     let mut format = String::new();
-    let shown = |format: &mut String| {
-        let format = quote_literal(&std::mem::take(format));
-        format!("to_char({value}, {format})")
-    };
     for (text, part) in parts {
         match part {
             Some(Format(part)) => format.push_str(part),
-            Some(Computed(text)) => {
+            Some(Computed(field)) => {
                 if !format.is_empty() {
-                    texts.push(shown(&mut format));
+                    texts.push(format_time(value, &std::mem::take(&mut format)));
                 }
-                texts.push(text.replace("{}", &value.to_string()));
+                texts.push(field.to_expr(value));
             }
             Some(Unknown) => return None,
             None => format.push_str(text),
         }
     }
-    let is_read = |name| is_called(function, name) && texts.is_empty();
-    let text = if is_read("to_date") {
-        format!("CAST(strptime({value}, {}) AS DATE)", quote_literal(&format))
-    } else if is_read("to_timestamp") {
-        format!("strptime({value}, {})", quote_literal(&format))
-    } else {
-        if !format.is_empty() {
-            texts.push(shown(&mut format));
-        }
-        format!("({})", texts.join(" || "))
-    };
-    parsed(&text).ok()
+    let parse = || build::call("strptime", [value.clone(), build::text(&format)]);
+    if texts.is_empty() && is_called(function, "to_date") {
+        return Some(build::cast(parse(), DataType::Date));
+    }
+    if texts.is_empty() && is_called(function, "to_timestamp") {
+        return Some(parse());
+    }
+    if !format.is_empty() {
+        texts.push(format_time(value, &format));
+    }
+    let concat = |left, right| build::binary(left, BinaryOperator::StringConcat, right);
+    Some(build::nested(texts.into_iter().reduce(concat).unwrap_or_else(|| format_time(value, ""))))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sql::desugar::parsed;
 
     #[test]
     fn templates_are_formats() {
         let check = |call: &str, expected: &str| {
             let Ok(Expr::Function(function)) = parsed(call) else { panic!("{call} is no call") };
-            let found = with_formats(&function).map(|expr| expr.to_string());
+            let found = rewrite_template_call(&function).map(|expr| expr.to_string());
             assert_eq!(found.as_deref().unwrap_or("-"), expected, "{call}");
         };
         check("to_char(t, 'YYYY-MM-DD HH24:MI:SS.MS')", "(to_char(t, '%Y-%m-%d %H:%M:%S.%3f'))");
@@ -246,6 +298,10 @@ mod tests {
         check("to_char(t, 'Dy, DD Mon YY')", "(to_char(t, '%a, %d %b %y'))");
         check("to_char(t, 'FMMonth DD')", "(to_char(t, '%B %d'))");
         check("to_char(t, 'DD MON')", "(to_char(t, '%d ') || upper(to_char(t, '%b')))");
+        check(
+            "to_char(t, 'W')",
+            "(CAST(CAST(FLOOR((date_part('day', t) + 6) / 7) AS BIGINT) AS VARCHAR))",
+        );
         check("to_char(t, '%Y-%m-%d')", "-");
         check("to_char(t, '-')", "-");
         check("date_format(t, 'yyyy-MM-dd HH:mm')", "(to_char(t, '%Y-%m-%d %H:%M'))");

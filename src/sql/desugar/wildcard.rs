@@ -1,25 +1,22 @@
-//! Items that stand for columns in ways that the planner does not know: `* ILIKE`, `* RENAME`, COLUMNS.
+//! Wildcard expansion for the forms that DataFusion does not support: `* ILIKE`, `* RENAME`,
+//! EXCLUDE and REPLACE over joins, `COLUMNS(..)`, and `s.*` of a struct.
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     ExcludeSelectItem, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr, Ident,
-    JoinConstraint, JoinOperator, ObjectName, RenameSelectItem, Select, SelectItem,
-    SelectItemQualifiedWildcardKind, SetExpr, VisitMut, VisitorMut, WildcardAdditionalOptions,
+    JoinConstraint, JoinOperator, ObjectName, Parens, Query, RenameSelectItem, Select, SelectItem,
+    SelectItemQualifiedWildcardKind, SetExpr, Values, VisitMut, VisitorMut,
+    WildcardAdditionalOptions,
 };
 
 use super::aliases::source_names;
-use super::expr::{is_called, text_in};
-use super::{
-    Rewriter, bare_query, expr_of, factors, flow, has, joins, named, only_arg, parsed, query,
-    result,
-};
-use crate::common::error::{Error, Result};
-use crate::common::units::quote_literal;
+use super::syntax::{expr_of, factors, is_called, named, only_arg, text_in};
+use super::{Rewriter, joins};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
-use crate::sql::ast::visit::change_own;
-use crate::sql::ast::visit::walk_mut;
+use crate::sql::ast::visit::{change_own, flow, has, result, walk_mut};
 
 /// Whether an item stands for columns in a way that the planner does not know.
 pub(crate) fn names_columns(item: &SelectItem) -> bool {
@@ -43,7 +40,7 @@ fn is_columns(expr: &Expr) -> bool {
 }
 
 /// `* EXCLUDE (t.id)` of one table as `* EXCLUDE (id)`.
-pub(crate) fn unqualified(select: &mut Select) {
+pub(crate) fn unqualify_excludes(select: &mut Select) {
     if factors(&select.from).nth(1).is_some() {
         return;
     }
@@ -66,34 +63,35 @@ pub(crate) fn unqualified(select: &mut Select) {
 }
 
 /// `SELECT unnest(range(n))` takes its rows from the table `range(n)`, and makes no list of them first.
-pub(crate) fn unnested_series(select: &mut Select) -> Result<()> {
-    let ([item], []) = (&select.projection[..], &select.from[..]) else { return Ok(()) };
-    let Some(Expr::Function(call)) = expr_of(item) else { return Ok(()) };
-    let Some(Expr::Function(series)) = only_arg(&call.args) else { return Ok(()) };
-    let bounds = series.args.to_string();
-    let bounds: Vec<&str> = bounds.trim_matches(['(', ')']).split(", ").collect();
+pub(crate) fn rewrite_unnested_series(select: &mut Select) {
+    let ([item], []) = (&select.projection[..], &select.from[..]) else { return };
+    let Some(Expr::Function(call)) = expr_of(item) else { return };
+    let Some(Expr::Function(series)) = only_arg(&call.args) else { return };
+    let FunctionArguments::List(bounds) = &series.args else { return };
     let is_series = is_called(series, "range") || is_called(series, "generate_series");
-    let are_numbers = bounds.len() <= 2 && bounds.iter().all(|bound| bound.parse::<i64>().is_ok());
-    if !is_called(call, "unnest") || !is_series || !are_numbers {
-        return Ok(());
+    let is_integer =
+        |bound: &FunctionArg| bound.to_string().trim_matches(['(', ')']).parse::<i64>().is_ok();
+    let are_integers = matches!(bounds.args.len(), 1 | 2) && bounds.args.iter().all(is_integer);
+    if !is_called(call, "unnest") || !is_series || !are_integers {
+        return;
     }
     let alias = match item {
         SelectItem::ExprWithAlias { alias, .. } => alias.clone(),
         _ => build::name(call.to_string()),
     };
-    let table = series.to_string().to_lowercase();
-    let rows = super::query(&format!(
-        "SELECT swath_item AS {alias} FROM {table} AS swath_series(swath_item)"
-    ))?;
-    if let SetExpr::Select(rows) = *rows.body {
-        (select.projection, select.from) = (rows.projection, rows.from);
-    }
-    Ok(())
+    let column = Ident::new("swath_item");
+    let table = build::table(
+        &series.name.to_string().to_lowercase(),
+        Some(bounds.args.clone()),
+        Some(build::alias_with_columns(Ident::new("swath_series"), [column.clone()])),
+    );
+    let rows = build::select([build::item(Expr::Identifier(column), alias)], [table]);
+    (select.projection, select.from) = (rows.projection, rows.from);
 }
 
 impl Rewriter<'_> {
     /// Puts the fields of a struct in the place of `s.*` and `unnest(s)`.
-    pub(crate) fn fields(&self, select: &mut Select) -> Result<()> {
+    pub(crate) fn expand_struct_fields(&self, select: &mut Select) -> Result<()> {
         let Some(sources) = source_names(select) else { return Ok(()) };
         let mut items = Vec::with_capacity(select.projection.len());
         for item in std::mem::take(&mut select.projection) {
@@ -102,7 +100,7 @@ impl Rewriter<'_> {
                     SelectItemQualifiedWildcardKind::ObjectName(name),
                     options,
                 ) if *options == WildcardAdditionalOptions::default() => {
-                    parsed(&name.to_string()).ok()
+                    Some(build::column_reference(name))
                 }
                 _ => match expr_of(&item) {
                     Some(Expr::Function(call)) if is_called(call, "unnest") => {
@@ -149,19 +147,17 @@ impl Rewriter<'_> {
         above: &[String],
     ) -> Result<Vec<SelectItem>> {
         let mut unnested = select.clone();
-        unnested.projection = vec![SelectItem::UnnamedExpr(parsed(&format!("unnest({value})"))?)];
+        unnested.projection = vec![SelectItem::UnnamedExpr(build::call("unnest", [value.clone()]))];
         (unnested.selection, unnested.having, unnested.qualify) = (None, None, None);
         unnested.group_by = GroupByExpr::Expressions(Vec::new(), Vec::new());
-        let query = bare_query(SetExpr::Select(Box::new(unnested)));
+        let query = build::select_query(unnested);
         let Ok(names) = self.columns_of_query(query) else { return Ok(Vec::new()) };
         let field = |name: &String| {
             let is_it = |above: &&String| {
                 name.get(..above.len()).is_some_and(|start| start.eq_ignore_ascii_case(above))
             };
             let field = &name[above.iter().find(is_it)?.len()..];
-            let alias = build::name(field);
-            let expr = parsed(&format!("get_field({value}, {})", quote_literal(field))).ok()?;
-            Some(SelectItem::ExprWithAlias { expr, alias })
+            Some(build::item(build::get_field(value.clone(), field), build::name(field)))
         };
         Ok(names.iter().map(field).collect::<Option<_>>().unwrap_or_default())
     }
@@ -209,7 +205,7 @@ fn is_changed(options: &WildcardAdditionalOptions) -> bool {
 impl Rewriter<'_> {
     /// Puts columns in the place of items that name them in ways of their own; returns the names of all columns
     /// if they were looked up.
-    pub(crate) fn expanded(&self, select: &mut Select) -> Result<Option<Vec<String>>> {
+    pub(crate) fn expand_wildcards(&self, select: &mut Select) -> Result<Option<Vec<String>>> {
         let is_single = factors(&select.from).nth(1).is_none();
         let is_wanted = |item: &SelectItem| match item {
             // The planner takes no name that two tables have, and no notice of one that none has.
@@ -256,15 +252,17 @@ impl Rewriter<'_> {
                         joins::name_of(table)
                             .is_some_and(|own| own.value.eq_ignore_ascii_case(name))
                     });
-                    let table = table
-                        .ok_or_else(|| Error::sql(format!("no table is called {name} here")))?;
+                    let table = table.ok_or_else(|| {
+                        Error::sql(format!("table `{name}` is not in the FROM clause"))
+                            .with_code(ErrorCode::UndefinedTable)
+                    })?;
                     let own = self.columns_of_table(table)?;
                     let table = joins::name_of(table).unwrap_or_else(|| Ident::new(name));
                     let own =
                         own.into_iter().map(|column| qualified(&table, column)).collect::<Vec<_>>();
-                    items.extend(expanded(SelectItem::Wildcard(options), &own)?);
+                    items.extend(expand_item(SelectItem::Wildcard(options), &own)?);
                 }
-                item => items.extend(expanded(item, &all)?),
+                item => items.extend(expand_item(item, &all)?),
             }
         }
         select.projection = items;
@@ -280,20 +278,17 @@ impl Rewriter<'_> {
             let Expr::Function(function) = &*expr else { return Ok(()) };
             let Some(Expr::Lambda(lambda)) = only_arg(&function.args) else { return Ok(()) };
             let Some(parameter) = lambda.params.iter().next() else { return Ok(()) };
-            let names = columns.iter().map(|name| format!("({})", quote_literal(name)));
-            let names = names.collect::<Vec<_>>().join(", ");
-            let (name, condition) = (&parameter.name, &lambda.body);
-            let chosen =
-                format!("SELECT {name} FROM (VALUES {names}) AS names ({name}) WHERE {condition}");
-            let chosen = (self.lookups.values)(query(&chosen)?)?;
+            let condition = &lambda.body;
+            let chosen = match columns {
+                [] => Vec::new(),
+                _ => (self.lookups.values)(filter_names(columns, &parameter.name, condition))?,
+            };
             if chosen.is_empty() {
-                let error = format!("no column is one for which {condition}");
-                return Err(
-                    Error::sql(error).hint(format!("the columns are {}", columns.join(", ")))
-                );
+                return Err(Error::sql(format!("no column matches {condition}"))
+                    .with_code(ErrorCode::UndefinedColumn)
+                    .hint(format!("available columns: {}", columns.join(", "))));
             }
-            let chosen = chosen.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-            *expr = parsed(&format!("COLUMNS([{chosen}])"))?;
+            *expr = build::call("COLUMNS", [build::array(chosen)]);
             Ok(())
         })
     }
@@ -334,17 +329,30 @@ impl Rewriter<'_> {
     }
 }
 
+/// `SELECT name FROM (VALUES ..) AS names (name) WHERE condition`
+fn filter_names(names: &[String], name: &Ident, condition: &Expr) -> Query {
+    let rows = names.iter().map(|name| Parens::with_empty_span(vec![build::text(name)])).collect();
+    let values = SetExpr::Values(Values { explicit_row: false, value_keyword: false, rows });
+    let alias = build::alias_with_columns(Ident::new("names"), [name.clone()]);
+    let table = build::derived(build::query(values), Some(alias));
+    let mut select =
+        build::select([SelectItem::UnnamedExpr(Expr::Identifier(name.clone()))], [table]);
+    select.selection = Some(condition.clone());
+    build::select_query(select)
+}
+
 fn qualified(table: &Ident, name: String) -> ExpandedColumn {
     let parts = vec![table.clone(), build::name(&name)];
     ExpandedColumn { table: Some(table.clone()), name, expr: Expr::CompoundIdentifier(parts) }
 }
 
 /// The items that one stands for.
-pub(crate) fn expanded(item: SelectItem, columns: &[ExpandedColumn]) -> Result<Vec<SelectItem>> {
+pub(crate) fn expand_item(item: SelectItem, columns: &[ExpandedColumn]) -> Result<Vec<SelectItem>> {
     let none = |what: &str| {
         let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();
         Error::sql(format!("no column matches {what}"))
-            .hint(format!("the columns are {}", names.join(", ")))
+            .with_code(ErrorCode::UndefinedColumn)
+            .hint(format!("available columns: {}", names.join(", ")))
     };
     match item {
         SelectItem::Wildcard(options) if options.opt_ilike.is_some() => {
@@ -437,9 +445,9 @@ pub(crate) fn expanded(item: SelectItem, columns: &[ExpandedColumn]) -> Result<V
                 _ if items.is_empty() => Err(none(&expr.to_string())),
                 true => Ok(items),
                 false => Err(Error::sql(format!(
-                    "COLUMNS(...) is many columns, {alias} is one name"
+                    "COLUMNS(...) expands to several columns, which cannot share the alias {alias}"
                 ))
-                .hint("leave the alias out, or name them by a group: COLUMNS('(.*)_id') AS '\\1'")),
+                .hint("remove the alias, or use a capture group: COLUMNS('(.*)_id') AS '\\1'")),
             }
         }
         other => Ok(vec![other]),
@@ -452,13 +460,14 @@ fn for_all(condition: &Expr, columns: &[ExpandedColumn]) -> Result<Expr> {
     for column in columns {
         let mut one = condition.clone();
         if fill_columns(&mut one, column)?.is_some() {
-            conditions.push(format!("({one})"));
+            conditions.push(build::nested(one));
         }
     }
     match conditions.len() {
         0 => Err(Error::sql(format!("no column matches {condition}"))
-            .hint("DESCRIBE shows the columns; (?i) at the start takes either case")),
-        _ => parsed(&conditions.join(" AND ")),
+            .with_code(ErrorCode::UndefinedColumn)
+            .hint("use DESCRIBE to list the columns; start a pattern with (?i) to ignore case")),
+        _ => Ok(build::conjunction(conditions)),
     }
 }
 
@@ -488,8 +497,10 @@ fn fill_columns(expr: &mut Expr, column: &ExpandedColumn) -> Result<Option<Vec<S
 /// What the groups of COLUMNS('re') are in a column's name; none of COLUMNS(*), None if the column is not meant.
 fn is_meant(expr: &Expr, column: &ExpandedColumn) -> Result<Option<Vec<String>>> {
     let wrong = || {
-        Error::sql(format!("COLUMNS takes a regular expression, names or *, not {expr}"))
-            .hint("COLUMNS('^price_'), COLUMNS(['a', 'b']) or COLUMNS(*)")
+        Error::sql(format!(
+            "COLUMNS requires a regular expression, a list of names or *, got {expr}"
+        ))
+        .hint("use COLUMNS('^price_'), COLUMNS(['a', 'b']) or COLUMNS(*)")
     };
     let Expr::Function(function) = expr else { return Err(wrong()) };
     let FunctionArguments::List(list) = &function.args else { return Err(wrong()) };
@@ -521,7 +532,9 @@ fn is_meant(expr: &Expr, column: &ExpandedColumn) -> Result<Option<Vec<String>>>
                     };
                     Some(groups.iter().map(text).collect())
                 })
-                .map_err(|error| Error::sql(format!("COLUMNS: {error}"))),
+                .map_err(|error| {
+                    Error::sql(format!("invalid regular expression in COLUMNS: {error}"))
+                }),
             None => Err(wrong()),
         },
         _ => Err(wrong()),

@@ -1,104 +1,139 @@
-//! SUMMARIZE: one row about each column of a query, in one pass.
+//! SUMMARIZE: column statistics of a query, one row for each column.
+//!
+//! All statistics are aggregates of a single SELECT, so the input is read once. Those of each
+//! column are collected in a struct, and the list of structs is unnested into rows.
 
-use datafusion::arrow::datatypes::{DataType, Schema};
+use datafusion::arrow::datatypes::{DataType, Field, Schema};
+use datafusion::sql::sqlparser::ast::DataType as SqlType;
+use datafusion::sql::sqlparser::ast::{
+    AccessExpr, BinaryOperator, ExactNumberInfo, Expr, Ident, Query, SelectItem, Subscript,
+    TimezoneInfo,
+};
 
 use crate::common::sql_type::sql_type_name;
-use crate::common::units::quote_literal;
+use crate::sql::ast::build;
 
-/// The query that tells about the columns of `query`, whose rows have this schema; `is_small` if it may keep all
-/// their values, for exact quantiles.
-pub(crate) fn query(query: &str, schema: &Schema, is_small: bool) -> String {
-    let columns: Vec<String> = schema
-        .fields()
-        .iter()
-        .map(|field| {
-            let data_type = field.data_type();
-            let name = format!("\"{}\"", field.name().replace('"', "\"\""));
-            let if_so = |is_so: bool, text: String| {
-                if is_so { text } else { "CAST(NULL AS VARCHAR)".to_string() }
-            };
-            let text = |call: String| format!("CAST({call} AS VARCHAR)");
-            let number = |call: String| text(format!("round({call}, 6)"));
-            let is_number = data_type.is_numeric();
-            let has_order = !data_type.is_nested() && !matches!(data_type, DataType::Interval(_));
-            let parts = [
-                ("column_name", quote_literal(field.name())),
-                ("column_type", quote_literal(&sql_type_name(data_type))),
-                ("min", if_so(has_order, text(format!("min({name})")))),
-                ("max", if_so(has_order, text(format!("max({name})")))),
-                ("approx_unique", if_so(has_hash(data_type), text(format!("approx_distinct({name})")))),
-                ("avg", if_so(is_number, number(format!("avg(CAST({name} AS DOUBLE))")))),
-                ("std", if_so(is_number, number(format!("stddev(CAST({name} AS DOUBLE))")))),
-                ("q25", quantile(&name, data_type, "0.25", is_small)),
-                ("q50", quantile(&name, data_type, "0.5", is_small)),
-                ("q75", quantile(&name, data_type, "0.75", is_small)),
-                ("count", "count(*)".to_string()),
-                ("distribution", match data_type {
-                    data_type if data_type.is_numeric() => {
-                        format!("distribution(CAST({name} AS DOUBLE))")
-                    }
-                    DataType::Date32 | DataType::Date64 | DataType::Timestamp(..) => {
-                        format!("distribution(CAST(date_part('epoch', {name}) AS DOUBLE))")
-                    }
-                    _ => "CAST(NULL AS VARCHAR)".to_string(),
-                }),
-                ("null_percentage", format!(
-                    "round(100.0 * CAST(count(*) - count({name}) AS DOUBLE) / nullif(count(*), 0), 2)"
-                )),
-            ];
-            let parts: Vec<String> =
-                parts.into_iter().map(|(name, value)| format!("'{name}', {value}")).collect();
-            format!("named_struct({})", parts.join(", "))
-        })
-        .collect();
-    let fields = [
-        "column_name",
-        "column_type",
-        "min",
-        "max",
-        "approx_unique",
-        "avg",
-        "std",
-        "q25",
-        "q50",
-        "q75",
-        "count",
-        "null_percentage",
-        "distribution",
-    ];
-    let fields: Vec<String> =
-        fields.iter().map(|name| format!("of['{name}'] AS \"{name}\"")).collect();
-    format!(
-        "SELECT {} FROM (SELECT unnest(make_array({})) AS of FROM ({query}) AS summarized)",
-        fields.join(", "),
-        columns.join(", ")
-    )
+/// The columns of the result, in the order of [`column_statistics`].
+const COLUMNS: [&str; 13] = [
+    "column_name",
+    "column_type",
+    "min",
+    "max",
+    "approx_unique",
+    "avg",
+    "std",
+    "q25",
+    "q50",
+    "q75",
+    "count",
+    "null_percentage",
+    "distribution",
+];
+
+/// Builds the query that summarizes `source`, whose rows have this schema. If `is_small`, all
+/// values may be held in memory, which makes the quantiles exact.
+pub(crate) fn build_query(source: Query, schema: &Schema, is_small: bool) -> Query {
+    const ROW: &str = "of";
+    let structs = schema.fields().iter().map(|field| {
+        let pairs = COLUMNS.into_iter().zip(column_statistics(field, is_small));
+        build::call("named_struct", pairs.flat_map(|(name, value)| [build::text(name), value]))
+    });
+    let rows = build::call("unnest", [build::call("make_array", structs)]);
+    let source = build::derived(source, Some(build::alias(Ident::new("summarized"))));
+    let rows = build::select_from([build::item(rows, Ident::new(ROW))], source);
+    let items = COLUMNS.map(|name| {
+        let access = AccessExpr::Subscript(Subscript::Index { index: build::text(name) });
+        let root = Box::new(build::identifier(ROW));
+        build::item(
+            Expr::CompoundFieldAccess { root, access_chain: vec![access] },
+            build::name(name),
+        )
+    });
+    build::select_from(items, build::derived(rows, None))
 }
 
-fn quantile(name: &str, data_type: &DataType, share: &str, is_small: bool) -> String {
-    let of = |value: String| match is_small {
-        true => format!("percentile_cont({value}, {share})"),
-        false => format!("approx_percentile_cont({share}) WITHIN GROUP (ORDER BY {value})"),
+/// [`build_query`] for SQL text.
+pub(crate) fn query(source: &str, schema: &Schema, is_small: bool) -> String {
+    let stand_in = build::select([SelectItem::UnnamedExpr(build::identifier("swath_source"))], []);
+    let stand_in = build::select_query(stand_in);
+    let printed = build_query(stand_in.clone(), schema, is_small).to_string();
+    let (before, after) =
+        printed.rsplit_once(&stand_in.to_string()).expect("the source is printed last");
+    format!("{before}{source}{after}")
+}
+
+/// The aggregates that describe one column.
+fn column_statistics(field: &Field, is_small: bool) -> [Expr; COLUMNS.len()] {
+    let data_type = field.data_type();
+    let column = || Expr::Identifier(build::name(field.name()));
+    let is_number = data_type.is_numeric();
+    let is_date = matches!(data_type, DataType::Date32 | DataType::Date64);
+    let is_time = is_date || matches!(data_type, DataType::Timestamp(..));
+    let has_order = !data_type.is_nested() && !matches!(data_type, DataType::Interval(_));
+    let has_hash = has_order && *data_type != DataType::Null;
+    // Dates and timestamps are measured in seconds.
+    let measure = || match is_time {
+        true => to_double(build::call("date_part", [build::text("epoch"), column()])),
+        false => to_double(column()),
     };
-    match data_type {
-        data_type if data_type.is_numeric() => {
-            format!("CAST(round({}, 6) AS VARCHAR)", of(format!("CAST({name} AS DOUBLE)")))
+    let string_if =
+        |applies: bool, value: Expr| to_string(if applies { value } else { build::null() });
+    let moment = |name| string_if(is_number, round(build::call(name, [measure()]), 6));
+    let quantile = |fraction| {
+        let value = percentile(measure(), fraction, is_small);
+        if !is_time {
+            return string_if(is_number, round(value, 6));
         }
-        DataType::Date32 | DataType::Date64 | DataType::Timestamp(..) => {
-            let seconds = of(format!("CAST(date_part('epoch', {name}) AS DOUBLE)"));
-            let time = format!("to_timestamp_seconds(CAST({seconds} AS BIGINT))");
-            let wanted = if matches!(data_type, DataType::Date32 | DataType::Date64) {
-                "DATE"
-            } else {
-                "TIMESTAMP"
-            };
-            format!("CAST(CAST({time} AS {wanted}) AS VARCHAR)")
-        }
-        _ => "CAST(NULL AS VARCHAR)".to_string(),
-    }
+        let time = build::call("to_timestamp_seconds", [build::cast(value, SqlType::BigInt(None))]);
+        let time_type =
+            if is_date { SqlType::Date } else { SqlType::Timestamp(None, TimezoneInfo::None) };
+        to_string(build::cast(time, time_type))
+    };
+    [
+        build::text(field.name()),
+        build::text(sql_type_name(data_type)),
+        string_if(has_order, build::call("min", [column()])),
+        string_if(has_order, build::call("max", [column()])),
+        string_if(has_hash, build::call("approx_distinct", [column()])),
+        moment("avg"),
+        moment("stddev"),
+        quantile("0.25"),
+        quantile("0.5"),
+        quantile("0.75"),
+        build::count_star(None),
+        null_percentage(column()),
+        match is_number || is_time {
+            true => build::call("distribution", [measure()]),
+            false => to_string(build::null()),
+        },
+    ]
 }
 
-/// Whether distinct values of a type can be counted by sketches.
-fn has_hash(data_type: &DataType) -> bool {
-    !data_type.is_nested() && !matches!(data_type, DataType::Interval(_) | DataType::Null)
+fn percentile(value: Expr, fraction: &str, is_exact: bool) -> Expr {
+    if is_exact {
+        return build::call("percentile_cont", [value, build::number(fraction)]);
+    }
+    let mut estimate = build::function("approx_percentile_cont", [build::number(fraction)]);
+    estimate.within_group.push(build::sort_key(value));
+    Expr::Function(estimate)
+}
+
+fn null_percentage(column: Expr) -> Expr {
+    use BinaryOperator::{Divide, Minus, Multiply};
+    let nulls = build::binary(build::count_star(None), Minus, build::call("count", [column]));
+    let scaled = build::binary(build::number("100.0"), Multiply, to_double(nulls));
+    let rows = build::call("nullif", [build::count_star(None), build::number(0)]);
+    round(build::binary(scaled, Divide, rows), 2)
+}
+
+fn round(value: Expr, decimals: u8) -> Expr {
+    build::call("round", [value, build::number(decimals)])
+}
+
+fn to_double(value: Expr) -> Expr {
+    build::cast(value, SqlType::Double(ExactNumberInfo::None))
+}
+
+fn to_string(value: Expr) -> Expr {
+    build::cast(value, SqlType::Varchar(None))
 }

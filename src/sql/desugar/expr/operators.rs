@@ -1,0 +1,91 @@
+//! Operators that DataFusion lacks or defines differently: `^`, `~`, `&&`, `^@`, and ANY and ALL
+//! over lists and subqueries.
+//!
+//! The rewrites keep three-valued logic, and none of them repeats a volatile operand.
+
+use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Ident, SetExpr, UnaryOperator};
+
+use super::workarounds::array_has_with_nulls;
+use crate::sql::ast::build::{self, nested};
+use crate::sql::desugar::Lookups;
+use crate::sql::desugar::syntax::{is_called, only_arg};
+use crate::sql::parser::token_rewrite::LISTED;
+
+/// The function that a binary operator is shorthand for.
+pub(super) fn function_for_operator(op: &BinaryOperator) -> Option<&'static str> {
+    match op {
+        BinaryOperator::BitwiseXor => Some("power"),
+        BinaryOperator::PGOverlap => Some("array_has_any"),
+        BinaryOperator::PGStartsWith => Some("starts_with"),
+        _ => None,
+    }
+}
+
+/// `~x` as `-1 - x`.
+pub(super) fn rewrite_bitwise_not(operand: &Expr) -> Expr {
+    nested(build::binary(build::minus_one(), BinaryOperator::Minus, nested(operand.clone())))
+}
+
+/// `-x ^ 2` is `(-x) ^ 2`: a sign binds before a power.
+pub(crate) fn negate_base(expr: &mut Expr) {
+    let is_power =
+        |expr: &Expr| matches!(expr, Expr::BinaryOp { op: BinaryOperator::BitwiseXor, .. });
+    let Expr::UnaryOp { op: op @ UnaryOperator::Minus, expr: inner } = expr else { return };
+    if !is_power(inner) {
+        return;
+    }
+    let (op, mut power) = (*op, inner.as_ref().clone());
+    let mut base = &mut power;
+    while let Expr::BinaryOp { left, op: BinaryOperator::BitwiseXor, .. } = base {
+        base = left;
+    }
+    let own = std::mem::replace(base, Expr::Identifier(Ident::new("")));
+    *base = Expr::Nested(Box::new(Expr::UnaryOp { op, expr: Box::new(own) }));
+    *expr = power;
+}
+
+/// `x IN (VALUES (1), (2))` as `x IN (1, 2)`, which may also stand beside an OR.
+pub(super) fn rewrite_in_values(expr: &Expr) -> Option<Expr> {
+    let Expr::InSubquery { expr, subquery, negated } = expr else { return None };
+    let SetExpr::Values(values) = subquery.body.as_ref() else { return None };
+    if subquery.order_by.is_some() || subquery.limit_clause.is_some() || subquery.fetch.is_some() {
+        return None;
+    }
+    let only = |row: &[Expr]| if let [value] = row { Some(value.clone()) } else { None };
+    let list = values.rows.iter().map(|row| only(&row.content)).collect::<Option<_>>()?;
+    Some(Expr::InList { expr: expr.clone(), list, negated: *negated })
+}
+
+/// `x = ANY (..)` and `x <> ALL (..)`, of a subquery or a list.
+pub(super) fn rewrite_membership(
+    left: &Expr,
+    right: &Expr,
+    negated: bool,
+    lookups: Lookups<'_>,
+) -> Option<Expr> {
+    if let Expr::Subquery(subquery) = right {
+        let expr = Box::new(left.clone());
+        return Some(Expr::InSubquery { expr, subquery: subquery.clone(), negated });
+    }
+    // `x IN list` only asks what the list contains.
+    if let Expr::Function(listed) = right
+        && is_called(listed, LISTED)
+        && let Some(list) = only_arg(&listed.args)
+    {
+        let has = build::function("array_has", [list.clone(), left.clone()]);
+        let has = array_has_with_nulls(&has, lookups)?;
+        return Some(if negated { nested(build::not(has)) } else { has });
+    }
+    if lookups.has_volatile_call(left) || lookups.has_volatile_call(right) {
+        return None;
+    }
+    // If the list contains NULL, it is unknown whether the value is absent.
+    let is_absent = build::conjunction([
+        build::is_not_null(left.clone()),
+        build::is_not_null(right.clone()),
+        build::is_null(build::call("array_position", [right.clone(), build::null()])),
+    ]);
+    let is_present = build::call("array_has", [right.clone(), left.clone()]);
+    let branches = [(is_present, build::boolean(true)), (is_absent, build::boolean(false))];
+    Some(nested(build::not_if(negated, build::case(branches, None))))
+}

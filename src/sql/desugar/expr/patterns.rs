@@ -1,0 +1,132 @@
+//! Pattern matching: the ESCAPE clause of LIKE, SIMILAR TO, and the replacement string of
+//! `regexp_replace`.
+//!
+//! Literal patterns are translated here; other patterns are wrapped in an expression that
+//! translates them for each row.
+
+use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Value, ValueWithSpan};
+
+use crate::sql::ast::build;
+use crate::sql::desugar::syntax::text_in;
+
+/// A pattern of LIKE whose escape is a backslash, the only one that the planner takes, if it is none as
+/// it stands. Without ESCAPE a backslash is a character like others.
+pub(super) fn escape_like_pattern(
+    pattern: &Expr,
+    escape: Option<&ValueWithSpan>,
+) -> Option<Box<Expr>> {
+    let escape = match escape {
+        Some(escape) => build::text_of(&escape.value)?,
+        None => "",
+    };
+    if matches!(pattern, Expr::Value(value) if value.value == Value::Null) {
+        return None;
+    }
+    let Some(pattern) = text_in(pattern) else {
+        return escape.is_empty().then(|| Box::new(double_backslashes(pattern)));
+    };
+    if escape == "\\" || escape.is_empty() && !pattern.contains('\\') {
+        return None;
+    }
+    let mut spelled = String::new();
+    let mut rest = pattern.chars();
+    while let Some(part) = rest.next() {
+        let next = escape.starts_with(part).then(|| rest.next()).flatten();
+        match next {
+            Some(next) => spelled.extend(['\\', next]),
+            None if part == '\\' => spelled.push_str("\\\\"),
+            None => spelled.push(part),
+        }
+    }
+    Some(Box::new(build::text(spelled)))
+}
+
+/// A computed pattern with each backslash escaped.
+fn double_backslashes(pattern: &Expr) -> Expr {
+    let has_backslash = build::call("contains", [pattern.clone(), build::text("\\")]);
+    let doubled = build::call("replace", [pattern.clone(), build::text("\\"), build::text("\\\\")]);
+    build::case([(has_backslash, doubled)], Some(pattern.clone()))
+}
+
+/// SIMILAR TO: a regular expression of whole texts as in DuckDB, and where it has a `%` one of SQL's patterns.
+pub(super) fn rewrite_similar_to(
+    expr: &Expr,
+    pattern: &Expr,
+    escape: Option<&ValueWithSpan>,
+    negated: bool,
+) -> Option<Expr> {
+    let matches = |regex: Expr| {
+        build::nested(build::not_if(negated, build::call("regexp_like", [expr.clone(), regex])))
+    };
+    let Some(pattern) =
+        text_in(pattern).filter(|pattern| escape.is_some() || pattern.contains('%'))
+    else {
+        return Some(matches(anchor_pattern(pattern)));
+    };
+    let escape = match escape {
+        Some(escape) => build::text_of(&escape.value)?.chars().next(),
+        None => Some('\\'),
+    };
+    let mut regex = String::from("(?s)^(?:");
+    let (mut rest, mut in_class) = (pattern.chars(), false);
+    while let Some(part) = rest.next() {
+        match part {
+            part if Some(part) == escape => {
+                regex.push_str(&regex::escape(&rest.next()?.to_string()));
+            }
+            '[' | ']' => {
+                in_class = part == '[';
+                regex.push(part);
+            }
+            part if in_class => regex.push(part),
+            '%' => regex.push_str(".*"),
+            '_' => regex.push('.'),
+            '.' | '^' | '$' | '\\' => regex.push_str(&regex::escape(&part.to_string())),
+            part => regex.push(part),
+        }
+    }
+    regex.push_str(")$");
+    Some(matches(build::text(regex)))
+}
+
+/// A regular expression that must match the whole string.
+fn anchor_pattern(pattern: &Expr) -> Expr {
+    if let Some(pattern) = text_in(pattern) {
+        return build::text(format!("^(?:{pattern})$"));
+    }
+    let concat = |left, right| build::binary(left, BinaryOperator::StringConcat, right);
+    let start = concat(build::text("^(?:"), build::nested(pattern.clone()));
+    build::nested(concat(start, build::text(")$")))
+}
+
+/// The replacement argument of `regexp_replace` in the syntax of the `regex` crate.
+pub(super) fn rewrite_replacement(replacement: &Expr) -> Expr {
+    match text_in(replacement) {
+        Some(text) => build::text(replacement_of(text)),
+        None => build::call("replace", [replacement.clone(), build::text("$"), build::text("$$")]),
+    }
+}
+
+/// What stands for matches of a pattern, as the engine writes it: `\\` is a backslash, `\&` the whole match, `$` a letter.
+fn replacement_of(text: &str) -> String {
+    let (mut written, mut rest) = (String::with_capacity(text.len()), text.chars().peekable());
+    while let Some(c) = rest.next() {
+        match (c, rest.peek()) {
+            ('$', _) => written.push_str("$$"),
+            ('\\', Some('&')) => {
+                rest.next();
+                written.push_str("${0}");
+            }
+            ('\\', Some('\\')) => {
+                rest.next();
+                written.push('\\');
+                if rest.peek().is_some_and(char::is_ascii_digit) {
+                    // No group has this name; else the digit would be one.
+                    written.push_str("${_}");
+                }
+            }
+            _ => written.push(c),
+        }
+    }
+    written
+}

@@ -1,0 +1,89 @@
+//! `TRY(expr)`: NULL for the rows where the expression fails.
+//!
+//! Casts, `%`, `//` and `strptime` have variants that do not fail, which are faster than catching
+//! errors. Any other expression is evaluated in a lambda whose errors are caught.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{BinaryOperator, CastKind, Expr};
+
+use crate::functions::list::higher_order;
+use crate::sql::ast::build;
+use crate::sql::ast::visit::{has_own, visit_expressions_mut};
+use crate::sql::desugar::FunctionTest;
+use crate::sql::desugar::syntax::{is_aggregate, is_called};
+
+/// `TRY(x)`: NULL where x fails. For casts and the like there are functions that do not fail, which are faster than
+/// catching what does.
+pub(super) fn rewrite_try(expr: &Expr, known: FunctionTest<'_>) -> Option<Expr> {
+    let is_elsewhere = |part: &Expr| {
+        matches!(part, Expr::Subquery(_) | Expr::Exists { .. } | Expr::InSubquery { .. })
+            || is_aggregate(part, known) && has_own(part, can_fail)
+    };
+    if has_own(expr, is_elsewhere) {
+        return None;
+    }
+    let mut tried = expr.clone();
+    let (mut passes_null_on, mut may_fail) = (true, false);
+    let _ = visit_expressions_mut(&mut tried, |part| {
+        match part {
+            // One that tries has an answer for what cannot be.
+            Expr::Cast { kind, .. } => *kind = CastKind::TryCast,
+            Expr::BinaryOp {
+                op: BinaryOperator::Modulo | BinaryOperator::DuckIntegerDivide,
+                right,
+                ..
+            } => {
+                **right = build::call("nullif", [right.as_ref().clone(), build::number(0)]);
+            }
+            Expr::Function(function) if is_called(function, "strptime") => {
+                function.name = build::object_name("try_strptime");
+            }
+            // Of `/` there is always an answer: infinity.
+            Expr::Identifier(_)
+            | Expr::CompoundIdentifier(_)
+            | Expr::Value(_)
+            | Expr::Nested(_)
+            | Expr::BinaryOp { op: BinaryOperator::Divide, .. } => {}
+            Expr::UnaryOp { .. }
+            | Expr::BinaryOp {
+                op: BinaryOperator::Plus | BinaryOperator::Minus | BinaryOperator::Multiply,
+                ..
+            } => may_fail = true,
+            // Another one may have an answer for NULL.
+            _ => passes_null_on = false,
+        }
+        ControlFlow::<()>::Continue(())
+    });
+    match (passes_null_on, may_fail) {
+        (true, false) => Some(Expr::Nested(Box::new(tried))),
+        (true, true) => Some(catch_errors(tried)),
+        (false, _) => Some(catch_errors(expr.clone())),
+    }
+}
+
+/// An expression that is NULL for the rows where `expr` fails.
+fn catch_errors(mut expr: Expr) -> Expr {
+    // A cast of a constant is folded during planning, where nothing is caught.
+    let _ = visit_expressions_mut(&mut expr, |part| {
+        if can_fail(part)
+            && let Expr::Cast { expr, .. } = part
+        {
+            let value = std::mem::replace(&mut **expr, build::null());
+            **expr = build::case([(build::identifier(higher_order::GIVEN), value)], None);
+        }
+        ControlFlow::<()>::Continue(())
+    });
+    build::call(higher_order::CAUGHT, [build::lambda(higher_order::GIVEN, build::nested(expr))])
+}
+
+fn can_fail(expr: &Expr) -> bool {
+    match expr {
+        Expr::Cast { kind, .. } => !matches!(kind, CastKind::TryCast | CastKind::SafeCast),
+        Expr::BinaryOp { op, .. } => {
+            matches!(op, BinaryOperator::Modulo | BinaryOperator::DuckIntegerDivide)
+        }
+        Expr::Function(function) => is_called(function, "strptime"),
+        _ => false,
+    }
+}

@@ -1,0 +1,67 @@
+//! Window calls that DataFusion cannot evaluate as written: IGNORE NULLS after a nested call, `lag`
+//! and `lead` with a default that is not a literal, and `bool_or` and `bool_and` over a sliding
+//! frame.
+
+use datafusion::sql::sqlparser::ast::{
+    DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, WindowFrameBound,
+    WindowType,
+};
+
+use crate::sql::ast::build;
+use crate::sql::desugar::syntax::only_arg;
+
+/// `last_value(coalesce(x, y) IGNORE NULLS)`: the parser gives the words to the inner call.
+pub(crate) fn hoist_null_treatment(expr: &mut Expr) {
+    let Expr::Function(function) = expr else { return };
+    let FunctionArguments::List(list) = &mut function.args else { return };
+    if function.over.is_some()
+        && let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Function(inner)))) =
+            list.args.last_mut()
+        && inner.over.is_none()
+        && let Some(treatment) = inner.null_treatment.take()
+    {
+        function.null_treatment = Some(treatment);
+    }
+}
+
+/// `lag(x, 1, y)` where y is no literal: where there is no such row, `lag(true, 1)` is NULL.
+pub(super) fn rewrite_computed_default(function: &Function) -> Option<Expr> {
+    let FunctionArguments::List(list) = &function.args else { return None };
+    let [value, count, FunctionArg::Unnamed(FunctionArgExpr::Expr(default))] = &list.args[..]
+    else {
+        return None;
+    };
+    let over = function.over.as_ref()?;
+    let literal = match default {
+        Expr::UnaryOp { expr, .. } => expr.as_ref(),
+        other => other,
+    };
+    if matches!(literal, Expr::Value(_)) {
+        return None;
+    }
+    let shifted = |value: FunctionArg| {
+        let args = FunctionArguments::List(build::argument_list([value, count.clone()]));
+        let call = build::function_with("lag", args);
+        Expr::Function(Function { name: function.name.clone(), over: Some(over.clone()), ..call })
+    };
+    let is_outside = build::is_null(shifted(build::argument(build::boolean(true))));
+    Some(build::case([(is_outside, default.clone())], Some(shifted(value.clone()))))
+}
+
+/// `bool_or` and `bool_and` over frames whose start moves, by the greatest or the least of 1 and 0.
+pub(super) fn rewrite_sliding_bool_aggregate(function: &Function) -> Option<Expr> {
+    let bound = match function.name.to_string().to_lowercase().as_str() {
+        "bool_or" => "max",
+        "bool_and" => "min",
+        _ => return None,
+    };
+    let Some(WindowType::WindowSpec(window)) = &function.over else { return None };
+    let frame = window.window_frame.as_ref()?;
+    if matches!(frame.start_bound, WindowFrameBound::Preceding(None)) {
+        return None;
+    }
+    let condition = build::cast(only_arg(&function.args)?.clone(), DataType::Int(None));
+    let (filter, over) = (function.filter.clone(), function.over.clone());
+    let bound = Function { filter, over, ..build::function(bound, [condition]) };
+    Some(build::nested(build::eq(Expr::Function(bound), build::number(1))))
+}

@@ -1,0 +1,162 @@
+//! Workarounds for DataFusion 55: expressions that it accepts but plans or evaluates incorrectly.
+//!
+//! Each function names the defect that it avoids, and can be deleted once that defect is fixed.
+
+use datafusion::sql::sqlparser::ast::{
+    Array, BinaryOperator, DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr,
+    FunctionArgumentClause, FunctionArguments, NullTreatment, OrderByExpr, WindowType,
+};
+
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::functions::window::non_reversible;
+use crate::sql::ast::build::{self, nested};
+use crate::sql::desugar::syntax::is_called;
+use crate::sql::desugar::{FunctionTest, Lookups};
+
+/// Refuses clauses of aggregates on what is none: the planner drops them without a word.
+///
+/// # Errors
+/// When there are some.
+pub(crate) fn check_clauses(expr: &Expr, is_scalar: FunctionTest<'_>) -> Result<()> {
+    let Expr::Function(function) = expr else { return Ok(()) };
+    let in_list = match &function.args {
+        FunctionArguments::List(list) => {
+            list.duplicate_treatment == Some(DuplicateTreatment::Distinct)
+                || list.clauses.iter().any(|clause| {
+                    matches!(
+                        clause,
+                        FunctionArgumentClause::OrderBy(_)
+                            | FunctionArgumentClause::IgnoreOrRespectNulls(_)
+                    )
+                })
+        }
+        _ => false,
+    };
+    let has_clauses = in_list
+        || function.over.is_some()
+        || function.filter.is_some()
+        || function.null_treatment.is_some();
+    if !has_clauses || !is_scalar(&function.name.to_string().to_lowercase()) {
+        return Ok(());
+    }
+    Err(Error::sql(format!("`{}` is not an aggregate function", function.name)).with_code(ErrorCode::GroupingError)
+        .hint("OVER, FILTER, DISTINCT, ORDER BY and IGNORE NULLS require an aggregate or window function"))
+}
+
+/// `[x]` as `make_array(x)`: in a lambda, the planner looks for the `x` of `[x]` among the columns.
+pub(super) fn array_literal_as_call(array: &Array) -> Option<Expr> {
+    let is_computed = array.elem.iter().any(|item| !matches!(item, Expr::Value(_)));
+    is_computed.then(|| build::call("make_array", array.elem.iter().cloned()))
+}
+
+/// `-INTERVAL '1 day 2 hours'` as a product: the planner makes the minus part of the string.
+pub(super) fn negate_interval(interval: &Expr) -> Expr {
+    nested(build::binary(interval.clone(), BinaryOperator::Multiply, build::minus_one()))
+}
+
+/// `x > ANY(list)` as `NOT (x <= ALL(list))`: for ANY, the planner ignores that a NULL item might
+/// have matched.
+pub(super) fn any_as_not_all(left: &Expr, operator: &BinaryOperator, list: &Expr) -> Option<Expr> {
+    let compare_op = match operator {
+        _ if matches!(list, Expr::Subquery(_)) => return None,
+        BinaryOperator::NotEq => BinaryOperator::Eq,
+        BinaryOperator::Lt => BinaryOperator::GtEq,
+        BinaryOperator::LtEq => BinaryOperator::Gt,
+        BinaryOperator::Gt => BinaryOperator::LtEq,
+        BinaryOperator::GtEq => BinaryOperator::Lt,
+        _ => return None,
+    };
+    let (left, right) = (Box::new(nested(left.clone())), Box::new(list.clone()));
+    Some(nested(build::not(nested(Expr::AllOp { left, compare_op, right }))))
+}
+
+/// `array_has` does not return false for a missing value if a list in a column contains NULL.
+pub(super) fn array_has_with_nulls(function: &Function, lookups: Lookups<'_>) -> Option<Expr> {
+    let FunctionArguments::List(list) = &function.args else { return None };
+    let [
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(list)),
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(value)),
+    ] = &list.args[..]
+    else {
+        return None;
+    };
+    if lookups.has_volatile_call(list) || lookups.has_volatile_call(value) {
+        return None;
+    }
+    let are_known = build::and(build::is_not_null(list.clone()), build::is_not_null(value.clone()));
+    let absent = build::case([(are_known, build::boolean(false))], None);
+    Some(build::call("coalesce", [Expr::Function(function.clone()), absent]))
+}
+
+/// `lead(x, 2 IGNORE NULLS) OVER (ORDER BY k)` as `lag` in the other direction: DataFusion's own (55) stops at a NULL.
+pub(super) fn lead_ignore_nulls_as_lag(function: &Function) -> Option<Expr> {
+    let FunctionArguments::List(list) = &function.args else { return None };
+    let in_args = list.clauses.iter().any(|clause| {
+        matches!(clause, FunctionArgumentClause::IgnoreOrRespectNulls(NullTreatment::IgnoreNulls))
+    });
+    let ignores_nulls = in_args || function.null_treatment == Some(NullTreatment::IgnoreNulls);
+    if !is_called(function, "lead") || !ignores_nulls || list.args.len() < 2 {
+        return None;
+    }
+    let mut lag = function.clone();
+    let Some(WindowType::WindowSpec(window)) = &mut lag.over else { return None };
+    for key in &mut window.order_by {
+        key.options.asc = Some(!key.options.asc.unwrap_or(true));
+        key.options.nulls_first = Some(!key.options.nulls_first.unwrap_or(false));
+    }
+    lag.name = build::object_name(non_reversible::LAG);
+    Some(Expr::Function(lag))
+}
+
+/// `5 IN (x, 7)` as `5 = x OR 5 = 7`: DataFusion (55) asks of a literal only the first row.
+pub(super) fn literal_in_list_as_or(expr: &Expr) -> Option<Expr> {
+    let Expr::InList { expr, list, negated } = expr else { return None };
+    let is_literal = |expr: &Expr| matches!(expr, Expr::Value(_));
+    if !is_literal(expr) || list.iter().all(is_literal) {
+        return None;
+    }
+    let same = list.iter().map(|item| build::eq(expr.as_ref().clone(), nested(item.clone())));
+    Some(nested(build::not_if(*negated, nested(build::disjunction(same)))))
+}
+
+/// `array_agg(DISTINCT x ORDER BY x)` and `string_agg` of the kind, sorted when they are there: the planner gives two
+/// of them with different orders the same one.
+pub(super) fn sort_distinct_aggregate(function: &Function) -> Option<Expr> {
+    let FunctionArguments::List(list) = &function.args else { return None };
+    let [FunctionArgumentClause::OrderBy(keys)] = &list.clauses[..] else { return None };
+    let (
+        [OrderByExpr { expr: key, options, with_fill: None }],
+        Some(DuplicateTreatment::Distinct),
+        None,
+        [FunctionArg::Unnamed(FunctionArgExpr::Expr(value)), rest @ ..],
+    ) = (&keys[..], list.duplicate_treatment, &function.over, &list.args[..])
+    else {
+        return None;
+    };
+    if key.to_string() != value.to_string() {
+        return None;
+    }
+    let is_up = options.asc != Some(false);
+    let direction = if is_up { "ASC" } else { "DESC" };
+    let nulls = if options.nulls_first == Some(true) { "NULLS FIRST" } else { "NULLS LAST" };
+    let filter = function.filter.as_ref().map(|filter| Expr::Nested(filter.clone()));
+    let sorted = |filter: Option<Expr>| {
+        let mut args = build::argument_list([build::argument(value.clone())]);
+        args.duplicate_treatment = Some(DuplicateTreatment::Distinct);
+        let mut distinct = build::function_with("array_agg", FunctionArguments::List(args));
+        distinct.filter = filter.map(Box::new);
+        build::call(
+            "array_sort",
+            [Expr::Function(distinct), build::text(direction), build::text(nulls)],
+        )
+    };
+    match (function.name.to_string().to_lowercase().as_str(), rest) {
+        ("array_agg", []) => Some(sorted(filter)),
+        ("string_agg", [FunctionArg::Unnamed(FunctionArgExpr::Expr(separator))]) => {
+            let has_value = build::is_not_null(nested(value.clone()));
+            let filter = build::conjunction(filter.into_iter().chain([has_value]));
+            Some(build::call("array_to_string", [sorted(Some(filter)), separator.clone()]))
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,48 @@
+//! Conversion of scalar values to SQL literals, for values that are computed while a statement is
+//! rewritten: variables, PIVOT keys and subqueries in LIMIT.
+
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use datafusion::common::ScalarValue;
+use datafusion::sql::sqlparser::ast::{DataType as SqlType, Expr, TimezoneInfo};
+
+use super::double;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::sql_type::sql_type_name;
+use crate::sql::ast::build;
+
+/// The literal for a value.
+///
+/// # Errors
+/// When its type has no literals.
+pub(crate) fn literal(value: &ScalarValue) -> Result<Expr> {
+    let data_type = value.data_type();
+    let text = value.to_string();
+    let no_literal = || {
+        let name = sql_type_name(&data_type);
+        Error::sql(format!("cannot convert a value of type {name} to a literal"))
+            .with_code(ErrorCode::FeatureNotSupported)
+    };
+    Ok(match &data_type {
+        _ if value.is_null() => build::null(),
+        DataType::Utf8 | DataType::LargeUtf8 | DataType::Utf8View => build::text(text),
+        DataType::Date32 => build::typed_string(SqlType::Date, text),
+        DataType::Timestamp(TimeUnit::Nanosecond, None) => {
+            build::cast(build::text(text), build::timestamp_ns_type())
+        }
+        DataType::Timestamp(..) => {
+            build::typed_string(SqlType::Timestamp(None, TimezoneInfo::None), text)
+        }
+        DataType::Time64(_) => build::typed_string(SqlType::Time(None, TimezoneInfo::None), text),
+        DataType::Float32 | DataType::Float64 => double(&text),
+        DataType::List(_) => {
+            let lists = ScalarValue::convert_array_to_scalar_vec(&value.to_array()?)?;
+            let items = lists.iter().flatten().flatten().map(literal);
+            build::array(items.collect::<Result<Vec<_>>>()?)
+        }
+        DataType::Boolean => build::boolean(*value == ScalarValue::Boolean(Some(true))),
+        data_type if data_type.is_numeric() => {
+            build::signed_number(&text).ok_or_else(no_literal)?
+        }
+        _ => return Err(no_literal()),
+    })
+}
