@@ -68,8 +68,8 @@ def verdict(program, path):
     for name, values, texts in zip(found.column_names, found.columns, zip(*rows)):
         if other := next((pair for pair in set(zip(texts, values.to_pylist())) if not means(*pair)), None):
             # Of many columns a note names the first ones, and the word that they have.
-            is_named = f"`{name}`" in said or f"`{other[0].strip()}`" in said
-            if not is_named and (other[0].isascii() or not re.search(r"read as \S+, a guess", said)):
+            is_named = f"`{name}`" in said or f"'{other[0].strip()}'" in said or f"`{other[0].strip()}`" in said
+            if not is_named and (other[0].isascii() or not re.search(r"guessed the encoding \S+", said)):
                 return "SILENT", f"{name}: {other} {said.strip()}"
             worst = "noted", f"{name}: {other}"
     return worst

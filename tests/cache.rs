@@ -132,14 +132,14 @@ fn widened_types_are_known_to_the_next_process() {
     let says = |answer: &swath::Answer, what: &str| {
         answer.notes().len() == 1 && answer.notes()[0].message.contains(what)
     };
-    assert!(says(&first, "read wider: found \"odd\""), "{:?}", first.notes());
-    assert!(says(&second, "read wider: found \"odd\""), "{:?}", second.notes());
+    assert!(says(&first, "widened the type of `a`: found \"odd\""), "{:?}", first.notes());
+    assert!(says(&second, "widened the type of `a`: found \"odd\""), "{:?}", second.notes());
     // A sample of all rows sees it beforehand.
     let call = format!("read_csv('{}', sample_size => -1)", path.display());
     let plain = Engine::open().expect("opens");
     let third = plain.query(&format!("SELECT min(a) FROM {call}")).expect("answers");
     assert_eq!(first.batches(), third.batches());
-    assert!(says(&third, "text because of 'odd'"), "{:?}", third.notes());
+    assert!(says(&third, "VARCHAR because of 'odd'"), "{:?}", third.notes());
 }
 
 /// What gives a note is never counted from memory.
@@ -151,7 +151,7 @@ fn padded_rows_are_reported_each_time() {
     let sql = format!("SELECT count(*) FROM read_csv('{}', ragged => 'pad')", path.display());
     for _ in 0..2 {
         let answer = engine(&cache, |builder| builder).query(&sql).expect("answers");
-        assert!(answer.notes().iter().any(|note| note.message.contains("filled with NULL")));
+        assert!(answer.notes().iter().any(|note| note.message.contains("padded short rows with NULL")));
     }
 }
 

@@ -246,12 +246,12 @@ fn exit_codes_say_whose_turn_it_is() {
 fn errors_have_a_place_and_a_hint() {
     let error = |sql: &str| swath(&[sql]).show();
     insta::assert_snapshot!(error("SELECT * FROM 'testdata/traps/ragged.csv'"), @"
-    error: row has 2 fields, the header has 3
+    error: row has 2 fields, but the header has 3
      --> testdata/traps/ragged.csv:2:1
       |
     2 | 1,2
       | ^
-    hint: to fill short rows with NULL: read_csv('testdata/traps/ragged.csv', ragged => 'pad')
+    hint: to pad short rows with NULL: read_csv('testdata/traps/ragged.csv', ragged => 'pad')
     exit 3
     ");
     insta::assert_snapshot!(error("SELECT amout FROM 'testdata/traps/case.csv'"), @"
@@ -288,7 +288,7 @@ fn errors_have_a_place_and_a_hint() {
       |
     2 | 3,n/k
       |   ^^^
-    hint: to read it as text: read_csv('testdata/traps/widen/c.csv', types => {'v': 'VARCHAR'})
+    hint: to read it as VARCHAR: read_csv('testdata/traps/widen/c.csv', types => {'v': 'VARCHAR'})
     exit 3
     "#
     );
@@ -531,7 +531,7 @@ fn an_answer_can_be_a_picture() {
     }
     let path = dir.path().join("none.svg").display().to_string();
     let run = swath(&["-o", &path, "SELECT 'a' AS x"]);
-    assert!(run.code == 2 && run.stderr.contains("no column of numbers"), "{}", run.stderr);
+    assert!(run.code == 2 && run.stderr.contains("no numeric column"), "{}", run.stderr);
     assert!(!dir.path().join("none.svg").exists());
 }
 
@@ -593,7 +593,7 @@ fn what_a_format_cannot_hold_is_said() {
 fn a_command_that_takes_all_answers_and_fails_fails_the_script() {
     let run = swath_with_input(&[], Some(".output |exit 3\nSELECT 1 AS one;\n"));
     assert_eq!(run.code, 2, "{}", run.stderr);
-    assert!(run.stderr.contains("exit 3: exit status: 3"), "{}", run.stderr);
+    assert!(run.stderr.contains("command `exit 3` failed: exit status: 3"), "{}", run.stderr);
     // The second begins when the first has ended.
     let folder = tempfile::tempdir().expect("dir");
     let file = |name: &str| folder.path().join(name).display().to_string();
@@ -627,7 +627,7 @@ fn what_was_decided_of_dates_and_commas_is_said() {
     let path = dir.path().join("t.csv").display().to_string();
     for (text, said, check_code) in [
         ("d\n01/02/2023\n13/02/2023\n", "`d` is read with the day first", 0),
-        ("Smith, John\nDoe, Jane\n", "`Smith, John` is cut at its comma", 3),
+        ("Smith, John\nDoe, Jane\n", "`Smith, John` was split at the comma", 3),
     ] {
         std::fs::write(&path, text).expect("written");
         let run = swath(&["head", &path]);

@@ -133,7 +133,7 @@ fn a_sample_of_the_files_is_run_here_and_compared() {
     let (there, here) = (engine.query(sql).expect("there"), Engine::open().expect("an engine"));
     assert_eq!(there.to_string(), here.query(sql).expect("here").to_string());
     let note = there.notes().iter().find(|note| note.kind == NoteKind::Verified).expect("a note");
-    assert!(note.message.contains("gave the same rows"), "{note}");
+    assert!(note.message.contains("local and cluster results match"), "{note}");
 }
 
 #[test]
@@ -143,8 +143,8 @@ fn explain_stages_shows_what_the_cluster_will_run() {
                GROUP BY region ORDER BY total DESC";
     let drawn = engine().query(sql).expect("stages").to_string();
     // The subquery is a job of its own, before the other.
-    assert_eq!(drawn.matches("  the answer").count(), 2, "{drawn}");
-    for part in ["Stage 1: 6 tasks", "exchange: hash(region) into 4 tasks", "merged into 1 task"] {
+    assert_eq!(drawn.matches("  output: query result").count(), 2, "{drawn}");
+    for part in ["Stage 1: 6 tasks", "exchange: hash(region) into 4 tasks", "merge into 1 task"] {
         assert!(drawn.contains(part), "{part}:\n{drawn}");
     }
 }
@@ -386,7 +386,7 @@ fn jobs_are_confined_to_the_roots_of_the_scheduler_wherever_they_come_from() {
     };
     for (id, sql, said) in [
         ("1", "SELECT 4700 + 11 AS n", "4711"),
-        ("2", "COPY (SELECT 1) TO 'testdata/x.csv'", "x.csv lies outside"),
+        ("2", "COPY (SELECT 1) TO 'testdata/x.csv'", "x.csv is outside"),
     ] {
         swath(&["submit", sql]);
         let found = swath(&["job", id, "--wait", "--format", "csv"]);

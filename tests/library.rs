@@ -44,17 +44,17 @@ fn notes_say_what_was_guessed() {
     let answer = engine.query("SELECT * FROM 'testdata/hive/mixed'").expect("mixed");
     all.extend(answer.notes().iter().map(|note| format!("{}: {note}", note.kind.name())));
     insta::assert_snapshot!(all.join("\n"), @"
-    missing_column: `c` missing in 1 of 2 files: NULL there
+    missing_column: `c` missing in 1 of 2 files; filled with NULL
     widened: `v` is BIGINT in testdata/traps/widen/a.csv and DOUBLE in testdata/traps/widen/b.csv: read as VARCHAR
-    encoding: testdata/traps/latin1.csv: read as windows-1252, a guess
-    dialect: testdata/traps/preamble.csv: 2 lines before the header skipped
-    renamed: testdata/traps/duplicate.csv: column 2 is a second `a`, read as `a_1`
-    date_order: `d1` is read with the day first: no other order fits its dates
-    date_order: `d2` is read with the month first: no other order fits its dates
-    date_order: `d3` holds dates, but day and month could be either way: read as text; name the order with dateformat => '%d/%m/%Y'
-    null_word: `NA` and the like read as NULL: 1 time, first at testdata/traps/na.csv, `x`
-    widened: `stock` holds numbers but is read as text because of 'sold out'; nullstr => 'sold out' reads it as NULL
-    layout: 1 of 2 files lie outside the partition folders year=: NULL there, first testdata/hive/mixed/root.csv
+    encoding: testdata/traps/latin1.csv: not valid UTF-8; guessed the encoding windows-1252
+    dialect: testdata/traps/preamble.csv: skipped 2 lines before the header
+    renamed: testdata/traps/duplicate.csv: column 2 has the duplicate name `a`; renamed it to `a_1`
+    date_order: `d1` is read with the day first: no other order matches its dates
+    date_order: `d2` is read with the month first: no other order matches its dates
+    date_order: `d3` contains dates whose day and month order is ambiguous and is read as VARCHAR; to set the order: dateformat => '%d/%m/%Y'
+    null_word: treated 'NA' and similar values as NULL: 1 time, first at testdata/traps/na.csv, `x`
+    widened: `stock` contains numbers but is read as VARCHAR because of 'sold out'; nullstr => 'sold out' reads it as NULL
+    layout: 1 of 2 files are outside the partition directories year=; their missing keys are NULL (first: testdata/hive/mixed/root.csv)
     ");
 }
 
@@ -110,7 +110,7 @@ fn a_group_key_that_is_a_partition_key_is_not_exchanged() {
     let explain = |sql: &str| engine.query(&format!("EXPLAIN {sql}")).expect("plans").to_string();
     let by_key = explain("SELECT region, count(*) FROM 'testdata/sales' GROUP BY region");
     assert!(!by_key.contains("Exchange"), "{by_key}");
-    assert!(by_key.contains("in one phase"), "{by_key}");
+    assert!(by_key.contains("Aggregate (single)"), "{by_key}");
     let by_both =
         explain("SELECT year, region, sum(amount) FROM 'testdata/sales' GROUP BY year, region");
     assert!(!by_both.contains("Exchange"), "{by_both}");
@@ -131,16 +131,16 @@ fn stages_are_drawn_measured_and_told() {
     insta::assert_snapshot!(show("EXPLAIN STAGES"), @r"
     Stage 1: 1 task, about 5,578 rows, 178 kB
       Scan csv testdata/tpch/lineitem.csv: 1 of 1 file, 714 kB in 1 task; columns l_quantity, l_returnflag; filter l_quantity > 10
-      exchange: dealt into 2 tasks
+      exchange: repartition into 2 tasks
     Stage 2: 2 tasks, about 5,578 rows, 268 kB
       stage 1 -> Filter: l_quantity > 10 -> Aggregate (partial): sum(lineitem.l_quantity) by l_returnflag
       exchange: hash(l_returnflag) into 2 tasks
     Stage 3: 2 tasks, about 5,578 rows, 178 kB
       stage 2 -> Aggregate (final): sum(lineitem.l_quantity) by l_returnflag -> Sort: sum(lineitem.l_quantity) -> Project: l_returnflag, q
-      exchange: merged into 1 task by q
+      exchange: merge into 1 task, ordered by q
     Stage 4: 1 task, about 5,578 rows, 178 kB
       stage 3
-      the answer
+      output: query result
     ");
     let measured = show("EXPLAIN ANALYZE");
     assert!(measured.contains("[6,005 rows]"), "{measured}");
@@ -240,7 +240,7 @@ fn files_that_their_paths_rule_out_are_not_looked_at() {
         let notes: Vec<String> = answer.notes().iter().map(ToString::to_string).collect();
         (rows(&answer), notes.join("; "))
     };
-    let sampled = "columns and types are those of";
+    let sampled = "schema inferred from";
     let narrow = "SELECT sum(value) AS s, count(*) AS n FROM 'DAYS' WHERE day BETWEEN 100 AND 109";
     let before = shown(narrow);
     assert_eq!(before.0, [["50", "20"]]);

@@ -201,9 +201,9 @@ fn what_is_missing_is_named_with_what_is_there() {
     let error = engine().query("FROM 's3://none/x.csv'").expect_err("no bucket").to_string();
     assert!(error.contains("s3://none/x.csv"), "{error}");
     let error = engine().query("FROM 's3://'").expect_err("no bucket").to_string();
-    assert!(error.contains("a bucket is missing"), "{error}");
+    assert!(error.contains("URL has no bucket name"), "{error}");
     let error = engine().query("FROM 'hdfs://host/x.csv'").expect_err("no scheme").to_string();
-    assert!(error.contains("there are no hdfs:// locations"), "{error}");
+    assert!(error.contains("URL scheme hdfs:// is not supported"), "{error}");
     put("bad.csv", b"id,n\n1,2\n2,\"x\n");
     let error = engine().query("FROM 's3://test/bad.csv'").expect_err("a quote").to_string();
     assert!(error.contains("s3://test/bad.csv:3"), "{error}");
@@ -287,7 +287,7 @@ fn statements_are_confined_to_folders_of_buckets() {
         "FROM 'https://host/in/x%2F..%2F..%2Fout.csv?x=1'",
     ] {
         let error = engine.query(sql).expect_err("outside").to_string();
-        assert!(error.contains("outside the allowed folders"), "{sql}: {error}");
+        assert!(error.contains("outside the allowed directories"), "{sql}: {error}");
     }
 }
 
@@ -457,7 +457,7 @@ fn a_file_of_the_web_is_a_table() {
     let text: Arc<str> = many_rows().into();
     let engine = Engine::open().expect("an engine");
     let error = engine.query("FROM 'http://{a/x.csv'").expect_err("no host");
-    assert!(error.to_string().contains("cannot hold {"), "{error}");
+    assert!(error.to_string().contains("invalid character '{'"), "{error}");
     for knows_ranges in [true, false] {
         let address = web(Arc::new(Mutex::new(Arc::clone(&text))), knows_ranges);
         let sql = format!("SELECT count(*) AS n, sum(id) AS ids FROM 'http://{address}/a%20b.csv'");
@@ -467,12 +467,12 @@ fn a_file_of_the_web_is_a_table() {
         assert!(error.to_string().contains("no file matches"), "{error}");
         let error = engine.query(&format!("FROM 'http://me:SECRET@{address}/a.csv'"));
         let error = error.expect_err("a password").to_string();
-        assert!(error.contains("are not read") && !error.contains("SECRET"), "{error}");
+        assert!(error.contains("password are not supported") && !error.contains("SECRET"), "{error}");
         let copy = format!("COPY (SELECT 1 AS x) TO 'http://{address}/x.csv?sig=SECRET'");
         let error = engine.query(&copy).expect_err("no place to write").to_string();
-        assert!(error.contains("cannot be written") && !error.contains("SECRET"), "{error}");
+        assert!(error.contains("writing to HTTP(S) URLs is not supported") && !error.contains("SECRET"), "{error}");
         let error = engine.query(&format!("FROM 'http://{address}/*.csv'")).expect_err("a glob");
-        assert!(error.to_string().contains("name each file"), "{error}");
+        assert!(error.to_string().contains("list each file"), "{error}");
     }
 }
 
@@ -504,8 +504,8 @@ fn a_confined_statement_is_not_sent_out_of_the_roots() {
     let moved = format!("{server}/in/moved.csv");
     for (root, location, said) in [
         (&server[..], &moved[..], "4711"),
-        (&format!("{server}/in"), &moved, "it has moved"),
-        ("s3://test/t[1]", "s3://test/t[1]/*.csv", "lies outside"),
+        (&format!("{server}/in"), &moved, "cannot follow the redirect"),
+        ("s3://test/t[1]", "s3://test/t[1]/*.csv", "is outside"),
     ] {
         let builder = with_store(Engine::builder()).roots(&[root.into()]).expect("a root");
         let answer = builder.build().expect("an engine").query(&format!("FROM '{location}'"));

@@ -224,7 +224,7 @@ fn small_inputs_are_joined_first_and_sums_are_shared() {
         path("facts")
     );
     let once = plan(&tuned, &twice);
-    assert_eq!(once.matches("Shared 1, computed once").count(), 2, "{once}");
+    assert_eq!(once.matches("Shared subplan 1, computed once").count(), 2, "{once}");
     assert_eq!(once.matches("Scan parquet").count(), 1, "{once}");
     assert_eq!(plan(&plain, &twice).matches("Scan parquet").count(), 2);
     let sums = (0..9).map(|add| format!("sum(CAST(b AS INTEGER) + {add})")).collect::<Vec<_>>();
@@ -280,7 +280,7 @@ fn columns_of_the_first_rows_come_late() {
             };
             assert_eq!(answer(&tuned, sql), answer(&plain, sql), "{sql}");
             let plan = answer(&tuned, &format!("EXPLAIN {sql}")).concat().concat();
-            late_count += usize::from(plan.contains("Columns of the rows that are left"));
+            late_count += usize::from(plan.contains("Late materialization"));
         }
         // Not where a text decides, and it is most of a row; nor above a join, nor where no file can have a row.
         assert_eq!(late_count, 7);

@@ -188,7 +188,7 @@ fn only_new_files_are_read_and_windows_that_move_still_find_the_old_ones() {
     assert_eq!(rows(session, &since(5)).1, 5);
     assert_eq!(rows(session, &since(2)).1, 7);
     let plan = session.query(&format!("EXPLAIN ANALYZE {}", since(2))).expect("plans").to_string();
-    assert!(plan.contains("8 files, 8 of them not read"), "{plan}");
+    assert!(plan.contains("8 files, 8 cached"), "{plan}");
     session.query("SET swath.reuse = off").expect("set");
     assert_eq!(rows(session, &since(2)).1, 0);
     assert!(session.query("SET swath.reuse = maybe").is_err());

@@ -204,15 +204,15 @@ fn nothing_is_written_outside_by_a_detour() {
     };
     let explained = "EXPLAIN ANALYZE EXPLAIN ANALYZE COPY (SELECT 1) TO '$/out/secret.csv'";
     for (link, sql, said) in [
-        (None, explained.to_string(), "cannot be explained"),
-        (None, forged("begin-1", "$/out/secret.csv"), "leads out"),
-        (None, forged("commit-1", "../../out/secret.csv"), "leads out"),
-        (Some(("in/t/x", "out")), forged("begin-1", "x/secret.csv"), "leads out"),
-        (Some(("in/t/year=1", "out/year=1")), partition("APPEND"), "leads out"),
-        (Some(("in/t/year=01", "out/year=1")), partition("REPLACE_PARTITIONS"), "leads out"),
-        (Some(("in/t/.swath/new", "out/secret.csv")), partition("APPEND"), "is a link"),
-        (Some(("in/t/.swath/lock", "out/new")), partition("OVERWRITE"), "is a link"),
-        (Some(("in/deep/.swath", "out")), "INSERT INTO '$/in/deep' SELECT 1".into(), "is a link"),
+        (None, explained.to_string(), "nested EXPLAIN is not supported"),
+        (None, forged("begin-1", "$/out/secret.csv"), "resolves to a path outside"),
+        (None, forged("commit-1", "../../out/secret.csv"), "resolves to a path outside"),
+        (Some(("in/t/x", "out")), forged("begin-1", "x/secret.csv"), "resolves to a path outside"),
+        (Some(("in/t/year=1", "out/year=1")), partition("APPEND"), "resolves to a path outside"),
+        (Some(("in/t/year=01", "out/year=1")), partition("REPLACE_PARTITIONS"), "resolves to a path outside"),
+        (Some(("in/t/.swath/new", "out/secret.csv")), partition("APPEND"), "is a symbolic link"),
+        (Some(("in/t/.swath/lock", "out/new")), partition("OVERWRITE"), "is a symbolic link"),
+        (Some(("in/deep/.swath", "out")), "INSERT INTO '$/in/deep' SELECT 1".into(), "is a symbolic link"),
     ] {
         let yard = Yard::new();
         let before = snapshot(&yard.path("out"));
@@ -269,7 +269,7 @@ fn no_command_of_the_shell_leaves_the_roots() {
         ".edit",
         "SELECT 'a' AS x, 1 AS y;\n.chart bar > ../out/x.svg",
     ] {
-        assert!(said(script).contains("outside the allowed folders"), "{script}: {}", said(script));
+        assert!(said(script).contains("outside the allowed directories"), "{script}: {}", said(script));
     }
     assert_eq!(snapshot(&yard.path("out")), before);
     // Nor do errors tell what is there.

@@ -159,7 +159,7 @@ fn commands_look_at_files_results_and_settings() {
             (".files testdata/sales", "Parquet"),
             (".sniff testdata/traps/zeros.csv", "read_csv('testdata/traps/zeros.csv'"),
             (".check testdata/traps/ragged.csv", "row"),
-            (".functions date_tru", "date_trunc(precision, expression)"),
+            (".functions date_tru", "date_trunc(part, timestamp)"),
             (
                 "SELECT region, sum(amount) AS total FROM 'testdata/sales' GROUP BY 1 ORDER BY 1;",
                 "9117.05",
@@ -167,22 +167,22 @@ fn commands_look_at_files_results_and_settings() {
             (".chart", "total by region"),
             ("SELECT count(*) AS kept FROM _ WHERE total > 10000;", "1 row"),
             (".last", "kept"),
-            (".chart line kept", "needs a number or a time"),
-            (".notes", "nothing was guessed"),
+            (".chart line kept", "requires a numeric, date or timestamp column"),
+            (".notes", "the last statement has no notes"),
             (".explain SELECT count(*) FROM 'testdata/sales'", "Stage 1"),
             (".set swath.reuse", "off"),
             (".set swath.max_scan_bytes 1kB", "swath> "),
             ("SELECT sum(amount) FROM 'testdata/sales';", "1.00 kB is allowed"),
             (".rows 3", "swath> "),
             ("SELECT * FROM generate_series(1, 9) t(v);", "9 rows (3 shown)"),
-            (".mode", "mode is table, of table, box"),
-            (".mode xls", "no format named xls"),
+            (".mode", "mode is table; available modes: table, box"),
+            (".mode xls", "unknown format `xls`"),
             (".keys vi", "swath> "),
-            (".keys", "keys are vi"),
+            (".keys", "key bindings are vi"),
             (".keys emacs", "swath> "),
-            (".pager", "pager is off"),
-            (".timer maybe", ".timer is on or off"),
-            (".help chart", "draws the last result"),
+            (".pager", "pager: off"),
+            (".timer maybe", "`.timer` requires on or off"),
+            (".help chart", "Plot the last result"),
             (".help", "Ctrl-R"),
             (".cd testdata", "testdata swath> "),
             ("SELECT count(*) AS after_cd FROM 'sales' WHERE false;", "after_cd"),
@@ -202,7 +202,7 @@ fn commands_look_at_files_results_and_settings() {
     let all = format!("SELECT count(*) + 40 AS lines FROM '{}';", file("all.csv.gz"));
     converse(&mut shell, &[(".output", "swath> "), (&all, "43")]);
     send(&mut shell, &format!(".output {}", file("all.parquet")));
-    converse(&mut shell, &[(row, "swath> "), (row, "one answer only"), (".output", "swath> ")]);
+    converse(&mut shell, &[(row, "swath> "), (row, "can hold only one result"), (".output", "swath> ")]);
     // One command takes all answers, until they go elsewhere or it has read enough.
     send(&mut shell, &format!(".output |sort -r > {}", file("sorted")));
     let rows =
@@ -213,7 +213,7 @@ fn commands_look_at_files_results_and_settings() {
     let endless = "SELECT * FROM range(1000000);";
     converse(
         &mut shell,
-        &[(".output |head -n 1 > /dev/null", "swath> "), (endless, "reads no more")],
+        &[(".output |head -n 1 > /dev/null", "swath> "), (endless, "closed its input")],
     );
     converse(&mut shell, &[("SELECT 986 + 1 AS x;", "987")]);
     // What is drawn into a file is the last result, and what gave none leaves it as it is.
@@ -252,7 +252,7 @@ fn scripts_run_up_to_their_first_error() {
     let mut shell = shell(state.path(), "dumb", 60_000);
     send(&mut shell, &format!(".read {}", script.display()));
     shell.exp_string("two\r\n2").expect("the view of the rc file, in its mode");
-    shell.exp_string("no format named nope").expect("the error");
+    shell.exp_string("unknown format `nope`").expect("the error");
     shell.exp_string("script.sql, line 2").expect("its place");
     send(&mut shell, &format!(".read {}", outer.display()));
     shell.exp_string("script.sql, line 2").expect("the inner one stops");
@@ -572,7 +572,7 @@ fn tab_completes_names_of_all_kinds_and_lists_them() {
         ("FROM harvest WHERE apls\t > 0;", " 42\n"),
     ];
     const LISTED: &[(&str, [&str; 2])] = &[
-        ("SELECT date_", ["date_part(part, expression)", "date_trunc(precision, expression)"]),
+        ("SELECT date_", ["date_part(part, date)", "date_trunc(part, timestamp)"]),
         ("FROM 'testdata/sales' WHERE year = 202", ["2023", "2024"]),
         ("FROM harvest ORDER BY apples ", ["DESC", "LIMIT"]),
     ];
@@ -678,7 +678,7 @@ fn statements_end_where_sql_says_and_errors_point_and_suggest() {
 fn results_have_formats_times_and_notes() {
     const NOTED: &[(&str, &str)] = &[
         ("FROM read_csv('testdata/traps/ragged.csv', ragged => 'reject');", ""),
-        (".notes", "rejected: …ragged.csv: left out"),
+        (".notes", "rejected: …ragged.csv: skipped invalid rows"),
         (".timer on", ""),
         ("SELECT 1;", "1 row\nTime: … s\n"),
         (".timer off", ""),
@@ -793,7 +793,7 @@ fn the_prompt_names_the_cluster_that_statements_run_on() {
         assert!(said.ends_with(&format!("{address} ")), "{said}");
         terminal.check(&[("SELECT sum(n) * 14 FROM 'testdata/traps/zeros.csv';", " 42\n")]);
         terminal.enter(".connect off");
-        terminal.until("statements run here");
+        terminal.until("statements run locally");
         assert!(!terminal.until("swath> ").contains(address));
     };
     in_terminals(LOOKS, |_| {}, session);

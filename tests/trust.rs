@@ -100,7 +100,7 @@ fn a_guessed_type_widens_when_it_must() {
     let shown: Vec<String> = answer.to_string().split_whitespace().map(str::to_string).collect();
     assert!(shown.join(" ").contains("3.75 │ 00501 │ 2024-02-01 23:59:59 │ 1"), "{shown:?}");
     let notes: Vec<_> = answer.notes().iter().map(ToString::to_string).collect();
-    assert!(notes.iter().any(|note| note.contains("`n` read wider")), "{notes:?}");
+    assert!(notes.iter().any(|note| note.contains("widened the type of `n`")), "{notes:?}");
     assert!(notes.iter().any(|note| note.contains("late.csv:150002:1")), "{notes:?}");
 }
 
@@ -184,13 +184,13 @@ fn what_parquet_claims_is_looked_at_before_room_is_made_for_it() {
     let evil = Path::new("testdata/formats/evil");
     for (path, kind, said) in [
         (dir.path().join("deep.parquet"), ErrorKind::Data, "nested more than"),
-        (evil.join("children.parquet"), ErrorKind::Data, "more columns than it has"),
-        (evil.join("groups.parquet"), ErrorKind::Data, "makes no sense"),
-        (evil.join("dictionary.parquet"), ErrorKind::Data, "claims 2147483647 values"),
+        (evil.join("children.parquet"), ErrorKind::Data, "more columns than it contains"),
+        (evil.join("groups.parquet"), ErrorKind::Data, "malformed footer"),
+        (evil.join("dictionary.parquet"), ErrorKind::Data, "declares 2147483647 values"),
         // Found by fuzzing: the same, with a wrong type for the header of the dictionary.
-        (evil.join("mistyped.parquet"), ErrorKind::Data, "claims 2147483647 values"),
-        (evil.join("claim.parquet"), ErrorKind::Limit, "a page takes 2.1"),
-        (evil.join("list.parquet"), ErrorKind::Limit, "a page takes 4"),
+        (evil.join("mistyped.parquet"), ErrorKind::Data, "declares 2147483647 values"),
+        (evil.join("claim.parquet"), ErrorKind::Limit, "a page needs at least 2.1"),
+        (evil.join("list.parquet"), ErrorKind::Limit, "a page needs at least 4"),
     ] {
         let name = path.display().to_string();
         let error = engine.query(&format!("FROM '{name}'")).expect_err(&name);
@@ -455,7 +455,7 @@ fn texts_without_measure_are_errors_with_a_place() {
     assert_eq!(super::slt::rows(&map.expect("answers")), [["{\"0\":1}"]]);
     for (name, text, said, line) in [
         ("deeper.json", nested(100_000), "nested more than", 1),
-        ("keys.json", keyed("", ""), "more than 20,000 different keys", 20_001),
+        ("keys.json", keyed("", ""), "more than 20,000 distinct keys", 20_001),
         ("wide.csv", commas.clone(), "more than 250,000 fields", 1),
         ("late.csv", format!("a,b\n1,2\n{commas}\"x\n"), "more than 250,000 fields", 3),
     ] {
@@ -565,7 +565,7 @@ fn a_statement_of_too_many_words_is_not_even_parsed() {
     session.query("SET swath.planning_limit = '1s'").expect("set");
     let words = "a, ".repeat(200_000);
     let error = session.parse(&format!("SELECT {words}")).expect_err("too long");
-    assert!(error.message().contains("more than 200,000 words"), "{error}");
+    assert!(error.message().contains("more than 200,000 tokens"), "{error}");
     assert!(session.parse(&format!("-- it's a text\nSELECT '{words}'")).is_ok());
     let texts = "'a; b', ".repeat(200_000);
     assert_eq!(
@@ -583,18 +583,18 @@ fn short_statements_without_measure_are_errors() {
     let twice = |n| format!(", t{} AS (FROM t{n} UNION ALL FROM t{n})", n + 1);
     let twice: String = (0..80).map(twice).collect();
     for (sql, said) in [
-        (nested("CAST(", "1 +", " AS INT)", 60), "has a mistake"),
+        (nested("CAST(", "1 +", " AS INT)", 60), "has a syntax error"),
         (nested("CAST(", "1", " AS INT)", 1000), "too deep"),
         (nested("INTERVAL ", "1", "", 50_000), "a chain"),
         (nested("", "1", " ISNULL", 50_000), "a chain"),
         (nested("value * ", "1", "", 50_000), "a chain"),
-        (nested("a.", "a", "", 50_000), "nests deeper"),
-        (format!("SELECT NULL::{}", "Nullable(".repeat(50_000)), "nests deeper"),
+        (nested("a.", "a", "", 50_000), "levels deep"),
+        (format!("SELECT NULL::{}", "Nullable(".repeat(50_000)), "levels deep"),
         ("EXPLAIN ".repeat(50_000), "a chain"),
         (format!("FROM t {}", "QUALIFY ".repeat(50_000)), "too many clauses"),
-        (nested("coalesce(", "random()", ", 1)", 80), "written out"),
-        (nested("(", "random() > 0", " BETWEEN false AND true)", 80), "written out"),
-        (format!("WITH t0 AS (SELECT 1){twice} FROM t80"), "written out"),
+        (nested("coalesce(", "random()", ", 1)", 80), "repeated parts are expanded"),
+        (nested("(", "random() > 0", " BETWEEN false AND true)", 80), "repeated parts are expanded"),
+        (format!("WITH t0 AS (SELECT 1){twice} FROM t80"), "repeated parts are expanded"),
         (format!("FROM '{}'", "{a,b}".repeat(3000)), "too many paths"),
         ("FROM 'testdata/regions/**/?/part-{88824..04}/*.csv'".to_string(), "too many paths"),
         (format!("FROM '{}'", "{".repeat(100_000)), "longer than"),

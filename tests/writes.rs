@@ -542,7 +542,7 @@ fn a_table_stays_if_what_is_to_replace_it_fails() {
 fn no_option_of_a_write_is_passed_over() {
     let copy = |rest: &str| format!("COPY (SELECT [1] AS v, 2 AS \".k\") TO {rest}");
     for (script, said) in [
-        (copy("'$/a.parquet' (BLOOM_FILTER (w))"), "no column w"),
+        (copy("'$/a.parquet' (BLOOM_FILTER (w))"), "bloom filter column `w` does not exist"),
         (copy("'$/a.csv' (APPEND)"), "cannot be added to the file"),
         (copy("'$' (APPEND, BATCH)"), "BATCH needs a name"),
         (copy("'$' (PARTITION_BY (\".k\"))"), "would not take"),

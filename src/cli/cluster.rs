@@ -22,7 +22,7 @@ use crate::cluster::{
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::parse_bytes;
 use crate::dataset::listing::StorageContext;
-use crate::exec::resources::{SpillFolder, default_memory_bytes, default_threads};
+use crate::exec::resources::{SpillDirectory, default_memory_bytes, default_threads};
 use crate::storage::sandbox::Sandbox;
 
 /// How often the processes of a cluster are looked after by the one that started them.
@@ -339,7 +339,7 @@ fn serve(role: Role) -> Result<()> {
             let parent = limits.work_dir.clone().unwrap_or_else(std::env::temp_dir);
             std::fs::create_dir_all(&parent)
                 .map_err(|error| Error::cannot_write(&parent, &error))?;
-            let folder = SpillFolder::below(&parent);
+            let folder = SpillDirectory::below(&parent);
             let options = ExecutorOptions {
                 scheduler: scheduler.trim_start_matches("df://").to_string(),
                 listen,

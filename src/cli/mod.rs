@@ -23,7 +23,7 @@ use crate::engine::Engine;
 use crate::exec::aggregate_cache::AggregateCache;
 use crate::output::{TableOptions, UPRIGHT_LINES_MAX};
 use crate::shell::Files;
-use crate::storage::disk_cache::StoreStats;
+use crate::storage::disk_cache::DiskCacheStats;
 use subcommands::Task;
 
 /// Runs the program with the arguments of the process and returns its exit code.
@@ -127,7 +127,7 @@ fn run_cache_command(what: &str) -> Result<()> {
     match what {
         "stats" => {
             for (of, store) in &stores {
-                let StoreStats { entry_count, len_bytes } = store.stats();
+                let DiskCacheStats { entry_count, len_bytes } = store.stats();
                 let entries =
                     format!("{entry_count} {}", if entry_count == 1 { "entry" } else { "entries" });
                 let folder = store.folder().display();

@@ -139,7 +139,7 @@ impl PhysicalExtensionCodec for Codec {
     }
 
     fn try_decode_udf(&self, name: &str, _bytes: &[u8]) -> Result<Arc<ScalarUDF>> {
-        match functions::of_rules(name) {
+        match functions::internal_function(name) {
             Some(function) => Ok(Arc::new(function)),
             None => not_impl_err!("function `{name}` does not exist on the cluster"),
         }

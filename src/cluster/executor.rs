@@ -130,7 +130,7 @@ impl ExecutionEngine for TaskEngine {
         let (notes, in_flight) = (Notes::default(), InFlight::default());
         let counted = Counted::new(job_id.to_string(), Arc::clone(&self.host), notes.clone());
         let plan = scan_codec::opened(plan, &self.host, &notes, &in_flight).map_err(told)?;
-        let plan = compacted(optimizer::where_it_runs(plan)?)?;
+        let plan = compacted(optimizer::apply_executor_rules(plan)?)?;
         let inner = self.inner.create_query_stage_exec(
             job_id, stage_id, task_id, partitions, plan, work_dir, config,
         )?;

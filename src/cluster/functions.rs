@@ -7,7 +7,7 @@ use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::ScalarUDF;
 use datafusion::prelude::{SessionConfig, SessionContext};
 
-use crate::exec::resources::hide_disk;
+use crate::exec::resources::hide_local_filesystem;
 use crate::functions;
 
 /// What a session without functions of its own has.
@@ -25,7 +25,7 @@ pub(super) fn registry() -> Arc<BallistaFunctionRegistry> {
 
 /// Whether a function is one of them, and not another one of that name.
 pub(super) fn has(function: &ScalarUDF) -> bool {
-    functions::of_rules(function.name()).is_some()
+    functions::internal_function(function.name()).is_some()
         || KNOWN.scalar_functions.get(function.name()).is_some_and(|known| **known == *function)
 }
 
@@ -38,6 +38,6 @@ pub(super) fn state(config: SessionConfig) -> SessionState {
         .with_aggregate_functions(KNOWN.aggregate_functions.values().cloned().collect())
         .with_window_functions(KNOWN.window_functions.values().cloned().collect())
         .build();
-    hide_disk(state.runtime_env());
+    hide_local_filesystem(state.runtime_env());
     state
 }

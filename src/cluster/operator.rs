@@ -18,7 +18,7 @@ use super::client::Cluster;
 use super::distribute::{self, Placement};
 use super::verify;
 use crate::common::notes::{NoteKind, Notes};
-use crate::exec::ordered_coalesce::in_turn;
+use crate::exec::ordered_coalesce::preserve_partition_order;
 use crate::exec::progress::RemoteProgress;
 use crate::optimizer;
 
@@ -46,10 +46,10 @@ pub(crate) async fn submit(
 ) -> crate::Result<Arc<dyn ExecutionPlan>> {
     match distribute::distribute(&plan)? {
         Placement::Local(reason) => {
-            let plan = optimizer::where_it_runs(plan)?;
+            let plan = optimizer::apply_executor_rules(plan)?;
             let Some(reason) = reason else {
                 // It reads no files: its few rows come in their order.
-                return Ok(in_turn(plan)?);
+                return Ok(preserve_partition_order(plan)?);
             };
             notes
                 .add(NoteKind::RanHere, format!("ran locally instead of on the cluster: {reason}"));
@@ -57,7 +57,7 @@ pub(crate) async fn submit(
         }
         Placement::Remote(sent) => {
             let sample = match cluster.verified_share() {
-                Some(share) => Some((optimizer::where_it_runs(plan)?, share)),
+                Some(share) => Some((optimizer::apply_executor_rules(plan)?, share)),
                 None => None,
             };
             let plan = sent;

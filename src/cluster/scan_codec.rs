@@ -46,8 +46,8 @@ use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::csv::reject::OnError;
 use crate::formats::csv::split::{Cuts, Splits};
 use crate::formats::csv::{Depth, Piece};
-use crate::formats::file_source::{FilePlan, MIXED_LABEL, RowSource, reprojected, visit_exprs};
-use crate::formats::parquet::{InFlight, Readers};
+use crate::formats::file_source::{FilePlan, MIXED_LABEL, RowSource, merge_projections, visit_exprs};
+use crate::formats::parquet::{InFlight, ParquetReaderFactory};
 use crate::formats::source_file::SourceFile;
 use crate::formats::text::parse::{DateOrder, Notation};
 use crate::formats::{FileLayout, FormatOptions, Found, InputFormat, Wanted, parquet};
@@ -529,7 +529,7 @@ fn open_scan(
     let schema = &sent.table_schema;
     let source: Arc<dyn FileSource> = match sent.reading.as_ref() {
         Reading::Parquet => {
-            let readers = Readers {
+            let readers = ParquetReaderFactory {
                 notes: notes.clone(),
                 in_flight: in_flight.clone(),
                 columns: None,
@@ -655,7 +655,7 @@ impl FileSource for SentSource {
         &self,
         projection: &ProjectionExprs,
     ) -> Result<Option<Arc<dyn FileSource>>> {
-        let projection = reprojected(&self.table_schema, &self.projection, projection)?;
+        let projection = merge_projections(&self.table_schema, &self.projection, projection)?;
         Ok(Some(Arc::new(SentSource { projection, ..self.clone() })))
     }
 

@@ -35,7 +35,7 @@ use super::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX, functions, shuffle_audit};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::Record;
 use crate::exec::stage_graph::Measured;
-use crate::explain::stages::of_metrics;
+use crate::explain::stages::summarize_metrics;
 use crate::storage::sandbox::Sandbox;
 
 /// An executor without a heartbeat for this long is considered dead.
@@ -283,6 +283,6 @@ fn measured(stage: &ExecutionStage) -> Option<Measured> {
     Some(Measured {
         task_done_count: stage.partitions,
         row_count: rows.unwrap_or(0) as u64,
-        ..of_metrics(stage.stage_metrics.iter().cloned(), stage.partitions)
+        ..summarize_metrics(stage.stage_metrics.iter().cloned(), stage.partitions)
     })
 }

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use super::layout_cache::LayoutEntry;
-use crate::formats::csv::zone_map::Learned;
+use crate::formats::csv::zone_map::ZoneMap;
 use crate::formats::source_file::SourceFile;
 use crate::storage::disk_cache::DiskCache;
 
@@ -29,7 +29,7 @@ pub(crate) struct MetadataCache {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Entry {
     /// What a full pass showed; no ranges if there was none.
-    pub learned: Learned,
+    pub learned: ZoneMap,
     /// Texts that did not fit the type guessed for their column, by lower-case name.
     pub misfits: BTreeMap<String, Vec<String>>,
 }

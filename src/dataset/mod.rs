@@ -42,7 +42,7 @@ use crate::formats::column_cache::ColumnCache;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::csv::dialect::Ragged;
 use crate::formats::csv::reject::OnError;
-use crate::formats::csv::zone_map::Learned;
+use crate::formats::csv::zone_map::ZoneMap;
 use crate::formats::parquet::InFlight;
 use crate::formats::source_file::SourceFile;
 pub(crate) use layout_cache::LayoutCache;
@@ -92,7 +92,7 @@ pub(crate) struct DatasetFile {
     /// The values of the partition columns.
     pub partition_values: Vec<ScalarValue>,
     /// What an earlier pass learned of it.
-    pub learned: Option<Arc<Learned>>,
+    pub learned: Option<Arc<ZoneMap>>,
     /// The same as statistics over the columns of the table, once they are asked for.
     statistics: OnceLock<Arc<Statistics>>,
 }

@@ -15,7 +15,7 @@ use datafusion::physical_optimizer::pruning::{PruningPredicate, PruningPredicate
 use datafusion::scalar::ScalarValue;
 
 use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::csv::zone_map::{ColumnBounds, Learned, LearnedRange};
+use crate::formats::csv::zone_map::{ColumnBounds, ZoneMap, Zone};
 use crate::formats::parquet::ParquetLayout;
 
 /// Rules out ranges in which a filter holds for no row.
@@ -51,14 +51,14 @@ impl FilePruner {
     }
 
     /// Which ranges must be read.
-    pub(crate) fn survivors(&self, learned: &Learned) -> Vec<bool> {
+    pub(crate) fn survivors(&self, learned: &ZoneMap) -> Vec<bool> {
         let ranges = RangeStatistics { ranges: &learned.ranges, skipper: self };
         self.predicate.prune(&ranges).unwrap_or_else(|_| vec![true; learned.ranges.len()])
     }
 }
 
 struct RangeStatistics<'a> {
-    ranges: &'a [LearnedRange],
+    ranges: &'a [Zone],
     skipper: &'a FilePruner,
 }
 
@@ -114,7 +114,7 @@ impl PruningStatistics for RangeStatistics<'_> {
 
 /// Exact statistics of a file, one for each of the columns.
 pub(crate) fn statistics<'a>(
-    learned: &Learned,
+    learned: &ZoneMap,
     columns: impl Iterator<Item = &'a ColumnSpec>,
 ) -> Statistics {
     let column_statistics = columns
@@ -127,9 +127,9 @@ pub(crate) fn statistics<'a>(
     }
 }
 
-fn column_statistics(ranges: &[LearnedRange], column: &ColumnSpec) -> Option<ColumnStatistics> {
+fn column_statistics(ranges: &[Zone], column: &ColumnSpec) -> Option<ColumnStatistics> {
     let (name, data_type) = (column.learned_name(), &column.data_type);
-    let of = |range: &LearnedRange| -> Option<ColumnBounds> {
+    let of = |range: &Zone| -> Option<ColumnBounds> {
         let bounds = range.columns.get(&name)?.clone();
         bounds.scalars(data_type).map(|_| bounds)
     };

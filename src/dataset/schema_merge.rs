@@ -27,7 +27,7 @@ use crate::formats::{FileLayout, Found};
 pub(crate) type TypeMismatches = BTreeMap<String, Vec<String>>;
 
 /// What is said of a column whose type had to give way to a text.
-pub(crate) fn read_wider(column: &str, text: &str) -> String {
+pub(crate) fn format_widening_note(column: &str, text: &str) -> String {
     format!("widened the type of `{column}`: found {text:?}")
 }
 
@@ -186,7 +186,7 @@ impl Column {
             // The statement that met the value has said where it stands.
             let tag = NoteTag::TypeMismatch(lower.clone());
             if notes.tagged(&tag).is_empty() {
-                notes.add(NoteKind::Widened, read_wider(&self.name, &texts[0]));
+                notes.add(NoteKind::Widened, format_widening_note(&self.name, &texts[0]));
             }
             texts.iter().for_each(|text| self.evidence.observe(text, &spec.notation));
             let guess = ColumnSpec {

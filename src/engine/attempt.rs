@@ -20,11 +20,11 @@ use crate::common::error::{Error, ErrorKind, Place, Result};
 use crate::common::notes::Notes;
 use crate::common::units::format_bytes;
 use crate::dataset::file_selection::FileSelection;
-use crate::exec::resources::held_bytes;
+use crate::exec::resources::resident_bytes;
 use crate::formats::parquet::InFlight;
 use crate::optimizer::logical::tie_break::Ties;
 use crate::sql::binder::tables::Source;
-use crate::sql::error_span::WrittenCasts;
+use crate::sql::error_span::StatementCasts;
 
 /// How often the memory of the process is looked at.
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(20);
@@ -54,7 +54,7 @@ pub(crate) struct Attempt {
     /// Where it runs.
     pub(super) remote: Remote,
     /// What may refuse a value while rows are computed.
-    pub(super) casts: WrittenCasts,
+    pub(super) casts: StatementCasts,
 }
 
 impl Default for Attempt {
@@ -72,7 +72,7 @@ impl Default for Attempt {
             has_emitted_rows: false,
             clock: PlanningTimer::new(planning_timeout::LIMIT_DEFAULT, Handle::default()),
             remote: Remote::default(),
-            casts: WrittenCasts::default(),
+            casts: StatementCasts::default(),
         }
     }
 }
@@ -87,7 +87,7 @@ impl Attempt {
     /// Gives an error of a cast or of spilling its place, and one of a decoder, which comes without a name, the file that it came from.
     pub(super) async fn locate_error(&self, error: Error, engine: &Inner) -> Error {
         if error.code() == ErrorCode::DiskFull && !self.remote.is_set() {
-            return error.at(Place::file(engine.spill_folder.path().to_string_lossy()));
+            return error.at(Place::file(engine.spill_directory.path().to_string_lossy()));
         }
         let error = self.casts.locate(error);
         if !error.is_nameless() {
@@ -191,7 +191,7 @@ async fn holds_more(engine: &EngineBuilder, most_bytes: fn(usize) -> usize) -> E
     // Most statements end before that, and need not know.
     tokio::time::sleep(LOOKED_AT_EVERY).await;
     let limit = engine.process_bytes();
-    while let Some((limit, held)) = limit.zip(held_bytes()) {
+    while let Some((limit, held)) = limit.zip(resident_bytes()) {
         if held > most_bytes(limit) {
             let (held, limit) = (format_bytes(held as u64), format_bytes(limit as u64));
             let message = format!("out of memory: the statement used {held} (limit: {limit})");

@@ -18,7 +18,7 @@ use crate::dataset::listing::StorageContext;
 use crate::dataset::metadata_cache::MetadataCache;
 use crate::dataset::options::{OptionDoc, OptionValue, ReadOptions};
 use crate::exec::aggregate_cache::AggregateCache;
-use crate::exec::resources::Limited;
+use crate::exec::resources::RuntimeResources;
 use crate::formats::source_file::StreamSource;
 use crate::storage::sandbox::Sandbox;
 
@@ -242,7 +242,7 @@ impl EngineBuilder {
     /// When threads cannot be started or the spill directory cannot be used.
     pub fn build(mut self) -> Result<Engine> {
         self.places = self.places.confined();
-        let Limited { environment, column_cache, spill_folder } =
+        let RuntimeResources { environment, column_cache, spill_directory } =
             crate::exec::resources::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
         let workers = Workers::new(
             self.thread_count(),
@@ -254,7 +254,7 @@ impl EngineBuilder {
             column_cache,
             next_id: AtomicU64::new(1),
             options: self,
-            spill_folder,
+            spill_directory,
         });
         let session = Session::new(Arc::clone(&inner));
         Ok(Engine { inner, session })

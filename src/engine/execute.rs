@@ -201,18 +201,16 @@ impl Session {
     /// Runs a statement that is nested in another, and returns its whole result.
     pub(super) fn run_nested<'a>(
         &'a self,
-        sql: &'a str,
+        statement: Statement,
         params: &'a Params,
         attempt: &'a Attempt,
     ) -> BoxFuture<'a, Result<Answer>> {
         Box::pin(async move {
             if self.depth > NESTING_MAX {
-                return Err(Error::sql(format!("{sql} refers to itself")));
+                return Err(Error::sql(format!("{statement} refers to itself")));
             }
             let inner = Session { depth: self.depth + 1, ..self.clone() };
             let _paused = attempt.clock.pause();
-            let nothing = || Error::sql(format!("expected a statement, got {sql}"));
-            let statement = self.parse(sql)?.pop().ok_or_else(nothing)?;
             let started = inner.start(statement, params.clone(), attempt.stop.handle.clone()).await;
             let answer = match started {
                 Ok(answer) => answer.collect_async().await,

@@ -14,7 +14,7 @@ use super::session::Session;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::dataset::metadata_cache::MetadataCache;
 use crate::exec::aggregate_cache::AggregateCache;
-use crate::exec::resources::SpillFolder;
+use crate::exec::resources::SpillDirectory;
 use crate::formats::column_cache::ColumnCache;
 use crate::storage::disk_cache::DiskCache;
 
@@ -49,7 +49,7 @@ pub(super) struct Inner {
     pub(super) next_id: AtomicU64,
     pub(super) options: EngineBuilder,
     /// Dropped after the environment, whose spill files are in it.
-    pub(super) spill_folder: SpillFolder,
+    pub(super) spill_directory: SpillDirectory,
 }
 
 impl Inner {
@@ -97,7 +97,7 @@ impl Engine {
 
     /// The spill directory.
     pub(crate) fn spill_path(&self) -> &std::path::Path {
-        self.inner.spill_folder.path()
+        self.inner.spill_directory.path()
     }
 
     /// A new session with its own tables and views. It shares the engine's threads and limits.

@@ -9,7 +9,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
 
 use crate::dataset::provider::DatasetTable;
 use crate::functions::registry::{Property, has_property};
-use crate::optimizer::logical::tie_break::{Ties, need_one_task};
+use crate::optimizer::logical::tie_break::{Ties, needs_single_task};
 
 /// Up to so much is read by one task where that keeps the rows in their order ...
 const IN_ORDER_LEN_MAX_BYTES: u64 = 32 * 1024 * 1024;
@@ -21,7 +21,7 @@ const IN_ORDER_ROWS_MAX: usize = 1_000_000;
 pub(super) fn comes_in_order(plan: &LogicalPlan, ties: Ties) -> bool {
     let share = share_in_order(plan, false, false);
     share.or_else(|| share_if_ordered(plan)).is_some_and(|share| share <= 1.0)
-        || need_one_task(plan, ties)
+        || needs_single_task(plan, ties)
 }
 
 /// The share of all that a plan reads, if a function asks for rows in an order that the statement does not give.

@@ -17,7 +17,7 @@ use super::statement::Statement;
 use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result, TypeMismatch};
 use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use crate::dataset::file_selection::FileSelection;
-use crate::dataset::schema_merge::{TypeMismatches, read_wider};
+use crate::dataset::schema_merge::{TypeMismatches, format_widening_note};
 use crate::formats::source_file::SourceFile;
 use crate::optimizer::logical::tie_break::Ties;
 use crate::sql::binder::tables::Source;
@@ -159,7 +159,7 @@ impl Session {
         let mut known = self.shared.misfits.lock();
         known.entry(source_key(source)).or_default().push(observed);
         let place = error.place().map_or_else(String::new, |place| format!(" at {place}"));
-        let message = format!("{}{place}", read_wider(&misfit.column, &misfit.text));
+        let message = format!("{}{place}", format_widening_note(&misfit.column, &misfit.text));
         let tag = NoteTag::TypeMismatch(misfit.column.to_lowercase());
         Some(FileNote::tagged(NoteKind::Widened, tag, message))
     }

@@ -31,7 +31,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 ///
 /// # Errors
 /// Those of putting the plan together.
-pub(crate) fn in_turn(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+pub(crate) fn preserve_partition_order(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let plan = plan
         .transform_up(|node| {
             let Some(merge) = node.downcast_ref::<CoalescePartitionsExec>() else {
@@ -67,7 +67,7 @@ fn waits_for_all(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
 ///
 /// # Errors
 /// Those of putting the plan together.
-pub(crate) fn first_rows(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+pub(crate) fn preserve_order_where_observable(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let in_order = |node: Arc<dyn ExecutionPlan>| {
         let is_exchange = node.is::<CoalescePartitionsExec>() || node.is::<RepartitionExec>();
         let (&[input], true) = (&node.children()[..], is_exchange) else {

@@ -52,7 +52,7 @@ pub(crate) fn machine_bytes() -> Option<usize> {
 }
 
 /// How much memory this process has written to and still holds; None where the system does not tell.
-pub(crate) fn held_bytes() -> Option<usize> {
+pub(crate) fn resident_bytes() -> Option<usize> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find(|line| line.starts_with("RssAnon:"))?;
     Some(line.split_whitespace().nth(1)?.parse::<usize>().ok()? * 1024)
@@ -64,26 +64,26 @@ pub(crate) fn default_threads() -> usize {
 }
 
 /// The memory pool, column cache and spill directory that the statements of an engine share.
-pub(crate) struct Limited {
+pub(crate) struct RuntimeResources {
     /// A bounded memory pool, and a place to spill.
     pub environment: Arc<RuntimeEnv>,
     /// What is kept in that memory while no statement needs it.
     pub column_cache: ColumnCache,
     /// Where it spills.
-    pub spill_folder: SpillFolder,
+    pub spill_directory: SpillDirectory,
 }
 
 /// The runtime of an engine with so much memory.
 ///
 /// # Errors
 /// When the folder for spilling cannot be used.
-pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<Limited> {
+pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<RuntimeResources> {
     if let Some(dir) = spill_dir {
         std::fs::create_dir_all(dir).map_err(|error| {
             Error::usage(format!("cannot create the spill directory {}: {error}", dir.display()))
         })?;
     }
-    let folder = SpillFolder::below(spill_dir.unwrap_or(&std::env::temp_dir()));
+    let folder = SpillDirectory::below(spill_dir.unwrap_or(&std::env::temp_dir()));
     let mode = DiskManagerMode::Custom(Arc::new(SpillFiles(folder.path.clone())));
     let disk = DiskManagerBuilder::default().with_max_spill_merge_fan_in(MERGED_RUNS_MAX);
     let pool = TrackConsumersPool::new(FairSpillPool::new(memory_bytes), CONSUMERS_NAMED);
@@ -94,13 +94,13 @@ pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<L
         .with_memory_pool(Arc::new(pool))
         .with_disk_manager_builder(disk.with_mode(mode))
         .build_arc()?;
-    hide_disk(&environment);
-    Ok(Limited { environment, column_cache, spill_folder: folder })
+    hide_local_filesystem(&environment);
+    Ok(RuntimeResources { environment, column_cache, spill_directory: folder })
 }
 
 /// Hides the local file system from DataFusion. Only our readers and writers, which enforce the
 /// sandbox, may open files.
-pub(crate) fn hide_disk(environment: &RuntimeEnv) {
+pub(crate) fn hide_local_filesystem(environment: &RuntimeEnv) {
     environment.register_object_store(
         ObjectStoreUrl::local_filesystem().as_ref(),
         Arc::new(InMemory::new()),
@@ -163,13 +163,13 @@ impl MemoryPool for EvictingPool {
 
 /// The spill directory of an engine, `swath-spill-PROCESS-NUMBER`; deleted when dropped.
 #[derive(Debug)]
-pub(crate) struct SpillFolder {
+pub(crate) struct SpillDirectory {
     path: PathBuf,
     /// Held as long as the folder is in use.
     _lock: Option<File>,
 }
 
-impl SpillFolder {
+impl SpillDirectory {
     /// The folder below `parent`, from which what dead processes left is swept.
     pub(crate) fn below(parent: &Path) -> Self {
         static COUNT: AtomicU64 = AtomicU64::new(0);
@@ -181,21 +181,21 @@ impl SpillFolder {
             match std::fs::create_dir(&path) {
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => continue,
                 // Whoever spills will say so.
-                Err(_) => return SpillFolder { path, _lock: None },
+                Err(_) => return SpillDirectory { path, _lock: None },
                 Ok(()) => {}
             }
             let folder = match File::open(&path) {
                 Ok(folder) => folder,
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
-                Err(_) => return SpillFolder { path, _lock: None },
+                Err(_) => return SpillDirectory { path, _lock: None },
             };
             match folder.try_lock() {
                 // Someone may have swept it before it was locked.
                 Ok(()) if !path.exists() => {}
                 Err(TryLockError::WouldBlock) => {}
-                Ok(()) => return SpillFolder { path, _lock: Some(folder) },
+                Ok(()) => return SpillDirectory { path, _lock: Some(folder) },
                 // A file system without locks.
-                Err(TryLockError::Error(_)) => return SpillFolder { path, _lock: None },
+                Err(TryLockError::Error(_)) => return SpillDirectory { path, _lock: None },
             }
         }
     }
@@ -206,7 +206,7 @@ impl SpillFolder {
     }
 }
 
-impl Drop for SpillFolder {
+impl Drop for SpillDirectory {
     fn drop(&mut self) {
         remove_spilled(&self.path);
     }
@@ -246,13 +246,13 @@ mod tests {
     #[test]
     fn what_dead_processes_left_is_swept() {
         let dir = tempfile::tempdir().expect("dir");
-        let own = SpillFolder::below(dir.path());
+        let own = SpillDirectory::below(dir.path());
         let dead = dir.path().join("swath-spill-999999999-1");
         let other = dir.path().join("swath-spill-notes");
         for folder in [&dead, &other] {
             std::fs::create_dir_all(folder.join("inner")).expect("made");
         }
-        let next = SpillFolder::below(dir.path());
+        let next = SpillDirectory::below(dir.path());
         assert!(!dead.exists());
         assert!(own.path().exists() && next.path().exists() && other.exists());
         let path = own.path().to_path_buf();

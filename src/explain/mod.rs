@@ -77,8 +77,8 @@ fn draw_node(
 ///
 /// # Errors
 /// When the statement has no query.
-pub(crate) fn take_written(statement: &mut Statement) -> Result<Option<String>> {
-    if let Some((copy, _)) = crate::sql::statement::copy::of_created(statement)? {
+pub(crate) fn unwrap_write_statement(statement: &mut Statement) -> Result<Option<String>> {
+    if let Some((copy, _)) = crate::sql::statement::copy::from_create_table(statement)? {
         *statement = copy;
     }
     let (written, query) = match statement {

@@ -242,7 +242,7 @@ fn scans_below(node: &Plan) -> Vec<Scan> {
 /// What the operators of a stage have done so far.
 fn measure(top: &Plan, nodes: &[Plan]) -> Measured {
     let task_count = top.output_partitioning().partition_count();
-    let measured = of_metrics(nodes.iter().filter_map(|node| node.metrics()), task_count);
+    let measured = summarize_metrics(nodes.iter().filter_map(|node| node.metrics()), task_count);
     Measured {
         task_done_count: top.metrics().map_or(0, |metrics| ended_count(&metrics, task_count)),
         row_count: rows_out(top).unwrap_or(0) as u64,
@@ -257,7 +257,7 @@ fn rows_out(node: &Plan) -> Option<usize> {
 }
 
 /// What the metrics of a stage's operators say of it: all but rows and tasks.
-pub(crate) fn of_metrics(all: impl Iterator<Item = MetricsSet>, task_count: usize) -> Measured {
+pub(crate) fn summarize_metrics(all: impl Iterator<Item = MetricsSet>, task_count: usize) -> Measured {
     let mut seconds = vec![0.0; task_count];
     let (mut read_bytes, mut spilled_bytes, mut reused_file_count) = (0, 0, 0);
     for metrics in all {

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::compression::Compression;
-use super::csv::zone_map::Learner;
+use super::csv::zone_map::ZoneMapBuilder;
 use super::csv::{Depth, Piece};
 use super::source_file::SourceFile;
 use super::{FileLayout, FormatOptions, ReadRequest, Rows};
@@ -135,5 +135,5 @@ pub(crate) struct FilePart<'a> {
     /// The index of a row group.
     pub row_group: Option<usize>,
     /// Collects a zone map of the rows that are read.
-    pub learner: Option<&'a Arc<Learner>>,
+    pub learner: Option<&'a Arc<ZoneMapBuilder>>,
 }

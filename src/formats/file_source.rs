@@ -35,7 +35,7 @@ use super::csv::Piece;
 use super::csv::dialect::CsvOptions;
 use super::csv::filter_pushdown::Prefilter;
 use super::csv::reject::{OnError, Rejects};
-use super::csv::zone_map::Learner;
+use super::csv::zone_map::ZoneMapBuilder;
 use super::parquet::RowGroup;
 use super::source_file::SourceFile;
 use super::{FileLayout, FilePart, ReadRequest, Wanted};
@@ -58,7 +58,7 @@ pub(crate) struct FilePlan {
     /// The only row group that is read, of a Parquet file that is read as rows.
     pub row_group: Option<RowGroup>,
     /// Where goes what is learned of it.
-    pub learner: Option<Arc<Learner>>,
+    pub learner: Option<Arc<ZoneMapBuilder>>,
     /// Ranges of the file that are not read, because of what was learned of them before.
     pub skipped_ranges: SkippedRanges,
     /// What is known of all of the file, over the columns of the table.
@@ -244,7 +244,7 @@ impl FileSource for RowSource {
         &self,
         projection: &ProjectionExprs,
     ) -> Result<Option<Arc<dyn FileSource>>> {
-        let projection = reprojected(&self.table_schema, &self.projection, projection)?;
+        let projection = merge_projections(&self.table_schema, &self.projection, projection)?;
         Ok(Some(Arc::new(RowSource { projection, ..self.clone() })))
     }
 
@@ -308,7 +308,7 @@ impl FileSource for RowSource {
 }
 
 /// What a scan gives of which something more is asked.
-pub(crate) fn reprojected(
+pub(crate) fn merge_projections(
     table_schema: &TableSchema,
     projection: &SplitProjection,
     more: &ProjectionExprs,

@@ -21,7 +21,7 @@
 //!
 //! 1. For a UDF, put the implementation in the directory of its category. Add a scalar function to
 //!    `SCALARS` and any other kind to [`register`]; the executors of a cluster use the same code.
-//!    A function that only optimizer rules insert goes in [`of_rules`] instead, and its name starts
+//!    A function that only optimizer rules insert goes in [`internal_function`] instead, and its name starts
 //!    with `swath_`. An immutable scalar function may depend only on its arguments and the session
 //!    time zone, because the aggregate cache keeps results that were computed with it.
 //! 2. Add an entry to the `catalog.rs` of the category, with every [`registry::Property`] that
@@ -140,7 +140,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
 });
 
 /// Creates an immutable scalar UDF with fixed types from a function of arrays.
-fn of_arrays(
+fn array_udf(
     name: &str,
     arguments: Vec<DataType>,
     returned: DataType,
@@ -153,7 +153,7 @@ fn of_arrays(
 }
 
 /// Looks up an internal function that optimizer rules insert into plans. SQL cannot call it.
-pub(crate) fn of_rules(name: &str) -> Option<ScalarUDF> {
+pub(crate) fn internal_function(name: &str) -> Option<ScalarUDF> {
     match name {
         nested_to_string::SHOWN => Some(nested_to_string::shown()),
         datetime::LATER => Some(datetime::later()),

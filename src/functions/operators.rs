@@ -33,7 +33,7 @@ use datafusion::logical_expr::{
 };
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 
-use super::of_arrays;
+use super::array_udf;
 use crate::common::error::{Detail, Error, ErrorCode};
 use super::errors::wrong_argument_type;
 
@@ -337,7 +337,7 @@ fn as_interval(span: Expr, given: &DataType) -> Expr {
 pub(crate) fn days_and_rest() -> ScalarUDF {
     let (given, interval) =
         (DataType::Duration(TimeUnit::Nanosecond), DataType::Interval(IntervalUnit::MonthDayNano));
-    of_arrays(DAYS_AND_REST, vec![given], interval, |arrays| {
+    array_udf(DAYS_AND_REST, vec![given], interval, |arrays| {
         let spans = arrays[0].as_primitive::<DurationNanosecondType>();
         let intervals: IntervalMonthDayNanoArray = spans.unary(|nanos| {
             // No such span has more days than that.
@@ -354,7 +354,7 @@ const DAYS_AND_REST: &str = "swath_days_and_rest";
 /// The seconds of an interval: a year has 365.25 days and a month 30, as in PostgreSQL and DuckDB.
 pub(crate) fn seconds_of_interval() -> ScalarUDF {
     let interval = DataType::Interval(IntervalUnit::MonthDayNano);
-    of_arrays(SECONDS, vec![interval], DataType::Float64, |arrays| {
+    array_udf(SECONDS, vec![interval], DataType::Float64, |arrays| {
         let seconds: Float64Array =
             arrays[0].as_primitive::<IntervalMonthDayNanoType>().unary(|given| {
                 let (years, months) = (given.months / 12, given.months % 12);
@@ -373,7 +373,7 @@ const SECONDS: &str = "swath_seconds_of_interval";
 fn interval_times() -> ScalarUDF {
     let interval = DataType::Interval(IntervalUnit::MonthDayNano);
     let arguments = vec![interval.clone(), DataType::Float64];
-    of_arrays("interval_times", arguments, interval, |arrays| {
+    array_udf("interval_times", arguments, interval, |arrays| {
         let intervals = arrays[0].as_primitive::<IntervalMonthDayNanoType>();
         let factors = arrays[1].as_primitive::<Float64Type>();
         let products: IntervalMonthDayNanoArray = intervals

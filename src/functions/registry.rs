@@ -76,6 +76,9 @@ pub(crate) enum Property {
     ComparesListItems,
     /// Its first argument is the name of a date part.
     TakesDatePart,
+    /// Returns where a row was read from. DataFusion declares it volatile only to keep it from
+    /// being folded into a constant.
+    ScanMetadata,
     /// An internal function that only checks or normalizes its argument; EXPLAIN shows the argument
     /// alone.
     HiddenInExplain,
@@ -316,7 +319,7 @@ mod tests {
     #[test]
     fn aliases_and_registered_udfs_are_described() {
         let context = SessionContext::new();
-        let udf = crate::functions::of_arrays("mine", vec![], DataType::Int64, |_| unreachable!());
+        let udf = crate::functions::array_udf("mine", vec![], DataType::Int64, |_| unreachable!());
         context.register_udf(udf);
         let docs = describe(&context.state());
         let syntax = |name| docs.iter().find(|doc| doc.name == name).map(|doc| doc.syntax.as_str());

@@ -12,7 +12,7 @@
 //! | [`workarounds`] | Rules that avoid defects of DataFusion |
 //!
 //! Results must be the same without the rules that are marked as only for speed;
-//! [`PlanTarget::Plain`] omits them so that tests can compare. Hash aggregation ([`grouped`]) is
+//! [`PlanTarget::Plain`] omits them so that tests can compare. Hash aggregation ([`use_hash_aggregates`]) is
 //! also only for speed, and is applied after all rules.
 
 use std::sync::Arc;
@@ -50,8 +50,8 @@ mod rule;
 mod tree;
 pub(crate) mod workarounds;
 
-use rule::{ExprRule as Rewriting, OperatorRule as Replacing};
-use tree::replace_operators as replaced;
+use rule::{ExprRule as ExprRule, OperatorRule as OperatorRule};
+use tree::replace_operators as replace_operators;
 use tree::{Plan, cast_parts, has_windows, is_cast, with_expressions};
 pub(crate) use tree::{any_expr, any_node, compares, schema_within};
 
@@ -170,7 +170,7 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
 /// # Errors
 /// When a plan cannot be rebuilt.
 #[cfg(feature = "cluster")]
-pub(crate) fn where_it_runs(mut plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+pub(crate) fn apply_executor_rules(mut plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let rules: [&dyn PhysicalOptimizerRule; 3] =
         [&parquet_filter_pushdown::RULE, &predicate_reorder::PredicateReorder, &memoize_expr::RULE];
     for rule in rules {
@@ -181,7 +181,7 @@ pub(crate) fn where_it_runs(mut plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn 
 
 /// Replaces aggregates by our hash aggregation where it supports them. This runs last, because no
 /// other rule knows these operators.
-pub(crate) fn grouped(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+pub(crate) fn use_hash_aggregates(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     tree::replace_operators(plan, hash_aggregate::replacement)
 }
 

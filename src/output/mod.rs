@@ -27,4 +27,4 @@ pub(crate) use self::value::Values;
 pub(crate) use atomic_file::OutputFile;
 pub(crate) use format::{Compression, FileOptions, OutputFormat, RowWriter};
 pub(crate) use line::text_lines;
-pub(crate) use partitioned_writer::{FolderOptions, FolderWriter, Written, is_code, key_and_value};
+pub(crate) use partitioned_writer::{PartitionedWriteOptions, PartitionedWriter, Written, is_code, key_and_value};

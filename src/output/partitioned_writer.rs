@@ -41,7 +41,7 @@ const ESCAPED: &AsciiSet = &CONTROLS
 
 /// How rows go into a folder.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct FolderOptions {
+pub(crate) struct PartitionedWriteOptions {
     /// Where files may be written, and wait until they are published.
     pub roots: Sandbox,
     /// Passed when they are.
@@ -72,12 +72,12 @@ pub(crate) struct Written {
 }
 
 /// Writes rows into a folder, which shows none of them before the end.
-pub(crate) struct FolderWriter {
+pub(crate) struct PartitionedWriter {
     commit: Commit,
     format: OutputFormat,
     extension: String,
     file: FileOptions,
-    options: FolderOptions,
+    options: PartitionedWriteOptions,
     schema: SchemaRef,
     /// Names and positions of the partition keys.
     keys: Vec<(String, usize)>,
@@ -96,7 +96,7 @@ struct OpenFile {
     len_bytes: Arc<AtomicU64>,
 }
 
-impl FolderWriter {
+impl PartitionedWriter {
     /// Starts to write rows of a schema, whose columns `keys` name the folders; None if this batch
     /// is in already.
     ///
@@ -106,7 +106,7 @@ impl FolderWriter {
         target: &Path,
         format: OutputFormat,
         file: FileOptions,
-        options: FolderOptions,
+        options: PartitionedWriteOptions,
         schema: SchemaRef,
         keys: Vec<usize>,
     ) -> Result<Option<Self>> {
@@ -125,7 +125,7 @@ impl FolderWriter {
         let keys = keys.into_iter().map(|at| (schema.field(at).name().clone(), at)).collect();
         let extension = format.extension(&file);
         let (open, written) = (None, Vec::new());
-        Ok(Some(FolderWriter {
+        Ok(Some(PartitionedWriter {
             commit,
             format,
             extension,

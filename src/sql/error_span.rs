@@ -58,13 +58,13 @@ pub(crate) fn locate(error: Error, text: &str) -> Error {
 
 /// The casts that a statement writes, to find the one that a value does not pass.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct WrittenCasts {
+pub(crate) struct StatementCasts {
     text: Arc<str>,
-    casts: Vec<WrittenCast>,
+    casts: Vec<StatementCast>,
 }
 
 #[derive(Debug, Clone)]
-struct WrittenCast {
+struct StatementCast {
     /// What is cast.
     value: String,
     /// The type by the name that errors give it.
@@ -72,7 +72,7 @@ struct WrittenCast {
     start: Location,
 }
 
-impl WrittenCasts {
+impl StatementCasts {
     /// Those of a statement whose views are in it, and of its text.
     pub(crate) fn of(
         statement: &Statement,
@@ -92,7 +92,7 @@ impl WrittenCasts {
                     SqlType::Uuid => "UUID".to_string(),
                     _ => sql_type_name(&to),
                 };
-                casts.push(WrittenCast { value, to, start });
+                casts.push(StatementCast { value, to, start });
             }
         };
         if let Some(statement) = sql_of(statement) {
@@ -101,7 +101,7 @@ impl WrittenCasts {
                 ControlFlow::<()>::Continue(())
             });
         }
-        WrittenCasts { text: Arc::clone(text), casts }
+        StatementCasts { text: Arc::clone(text), casts }
     }
 
     /// The error of a value with the place of its cast, unless several may have given it.
@@ -110,7 +110,7 @@ impl WrittenCasts {
         if error.kind() != ErrorKind::Data || error.place().is_some() {
             return error;
         }
-        let is_to = |cast: &&WrittenCast| error.has_detail(&Detail::CastTarget(cast.to.clone()));
+        let is_to = |cast: &&StatementCast| error.has_detail(&Detail::CastTarget(cast.to.clone()));
         let mut meant = self.casts.iter().filter(is_to);
         let Some(cast) = meant.next().filter(|first| meant.all(|cast| cast.value == first.value))
         else {

@@ -24,7 +24,7 @@ impl TypePlanner for SqlTypePlanner {
 }
 
 /// The first type of texts in a statement that says how long they may be.
-pub(crate) fn limited_text(statement: &Statement) -> Option<String> {
+pub(crate) fn find_length_limited_type(statement: &Statement) -> Option<String> {
     let is_limited = |sql_type: &SqlType| {
         matches!(
             sql_type,

@@ -79,7 +79,7 @@ struct Place {
 
 /// How much a store holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StoreStats {
+pub struct DiskCacheStats {
     /// Entries.
     pub entry_count: u64,
     /// What they take on disk.
@@ -135,10 +135,10 @@ impl DiskCache {
     }
 
     /// How much there is.
-    pub fn stats(&self) -> StoreStats {
+    pub fn stats(&self) -> DiskCacheStats {
         let files = self.files();
         let single = files.iter().filter(|(path, ..)| !is_pack(path)).count() as u64;
-        StoreStats {
+        DiskCacheStats {
             entry_count: single + self.packs().places.len() as u64,
             len_bytes: files.iter().map(|(_, len, _)| len).sum(),
         }

@@ -28,7 +28,7 @@ use crate::dataset::DatasetFile;
 use crate::dataset::pruning::FilePruner;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::file_source::{FilePlan, SkippedRanges};
-use crate::formats::parquet::{Readers, RowGroup, source as parquet_source};
+use crate::formats::parquet::{ParquetReaderFactory, RowGroup, source as parquet_source};
 use crate::formats::{InputFormat, Wanted, canonical_nan};
 
 impl DatasetTable {
@@ -55,7 +55,7 @@ impl DatasetTable {
             builder = builder.with_virtual_columns(vec![Arc::new(field)]);
         }
         let schema = builder.build();
-        let readers = Arc::new(Readers {
+        let readers = Arc::new(ParquetReaderFactory {
             notes: self.dataset.notes.clone(),
             in_flight: self.dataset.in_flight.clone(),
             columns: self.dataset.column_cache.clone(),

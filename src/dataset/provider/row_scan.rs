@@ -19,7 +19,7 @@ use crate::dataset::{DatasetFile, is_worth_caching, options_key};
 use crate::formats::csv::Piece;
 use crate::formats::csv::reject::OnError;
 use crate::formats::csv::split::Splits;
-use crate::formats::csv::zone_map::{Learned, Learner, RANGE_LEN_BYTES, range_count};
+use crate::formats::csv::zone_map::{ZoneMap, ZoneMapBuilder, RANGE_LEN_BYTES, range_count};
 use crate::formats::file_source::{FilePlan, MIXED_LABEL, SkippedRanges};
 use crate::formats::{FileLayout, Wanted};
 
@@ -59,7 +59,7 @@ impl DatasetTable {
                 Reading::Ranges { learned, survivors } if survivors.contains(&false) => {
                     Some(self.learned_statistics(file, &learned.only(survivors)))
                 }
-                Reading::Nothing => Some(self.learned_statistics(file, &Learned::default())),
+                Reading::Nothing => Some(self.learned_statistics(file, &ZoneMap::default())),
                 all => {
                     all.whole().map(|whole| Statistics::clone(&self.whole_statistics(file, whole)))
                 }
@@ -139,7 +139,7 @@ impl DatasetTable {
         file: &DatasetFile,
         reading: &Reading,
         projection: &[usize],
-    ) -> Option<Arc<Learner>> {
+    ) -> Option<Arc<ZoneMapBuilder>> {
         let layout = file.layout.as_ref().ok()?;
         let cache = self.dataset.cache.clone()?;
         if !is_worth_caching(&file.source, layout) {
@@ -151,12 +151,12 @@ impl DatasetTable {
             _ => len.map_or(1, range_count),
         };
         let (source, options) = (Arc::clone(&file.source), options_key(&self.dataset.options));
-        let keep = move |learned: &Learned| {
+        let keep = move |learned: &ZoneMap| {
             let mut entry = cache.load(&source, &options).unwrap_or_default();
             entry.learned = learned.clone();
             cache.keep(&source, &options, &entry);
         };
-        let learner = Learner::new(file.learned.clone(), len, range_count, Box::new(keep));
+        let learner = ZoneMapBuilder::new(file.learned.clone(), len, range_count, Box::new(keep));
         let columns = &self.dataset.columns;
         let is_of_use = file.learned.is_none()
             || projection
@@ -170,9 +170,9 @@ impl DatasetTable {
 /// What must be read of a file, given what was learned of it.
 enum Reading {
     /// All of it; with what is known of it.
-    All(Option<Arc<Learned>>),
+    All(Option<Arc<ZoneMap>>),
     /// Some of its ranges.
-    Ranges { learned: Arc<Learned>, survivors: Vec<bool> },
+    Ranges { learned: Arc<ZoneMap>, survivors: Vec<bool> },
     /// Nothing: the filter holds for no row.
     Nothing,
 }
@@ -202,7 +202,7 @@ impl Reading {
     }
 
     /// What is known of all of the file.
-    fn whole(&self) -> Option<&Learned> {
+    fn whole(&self) -> Option<&ZoneMap> {
         match self {
             Reading::All(learned) => learned.as_deref(),
             Reading::Ranges { learned, .. } => Some(learned),
@@ -223,7 +223,7 @@ impl Reading {
 
 /// Surviving ranges that follow each other, as pieces of about this length.
 fn known_pieces(
-    learned: &Learned,
+    learned: &ZoneMap,
     survivors: &[bool],
     piece_len: u64,
     file_len: u64,

@@ -13,7 +13,7 @@ use datafusion::scalar::ScalarValue;
 use super::DatasetTable;
 use crate::dataset::DatasetFile;
 use crate::dataset::pruning;
-use crate::formats::csv::zone_map::Learned;
+use crate::formats::csv::zone_map::ZoneMap;
 
 /// What a value in text is taken to be long, delimiter included, where rows were never counted.
 const VALUE_LEN_BYTES: usize = 8;
@@ -94,12 +94,12 @@ impl DatasetTable {
     }
 
     /// Exact statistics of what is read of a file, with its partition values.
-    pub(super) fn learned_statistics(&self, file: &DatasetFile, learned: &Learned) -> Statistics {
+    pub(super) fn learned_statistics(&self, file: &DatasetFile, learned: &ZoneMap) -> Statistics {
         self.with_constants(file, pruning::statistics(learned, self.dataset.columns.iter()))
     }
 
     /// The same of all of it.
-    pub(super) fn whole_statistics(&self, file: &DatasetFile, whole: &Learned) -> Arc<Statistics> {
+    pub(super) fn whole_statistics(&self, file: &DatasetFile, whole: &ZoneMap) -> Arc<Statistics> {
         Arc::clone(file.statistics.get_or_init(|| Arc::new(self.learned_statistics(file, whole))))
     }
 

@@ -20,7 +20,7 @@ use crate::formats::{FileLayout, Found};
 ///
 /// # Errors
 /// None that a user can cause.
-pub(crate) fn sniffed(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
+pub(crate) fn sniff_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
     let rows: Vec<_> = dataset
         .files
         .iter()

@@ -5,13 +5,14 @@ use datafusion::logical_expr::Volatility;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{Expr, Query, Statement as SqlStatement};
 
-use super::query_statement;
 use crate::common::error::Result;
 use crate::engine::attempt::Attempt;
 use crate::engine::session::Session;
 use crate::sql::binder::identifiers;
 use crate::sql::desugar;
 use crate::sql::desugar::Lookups;
+use crate::sql::ast::build;
+use crate::functions::registry::{Property, has_property};
 
 impl Session {
     /// Desugars a statement. Returns whether its result depends on the order of rows in files.
@@ -24,7 +25,7 @@ impl Session {
         let Some(sql) = identifiers::sql_of_mut(parsed) else { return Ok(false) };
         let state = self.shared.context.state();
         let columns_of = |query: Query| {
-            let query = query_statement(query);
+            let query = build::statement(query);
             // The tables are already open, so this does not wait.
             let plan = pollster::block_on(state.statement_to_plan(query))?;
             Ok(plan.schema().fields().iter().map(|field| field.name().clone()).collect())
@@ -41,7 +42,7 @@ impl Session {
         };
         let is_volatile = |name: &str| {
             let function = state.scalar_functions().get(name);
-            function.is_some_and(|function| function.signature().volatility == Volatility::Volatile)
+            function.is_some_and(|function| function.signature().volatility == Volatility::Volatile) && !has_property(name, Property::ScanMetadata)
         };
         let lookups = Lookups {
             columns: &columns_of,
@@ -58,7 +59,7 @@ impl Session {
 
     /// Runs a query over the open tables, and returns its first column as literals.
     async fn literals(&self, query: Query, attempt: &Attempt) -> Result<Vec<Expr>> {
-        let query = query_statement(query);
+        let query = build::statement(query);
         let state = self.shared.context.state();
         let logical = state.statement_to_plan(query).await?;
         let mut values = Vec::new();

@@ -43,7 +43,7 @@ pub(in crate::engine) fn is_query(plan: &LogicalPlan) -> bool {
 /// column, or if no scan would ask for them.
 fn check_sample(plan: &LogicalPlan, attempt: &Attempt) -> Result<()> {
     let needs_all = attempt.seen.is_partial()
-        && (matches!(plan, LogicalPlan::DescribeTable(_)) || identifiers::looks_outside(plan)?);
+        && (matches!(plan, LogicalPlan::DescribeTable(_)) || identifiers::has_outer_references(plan)?);
     if needs_all { Err(attempt.seen.ask_for_all()) } else { Ok(()) }
 }
 
@@ -54,7 +54,7 @@ async fn plan_with_retries(state: &SessionState, mut parsed: DfStatement) -> Res
         Ok(plan) if unsupported::misses_fields(&plan)? => desugar::name_outer,
         Ok(plan) => return ambiguous_columns::check(state, parsed, &plan).await.map(|()| plan),
         Err(error) if error.to_string().contains("have the same name") => desugar::name_items,
-        Err(error) if is_integer_condition(&error) => desugar::flags_as_conditions,
+        Err(error) if is_integer_condition(&error) => desugar::cast_conditions_to_boolean,
         Err(error) => {
             let Some(rewrite) = rewrite_for_types(&error) else { return Err(error.into()) };
             // If the rewrite does not help, the original error is reported.
@@ -94,12 +94,12 @@ fn rewrite_for_types(error: &DataFusionError) -> Option<fn(&mut SqlStatement)> {
         functions.iter().any(is_called)
     };
     if text.contains("Unary operator '-' only supports") {
-        return Some(desugar::minus_as_factor);
+        return Some(desugar::negate_by_multiplication);
     }
     if names(&["median", "percentile_cont"])
         && (text.contains("Date") || text.contains("Timestamp"))
     {
-        return Some(desugar::times_as_numbers);
+        return Some(desugar::compute_time_quantiles);
     }
-    names(&["coalesce", "greatest", "least", "nullif", "nvl"]).then_some(desugar::typed_choices)
+    names(&["coalesce", "greatest", "least", "nullif", "nvl"]).then_some(desugar::type_string_alternatives)
 }

@@ -120,11 +120,6 @@ impl Session {
     }
 }
 
-/// A query as a statement.
-pub(super) fn query_statement(query: Query) -> DfStatement {
-    DfStatement::Statement(Box::new(SqlStatement::Query(Box::new(query))))
-}
-
 fn headers(parsed: &DfStatement) -> Option<Vec<Option<String>>> {
     let DfStatement::Statement(statement) = parsed else { return None };
     match statement.as_ref() {

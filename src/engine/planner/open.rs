@@ -114,7 +114,10 @@ impl Session {
 
     /// The result of a statement in FROM, such as `FROM (DESCRIBE t)`.
     async fn open_nested_statement(&self, source: &Source, attempt: &Attempt) -> Result<OpenTable> {
-        let result = self.run_nested(&source.locations.join(""), &Params::new(), attempt).await?;
+        let sql = source.locations.join("");
+let statement = self.parse(&sql)?.pop();
+let statement = statement.ok_or_else(|| Error::sql(format!("expected a statement, got {sql}")))?;
+let result = self.run_nested(statement, &Params::new(), attempt).await?;
         let provider =
             MemTable::try_new(Arc::clone(result.schema()), vec![result.batches().to_vec()])?;
         Ok(OpenTable {
@@ -321,7 +324,7 @@ fn describe_files(
 ) -> Result<Option<RecordBatch>, DataFusionError> {
     Ok(Some(match purpose {
         Purpose::Read | Purpose::Answer => return Ok(None),
-        Purpose::Sniff => sniff::sniffed(dataset)?,
+        Purpose::Sniff => sniff::sniff_table(dataset)?,
         Purpose::Rejects => check::rejects_table(&check::pass(dataset, thread_count))?,
         Purpose::Check => check::findings_table(dataset, &check::pass(dataset, thread_count))?,
         Purpose::Files => files::files_table(dataset)?,

@@ -17,12 +17,12 @@ use crate::engine::preserve_order::comes_in_order;
 use crate::engine::session::Session;
 use crate::exec::aggregate_cache;
 use crate::exec::aggregate_cache::AggregateCache;
-use crate::exec::ordered_coalesce::{first_rows, in_turn};
+use crate::exec::ordered_coalesce::{preserve_order_where_observable, preserve_partition_order};
 use crate::exec::shared_subplan::SharedTable;
 use crate::optimizer;
 use crate::optimizer::analyzer::normalize_zero;
 use crate::optimizer::logical::common_subplan;
-use crate::optimizer::physical::spill_plan::{frugal, whole_sorts};
+use crate::optimizer::physical::spill_plan::{make_spilling_plan, replace_top_n_with_sorts};
 use crate::optimizer::workarounds::window_string_view::Windows;
 use crate::optimizer::workarounds::{aggregate_dynamic_filter, window_string_view};
 
@@ -45,7 +45,7 @@ impl Session {
         };
         let mut physical = self.physical(state, logical, attempt).await?;
         if !attempt.remote.is_set() {
-            physical = if in_order { in_turn(physical)? } else { first_rows(physical)? };
+            physical = if in_order { preserve_partition_order(physical)? } else { preserve_order_where_observable(physical)? };
         }
         Ok(physical)
     }
@@ -98,8 +98,8 @@ impl Session {
         }
         let physical = match physical.map_err(not_decorrelated)? {
             physical if !attempt.uses_spill_plan => physical,
-            physical if attempt.remote.is_set() => whole_sorts(physical)?,
-            physical => frugal(physical, &self.shared.engine.environment.disk_manager)?,
+            physical if attempt.remote.is_set() => replace_top_n_with_sorts(physical)?,
+            physical => make_spilling_plan(physical, &self.shared.engine.environment.disk_manager)?,
         };
         match cache {
             Some(cache) => {
@@ -108,10 +108,10 @@ impl Session {
                 match self.shared.engine.options.plain_plans || aggregate_cache::is_reused(&reused)?
                 {
                     true => Ok(reused),
-                    false => Ok(optimizer::grouped(reused)?),
+                    false => Ok(optimizer::use_hash_aggregates(reused)?),
                 }
             }
-            None if uses_own_operators => Ok(optimizer::grouped(physical)?),
+            None if uses_own_operators => Ok(optimizer::use_hash_aggregates(physical)?),
             None => Ok(physical),
         }
     }
@@ -208,13 +208,13 @@ async fn with_shared_aggregates(
     state: &SessionState,
     mut logical: LogicalPlan,
 ) -> datafusion::error::Result<LogicalPlan> {
-    let apart = common_subplan::apart(&logical)?;
-    for (idx, aggregate) in apart.iter().enumerate() {
+    let shared_aggregates = common_subplan::shared_aggregates(&logical)?;
+    for (idx, aggregate) in shared_aggregates.iter().enumerate() {
         let inner = state.query_planner().create_physical_plan(aggregate, state).await?;
-        let inner = optimizer::grouped(inner)?;
+        let inner = optimizer::use_hash_aggregates(inner)?;
         let table = Arc::new(SharedTable::new(idx + 1, inner));
-        logical = common_subplan::replaced(logical, aggregate, table)?;
+        logical = common_subplan::replace_with_table(logical, aggregate, table)?;
     }
     // All columns of a wide aggregate are used, so there is nothing to prune.
-    if apart.iter().all(common_subplan::is_wide) { Ok(logical) } else { state.optimize(&logical) }
+    if shared_aggregates.iter().all(common_subplan::is_wide) { Ok(logical) } else { state.optimize(&logical) }
 }

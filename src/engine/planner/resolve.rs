@@ -19,7 +19,7 @@ use crate::engine::session::Session;
 use crate::engine::statement::Statement;
 use crate::sql::binder::tables::Source;
 use crate::sql::binder::{identifiers, tables};
-use crate::sql::error_span::WrittenCasts;
+use crate::sql::error_span::StatementCasts;
 use crate::sql::{complexity_limits, desugar, macros, type_planner};
 
 impl Session {
@@ -36,7 +36,7 @@ impl Session {
             complexity_limits::check_copies(sql, self.settings().planning_limit)?;
         }
         attempt.casts =
-            WrittenCasts::of(statement, &request.statement.text, |name| self.parse_type(name));
+            StatementCasts::of(statement, &request.statement.text, |name| self.parse_type(name));
         let columns = self.columns_by_table(statement).await;
         identifiers::unify(statement, &columns);
         Ok(())
@@ -49,7 +49,7 @@ impl Session {
         attempt: &Attempt,
     ) -> Result<()> {
         if let Some(sql) = identifiers::sql_of_mut(statement) {
-            if let Some(limited) = type_planner::limited_text(sql) {
+            if let Some(limited) = type_planner::find_length_limited_type(sql) {
                 let message =
                     format!("{limited} is treated as VARCHAR: the length limit is not enforced");
                 attempt.notes.add(NoteKind::Widened, message);

@@ -25,7 +25,7 @@ impl Session {
             self.rename(&old, &new)?;
             return Ok(Planned::done());
         }
-        if let Some(altered) = dml::as_new_table(&mut statement)? {
+        if let Some(altered) = dml::lower_alter_table(&mut statement)? {
             self.check_not_view(&altered.table)?;
             self.check_altered(&altered).await?;
         }

@@ -29,7 +29,7 @@ impl Session {
         request: Request<'_>,
         attempt: &mut Attempt,
     ) -> Result<Planned> {
-        let written = crate::explain::take_written(&mut explain.statement)?;
+        let written = crate::explain::unwrap_write_statement(&mut explain.statement)?;
         let mut statement = DfStatement::Explain(explain);
         self.resolve_table_case(&mut statement);
         let bound = self.bind_statement(statement, request, attempt).await?;
@@ -43,9 +43,9 @@ impl Session {
             _ => return self.plan_bound(bound, attempt).await,
         };
         let logical = self.logical(explain.statement.as_ref().clone(), attempt).await?;
-        let logical = tie_break::broken(logical, attempt.ties)?;
+        let logical = tie_break::break_ties(logical, attempt.ties)?;
         let mut state = self.shared.context.state();
-        if tie_break::need_one_task(&logical, attempt.ties) {
+        if tie_break::needs_single_task(&logical, attempt.ties) {
             state = with_partitions(state, 1);
         }
         let physical = self.physical(state, &logical, attempt).await?;

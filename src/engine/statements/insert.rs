@@ -15,6 +15,7 @@ use crate::engine::attempt::Attempt;
 use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
 use crate::sql::binder::identifiers::{view_key, written_name};
+use crate::sql::ast::build;
 
 impl Session {
     /// Whether an INSERT names a location or a view, such as an external table.
@@ -38,8 +39,8 @@ impl Session {
             ));
         }
         let query = source_of(insert)?;
-        let mut whole = crate::sql::parser::parse(&format!("SELECT * FROM {name}"))?.remove(0);
-        let sources = self.bind(&mut whole.statement)?;
+        let table = build::table(name.clone(), None, None);
+ let sources = self.bind(&mut build::statement(build::select_all(table)))?;
         let [source] = &sources[..] else { return Err(internal()) };
         let opened = self.open_source(&HashSet::new(), source, &HashMap::new(), attempt).await?;
         let table = opened.as_dataset().ok_or_else(internal)?;

@@ -2,7 +2,7 @@
 
 use datafusion::common::ScalarValue;
 use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{DropFunction, Statement as SqlStatement};
+use datafusion::sql::sqlparser::ast::{DropFunction, SelectItem, Statement as SqlStatement};
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::engine::answer::Answer;
@@ -11,6 +11,8 @@ use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
 use crate::sql::binder::identifiers;
 use crate::sql::{desugar, macros};
+use crate::engine::Statement;
+use crate::sql::ast::build;
 
 impl Session {
     pub(super) async fn create_macro(
@@ -23,12 +25,13 @@ impl Session {
         self.expand(&mut statement, attempt)?;
         // A variable keeps the value that its expression has now.
         if let Some(value) = macros::computed_value(&mut statement) {
-            let result =
-                self.run_nested(&format!("SELECT ({value})"), request.params, attempt).await?;
+            let query = build::select([SelectItem::UnnamedExpr(build::nested(value.clone()))], []);
+let query = Statement::new(build::statement(build::select_query(query)), "".into());
+let result = self.run_nested(query, request.params, attempt).await?;
             *value = desugar::literal(&first_value(&result)?)?;
         }
         let sql = identifiers::sql_of(&statement);
-        let Some((key, definition)) = sql.and_then(macros::of_statement) else {
+        let Some((key, definition)) = sql.and_then(macros::define_macro) else {
             return self.plan_with_datafusion(statement, request, attempt).await;
         };
         let replaces = matches!(sql, Some(SqlStatement::CreateMacro { or_replace: true, .. }))

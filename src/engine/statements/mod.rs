@@ -40,7 +40,7 @@ impl Session {
             return self.plan_prepared(action, request, attempt).await;
         }
         if let Some((DfStatement::CopyTo(copy), may_replace)) =
-            crate::sql::statement::copy::of_created(&statement.parsed)?
+            crate::sql::statement::copy::from_create_table(&statement.parsed)?
         {
             return self.plan_copy(&copy, may_replace, request, attempt).await;
         }
@@ -86,6 +86,6 @@ impl Session {
 
     /// Gives unquoted table names the case of the tables that they refer to.
     fn resolve_table_case(&self, statement: &mut DfStatement) {
-        identifiers::spell_tables(statement, &self.table_names());
+        identifiers::resolve_table_case(statement, &self.table_names());
     }
 }

@@ -41,7 +41,7 @@ impl Session {
         match self.logical(statement, attempt).await? {
             LogicalPlan::DescribeTable(describe) => describe_columns(&describe.schema),
             query if is_query(&query) => {
-                let query = tie_break::broken(query, attempt.ties)?;
+                let query = tie_break::break_ties(query, attempt.ties)?;
                 Ok(Planned::from_plan(self.runnable(&query, keeps_order, attempt).await?, headers))
             }
             command => {
@@ -89,7 +89,7 @@ impl Session {
             LogicalPlan::Dml(insertion) if is_in_memory(&insertion.target) => &mut insertion.input,
             _ => return Ok(logical),
         };
-        let query = tie_break::broken(rows.as_ref().clone(), attempt.ties)?;
+        let query = tie_break::break_ties(rows.as_ref().clone(), attempt.ties)?;
         // The order of the rows is visible when the table is read later.
         let physical =
             self.runnable(&query, keeps_order || attempt.ties == Ties::All, attempt).await?;

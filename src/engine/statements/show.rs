@@ -13,6 +13,7 @@ use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
 use crate::sql::binder::identifiers::view_key;
 use crate::sql::parser;
+use datafusion::sql::sqlparser::ast::DescribeAlias;
 
 impl Session {
     pub(super) fn show_tables(&self) -> Result<Planned> {
@@ -34,18 +35,17 @@ impl Session {
         {
             return Planned::from_strings([("sql", vec![definition])]);
         }
-        let statement = sql.and_then(|sql| self.show_as_describe(sql)).unwrap_or(Ok(statement))?;
+        let statement = sql.and_then(|sql| self.show_as_describe(sql)).unwrap_or(statement);
         self.plan_with_datafusion(statement, request, attempt).await
     }
 
     /// `SHOW t` as `DESCRIBE t`, if a table has that name.
-    fn show_as_describe(&self, statement: &SqlStatement) -> Option<Result<DfStatement>> {
+    fn show_as_describe(&self, statement: &SqlStatement) -> Option<DfStatement> {
         let SqlStatement::ShowVariable { variable } = statement else { return None };
         let [name] = &variable[..] else { return None };
         let table =
             self.table_names().into_iter().find(|table| table.eq_ignore_ascii_case(&name.value))?;
-        let parsed = parser::parse(&format!("DESCRIBE {}", build::name(table)));
-        Some(parsed.map(|mut parsed| parsed.remove(0).statement))
+        Some(build::statement(SqlStatement::ExplainTable { describe_alias: DescribeAlias::Describe, hive_format: None, has_table_keyword: false, table_name: build::name(table).into() }))
     }
 
     /// The statement that creates a view or a table like the one with this lower-case name.

@@ -7,7 +7,7 @@ use datafusion::sql::sqlparser::ast::{
     Expr, ObjectName, Statement as SqlStatement, TableFactor, Visitor,
 };
 
-use crate::common::error::Result;
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
 use crate::dataset::provider::DatasetTable;
 use crate::engine::attempt::Attempt;
@@ -17,7 +17,7 @@ use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::visit::walk;
 use crate::sql::binder::identifiers;
 use crate::sql::binder::identifiers::view_key;
-use crate::sql::parser;
+use crate::sql::ast::build;
 use crate::sql::statement::summarize;
 
 /// Quantiles are exact for files up to this size, because they keep all values in memory.
@@ -35,15 +35,16 @@ impl Session {
         // The size of a generated series is unknown.
         let is_exact = len_bytes <= EXACT_LEN_MAX_BYTES
             && !identifiers::sql_of(&bound.statement).is_some_and(has_series);
-        let query = bound.statement.to_string();
+        let Some(SqlStatement::Query(query)) = identifiers::sql_of(&bound.statement).cloned() else {
+            return Err(Error::sql("SUMMARIZE requires a table or a query").with_code(ErrorCode::SyntaxError));
+        };
         let plan = self.shared.context.state().statement_to_plan(bound.statement).await?;
         if !is_exact {
             attempt
                 .notes
                 .add(NoteKind::Rounded, "quantiles are approximate because the input is large");
         }
-        let summary = summarize::query(&query, plan.schema().as_arrow(), is_exact);
-        let statement = parser::parse(&summary)?.remove(0).statement;
+        let statement = build::statement(summarize::build_query(*query, plan.schema().as_arrow(), is_exact));
         self.plan_bound(Bound { statement, headers: None, ..bound }, attempt).await
     }
 }

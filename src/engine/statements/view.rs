@@ -9,12 +9,13 @@ use datafusion::sql::sqlparser::ast::{ObjectName, ObjectType, Statement as SqlSt
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::engine::attempt::Attempt;
 use crate::engine::params::Params;
-use crate::engine::planner::{Planned, query_statement};
+use crate::engine::planner::{Planned, };
 use crate::engine::session::Session;
 use crate::engine::statement::Statement;
 use crate::sql::binder::identifiers;
 use crate::sql::binder::identifiers::view_key;
 use crate::sql::desugar;
+use crate::sql::ast::build;
 
 impl Session {
     pub(super) async fn create_view(
@@ -39,9 +40,9 @@ impl Session {
             return Err(Error::unsupported("CREATE MATERIALIZED VIEW")
                 .hint(format!("use CREATE TABLE {name} AS SELECT ...")));
         }
-        let query = desugar::view_query(view)?;
+        let query = desugar::view_query(view);
         // The view must be valid when it is created.
-        let check = Statement::new(query_statement(query.clone()), "".into());
+        let check = Statement::new(build::statement(query.clone()), "".into());
         Box::pin(self.plan(&check, &Params::new(), attempt)).await?;
         attempt.commit()?;
         if !keeps_existing {

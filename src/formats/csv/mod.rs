@@ -35,7 +35,7 @@ use super::{
     FormatOptions, Found, InputFormat, ReadRequest, Rows, rows_of,
 };
 use crate::common::error::{Error, Place, Result};
-use zone_map::Learner;
+use zone_map::ZoneMapBuilder;
 
 /// Bytes of one sample.
 const SAMPLE_LEN_BYTES: usize = 64 * 1024;
@@ -320,7 +320,7 @@ pub fn open(
     layout: &FileLayout,
     csv: &CsvLayout,
     piece: Option<&Piece>,
-    learner: Option<&Arc<Learner>>,
+    learner: Option<&Arc<ZoneMapBuilder>>,
     request: &Arc<ReadRequest>,
 ) -> Result<Rows> {
     let mut sources: Vec<_> =

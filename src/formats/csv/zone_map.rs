@@ -33,14 +33,14 @@ const BOUND_LEN_MAX_BYTES: usize = 64;
 
 /// What is known of a file that has been read to its end.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Learned {
+pub struct ZoneMap {
     /// One for each [`RANGE_LEN_BYTES`] of the file; just one where reading cannot start midway.
-    pub ranges: Vec<LearnedRange>,
+    pub ranges: Vec<Zone>,
 }
 
 /// What is known of one range.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct LearnedRange {
+pub struct Zone {
     /// Offset of its first record, or of the next one behind it.
     pub start: u64,
     /// How many rows begin in it.
@@ -84,7 +84,7 @@ pub enum Bound {
     Text(String),
 }
 
-impl Learned {
+impl ZoneMap {
     /// The rows of the whole file.
     pub fn row_count(&self) -> u64 {
         self.ranges.iter().map(|range| range.row_count).sum()
@@ -94,7 +94,7 @@ impl Learned {
     #[must_use]
     pub fn only(&self, ranges: &[bool]) -> Self {
         let kept = self.ranges.iter().zip(ranges).filter(|(_, keep)| **keep);
-        Learned { ranges: kept.map(|(range, _)| range.clone()).collect() }
+        ZoneMap { ranges: kept.map(|(range, _)| range.clone()).collect() }
     }
 }
 
@@ -273,38 +273,38 @@ impl Bound {
 }
 
 /// Takes in what the tasks of one statement learn of one file.
-pub struct Learner {
+pub struct ZoneMapBuilder {
     /// What an earlier pass learned.
-    known: Option<Arc<Learned>>,
+    known: Option<Arc<ZoneMap>>,
     range_len_bytes: u64,
     file_len_bytes: u64,
     pass: Mutex<Pass>,
     /// Called once, when all ranges of the pass are done and something is new.
-    keep: Box<dyn Fn(&Learned) + Send + Sync>,
+    keep: Box<dyn Fn(&ZoneMap) + Send + Sync>,
 }
 
 struct Pass {
-    ranges: BTreeMap<u64, LearnedRange>,
+    ranges: BTreeMap<u64, Zone>,
     /// Ranges that are still to be read; none will be learned if one was read with a note.
     missing_count: usize,
 }
 
-impl std::fmt::Debug for Learner {
+impl std::fmt::Debug for ZoneMapBuilder {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Learner")
     }
 }
 
-impl Learner {
+impl ZoneMapBuilder {
     /// Waits for `range_count` ranges of a file whose length is given if reading can start midway.
     pub fn new(
-        known: Option<Arc<Learned>>,
+        known: Option<Arc<ZoneMap>>,
         file_len_bytes: Option<u64>,
         range_count: usize,
-        keep: Box<dyn Fn(&Learned) + Send + Sync>,
+        keep: Box<dyn Fn(&ZoneMap) + Send + Sync>,
     ) -> Self {
         let pass = Pass { ranges: BTreeMap::new(), missing_count: range_count };
-        Learner {
+        ZoneMapBuilder {
             known,
             range_len_bytes: if file_len_bytes.is_some() { RANGE_LEN_BYTES } else { u64::MAX },
             file_len_bytes: file_len_bytes.unwrap_or(u64::MAX),
@@ -324,7 +324,7 @@ impl Learner {
     }
 
     /// Takes in a range that has been read; `None` if it gave a note.
-    fn take(&self, range_idx: u64, range: Option<LearnedRange>) {
+    fn take(&self, range_idx: u64, range: Option<Zone>) {
         let mut pass = self.pass.lock();
         let Some(range) = range else { return };
         pass.ranges.insert(range_idx, range);
@@ -340,10 +340,10 @@ impl Learner {
     }
 
     /// All that is known now; None if nothing is new or the file is not known as a whole.
-    fn merged(&self, ranges: BTreeMap<u64, LearnedRange>) -> Option<Learned> {
+    fn merged(&self, ranges: BTreeMap<u64, Zone>) -> Option<ZoneMap> {
         let Some(known) = &self.known else {
             let is_whole = ranges.keys().copied().eq(0..ranges.len() as u64);
-            return is_whole.then(|| Learned { ranges: ranges.into_values().collect() });
+            return is_whole.then(|| ZoneMap { ranges: ranges.into_values().collect() });
         };
         let mut merged = known.as_ref().clone();
         for (idx, range) in ranges {
@@ -356,7 +356,7 @@ impl Learner {
 
 /// One task's way through the ranges of its piece.
 pub(crate) struct RangeWalk {
-    learner: Arc<Learner>,
+    learner: Arc<ZoneMapBuilder>,
     range_idx: u64,
     start: u64,
     /// `row_number` of the reader when the range began.
@@ -369,7 +369,7 @@ pub(crate) struct RangeWalk {
 
 impl RangeWalk {
     /// Begins at the record at `start`, which is the first one of its range.
-    pub(crate) fn new(learner: Arc<Learner>, start: u64, columns: &[Wanted]) -> Self {
+    pub(crate) fn new(learner: Arc<ZoneMapBuilder>, start: u64, columns: &[Wanted]) -> Self {
         let names: Vec<_> = columns
             .iter()
             .map(|wanted| match wanted {
@@ -446,7 +446,7 @@ impl RangeWalk {
             .filter_map(|(name, bounds)| Some((name.clone()?, bounds.take()??)))
             .collect();
         let row_count = (row_number - self.first_row) as u64;
-        let range = LearnedRange { start: self.start, row_count, columns };
+        let range = Zone { start: self.start, row_count, columns };
         self.learner.take(self.range_idx, self.is_clean.then_some(range));
         for (name, bounds) in self.names.iter().zip(&mut self.columns) {
             *bounds = name.as_ref().map(|_| None);

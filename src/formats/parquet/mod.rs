@@ -28,7 +28,7 @@ use super::{
 use crate::common::error::{Error, Result};
 pub(crate) use self::metadata::inspect;
 pub(crate) use diagnose::InFlight;
-pub(crate) use reader::{Readers, source};
+pub(crate) use reader::{ParquetReaderFactory, source};
 
 /// The Parquet format. Scans normally use [`source`] instead of [`FileFormat::open`].
 pub(super) struct ParquetFormat;

@@ -111,7 +111,7 @@ pub(super) fn open_row_group(
 
 /// Gives DataFusion's Parquet source our files: footers already read, identity checked.
 #[derive(Debug)]
-pub(crate) struct Readers {
+pub(crate) struct ParquetReaderFactory {
     /// Where counts go.
     pub notes: Notes,
     /// Where the files being read are kept in sight.
@@ -124,7 +124,7 @@ pub(crate) struct Readers {
     pub memory_bytes: Option<usize>,
 }
 
-impl ParquetFileReaderFactory for Readers {
+impl ParquetFileReaderFactory for ParquetReaderFactory {
     fn create_reader(
         &self,
         partition_index: usize,

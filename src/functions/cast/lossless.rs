@@ -12,7 +12,7 @@ pub(crate) const NAME: &str = "swath_unchanged";
 /// Takes whether a value is the same, its text and the name of its column; gives the first, or an error where that is false.
 pub(crate) fn function() -> ScalarUDF {
     let arguments = vec![DataType::Boolean, DataType::Utf8, DataType::Utf8];
-    crate::functions::of_arrays(NAME, arguments, DataType::Boolean, |arrays| {
+    crate::functions::array_udf(NAME, arguments, DataType::Boolean, |arrays| {
         let Some(row) = arrays[0].as_boolean().iter().position(|is_same| is_same == Some(false))
         else {
             return Ok(std::sync::Arc::clone(&arrays[0]));

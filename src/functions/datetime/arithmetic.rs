@@ -26,7 +26,7 @@ use datafusion::logical_expr::{
 use super::TIMESTAMP;
 use super::time_zone::local_to_utc;
 use crate::common::error::{Error, ErrorCode};
-use crate::functions::of_arrays;
+use crate::functions::array_udf;
 
 /// `age(to, from)`: years, months, days and a time of day from one time to another.
 pub(crate) fn age() -> ScalarUDF {
@@ -55,7 +55,7 @@ pub(crate) fn age() -> ScalarUDF {
 pub(crate) fn make_timestamp() -> ScalarUDF {
     let mut arguments = vec![DataType::Int64; 5];
     arguments.push(DataType::Float64);
-    of_arrays("make_timestamp", arguments, TIMESTAMP, |arrays| {
+    array_udf("make_timestamp", arguments, TIMESTAMP, |arrays| {
         let wholes = arrays[..5].iter().map(|array| as_int64_array(array));
         let wholes: Vec<_> = wholes.collect::<Result<_>>()?;
         let seconds = as_float64_array(&arrays[5])?;

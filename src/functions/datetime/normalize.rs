@@ -15,7 +15,7 @@ use datafusion::common::cast::as_string_view_array;
 use datafusion::logical_expr::ScalarUDF;
 
 use crate::formats::text::parse::with_all_parts;
-use crate::functions::of_arrays;
+use crate::functions::array_udf;
 
 /// The name of [`date_text`]; no statement calls it.
 pub(crate) const DATE_TEXT: &str = "swath_date_text";
@@ -61,7 +61,7 @@ pub(crate) fn time_of(text: &str) -> Cow<'_, str> {
 /// A function that spells texts as Arrow reads them.
 fn normalizing_function(name: &str, normalize: fn(&str) -> Cow<'_, str>) -> ScalarUDF {
     let text = DataType::Utf8View;
-    of_arrays(name, vec![text.clone()], text, move |arrays| {
+    array_udf(name, vec![text.clone()], text, move |arrays| {
         let texts = as_string_view_array(&arrays[0])?;
         let texts: StringViewArray = texts.iter().map(|text| text.map(normalize)).collect();
         Ok(Arc::new(texts))

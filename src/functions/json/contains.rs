@@ -9,12 +9,12 @@ use datafusion::logical_expr::ScalarUDF;
 use serde_json::Value;
 
 use crate::functions::errors::invalid_json;
-use crate::functions::of_arrays;
+use crate::functions::array_udf;
 
 /// The function.
 pub(crate) fn json_contains() -> ScalarUDF {
     let text = DataType::Utf8View;
-    of_arrays("json_contains", vec![text.clone(), text], DataType::Boolean, |arrays| {
+    array_udf("json_contains", vec![text.clone(), text], DataType::Boolean, |arrays| {
         let (all, wanted) = (arrays[0].as_string_view(), arrays[1].as_string_view());
         let found = all.iter().zip(wanted).map(|pair| match pair {
             (Some(all), Some(wanted)) => Ok(Some(contains(&parsed(all)?, &parsed(wanted)?))),

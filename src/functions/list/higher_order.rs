@@ -26,14 +26,9 @@ pub(crate) const CAUGHT: &str = "swath_caught";
 /// What it is given.
 pub(crate) const GIVEN: &str = "swath_given";
 /// `swath_named(1, 2, (a, b) -> a + b)`: a lambda of values.
-const NAMED: &str = "swath_named";
+pub(crate) const NAMED: &str = "swath_named";
 /// The function that makes the items of a list structs of a `value` and its `number`, from 1.
 pub(crate) const NUMBERED: &str = "swath_numbered";
-/// What stands before a lambda of an item and its number, and a bracket behind it, to make it one for such a list.
-pub(crate) const OF_NUMBERED: &str = "swath_item -> swath_named(get_field(swath_item, 'value'), \
-                                      get_field(swath_item, 'number'), ";
-/// The lambda that makes an item of such a list what it was.
-pub(crate) const VALUE_ONLY: &str = "swath_item -> get_field(swath_item, 'value')";
 
 /// All that take lambdas.
 pub(crate) fn functions() -> [HigherOrderUDF; 3] {

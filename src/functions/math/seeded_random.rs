@@ -8,11 +8,11 @@ use datafusion::arrow::compute::binary;
 use datafusion::arrow::datatypes::{DataType, Int64Type};
 use datafusion::logical_expr::ScalarUDF;
 
-use crate::functions::of_arrays;
+use crate::functions::array_udf;
 
 /// The function: two BIGINT to a DOUBLE from 0 to below 1.
 pub(crate) fn seeded_random() -> ScalarUDF {
-    of_arrays(
+    array_udf(
         "seeded_random",
         vec![DataType::Int64, DataType::Int64],
         DataType::Float64,

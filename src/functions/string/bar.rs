@@ -9,7 +9,7 @@ use datafusion::common::cast::as_float64_array;
 use datafusion::logical_expr::ScalarUDF;
 
 use super::TEXT;
-use crate::functions::of_arrays;
+use crate::functions::array_udf;
 
 /// `bar(x, low, high, width)`: a bar whose length is where x lies between low and high.
 pub(super) fn bar() -> ScalarUDF {
@@ -25,7 +25,7 @@ pub(super) fn bar() -> ScalarUDF {
         let len = whole + usize::from(!part.is_empty());
         format!("{}{part}{}", "█".repeat(whole), " ".repeat((width as usize).saturating_sub(len)))
     };
-    of_arrays("bar", vec![DataType::Float64; 4], TEXT, move |arrays| {
+    array_udf("bar", vec![DataType::Float64; 4], TEXT, move |arrays| {
         let numbers = arrays.iter().map(|array| as_float64_array(array));
         let numbers: Vec<_> = numbers.collect::<Result<_>>()?;
         let bars = (0..numbers[0].len()).map(|row| {

@@ -23,7 +23,7 @@ use datafusion::common::cast::{as_int64_array, as_string_view_array};
 use datafusion::logical_expr::ScalarUDF;
 
 use crate::common::error::Error;
-use crate::functions::of_arrays;
+use crate::functions::array_udf;
 
 pub(crate) use shift_left::shift_left;
 
@@ -40,7 +40,7 @@ pub(crate) fn functions() -> Vec<ScalarUDF> {
 }
 
 fn string_to_string(name: &str, work: fn(&str) -> Result<String, Error>) -> ScalarUDF {
-    of_arrays(name, vec![TEXT], TEXT, move |arrays| {
+    array_udf(name, vec![TEXT], TEXT, move |arrays| {
         let texts = as_string_view_array(&arrays[0])?.iter();
         let texts = texts.map(|text| text.map(work).transpose());
         Ok(Arc::new(texts.collect::<Result<StringViewArray, Error>>()?))
@@ -48,7 +48,7 @@ fn string_to_string(name: &str, work: fn(&str) -> Result<String, Error>) -> Scal
 }
 
 fn integer_to_string(name: &str, work: fn(i64) -> String) -> ScalarUDF {
-    of_arrays(name, vec![DataType::Int64], TEXT, move |arrays| {
+    array_udf(name, vec![DataType::Int64], TEXT, move |arrays| {
         let texts = as_int64_array(&arrays[0])?.iter().map(|number| number.map(work));
         Ok(Arc::new(texts.collect::<StringViewArray>()))
     })

@@ -9,11 +9,11 @@ use datafusion::common::cast::as_int64_array;
 use datafusion::logical_expr::ScalarUDF;
 
 use crate::common::error::{Error, ErrorCode};
-use crate::functions::of_arrays;
+use crate::functions::array_udf;
 
 /// `x << n`, or an error where bits would be lost.
 pub(crate) fn shift_left() -> ScalarUDF {
-    of_arrays("shift_left", vec![DataType::Int64; 2], DataType::Int64, |arrays| {
+    array_udf("shift_left", vec![DataType::Int64; 2], DataType::Int64, |arrays| {
         let pairs = as_int64_array(&arrays[0])?.iter().zip(as_int64_array(&arrays[1])?);
         let shifted = pairs.map(|pair| {
             let Some((number, count)) = pair.0.zip(pair.1) else { return Ok(None) };

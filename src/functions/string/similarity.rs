@@ -11,7 +11,7 @@ use datafusion::logical_expr::ScalarUDF;
 use super::TEXT;
 use crate::common::error::Error;
 use crate::functions::errors::quote_value;
-use crate::functions::of_arrays;
+use crate::functions::array_udf;
 
 /// The similarity functions.
 pub(super) fn functions() -> Vec<ScalarUDF> {
@@ -29,7 +29,7 @@ pub(super) fn functions() -> Vec<ScalarUDF> {
 }
 
 fn similarity_function(name: &str, work: fn(&str, &str) -> Result<f64, Error>) -> ScalarUDF {
-    of_arrays(name, vec![TEXT, TEXT], DataType::Float64, move |arrays| {
+    array_udf(name, vec![TEXT, TEXT], DataType::Float64, move |arrays| {
         let pairs = as_string_view_array(&arrays[0])?.iter().zip(as_string_view_array(&arrays[1])?);
         let values = pairs.map(|(one, other)| one.zip(other).map(|(a, b)| work(a, b)).transpose());
         Ok(Arc::new(values.collect::<Result<Float64Array, Error>>()?))
@@ -37,7 +37,7 @@ fn similarity_function(name: &str, work: fn(&str, &str) -> Result<f64, Error>) -
 }
 
 fn distance_function(name: &str, work: fn(&str, &str) -> Result<usize, Error>) -> ScalarUDF {
-    of_arrays(name, vec![TEXT, TEXT], DataType::Int64, move |arrays| {
+    array_udf(name, vec![TEXT, TEXT], DataType::Int64, move |arrays| {
         let pairs = as_string_view_array(&arrays[0])?.iter().zip(as_string_view_array(&arrays[1])?);
         let values = pairs.map(|(one, other)| {
             one.zip(other).map(|(a, b)| work(a, b).map(|count| count as i64)).transpose()

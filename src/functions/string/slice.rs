@@ -14,7 +14,7 @@ use datafusion::logical_expr::{
 };
 
 use crate::common::error::{Error, ErrorCode};
-use crate::functions::of_arrays;
+use crate::functions::array_udf;
 
 /// `typeof(x)`: the type of a value as SQL writes it.
 pub(crate) fn type_of() -> ScalarUDF {
@@ -25,7 +25,7 @@ pub(crate) fn type_of() -> ScalarUDF {
 /// end if negative; `'hello'[2:3]` means it.
 pub(crate) fn slice() -> ScalarUDF {
     let arguments = vec![DataType::Utf8View, DataType::Int64, DataType::Int64];
-    of_arrays("text_slice", arguments, DataType::Utf8View, |arrays| {
+    array_udf("text_slice", arguments, DataType::Utf8View, |arrays| {
         let texts = as_string_view_array(&arrays[0])?;
         let (from, to) = (as_int64_array(&arrays[1])?, as_int64_array(&arrays[2])?);
         let sliced: StringViewArray = texts

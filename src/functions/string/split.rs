@@ -8,12 +8,12 @@ use datafusion::common::cast::as_string_view_array;
 use datafusion::logical_expr::ScalarUDF;
 
 use super::TEXT;
-use crate::functions::of_arrays;
+use crate::functions::array_udf;
 
 /// `split_text(text, separator)`: its parts; without a separator its characters.
 pub(super) fn split_text() -> ScalarUDF {
     let returned = DataType::List(Arc::new(Field::new_list_field(TEXT, true)));
-    of_arrays("split_text", vec![TEXT, TEXT], returned, |arrays| {
+    array_udf("split_text", vec![TEXT, TEXT], returned, |arrays| {
         let pairs = as_string_view_array(&arrays[0])?.iter().zip(as_string_view_array(&arrays[1])?);
         let mut lists = ListBuilder::new(StringViewBuilder::new());
         for pair in pairs {

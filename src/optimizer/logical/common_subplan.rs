@@ -30,7 +30,7 @@ pub(crate) fn is_wide(plan: &LogicalPlan) -> bool {
 ///
 /// # Errors
 /// Those of walking a plan.
-pub(crate) fn apart(plan: &LogicalPlan) -> Result<Vec<LogicalPlan>> {
+pub(crate) fn shared_aggregates(plan: &LogicalPlan) -> Result<Vec<LogicalPlan>> {
     let mut counts: HashMap<LogicalPlan, usize> = HashMap::new();
     let mut is_recursive = false;
     plan.apply_with_subqueries(|node| {
@@ -75,7 +75,7 @@ fn depends_on_its_place(plan: &LogicalPlan) -> Result<bool> {
 ///
 /// # Errors
 /// Those of building a plan.
-pub(crate) fn replaced(
+pub(crate) fn replace_with_table(
     plan: LogicalPlan,
     aggregate: &LogicalPlan,
     table: Arc<SharedTable>,

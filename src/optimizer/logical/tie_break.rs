@@ -26,7 +26,7 @@ pub(crate) enum Ties {
 ///
 /// # Errors
 /// Those of putting the plan together.
-pub(crate) fn broken(plan: LogicalPlan, ties: Ties) -> Result<LogicalPlan> {
+pub(crate) fn break_ties(plan: LogicalPlan, ties: Ties) -> Result<LogicalPlan> {
     let below_limits = |node: LogicalPlan| {
         let LogicalPlan::Limit(limit) = &node else { return Ok(Transformed::no(node)) };
         match (limit.get_fetch_type(), ties) {
@@ -43,7 +43,7 @@ pub(crate) fn broken(plan: LogicalPlan, ties: Ties) -> Result<LogicalPlan> {
 }
 
 /// Whether all ties must be broken and some remain that only a single task breaks repeatably.
-pub(crate) fn need_one_task(plan: &LogicalPlan, ties: Ties) -> bool {
+pub(crate) fn needs_single_task(plan: &LogicalPlan, ties: Ties) -> bool {
     ties == Ties::All && are_left(plan)
 }
 

@@ -29,7 +29,7 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::{ExecutionPlanProperties, InputOrderMode};
 
 use crate::exec::external_sort::ExternalSortExec;
-use crate::exec::ordered_coalesce::{has_ordered_states, in_turn, with_own_files};
+use crate::exec::ordered_coalesce::{has_ordered_states, preserve_partition_order, with_own_files};
 use crate::functions::aggregate::percentile_external;
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::tree::{Plan, replace_operators};
@@ -39,7 +39,7 @@ use crate::optimizer::tree::{Plan, replace_operators};
 ///
 /// # Errors
 /// Those of putting the plan together.
-pub(crate) fn whole_sorts(plan: Plan) -> Result<Plan> {
+pub(crate) fn replace_top_n_with_sorts(plan: Plan) -> Result<Plan> {
     replace_operators(plan, |node| {
         let head = node.downcast_ref::<SortExec>().and_then(|sort| Some((sort, sort.fetch()?)));
         let Some((sort, count)) = head else { return Ok(None) };
@@ -51,8 +51,8 @@ pub(crate) fn whole_sorts(plan: Plan) -> Result<Plan> {
 ///
 /// # Errors
 /// Those of putting the plan together.
-pub(crate) fn frugal(plan: Plan, disk: &Arc<DiskManager>) -> Result<Plan> {
-    replace_operators(whole_sorts(plan)?, |node| {
+pub(crate) fn make_spilling_plan(plan: Plan, disk: &Arc<DiskManager>) -> Result<Plan> {
+    replace_operators(replace_top_n_with_sorts(plan)?, |node| {
         if let Some(sort) = node.downcast_ref::<SortExec>() {
             return Ok(Some(ExternalSortExec::plan(sort.expr().clone(), Arc::clone(sort.input()))));
         }
@@ -106,7 +106,7 @@ fn by_sorting(whole: &AggregateExec, disk: &Arc<DiskManager>) -> Result<Option<P
     let within = rows.output_ordering().cloned().into_iter().flatten();
     let order = keys.iter().cloned().map(PhysicalSortExpr::new_default).chain(within);
     if has_ordered_states(first) {
-        rows = in_turn(with_own_files(&rows)?)?;
+        rows = preserve_partition_order(with_own_files(&rows)?)?;
     }
     match exchange {
         Some(Partitioning::Hash(columns, count)) => {

@@ -23,10 +23,10 @@ use datafusion::physical_plan::union::{InterleaveExec, UnionExec};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 
 use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::optimizer::Replacing;
+use crate::optimizer::OperatorRule;
 
 /// The rule.
-pub(crate) const RULE: Replacing = Replacing { name: "constants", replacement };
+pub(crate) const RULE: OperatorRule = OperatorRule { name: "constants", replacement };
 
 fn replacement(
     plan: &Arc<dyn ExecutionPlan>,

@@ -15,10 +15,10 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 
-use crate::optimizer::Replacing;
+use crate::optimizer::OperatorRule;
 
 /// The rule; it comes after filters were pushed down.
-pub(crate) const RULE: Replacing = Replacing { name: "joins_begin", replacement };
+pub(crate) const RULE: OperatorRule = OperatorRule { name: "joins_begin", replacement };
 
 fn replacement(
     plan: &Arc<dyn ExecutionPlan>,

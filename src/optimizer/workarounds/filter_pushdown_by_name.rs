@@ -45,7 +45,7 @@ impl PhysicalOptimizerRule for FilterPushdownByName {
         if !plan.transformed {
             return self.0.optimize(plan.data, config);
         }
-        crate::optimizer::replaced(self.0.optimize(plan.data, config)?, |plan| {
+        crate::optimizer::replace_operators(self.0.optimize(plan.data, config)?, |plan| {
             Ok(plan.downcast_ref::<Barrier>().map(|Barrier(inner)| Arc::clone(inner)))
         })
     }

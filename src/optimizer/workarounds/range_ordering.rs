@@ -8,10 +8,10 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 
-use crate::optimizer::Replacing;
+use crate::optimizer::OperatorRule;
 
 /// The rule.
-pub(crate) const RULE: Replacing = Replacing { name: "ranges_unordered", replacement };
+pub(crate) const RULE: OperatorRule = OperatorRule { name: "ranges_unordered", replacement };
 
 fn replacement(
     plan: &Arc<dyn ExecutionPlan>,

@@ -7,11 +7,11 @@ use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator};
 
 use crate::functions::math::range_check;
-use crate::optimizer::Rewriting;
+use crate::optimizer::ExprRule;
 
 /// The rule.
-pub(crate) const RULE: Rewriting =
-    Rewriting { name: "kept_casts", is_wanted: crate::optimizer::is_cast, change: kept };
+pub(crate) const RULE: ExprRule =
+    ExprRule { name: "kept_casts", is_wanted: crate::optimizer::is_cast, change: kept };
 
 fn kept(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     if let Expr::AggregateFunction(call) = &mut expr {

@@ -22,7 +22,7 @@ pub(crate) use self::journal::State;
 use self::journal::{Change, JOURNAL, Journal, check_journal, done_name};
 use super::atomic_file::OutputFile;
 use super::fs_ops::{self, Disk};
-use super::partitioned_writer::{FolderOptions, is_code, key_and_value};
+use super::partitioned_writer::{PartitionedWriteOptions, is_code, key_and_value};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 
@@ -98,7 +98,7 @@ impl Commit {
     ///
     /// # Errors
     /// When the folder holds files and `if_exists` says to stop, or it cannot be written to.
-    pub(crate) fn begin(target: &Path, options: &FolderOptions) -> Result<Option<Self>> {
+    pub(crate) fn begin(target: &Path, options: &PartitionedWriteOptions) -> Result<Option<Self>> {
         let (if_exists, batch) = (options.if_exists, options.batch.as_deref());
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         let target = absolute(target).map_err(fail)?;
@@ -591,10 +591,10 @@ mod tests {
         batch: Option<&str>,
         files: &[(&str, &str)],
     ) -> Result<bool> {
-        let options = FolderOptions {
+        let options = PartitionedWriteOptions {
             if_exists: how,
             batch: batch.map(str::to_string),
-            ..FolderOptions::default()
+            ..PartitionedWriteOptions::default()
         };
         let Some(mut commit) = Commit::begin(target, &options)? else {
             return Ok(false);

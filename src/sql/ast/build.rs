@@ -15,7 +15,8 @@ use std::ops::ControlFlow;
 use std::sync::LazyLock;
 
 use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
-use datafusion::sql::sqlparser::ast::{
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::{Statement, 
     Array, BinaryOperator, CaseWhen, CastKind, DataType, DollarQuotedString, ExcludeSelectItem,
     Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments,
     GroupByExpr, Ident, Interval, LambdaFunction, LambdaFunctionParameter, LambdaSyntax,
@@ -480,14 +481,24 @@ pub(crate) fn derived(query: Query, alias: Option<TableAlias>) -> TableFactor {
     TableFactor::Derived { lateral: false, subquery: Box::new(query), alias, sample: None }
 }
 
+/// `SELECT * FROM table`
+pub(crate) fn select_all(table: TableFactor) -> Query {
+    select_from([wildcard()], table)
+}
+
+/// A sqlparser statement or query as a DataFusion statement.
+pub(crate) fn statement(statement: impl Into<Statement>) -> DfStatement {
+    DfStatement::Statement(Box::new(statement.into()))
+}
+
 /// `name AS alias`, or the table function `name(args) AS alias`.
 pub(crate) fn table(
-    name: &str,
+    name: ObjectName,
     args: Option<Vec<FunctionArg>>,
     alias: Option<TableAlias>,
 ) -> TableFactor {
     TableFactor::Table {
-        name: object_name(name),
+        name,
         alias,
         args: args.map(|args| TableFunctionArgs { args, settings: None }),
         with_hints: Vec::new(),

@@ -19,7 +19,6 @@ use crate::common::error::{Error, Result};
 use crate::optimizer::{any_expr, any_node};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::{has, visit_expressions_mut};
-use crate::sql::statement::nodes;
 
 /// Refuses such a name, as it is refused where there is no query around.
 ///
@@ -49,7 +48,7 @@ pub(crate) async fn check(
         };
         if let Some((_, data_type)) = suspects.iter().find(|(column, _)| is_named(column)) {
             let args = vec![Expr::Value(Value::Null.into()), build::text(data_type.to_string())];
-            *expr = Expr::Function(nodes::function("arrow_cast", args));
+            *expr = Expr::Function(build::function("arrow_cast", args));
         }
         ControlFlow::Continue(())
     });

@@ -21,7 +21,6 @@ use crate::optimizer::any_node;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::{has, visit_expressions, walk_mut};
 use crate::sql::desugar::{exclude, factors};
-use crate::sql::statement::nodes;
 
 /// Spellings by lower-case name.
 pub(crate) type Spelling = HashMap<String, String>;
@@ -56,7 +55,7 @@ pub(crate) fn ctes_of(query: &Query) -> impl Iterator<Item = String> {
 ///
 /// # Errors
 /// None of its own.
-pub(crate) fn looks_outside(plan: &LogicalPlan) -> datafusion::common::Result<bool> {
+pub(crate) fn has_outer_references(plan: &LogicalPlan) -> datafusion::common::Result<bool> {
     any_node(plan, |node| Ok(node.contains_outer_reference()))
 }
 
@@ -78,7 +77,7 @@ pub(crate) fn sql_of_mut(statement: &mut Statement) -> Option<&mut SqlStatement>
 }
 
 /// Gives names of tables without quotes the spelling of the session's table that they mean.
-pub(crate) fn spell_tables(statement: &mut Statement, tables: &[String]) {
+pub(crate) fn resolve_table_case(statement: &mut Statement, tables: &[String]) {
     struct Tables<'a> {
         tables: &'a [String],
         /// Tables of a WITH have no other name.
@@ -193,10 +192,10 @@ pub(crate) fn unify(statement: &mut Statement, tables: &[(String, Vec<String>)])
                 expr: Expr::Identifier(build::name(column)),
                 alias: build::name(common[&column.to_lowercase()]),
             };
-            let relation = nodes::table(build::name(table).into(), None);
+            let relation = build::table(build::name(table).into(), None, None);
             (
                 table.as_str(),
-                nodes::query(nodes::select(columns.iter().map(item).collect(), relation)),
+                Box::new(build::select_query(build::select(columns.iter().map(item).collect(), [ relation]))),
             )
         })
         .collect();

@@ -79,9 +79,9 @@ pub(crate) use float_literals::double;
 pub(crate) use joins::exclude;
 pub(crate) use literals::literal;
 pub(crate) use retry_rewrites::{
-    flags_as_conditions, minus_as_factor, times_as_numbers, typed_choices,
+    cast_conditions_to_boolean, negate_by_multiplication, compute_time_quantiles, type_string_alternatives,
 };
-pub(crate) use syntax::{factors, parsed};
+pub(crate) use syntax::{factors, };
 pub(crate) use wildcard::has_columns as names_columns;
 
 /// Some rewrites repeat an operand, so nested ones grow exponentially. A rewritten expression may
@@ -398,16 +398,13 @@ fn check_volatile_ctes(query: &Query, lookups: Lookups<'_>) -> Result<()> {
 }
 
 /// The query of a view, with the names that it gives to columns.
-///
-/// # Errors
-/// Never.
-pub(crate) fn view_query(view: &CreateView) -> Result<Query> {
+pub(crate) fn view_query(view: &CreateView) -> Query {
     if view.columns.is_empty() {
-        return Ok((*view.query).clone());
+        return (*view.query).clone();
     }
     let names = view.columns.iter().map(|column| column.name.clone());
     let alias = build::alias_with_columns(Ident::new("renamed"), names);
-    Ok(build::select_from([build::wildcard()], build::derived((*view.query).clone(), Some(alias))))
+    build::select_from([build::wildcard()], build::derived((*view.query).clone(), Some(alias)))
 }
 
 fn count_expressions(node: &impl Visit) -> usize {
@@ -417,9 +414,4 @@ fn count_expressions(node: &impl Visit) -> usize {
         false
     });
     count
-}
-
-/// [`build::call`] for borrowed arguments; never `None`.
-pub(crate) fn call(name: &str, args: &[&Expr]) -> Option<Expr> {
-    Some(build::call(name, args.iter().copied().cloned()))
 }

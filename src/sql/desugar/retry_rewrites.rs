@@ -18,7 +18,7 @@ use crate::sql::ast::visit::{visit_expressions_mut, walk_mut};
 
 /// Puts `CAST(x AS BOOLEAN)` for a column x that is a whole WHERE or stands behind NOT. Only for statements that the
 /// planner refused because x is a number.
-pub(crate) fn flags_as_conditions(statement: &mut Statement) {
+pub(crate) fn cast_conditions_to_boolean(statement: &mut Statement) {
     struct Flags;
     fn condition(flag: &mut Expr) {
         if matches!(flag, Expr::Identifier(_) | Expr::CompoundIdentifier(_)) {
@@ -43,7 +43,7 @@ pub(crate) fn flags_as_conditions(statement: &mut Statement) {
 
 /// `-x` as `x * -1`, for a statement that the planner has refused for it: it knows no minus of positions of rows, nor of what lies
 /// between two times.
-pub(crate) fn minus_as_factor(statement: &mut Statement) {
+pub(crate) fn negate_by_multiplication(statement: &mut Statement) {
     let _ = visit_expressions_mut(statement, |expr| {
         if let Expr::UnaryOp { op: UnaryOperator::Minus, expr: inner } = &*expr
             && !matches!(**inner, Expr::Value(_))
@@ -57,7 +57,7 @@ pub(crate) fn minus_as_factor(statement: &mut Statement) {
 }
 
 /// `median(t)` as the time of the median of microseconds, for a statement that the planner has refused for it.
-pub(crate) fn times_as_numbers(statement: &mut Statement) {
+pub(crate) fn compute_time_quantiles(statement: &mut Statement) {
     let _ = visit_expressions_mut(statement, |expr| {
         if let Expr::Function(function) = &*expr
             && ["median", "percentile_cont"].iter().any(|name| is_called(function, name))
@@ -78,7 +78,7 @@ pub(crate) fn times_as_numbers(statement: &mut Statement) {
 
 /// Texts that are dates or times, among other values of which one is chosen, as such: `coalesce(day, '1900-01-01')`. For a
 /// statement that the planner has refused for them.
-pub(crate) fn typed_choices(statement: &mut Statement) {
+pub(crate) fn type_string_alternatives(statement: &mut Statement) {
     let _ = visit_expressions_mut(statement, |expr| {
         if let Expr::Function(function) = expr
             && has_property(&function.name.to_string().to_lowercase(), Property::ChoosesArgument)

@@ -132,14 +132,6 @@ pub(super) fn is_called(function: &Function, name: &str) -> bool {
     function.name.to_string().eq_ignore_ascii_case(name)
 }
 
-/// Parses an expression. Rewrites use the builders in [`build`] instead.
-///
-/// # Errors
-/// When the text is not an expression.
-pub(crate) fn parsed(text: &str) -> Result<Expr> {
-    parse_with(text, |parser| parser.parse_expr())
-}
-
 /// Parses a fragment of SQL, without the token rewrites that a whole statement gets.
 pub(super) fn parse_with<T>(
     text: &str,

@@ -284,12 +284,12 @@ pub(crate) fn rewrite_template_call(function: &Function) -> Option<Expr> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sql::desugar::parsed;
+    use crate::sql::desugar::syntax::parse_with;
 
     #[test]
     fn templates_are_formats() {
         let check = |call: &str, expected: &str| {
-            let Ok(Expr::Function(function)) = parsed(call) else { panic!("{call} is no call") };
+            let Ok(Expr::Function(function)) = parse_with(call, |parser| parser.parse_expr()) else { panic!("{call} is no call") };
             let found = rewrite_template_call(&function).map(|expr| expr.to_string());
             assert_eq!(found.as_deref().unwrap_or("-"), expected, "{call}");
         };
@@ -313,7 +313,7 @@ mod tests {
     #[test]
     fn what_is_not_known_is_said() {
         let check = |call: &str, expected: Option<&str>| {
-            let Ok(Expr::Function(function)) = parsed(call) else { panic!("{call} is no call") };
+            let Ok(Expr::Function(function)) = parse_with(call, |parser| parser.parse_expr()) else { panic!("{call} is no call") };
             assert_eq!(unknown_pattern(&function), expected, "{call}");
         };
         check("to_char(t, 'YYYY TZ')", Some("TZ"));

@@ -7,7 +7,7 @@ use std::sync::{LazyLock, OnceLock};
 
 use datafusion::sql::parser::Statement;
 
-use super::{Macro, of_statement};
+use super::{Macro, define_macro};
 use crate::functions::registry::macro_definitions;
 use crate::sql::parser::parse;
 
@@ -36,7 +36,7 @@ pub(super) fn find_builtin(name: &str, arg_count: usize) -> Option<&'static Macr
 fn parse_definition(definition: &str) -> Macro {
     let statements = parse(&format!("CREATE MACRO {definition}")).unwrap_or_default();
     let defined = statements.first().and_then(|parsed| match &parsed.statement {
-        Statement::Statement(statement) => of_statement(statement),
+        Statement::Statement(statement) => define_macro(statement),
         _ => None,
     });
     defined.expect("a test parses every built-in macro").1

@@ -16,25 +16,6 @@ use crate::functions::list::aggregate::AGGREGATES;
 use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build;
 
-/// Builds `name(args)`.
-pub(super) fn build_call(name: &str, args: Vec<Expr>) -> Expr {
-    let args = args.into_iter().map(|arg| FunctionArg::Unnamed(FunctionArgExpr::Expr(arg)));
-    Expr::Function(Function {
-        name: ObjectName::from(vec![Ident::new(name)]),
-        uses_odbc_syntax: false,
-        parameters: FunctionArguments::None,
-        args: FunctionArguments::List(FunctionArgumentList {
-            duplicate_treatment: None,
-            args: args.collect(),
-            clauses: Vec::new(),
-        }),
-        filter: None,
-        null_treatment: None,
-        over: None,
-        within_group: Vec::new(),
-    })
-}
-
 /// Rewrites method chaining: `g.upper().lower()` becomes `lower(upper(g))`.
 pub(super) fn rewrite_method_chain(expr: &mut Expr) {
     let called_on = |root: Expr, function: &Function| {
@@ -197,9 +178,9 @@ pub(super) fn split_quantile_list(function: &Function) -> Option<Expr> {
 pub(super) fn extract_named_groups(string: &Expr, pattern: &Expr, names: &[Expr]) -> Expr {
     let fields = names.iter().enumerate().flat_map(|(idx, name)| {
         let args = vec![string.clone(), pattern.clone(), build::number(idx + 1)];
-        [name.clone(), build_call("regexp_extract", args)]
+        [name.clone(), build::call("regexp_extract", args)]
     });
-    build_call("named_struct", fields.collect())
+    build::call("named_struct", fields.collect())
 }
 
 /// Casts the timestamp arguments of the table functions `range` and `generate_series` to

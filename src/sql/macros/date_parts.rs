@@ -3,14 +3,14 @@
 
 use datafusion::sql::sqlparser::ast::Expr;
 
-use super::call_rewrites::build_call;
 use crate::common::error::{Error, ErrorCode};
+use crate::sql::ast::build;
 
 /// Date parts that DataFusion does not have. Each is a macro of the same name.
 const MACRO_PARTS: [&str; 3] = ["decade", "century", "millennium"];
 
 /// The canonical name of a date part: `d`, `days` and `dayofmonth` become `day`.
-pub(crate) fn part_of_date(text: &str) -> String {
+pub(crate) fn canonical_date_part(text: &str) -> String {
     let lower = text.to_lowercase();
     let one = match lower.strip_suffix('s') {
         Some(one) if one.len() > 2 => one,
@@ -37,7 +37,7 @@ pub(crate) fn part_of_date(text: &str) -> String {
 
 /// The name of the macro that extracts a date part, if DataFusion cannot extract it.
 pub(super) fn extraction_macro(part: &str) -> Option<String> {
-    Some(part_of_date(part)).filter(|part| MACRO_PARTS.contains(&part.as_str()))
+    Some(canonical_date_part(part)).filter(|part| MACRO_PARTS.contains(&part.as_str()))
 }
 
 /// Rewrites `extract(century FROM x)` to `century(x)`.
@@ -45,7 +45,7 @@ pub(super) fn rewrite_extract(expr: &mut Expr) {
     if let Expr::Extract { field, expr: from, .. } = expr
         && let Some(name) = extraction_macro(&field.to_string())
     {
-        *expr = build_call(&name, vec![from.as_ref().clone()]);
+        *expr = build::call(&name, vec![from.as_ref().clone()]);
     }
 }
 
@@ -57,7 +57,7 @@ pub(super) fn difference_macro(function: &str, part: &Expr) -> String {
         _ => None,
     };
     let prefix = if function.ends_with("diff") { "date_diff" } else { "date_sub" };
-    format!("{prefix}_{}", part_of_date(&part.unwrap_or_default()))
+    format!("{prefix}_{}", canonical_date_part(&part.unwrap_or_default()))
 }
 
 pub(super) fn missing_part_error(function: &str) -> Error {

@@ -21,7 +21,7 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::ast::build;
 use arguments::substitute_args;
-pub(crate) use date_parts::part_of_date;
+pub(crate) use date_parts::canonical_date_part;
 pub(crate) use expand::expand;
 pub(crate) use variables::{computed_value, variable, variable_value};
 
@@ -47,7 +47,7 @@ pub(crate) fn signatures(own: &Macros) -> impl Iterator<Item = (String, String)>
 }
 
 /// The key and the macro that CREATE MACRO or CREATE FUNCTION ... RETURN defines.
-pub(crate) fn of_statement(statement: &SqlStatement) -> Option<((String, usize), Macro)> {
+pub(crate) fn define_macro(statement: &SqlStatement) -> Option<((String, usize), Macro)> {
     let (name, args, definition) = match statement {
         SqlStatement::CreateMacro { name, args, definition, .. } => {
             (name, args.clone().unwrap_or_default(), definition.clone())
@@ -88,7 +88,7 @@ mod tests {
         let mut last = String::new();
         for parsed in crate::sql::parser::parse(sql).expect("parses") {
             let Statement::Statement(mut statement) = parsed.statement else { panic!("{sql}") };
-            if let Some((key, made)) = of_statement(&statement) {
+            if let Some((key, made)) = define_macro(&statement) {
                 own.insert(key, made);
                 continue;
             }

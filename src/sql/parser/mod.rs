@@ -23,11 +23,11 @@ use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
 
 use super::complexity_limits::{DEPTH_MAX, check_chains};
-use super::statement::nodes;
 use crate::common::error::{Detail, Error, ErrorCode, Result};
 use crate::sql::ast::visit::visit_relations_mut;
 use dialect::SwathDialect;
 use token_rewrite::rewrite_tokens;
+use crate::sql::ast::build;
 
 /// Walking the deepest tree that is let through needs less stack than this.
 const STACK_LEN_BYTES: usize = 64 << 20;
@@ -158,7 +158,7 @@ fn parse_all(
                 let summarize = consume_word(&mut parser.parser, "summarize");
                 let statement = if summarize && !starts_query(&parser.parser) {
                     let table = parser.parser.parse_table_factor()?;
-                    nodes::statement(nodes::select_all(table))
+                    build::statement(build::select_all(table))
                 } else if let Some(variable) = parse_set_variable(&mut parser.parser)? {
                     Statement::Statement(Box::new(variable))
                 } else {

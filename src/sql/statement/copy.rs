@@ -14,9 +14,9 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use super::nodes;
 use crate::common::error::{Error, ErrorCode};
 use crate::sql::parser::normalize;
+use crate::sql::ast::build;
 
 /// Reads what follows the word COPY.
 ///
@@ -74,7 +74,7 @@ pub(crate) fn parse(parser: &mut Parser<'_>) -> Result<CopyToStatement, DataFusi
 ///
 /// # Errors
 /// When the statement says more than a COPY can.
-pub(crate) fn of_created(statement: &Statement) -> Result<Option<(Statement, bool)>, Error> {
+pub(crate) fn from_create_table(statement: &Statement) -> Result<Option<(Statement, bool)>, Error> {
     let Statement::Statement(statement) = statement else { return Ok(None) };
     let SqlStatement::CreateTable(table) = statement.as_ref() else { return Ok(None) };
     let [ObjectNamePart::Identifier(name)] = &table.name.0[..] else { return Ok(None) };
@@ -106,9 +106,9 @@ pub(crate) fn of_created(statement: &Statement) -> Result<Option<(Statement, boo
 /// Never.
 pub(crate) fn query_of(copy: &CopyToStatement) -> Result<Statement, Error> {
     Ok(match &copy.source {
-        CopyToSource::Query(query) => nodes::statement(query.clone()),
+        CopyToSource::Query(query) => build::statement(query.clone()),
         CopyToSource::Relation(name) => {
-            normalize(nodes::statement(nodes::select_all(nodes::table(name.clone(), None))))
+            normalize(build::statement(build::select_all(build::table(name.clone(), None, None))))
         }
     })
 }

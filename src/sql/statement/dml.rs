@@ -19,7 +19,6 @@ use datafusion::sql::sqlparser::ast::{
     WildcardAdditionalOptions, WindowSpec, WindowType,
 };
 
-use super::nodes;
 use crate::common::error::{Error, Result};
 use crate::sql::ast::build;
 
@@ -53,7 +52,7 @@ pub(crate) fn as_query(statement: &mut DfStatement) -> Result<Option<Change>> {
         },
         _ => return Ok(None),
     };
-    *statement = nodes::statement(query);
+    *statement = build::statement(query);
     Ok(Some(change))
 }
 
@@ -84,7 +83,7 @@ pub(crate) struct Altered {
 ///
 /// # Errors
 /// When it asks for something else than other columns.
-pub(crate) fn as_new_table(statement: &mut DfStatement) -> Result<Option<Altered>> {
+pub(crate) fn lower_alter_table(statement: &mut DfStatement) -> Result<Option<Altered>> {
     let DfStatement::Statement(sql) = statement else { return Ok(None) };
     let Statement::AlterTable(alter) = sql.as_ref() else { return Ok(None) };
     let table = alter.name.to_string();
@@ -132,9 +131,9 @@ pub(crate) fn as_new_table(statement: &mut DfStatement) -> Result<Option<Altered
         _ => return Err(unsupported_alter(&table)),
     }
     let projection = [SelectItem::Wildcard(wildcard)].into_iter().chain(added).collect();
-    let query = nodes::query(nodes::select(projection, nodes::table(alter.name.clone(), None)));
+    let query = Box::new(build::select_query(build::select(projection, [ build::table(alter.name.clone(), None, None)])));
     let create = CreateTableBuilder::new(alter.name.clone()).or_replace(true).query(Some(query));
-    *statement = nodes::statement(create.build());
+    *statement = build::statement(create.build());
     Ok(Some(Altered { table, column }))
 }
 
@@ -205,26 +204,26 @@ fn select_affected_rows(
     let row_number = SelectItem::ExprWithAlias {
         expr: Expr::Function(Function {
             over: Some(WindowType::WindowSpec(window)),
-            ..nodes::function("row_number", Vec::new())
+            ..build::function("row_number", Vec::new())
         }),
         alias: Ident::new(ROW_NUMBER),
     };
     let numbered =
-        nodes::select(vec![nodes::wildcard(), row_number], nodes::table(table.clone(), None));
+        build::select(vec![build::wildcard(), row_number], [ build::table(table.clone(), None, None)]);
     let alias = alias.or_else(|| table.0.last()?.as_ident());
     let numbered = TableFactor::Derived {
         lateral: false,
-        subquery: nodes::query(numbered),
+        subquery: Box::new(build::select_query(numbered)),
         alias: alias.cloned().map(build::alias),
         sample: None,
     };
     let mut projection = vec![SelectItem::UnnamedExpr(Expr::Identifier(Ident::new(ROW_NUMBER)))];
     projection.extend(values);
-    let mut select = nodes::select(projection, numbered);
+    let mut select = build::select(projection, [ numbered]);
     select.distinct = (!others.is_empty()).then_some(Distinct::Distinct);
     select.from.extend_from_slice(others);
     select.selection = condition.cloned();
-    nodes::query(select)
+    Box::new(build::select_query(select))
 }
 
 /// The name and the alias of the target table.

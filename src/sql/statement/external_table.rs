@@ -12,7 +12,6 @@ use datafusion::sql::sqlparser::ast::{
     FunctionArgExpr, FunctionArgOperator, Ident, SelectItem, Value,
 };
 
-use super::nodes;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::options::{OptionDoc, OptionValue};
 use crate::sql::ast::build;
@@ -37,7 +36,7 @@ pub(crate) fn as_view(table: &CreateExternalTable) -> Result<Statement> {
                 .hint("valid file types: CSV, PARQUET, JSON, ARROW"));
         }
     };
-    let source = nodes::table(Ident::new(function).into(), Some(arguments(table, function)?));
+    let source = build::table(Ident::new(function).into(), Some(arguments(table, function)?), None);
     let item = |column: &ColumnDef| {
         let expr = Expr::Identifier(column.name.clone());
         match function {
@@ -50,10 +49,10 @@ pub(crate) fn as_view(table: &CreateExternalTable) -> Result<Statement> {
         }
     };
     let query = match table.columns.is_empty() {
-        true => nodes::select_all(source),
-        false => nodes::query(nodes::select(table.columns.iter().map(item).collect(), source)),
+        true => Box::new(build::select_all(source)),
+        false => Box::new(build::select_query(build::select(table.columns.iter().map(item).collect(), [ source]))),
     };
-    Ok(normalize(nodes::statement(CreateView {
+    Ok(normalize(build::statement(CreateView {
         or_alter: false,
         or_replace: table.or_replace,
         materialized: false,

@@ -4,6 +4,5 @@
 pub(crate) mod copy;
 pub(crate) mod dml;
 pub(crate) mod external_table;
-pub(crate) mod nodes;
 pub(crate) mod prepare;
 pub(crate) mod summarize;

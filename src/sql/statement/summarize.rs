@@ -52,16 +52,6 @@ pub(crate) fn build_query(source: Query, schema: &Schema, is_small: bool) -> Que
     build::select_from(items, build::derived(rows, None))
 }
 
-/// [`build_query`] for SQL text.
-pub(crate) fn query(source: &str, schema: &Schema, is_small: bool) -> String {
-    let stand_in = build::select([SelectItem::UnnamedExpr(build::identifier("swath_source"))], []);
-    let stand_in = build::select_query(stand_in);
-    let printed = build_query(stand_in.clone(), schema, is_small).to_string();
-    let (before, after) =
-        printed.rsplit_once(&stand_in.to_string()).expect("the source is printed last");
-    format!("{before}{source}{after}")
-}
-
 /// The aggregates that describe one column.
 fn column_statistics(field: &Field, is_small: bool) -> [Expr; COLUMNS.len()] {
     let data_type = field.data_type();

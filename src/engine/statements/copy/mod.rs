@@ -24,7 +24,7 @@ use crate::engine::session::Session;
 use crate::formats::InputFormat;
 use crate::optimizer::logical::tie_break;
 use crate::output::commit::{IfExists, Version};
-use crate::output::{FileOptions, FolderOptions, OutputFormat};
+use crate::output::{FileOptions, PartitionedWriteOptions, OutputFormat};
 use crate::storage::object_store;
 use crate::storage::object_store::Objects;
 
@@ -56,7 +56,7 @@ pub(crate) struct Target {
 /// How rows are written into a directory.
 #[derive(Debug, Clone, Default)]
 struct Directory {
-    options: FolderOptions,
+    options: PartitionedWriteOptions,
     /// The names of the partition keys.
     keys: Vec<String>,
     /// The columns that the directory's files have, partition keys last; rows are cast to them.
@@ -94,7 +94,7 @@ impl Session {
         if !is_query(&logical) {
             return Err(Error::sql("only the result of a query can be written to files"));
         }
-        let logical = tie_break::broken(logical, attempt.ties)?;
+        let logical = tie_break::break_ties(logical, attempt.ties)?;
         let logical = target.shape(logical, columns, bound.headers.as_deref(), &attempt.notes)?;
         let physical = self.runnable(&logical, bound.keeps_order, attempt).await?;
         // Columns that were cast for a directory already have its names.
@@ -211,7 +211,7 @@ impl Target {
             format == OutputFormat::Csv && append_check::format(&path) == Some(OutputFormat::Tsv);
         let format = if is_tsv { OutputFormat::Tsv } else { format };
         let (columns, keys) = append_check::columns(&path, dataset);
-        let options = FolderOptions { if_exists: IfExists::Append, ..FolderOptions::default() };
+        let options = PartitionedWriteOptions { if_exists: IfExists::Append, ..PartitionedWriteOptions::default() };
         let folder = Some(Directory { options, keys, columns: Some(columns) });
         let places = places.clone();
         Ok(Target { path, format, file, folder, returns_stats: false, may_replace: true, places })

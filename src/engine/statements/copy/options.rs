@@ -5,7 +5,7 @@ use datafusion::sql::sqlparser::ast::Value;
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::output::commit::IfExists;
-use crate::output::{Compression, FileOptions, FolderOptions, OutputFormat};
+use crate::output::{Compression, FileOptions, PartitionedWriteOptions, OutputFormat};
 use crate::sql::ast::build;
 
 /// The name, value and description of each option.
@@ -37,7 +37,7 @@ pub(crate) const OPTION_DOCS: [(&str, &str, &str); 17] = [
 pub(super) struct CopyOptions {
     pub(super) format: Option<String>,
     pub(super) file: FileOptions,
-    pub(super) directory: FolderOptions,
+    pub(super) directory: PartitionedWriteOptions,
     pub(super) returns_stats: bool,
     /// Whether an option implies that the target is a directory.
     pub(super) is_directory: bool,
@@ -49,7 +49,7 @@ impl CopyOptions {
     pub(super) fn parse(copy: &CopyToStatement) -> Result<Self> {
         let mut format = copy.stored_as.clone();
         let mut file = FileOptions::default();
-        let mut options = FolderOptions::default();
+        let mut options = PartitionedWriteOptions::default();
         let (mut returns_stats, mut modes) = (false, Vec::new());
         let mut is_directory = !copy.partitioned_by.is_empty();
         for (name, value) in &copy.options {

@@ -17,7 +17,7 @@ use crate::common::notes::NoteKind;
 use crate::engine::attempt::Attempt;
 use crate::engine::statements::append_check;
 use crate::output::commit::IfExists;
-use crate::output::{FolderOptions, FolderWriter, OutputFile, OutputFormat, Written};
+use crate::output::{PartitionedWriteOptions, PartitionedWriter, OutputFile, OutputFormat, Written};
 
 /// Batches that may wait for the disk.
 const BATCHES_WAITING_MAX: usize = 4;
@@ -108,7 +108,7 @@ enum Writer {
         rows: Box<dyn crate::output::RowWriter>,
         gate: CommitGate,
     },
-    Directory(Box<FolderWriter>),
+    Directory(Box<PartitionedWriter>),
 }
 
 impl Writer {
@@ -123,9 +123,9 @@ impl Writer {
                 append_check::check_types(&target.path, schema, &roots)?;
             }
             let (file, options) =
-                (target.file.clone(), FolderOptions { roots, gate, ..folder.options.clone() });
+                (target.file.clone(), PartitionedWriteOptions { roots, gate, ..folder.options.clone() });
             let schema = Arc::clone(schema);
-            let writer = FolderWriter::begin(&target.path, format, file, options, schema, keys)?;
+            let writer = PartitionedWriter::begin(&target.path, format, file, options, schema, keys)?;
             return Ok(writer.map(|writer| Writer::Directory(Box::new(writer))));
         }
         let file = OutputFile::create(&target.path, &target.places.objects, &roots)?

@@ -34,7 +34,7 @@ use super::reject::OnError;
 use super::simd::fields::ColumnFields;
 use super::simd::{Scanner, Structure};
 use super::tokenizer::{Field, Tokenizer};
-use super::zone_map::{Learner, RangeWalk};
+use super::zone_map::{ZoneMapBuilder, RangeWalk};
 use crate::common::error::{Error, Place, Result};
 use crate::common::notes::Counts;
 use crate::formats::{ReadRequest, Wanted};
@@ -73,7 +73,7 @@ pub struct Input {
     /// Counts the newlines before `start`; asked only for an error's line number.
     pub lines_before: LinesBefore,
     /// Where goes what the pass shows of the file; `start` is the first record of a range then.
-    pub learner: Option<Arc<Learner>>,
+    pub learner: Option<Arc<ZoneMapBuilder>>,
 }
 
 /// Reads one file or piece.

@@ -22,7 +22,7 @@ use super::syntax::{only_arg, text_in};
 use super::{Lookups, row_values, subqueries, to_char};
 use crate::functions::operators::compares;
 use crate::sql::ast::build;
-use crate::sql::macros::part_of_date;
+use crate::sql::macros::canonical_date_part;
 pub(super) use operators::negate_base;
 pub(super) use window::hoist_null_treatment;
 pub(super) use workarounds::check_clauses;
@@ -120,7 +120,7 @@ fn rewrite_call(function: &Function, lookups: Lookups<'_>) -> Option<Expr> {
         // `date_trunc('months', d)`
         "date_trunc" | "datetrunc" | "date_part" | "datepart" => with_arg(function, 0, |part| {
             let part = text_in(part)?;
-            let known = part_of_date(part);
+            let known = canonical_date_part(part);
             (known != part).then(|| build::text(known))
         }),
         "json_object" => Some(json::rewrite_json_object(function)),

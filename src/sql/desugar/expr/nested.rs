@@ -118,7 +118,7 @@ pub(super) fn rewrite_indexed_lambda(function: &Function) -> Option<Expr> {
     const ITEM: &str = "swath_item";
     let field = |name| build::get_field(build::identifier(ITEM), name);
     let body =
-        build::call("swath_named", [field("value"), field("number"), Expr::Lambda(lambda.clone())]);
+        build::call(crate::functions::list::higher_order::NAMED, [field("value"), field("number"), Expr::Lambda(lambda.clone())]);
     let args = [build::call(higher_order::NUMBERED, [list.clone()]), build::lambda(ITEM, body)];
     let call = Function { name: function.name.clone(), ..build::function("list_transform", args) };
     let call = Expr::Function(call);
