@@ -1,14 +1,18 @@
-//! What is the same in all rows of one input is not the same in all rows of what is made of them.
+//! Workaround: equivalence properties keep constants across outer joins, unions and grouping sets.
+//!
+//! A column that is constant in one input is not constant in the output of these operators:
 //!
 //! ```text
-//! LEFT JOIN t ON ... AND t.c = 'x'       t.c is NULL where there is no partner
-//! SELECT 'a' AS l ... UNION ALL SELECT 'b'  l has two values
-//! GROUP BY ROLLUP (y) over y = 1         y is NULL in the total, and so is a literal
+//! LEFT JOIN t ON ... AND t.c = 'x'            t.c is NULL in unmatched rows
+//! SELECT 'a' AS l ... UNION ALL SELECT 'b'    l has two values
+//! GROUP BY ROLLUP (y) over y = 1              y is NULL in the total, and so is a literal
 //! ```
 //!
-//! [`crate::exec::property_barrier`] says what went wrong. An OFFSET without LIMIT is seen to as well: DataFusion (55) puts a sort
-//! from above it in the place of the one below it, and other rows are left out. So is a merge join that does not keep
-//! its order. Runs before all rules that look at orders.
+//! The rule hides such constants with a [`crate::exec::property_barrier`], which describes the
+//! effects. The same barrier fixes two more ordering defects of DataFusion 55: a sort above an
+//! OFFSET without LIMIT replaces the sort below it, so that other rows are skipped; and an outer
+//! sort-merge join with a filter does not keep the order that it claims. The rule must run before
+//! all rules that use orderings.
 
 use std::sync::Arc;
 
@@ -26,14 +30,14 @@ use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::optimizer::Replacing;
 
 /// The rule.
-pub(crate) const RULE: Replacing = Replacing { name: "constants", replacement };
+pub(crate) const RULE: Replacing = Replacing { name: "constant_equivalence", replacement };
 
 fn replacement(
     plan: &Arc<dyn ExecutionPlan>,
     _: &ConfigOptions,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     if let Some(limit) = plan.downcast_ref::<GlobalLimitExec>() {
-        return if limit.fetch().is_none() { in_order(limit) } else { Ok(None) };
+        return if limit.fetch().is_none() { pin_offset_ordering(limit) } else { Ok(None) };
     }
     let has_constants =
         |side: &Arc<dyn ExecutionPlan>| !side.equivalence_properties().constants().is_empty();
@@ -42,7 +46,7 @@ fn replacement(
         .children()
         .into_iter()
         .enumerate()
-        .map(|(idx, input)| match is_mixed(plan, idx) && has_constants(input) {
+        .map(|(idx, input)| match adds_other_values(plan, idx) && has_constants(input) {
             true => {
                 changed = true;
                 Arc::new(PropertyBarrierExec::new(Arc::clone(input)))
@@ -54,7 +58,9 @@ fn replacement(
         true => replace_children_if_necessary(Arc::clone(plan), inputs)?,
         false => Arc::clone(plan),
     };
-    if plan.is::<AggregateExec>() && is_mixed(plan, 0) && has_constants(&new) || loses_order(plan) {
+    if plan.is::<AggregateExec>() && adds_other_values(plan, 0) && has_constants(&new)
+        || loses_order(plan)
+    {
         return Ok(Some(Arc::new(PropertyBarrierExec::new(new))));
     }
     Ok(changed.then_some(new))
@@ -67,7 +73,7 @@ fn loses_order(plan: &Arc<dyn ExecutionPlan>) -> bool {
 }
 
 /// An OFFSET that holds on to the order below it. Columns are computed above it: they may lack those of the order.
-fn in_order(limit: &GlobalLimitExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+fn pin_offset_ordering(limit: &GlobalLimitExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     let (mut input, mut projections) = (Arc::clone(limit.input()), Vec::new());
     while let Some(projection) = input.downcast_ref::<ProjectionExec>() {
         let below = Arc::clone(projection.input());
@@ -83,7 +89,7 @@ fn in_order(limit: &GlobalLimitExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
 }
 
 /// Whether columns of an input have other values as well in the rows of an operator.
-fn is_mixed(plan: &Arc<dyn ExecutionPlan>, input: usize) -> bool {
+fn adds_other_values(plan: &Arc<dyn ExecutionPlan>, input: usize) -> bool {
     if plan.is::<UnionExec>() || plan.is::<InterleaveExec>() {
         return true;
     }

@@ -1,8 +1,8 @@
-//! A join does not wait for partitions of it that nobody reads.
+//! Workaround: a hash join with a dynamic filter deadlocks if one of its partitions is never read.
 //!
-//! A hash join whose build side is one table for all (`CollectLeft`) tells its scans what it looks for as soon as
-//! each of its partitions has begun. Another join above it that has nothing in a partition never reads that partition of
-//! it, and DataFusion (55) then waits for ever. Such a join tells its scans nothing.
+//! A `CollectLeft` hash join publishes its dynamic filter once all its partitions have started. A
+//! partitioned join above it never reads a partition for which its own build side is empty, and
+//! DataFusion 55 then waits forever. The rule removes the dynamic filter from such a join.
 
 use std::sync::Arc;
 
@@ -18,32 +18,34 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use crate::optimizer::Replacing;
 
 /// The rule; it comes after filters were pushed down.
-pub(crate) const RULE: Replacing = Replacing { name: "joins_begin", replacement };
+pub(crate) const RULE: Replacing = Replacing { name: "dynamic_filter_deadlock", replacement };
 
 fn replacement(
     plan: &Arc<dyn ExecutionPlan>,
     _: &ConfigOptions,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     let hash_join = plan.downcast_ref::<HashJoinExec>();
-    let is_apart = hash_join
+    let is_partitioned = hash_join
         .is_some_and(|join| *join.partition_mode() == PartitionMode::Partitioned)
         || plan.is::<SortMergeJoinExec>();
-    if !is_apart || plan.output_partitioning().partition_count() < 2 {
+    if !is_partitioned || plan.output_partitioning().partition_count() < 2 {
         return Ok(None);
     }
-    let inputs = plan.children().into_iter().map(untold).collect::<Result<Vec<_>>>()?;
+    let inputs =
+        plan.children().into_iter().map(remove_dynamic_filters).collect::<Result<Vec<_>>>()?;
     replace_children_if_necessary(Arc::clone(plan), inputs).map(Some)
 }
 
-/// The same rows, without joins that tell their scans something, up to where all partitions are read anyway.
-fn untold(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+/// Removes the dynamic filters of joins, down to an operator that reads all partitions anyway.
+fn remove_dynamic_filters(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let reads_all = plan.is::<RepartitionExec>()
         || plan.is::<CoalescePartitionsExec>()
         || plan.is::<SortPreservingMergeExec>();
     if reads_all || plan.children().is_empty() {
         return Ok(Arc::clone(plan));
     }
-    let inputs = plan.children().into_iter().map(untold).collect::<Result<Vec<_>>>()?;
+    let inputs =
+        plan.children().into_iter().map(remove_dynamic_filters).collect::<Result<Vec<_>>>()?;
     let plan = replace_children_if_necessary(Arc::clone(plan), inputs)?;
     match plan.downcast_ref::<HashJoinExec>() {
         Some(join) if *join.partition_mode() == PartitionMode::CollectLeft => {

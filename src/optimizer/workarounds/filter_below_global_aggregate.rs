@@ -1,7 +1,8 @@
-//! Conditions without columns stay above aggregates that have a row whatever comes in.
+//! Workaround: `push_down_filter` moves a predicate without columns below a global aggregate.
 //!
-//! DataFusion's `push_down_filter` (55) takes a condition that names no column for one on group keys only. Below
-//! `count(*)` it left out the rows, and not the count of none: `HAVING (SELECT max(x) FROM u) > 5` gave a 0.
+//! DataFusion 55 treats a predicate that names no column as one on group keys only. An aggregate
+//! without keys returns a row even for empty input, so below `count(*)` the filter removes the
+//! input rows but not the result: `HAVING (SELECT max(x) FROM u) > 5` returns 0 instead of no row.
 
 use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;
@@ -15,13 +16,13 @@ pub(crate) fn rewrite(
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,
 ) -> Result<Transformed<LogicalPlan>> {
-    match stays(&plan) {
+    match must_stay_above(&plan) {
         true => Ok(Transformed::no(plan)),
         false => rule.rewrite(plan, config),
     }
 }
 
-fn stays(plan: &LogicalPlan) -> bool {
+fn must_stay_above(plan: &LogicalPlan) -> bool {
     let LogicalPlan::Filter(filter) = plan else { return false };
     let LogicalPlan::Aggregate(aggregate) = filter.input.as_ref() else { return false };
     let is_keyless = aggregate.group_expr.is_empty()

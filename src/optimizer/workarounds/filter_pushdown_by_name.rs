@@ -1,9 +1,9 @@
-//! Filters stay above columns of one name.
+//! Workaround: physical `FilterPushdown` resolves columns by name and confuses duplicates.
 //!
-//! DataFusion's `FilterPushdown` looks columns up by name on their way down. Where a plan has two
-//! columns of one name, as behind a join of tables that share one, a filter on one of them became a
-//! filter on the other (55.2: `ProjectionExec::collect_reverse_alias`, `FilterRemapper`), and rows were
-//! lost. Here no filter passes such a plan.
+//! Where an operator has two columns of the same name, as after a join of tables that share one, a
+//! filter on one becomes a filter on the other and rows are lost (DataFusion 55.2:
+//! `ProjectionExec::collect_reverse_alias`, `FilterRemapper`). This wrapper lets no filter pass
+//! such an operator.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -36,8 +36,8 @@ impl PhysicalOptimizerRule for FilterPushdownByName {
         config: &ConfigOptions,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let plan = plan.transform_up(|plan| {
-            Ok(if shares_a_name(&plan) {
-                Transformed::yes(Arc::new(Barrier(plan)) as Arc<dyn ExecutionPlan>)
+            Ok(if has_duplicate_names(&plan) {
+                Transformed::yes(Arc::new(FilterBarrierExec(plan)) as Arc<dyn ExecutionPlan>)
             } else {
                 Transformed::no(plan)
             })
@@ -46,12 +46,14 @@ impl PhysicalOptimizerRule for FilterPushdownByName {
             return self.0.optimize(plan.data, config);
         }
         crate::optimizer::replaced(self.0.optimize(plan.data, config)?, |plan| {
-            Ok(plan.downcast_ref::<Barrier>().map(|Barrier(inner)| Arc::clone(inner)))
+            Ok(plan
+                .downcast_ref::<FilterBarrierExec>()
+                .map(|FilterBarrierExec(inner)| Arc::clone(inner)))
         })
     }
 }
 
-fn shares_a_name(plan: &Arc<dyn ExecutionPlan>) -> bool {
+fn has_duplicate_names(plan: &Arc<dyn ExecutionPlan>) -> bool {
     let schema = plan.schema();
     let mut names = HashSet::with_capacity(schema.fields().len());
     !schema.fields().iter().all(|field| names.insert(field.name().as_str()))
@@ -59,17 +61,17 @@ fn shares_a_name(plan: &Arc<dyn ExecutionPlan>) -> bool {
 
 /// Stands above a plan while filters are pushed down: by default, none passes.
 #[derive(Debug)]
-struct Barrier(Arc<dyn ExecutionPlan>);
+struct FilterBarrierExec(Arc<dyn ExecutionPlan>);
 
-impl DisplayAs for Barrier {
+impl DisplayAs for FilterBarrierExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Barrier")
+        f.write_str("FilterBarrierExec")
     }
 }
 
-impl ExecutionPlan for Barrier {
+impl ExecutionPlan for FilterBarrierExec {
     fn name(&self) -> &'static str {
-        "Barrier"
+        "FilterBarrierExec"
     }
 
     fn properties(&self) -> &Arc<PlanProperties> {
@@ -91,7 +93,9 @@ impl ExecutionPlan for Barrier {
         self: Arc<Self>,
         mut children: Vec<Arc<dyn ExecutionPlan>>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        Ok(children.pop().map_or(self as Arc<dyn ExecutionPlan>, |child| Arc::new(Barrier(child))))
+        Ok(children
+            .pop()
+            .map_or(self as Arc<dyn ExecutionPlan>, |child| Arc::new(FilterBarrierExec(child))))
     }
 
     fn execute(

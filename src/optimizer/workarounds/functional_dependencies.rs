@@ -1,13 +1,15 @@
-//! What DataFusion (55) takes for keys is one.
+//! Workaround: the functional dependencies of an aggregate over a join are wrong.
 //!
-//! Of groups over a join it believes that the key of one side decides all other columns:
+//! DataFusion 55 believes that the key of one side of the join determines all other columns:
 //!
 //! ```text
-//! SELECT k, d FROM w, (SELECT DISTINCT k FROM l) GROUP BY k, d    has many rows of each k
+//! SELECT k, d FROM w, (SELECT DISTINCT k FROM l) GROUP BY k, d    has many rows for each k
 //! ```
 //!
-//! By that it left out keys of a GROUP BY above, a DISTINCT, and the second partner of a join. And where one column decides
-//! another, its planner groups by both, though the statement names one.
+//! It then drops keys of a GROUP BY above, a DISTINCT, or the second match of a join. Also, where
+//! it believes that one column determines another, its planner groups by both although the
+//! statement names one. [`RecomputeDependencies`] fixes the first defect and [`DropDeclaredKeys`]
+//! the second.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -29,7 +31,7 @@ pub(crate) struct RecomputeDependencies;
 
 impl OptimizerRule for RecomputeDependencies {
     fn name(&self) -> &str {
-        "sound_keys"
+        "functional_dependencies"
     }
 
     fn rewrite(
@@ -99,7 +101,7 @@ pub(crate) struct DropDeclaredKeys;
 
 impl AnalyzerRule for DropDeclaredKeys {
     fn name(&self) -> &str {
-        "written_keys"
+        "functional_dependencies_group_keys"
     }
 
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {

@@ -1,9 +1,10 @@
-//! Lists of one expression are not merged where that changes what they mean.
+//! Workaround: `simplify_expressions` merges IN lists without regard to NULL or columns.
 //!
-//! DataFusion (55) simplifies `x IN (1) AND x IN (2)` to false and `x NOT IN (1) OR x NOT IN (2)` to true,
-//! which they are not where x is NULL, and cuts lists of columns as if other names were other values:
-//! `x IN (y, 1) AND x IN (z, 1)` became `x IN (1)`. So while it simplifies, each list but the first is of
-//! another expression, by a function that gives its argument. What becomes one list by OR is left alone.
+//! DataFusion 55 simplifies `x IN (1) AND x IN (2)` to false and `x NOT IN (1) OR x NOT IN (2)` to
+//! true, although both are NULL where x is NULL. It also intersects lists as if different columns
+//! held different values: `x IN (y, 1) AND x IN (z, 1)` becomes `x IN (1)`. So while the simplifier
+//! runs, x is wrapped in a numbered identity function in each list but the first, which makes the
+//! lists look unrelated. Lists that OR combines into one are still merged.
 
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
@@ -27,7 +28,7 @@ const STACK_MORE_BYTES: usize = 2 * 1024 * 1024;
 
 static FUNCTION: LazyLock<Arc<ScalarUDF>> = LazyLock::new(|| {
     let signature = Signature::any(2, Volatility::Immutable);
-    Arc::new(ScalarUDF::new_from_impl(Apart { signature }))
+    Arc::new(ScalarUDF::new_from_impl(IdentityUdf { signature }))
 });
 
 /// Rewrites by a rule that sees lists apart.
@@ -42,7 +43,7 @@ pub(crate) fn rewrite(
     let (preserver, mut names) = (NamePreserver::new(&plan), Vec::new());
     let sealed = plan.map_expressions(|expr| {
         names.push(preserver.save(&expr));
-        Lists::default().sealed(expr)
+        ListCounts::default().sealed(expr)
     })?;
     if !sealed.transformed {
         return rule.rewrite(sealed.data, config);
@@ -78,9 +79,9 @@ fn unnamed(expr: Expr) -> Expr {
 
 /// The lists of an expression so far, by what is looked for in them.
 #[derive(Default)]
-struct Lists(HashMap<Expr, i64>);
+struct ListCounts(HashMap<Expr, i64>);
 
-impl Lists {
+impl ListCounts {
     /// How many lists of an expression came before.
     fn next(&mut self, of: &Expr) -> i64 {
         let count = self.0.entry(of.clone()).or_default();
@@ -185,11 +186,11 @@ fn open(expr: Expr) -> Transformed<Expr> {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Apart {
+struct IdentityUdf {
     signature: Signature,
 }
 
-impl ScalarUDFImpl for Apart {
+impl ScalarUDFImpl for IdentityUdf {
     fn name(&self) -> &str {
         NAME
     }

@@ -1,4 +1,9 @@
-//! Rules that avoid defects of DataFusion.
+//! Workarounds for defects in DataFusion's optimizer. Start here to upgrade DataFusion.
+//!
+//! The table of all workarounds, including those outside this directory, is in
+//! `tests/workarounds/cases/` and is rendered in `docs/workarounds.md`. Each entry reproduces its
+//! defect on plain DataFusion, so after an upgrade a failing entry names the code to delete. Every
+//! rule in this directory must have an entry.
 
 pub(crate) mod aggregate_dynamic_filter;
 pub(crate) mod constant_equivalence;

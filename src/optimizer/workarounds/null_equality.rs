@@ -1,9 +1,10 @@
-//! Joins in which NULL is equal to NULL stay apart from others.
+//! Workaround: join rewrites mix keys compared by `=` with keys compared by IS NOT DISTINCT FROM.
 //!
-//! DataFusion (55) has one meaning of NULL for all keys of a join. Its `eliminate_cross_join` gives those of neighbours,
-//! and of the filter above them, the meaning of the first join, and `extract_equijoin_predicate` adds keys to joins that
-//! have the other one: `ON t.x = u.x` beside a condition with IS NOT DISTINCT FROM, or beside a correlated subquery
-//! that we write with one, matched NULL with NULL.
+//! DataFusion 55 has one `NullEquality` for all keys of a join. `eliminate_cross_join` gives the
+//! keys of adjacent joins, and of the filter above them, the setting of the first join, and
+//! `extract_equijoin_predicate` adds keys to joins with the other setting. So `ON t.x = u.x`
+//! matches NULL with NULL next to an IS NOT DISTINCT FROM, or next to a correlated subquery that we
+//! decorrelate with one. This wrapper keeps the two kinds of join separate.
 
 use std::sync::Arc;
 
@@ -26,7 +27,7 @@ pub(crate) fn rewrite(
         };
     }
     match crate::optimizer::any_node(&plan, |node| Ok(equates_nulls(node)))? {
-        true => rule.rewrite(plan.transform_up_with_subqueries(set_apart)?.data, config),
+        true => rule.rewrite(plan.transform_up_with_subqueries(isolate_join)?.data, config),
         false => rule.rewrite(plan, config),
     }
 }
@@ -37,22 +38,22 @@ fn equates_nulls(plan: &LogicalPlan) -> bool {
 
 /// Puts projections that change nothing between such a join and its neighbours: the rule looks at joins and filters that
 /// touch. Later ones take them away.
-fn set_apart(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+fn isolate_join(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     if !equates_nulls(&plan) {
         return Ok(Transformed::no(plan));
     }
     let is_inner = |plan: &LogicalPlan| matches!(plan, LogicalPlan::Join(join) if join.join_type == JoinType::Inner);
     let joined = plan.map_children(|input| {
         Ok(if is_inner(&input) {
-            Transformed::yes(unchanged(input))
+            Transformed::yes(identity_projection(input))
         } else {
             Transformed::no(input)
         })
     })?;
-    Ok(Transformed::yes(unchanged(joined.data)))
+    Ok(Transformed::yes(identity_projection(joined.data)))
 }
 
-fn unchanged(plan: LogicalPlan) -> LogicalPlan {
+fn identity_projection(plan: LogicalPlan) -> LogicalPlan {
     let schema = Arc::clone(plan.schema());
     LogicalPlan::Projection(Projection::new_from_schema(Arc::new(plan), schema))
 }

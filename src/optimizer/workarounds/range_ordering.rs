@@ -1,5 +1,8 @@
-//! `range()` claims no order. DataFusion's operator for it tells some rules that it has one, which then spare
-//! a sort, and not the join above it, which then does not keep it.
+//! Workaround: the output ordering of `range()` makes DataFusion drop a sort that is needed.
+//!
+//! In DataFusion 55, `LazyMemoryExec` reports its ordering to some rules, which then omit a sort,
+//! but not to the join above it, which then does not keep the ordering. The rule removes the
+//! ordering.
 
 use std::sync::Arc;
 
@@ -11,7 +14,7 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use crate::optimizer::Replacing;
 
 /// The rule.
-pub(crate) const RULE: Replacing = Replacing { name: "ranges_unordered", replacement };
+pub(crate) const RULE: Replacing = Replacing { name: "range_ordering", replacement };
 
 fn replacement(
     plan: &Arc<dyn ExecutionPlan>,

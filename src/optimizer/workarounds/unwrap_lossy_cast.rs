@@ -1,5 +1,8 @@
-//! Casts that lose something are kept: DataFusion (55) takes `CAST(price AS INT) = 2` for `price = 2.00`, also where
-//! price is 2.40, and leaves out rows by `CAST(t AS TIME)` of the first and the last t. A function around the cast hides it.
+//! Workaround: cast unwrapping and pruning treat lossy casts as lossless.
+//!
+//! DataFusion 55 simplifies `CAST(price AS INT) = 2` to `price = 2.00`, which misses a price of
+//! 2.40, and prunes by `CAST(t AS TIME)` of the minimum and maximum of t. The rule hides such a
+//! cast inside an identity function.
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
@@ -10,10 +13,13 @@ use crate::functions::math::range_check;
 use crate::optimizer::Rewriting;
 
 /// The rule.
-pub(crate) const RULE: Rewriting =
-    Rewriting { name: "kept_casts", is_wanted: crate::optimizer::is_cast, change: kept };
+pub(crate) const RULE: Rewriting = Rewriting {
+    name: "unwrap_lossy_cast",
+    is_wanted: crate::optimizer::is_cast,
+    change: hide_lossy_cast,
+};
 
-fn kept(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+fn hide_lossy_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     if let Expr::AggregateFunction(call) = &mut expr {
         // What is aggregated is no condition. Sums of `x + 1` and `x + 2` are to be known as such.
         let amounts = std::mem::take(&mut call.params.args).into_iter();
@@ -21,11 +27,11 @@ fn kept(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         call.params.args = bare.collect::<Result<_>>()?;
         return Ok(Transformed::yes(expr));
     }
-    let loses = match crate::optimizer::cast_parts(&mut expr) {
-        Some((inner, into)) => loses(&inner.get_type(schema)?, into),
+    let is_lossy = match crate::optimizer::cast_parts(&mut expr) {
+        Some((inner, into)) => is_lossy(&inner.get_type(schema)?, into),
         None => false,
     };
-    Ok(match loses {
+    Ok(match is_lossy {
         true => Transformed::yes(range_check::kept().call(vec![expr])),
         false => Transformed::no(expr),
     })
@@ -50,11 +56,11 @@ fn bare(expr: Expr) -> Result<Transformed<Expr>> {
 }
 
 /// Whether several values become one, or lose their order, or some have no counterpart.
-fn loses(from: &DataType, into: &DataType) -> bool {
+fn is_lossy(from: &DataType, into: &DataType) -> bool {
     match into {
         DataType::Time32(_) | DataType::Time64(_) => matches!(from, DataType::Timestamp(..)),
         DataType::Boolean => from.is_numeric(),
-        _ => match (reach(from), reach(into)) {
+        _ => match (numeric_range(from), numeric_range(into)) {
             (Some(from), Some(into)) => {
                 from.scale > into.scale || from.least < into.least || from.greatest > into.greatest
             }
@@ -64,7 +70,7 @@ fn loses(from: &DataType, into: &DataType) -> bool {
 }
 
 /// What numbers a type has.
-struct Reach {
+struct NumericRange {
     least: i128,
     /// The greatest whole number.
     greatest: i128,
@@ -72,8 +78,8 @@ struct Reach {
     scale: i8,
 }
 
-fn reach(data_type: &DataType) -> Option<Reach> {
-    let whole = |least, greatest| Some(Reach { least, greatest, scale: 0 });
+fn numeric_range(data_type: &DataType) -> Option<NumericRange> {
+    let whole = |least, greatest| Some(NumericRange { least, greatest, scale: 0 });
     match data_type {
         DataType::Int8 => whole(i8::MIN.into(), i8::MAX.into()),
         DataType::Int16 => whole(i16::MIN.into(), i16::MAX.into()),
@@ -88,7 +94,7 @@ fn reach(data_type: &DataType) -> Option<Reach> {
         | DataType::Decimal128(precision, scale) => {
             let digits = i32::from(*precision) - i32::from(*scale);
             let greatest = 10_i128.checked_pow(u32::try_from(digits).unwrap_or(0))? - 1;
-            Some(Reach { least: -greatest, greatest, scale: *scale })
+            Some(NumericRange { least: -greatest, greatest, scale: *scale })
         }
         _ => None,
     }
@@ -125,7 +131,7 @@ mod tests {
             (Int64, Float64, false),
             (Int64, Utf8, false),
         ] {
-            assert_eq!(loses(&from, &into), expected, "{from} to {into}");
+            assert_eq!(is_lossy(&from, &into), expected, "{from} to {into}");
         }
     }
 }

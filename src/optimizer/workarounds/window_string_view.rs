@@ -1,7 +1,8 @@
-//! Texts pass a window in arrays of their own, and not as views.
+//! Workaround: a window retains all `Utf8View` buffers of a partition.
 //!
-//! DataFusion (55) puts each batch behind the rows that a window still needs. Views take all buffers along that they have ever
-//! pointed into: no text of a partition is freed before its end, and each batch takes longer than the one before.
+//! DataFusion 55 appends each batch to the rows that a window still needs. A view array keeps every
+//! buffer that it has ever pointed into, so no string is freed before the partition ends, and each
+//! batch takes longer than the one before. Strings therefore pass through a window as `LargeUtf8`.
 
 use std::sync::Arc;
 
@@ -48,7 +49,7 @@ fn without_views(window: &Window) -> Result<LogicalPlan> {
         matches!(expr, Expr::Column(_))
             && expr.get_type(before).is_ok_and(|of| of == DataType::Utf8View)
     };
-    let with_texts_as = |data_type: DataType, input: Arc<LogicalPlan>| {
+    let with_strings_as = |data_type: DataType, input: Arc<LogicalPlan>| {
         let column = |column: Column| match Expr::Column(column.clone()) {
             expr if is_view(&expr) => {
                 cast(expr, data_type.clone()).alias_qualified(column.relation, column.name)
@@ -68,7 +69,7 @@ fn without_views(window: &Window) -> Result<LogicalPlan> {
     let calls = window.window_expr.iter().zip(names).map(|(call, field)| {
         Ok(call.clone().unalias_nested().data.transform_up(as_before)?.data.alias(field.name()))
     });
-    let input = with_texts_as(DataType::LargeUtf8, Arc::clone(&window.input))?;
+    let input = with_strings_as(DataType::LargeUtf8, Arc::clone(&window.input))?;
     let window = Window::try_new(calls.collect::<Result<_>>()?, Arc::new(input))?;
-    with_texts_as(DataType::Utf8View, Arc::new(LogicalPlan::Window(window)))
+    with_strings_as(DataType::Utf8View, Arc::new(LogicalPlan::Window(window)))
 }

@@ -1,4 +1,7 @@
-//! Rows without columns are not sorted: DataFusion (55) fails at it, as in `count(*)` over `ORDER BY random() LIMIT 3`.
+//! Workaround: a sort fails when `optimize_projections` has left it no columns.
+//!
+//! DataFusion 55 fails on `count(*)` over `ORDER BY random() LIMIT 3`. Rows without columns are all
+//! alike, so such a sort is replaced by its limit.
 
 use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;

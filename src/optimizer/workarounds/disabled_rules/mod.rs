@@ -1,0 +1,64 @@
+//! Workaround: physical optimizer rules of DataFusion are skipped for plans that they would break.
+//!
+//! Each submodule describes the defects of one rule and recognizes the affected plans.
+
+use std::sync::Arc;
+
+use datafusion::common::Result;
+use datafusion::common::config::ConfigOptions;
+use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_plan::ExecutionPlan;
+
+use crate::optimizer::Plan;
+
+mod projection_pushdown;
+mod topk_aggregation;
+
+type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
+
+/// Wraps a rule with known defects so that it skips the affected plans. Others are returned as is.
+pub(crate) fn where_wrong(rule: Rule) -> Rule {
+    match rule.name() {
+        // The name of `TopKAggregation`.
+        "LimitAggregation" => Arc::new(GuardedRule {
+            rule,
+            is_wrong_for: topk_aggregation::is_wrong_for,
+            prepare: Ok,
+        }),
+        "ProjectionPushdown" => Arc::new(GuardedRule {
+            rule,
+            is_wrong_for: projection_pushdown::is_wrong_for,
+            prepare: projection_pushdown::split_filter_projections,
+        }),
+        _ => rule,
+    }
+}
+
+#[derive(Debug)]
+struct GuardedRule {
+    rule: Rule,
+    is_wrong_for: fn(&Plan) -> Result<bool>,
+    prepare: fn(Plan) -> Result<Plan>,
+}
+
+impl PhysicalOptimizerRule for GuardedRule {
+    fn name(&self) -> &str {
+        self.rule.name()
+    }
+
+    fn schema_check(&self) -> bool {
+        self.rule.schema_check()
+    }
+
+    fn optimize(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        config: &ConfigOptions,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        if (self.is_wrong_for)(&plan)? {
+            Ok(plan)
+        } else {
+            self.rule.optimize((self.prepare)(plan)?, config)
+        }
+    }
+}

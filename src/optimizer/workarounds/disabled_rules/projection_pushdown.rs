@@ -1,0 +1,46 @@
+//! Workaround: `ProjectionPushdown` reads the wrong columns below sort-merge joins and filters.
+//!
+//! DataFusion 55.2 removes columns below a sort-merge join, whose filter still refers to them by
+//! their old indices, so the rule is skipped for such plans. It also pushes a projection below a
+//! filter as if the filter returned all columns of its input, even if it has an embedded
+//! projection, and other columns of the same names are read. So the rule is shown such a filter as
+//! two operators, which it merges again.
+
+use std::sync::Arc;
+
+use datafusion::common::Result;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
+use datafusion::physical_plan::joins::SortMergeJoinExec;
+use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
+
+use crate::optimizer::Plan;
+
+/// Whether a plan has a sort-merge join with a filter.
+pub(super) fn is_wrong_for(plan: &Plan) -> Result<bool> {
+    plan.exists(|node| {
+        Ok(node.downcast_ref::<SortMergeJoinExec>().is_some_and(|join| join.filter().is_some()))
+    })
+}
+
+/// Moves the projection embedded in a filter above it, unless it selects a prefix of the input.
+pub(super) fn split_filter_projections(plan: Plan) -> Result<Plan> {
+    let split = |node: Plan| {
+        let Some(filter) = node.downcast_ref::<FilterExec>() else {
+            return Ok(Transformed::no(node));
+        };
+        let given = filter.projection().as_deref().unwrap_or_default();
+        if given.iter().copied().eq(0..given.len()) {
+            return Ok(Transformed::no(node));
+        }
+        let schema = filter.input().schema();
+        let columns = given.iter().map(|&idx| {
+            let name = schema.field(idx).name();
+            ProjectionExpr::new(Arc::new(Column::new(name, idx)), name)
+        });
+        let plain = Arc::new(FilterExecBuilder::from(filter).apply_projection(None)?.build()?);
+        Ok(Transformed::yes(Arc::new(ProjectionExec::try_new(columns, plain)?) as Plan))
+    };
+    plan.transform_up(split).data()
+}

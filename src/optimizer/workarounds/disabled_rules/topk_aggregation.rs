@@ -1,0 +1,16 @@
+//! Workaround: `TopKAggregation` pushes a LIMIT through windows, and allocates for any LIMIT.
+//!
+//! The rule makes an aggregate keep only the groups that a LIMIT above it needs. In DataFusion 55.2
+//! it passes windows on its way down, which then count and rank only those groups. The aggregate
+//! also allocates room for all groups at once, however many the LIMIT allows.
+
+use datafusion::common::Result;
+use datafusion::common::tree_node::TreeNode;
+
+use crate::exec::ordered_coalesce::HEAD_ROWS_MAX;
+use crate::optimizer::{Plan, has_windows};
+
+/// Whether a plan has a window or a large limit.
+pub(super) fn is_wrong_for(plan: &Plan) -> Result<bool> {
+    Ok(has_windows(plan)? || plan.exists(|node| Ok(node.fetch() > Some(HEAD_ROWS_MAX)))?)
+}
