@@ -1,0 +1,133 @@
+//! Defects of DataFusion's built-in functions.
+
+use super::super::Outcome::{Error, Rows};
+use super::super::Symptom::{Gives, Probe};
+use super::super::{Workaround, probes};
+use super::DEFAULT;
+
+pub(super) const CASES: &[Workaround] = &[
+    Workaround {
+        name: "grouped_float_min_max",
+        files: &["src/functions/aggregate/min_max.rs"],
+        defect: "Grouped `min` and `max` of floats start from the largest finite value and \
+                 ignore NaN.",
+        sql: "SELECT max(x) FROM (VALUES (1, '-inf'::DOUBLE)) t(g, x) GROUP BY g",
+        plain: Gives(Rows("-1.7976931348623157e308")),
+        right: Rows("-inf"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "grouped_struct_min_max",
+        files: &["src/functions/aggregate/min_max.rs"],
+        defect: "The grouped accumulator for `min` and `max` of structs panics when it has no \
+                 groups, as in an empty partition of our hash aggregate.",
+        sql: "SELECT max(struct(x, id)) FROM (VALUES (1, 'a'), (3, 'c')) t(id, x) GROUP BY id % \
+              2",
+        plain: Probe(probes::struct_max_panics_without_groups),
+        right: Rows("{c0: c, c1: 3}"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "string_agg_orders",
+        files: &["src/functions/aggregate/string_agg.rs"],
+        defect: "Two `string_agg` calls with different orders are rejected.",
+        sql: "SELECT string_agg(a, ',' ORDER BY a), string_agg(a, ',' ORDER BY b) FROM (VALUES \
+              ('x', 2), ('y', 1)) t(a, b)",
+        plain: Gives(Error(&["onflicting ordering"])),
+        right: Rows("x,y y,x"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "percentile_precision",
+        files: &["src/functions/aggregate/percentile.rs"],
+        defect: "`percentile_cont` truncates the interpolation weight to six digits.",
+        sql: "SELECT percentile_cont(0.3) WITHIN GROUP (ORDER BY x) FROM (VALUES (10), (20), \
+              (30), (40)) t(x)",
+        plain: Gives(Rows("18.99999")),
+        right: Rows("19.0"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "grouped_corr_cancellation",
+        files: &["src/functions/aggregate/statistical.rs"],
+        defect: "Grouped `corr` uses plain sums of squares, which cancel when values are large \
+                 relative to their spread.",
+        sql: "SELECT coalesce(abs(corr(1700000000000 + 3 * value, value) - 1) < 1e-9, false) \
+              FROM range(1000) GROUP BY value % 2",
+        plain: Gives(Rows("false; false")),
+        right: Rows("true; true"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "sliding_variance",
+        files: &["src/functions/window/sliding_aggregate.rs"],
+        defect: "A sliding variance subtracts the rows that leave the frame, so it is wrong \
+                 after a large value.",
+        sql: "SELECT var_pop(x) OVER (ORDER BY i ROWS 1 PRECEDING) = 0.25 FROM (VALUES (1, \
+              1e18), (2, 1e0), (3, 2e0), (4, 3e0)) t(i, x) ORDER BY i DESC LIMIT 1",
+        plain: Gives(Rows("false")),
+        right: Rows("true"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "reversed_array_agg",
+        files: &["src/functions/window/sliding_aggregate.rs"],
+        defect: "Next to a window with the opposite order, `array_agg` runs on reversed rows and \
+                 returns a reversed list.",
+        sql: "SELECT array_agg(v) OVER (ORDER BY v ROWS 2 PRECEDING), row_number() OVER (ORDER \
+              BY v DESC) FROM (VALUES (1), (2)) t(v) ORDER BY v",
+        plain: Gives(Rows("[1] 2; [2, 1] 1")),
+        right: Rows("[1] 2; [1, 2] 1"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "date_range_last_step",
+        files: &["src/functions/list/range.rs"],
+        defect: "`range` of dates omits the last date if it is less than a whole step before the \
+                 end.",
+        sql: "SELECT range(DATE '2024-01-01', DATE '2024-02-15', INTERVAL '1 month')",
+        plain: Gives(Rows("[2024-01-01]")),
+        right: Rows("[2024-01-01, 2024-02-01]"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "round_result_type",
+        files: &["src/functions/math/round.rs"],
+        defect: "The type of `round(decimal, n)` changes during planning, so a CASE around it \
+                 rounds its other branches too.",
+        sql: "SELECT CASE WHEN b THEN round(d, 1) ELSE d END FROM (VALUES (true, \
+              1.25::DECIMAL(5, 2)), (false, 2.75::DECIMAL(5, 2))) t(b, d)",
+        plain: Gives(Rows("1.3; 2.8")),
+        right: Rows("1.30; 2.75"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "trunc_of_integer",
+        files: &["src/functions/math/round.rs"],
+        defect: "`trunc` converts a BIGINT to floating point and loses digits.",
+        sql: "SELECT trunc(9007199254740993)::BIGINT",
+        plain: Gives(Rows("9007199254740992")),
+        right: Rows("9007199254740993"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "to_timestamp_out_of_range",
+        files: &["src/functions/datetime/to_timestamp.rs"],
+        defect: "`to_timestamp` of a DOUBLE returns the year 2262 for values that are too large, \
+                 and 1970 for NaN.",
+        sql: "SELECT to_timestamp(1e30::DOUBLE)",
+        plain: Gives(Rows("2262-04-11T23:47:16.854775807")),
+        right: Error(&[]),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "regexp_replace_alternation",
+        files: &["src/functions/string/regexp.rs"],
+        defect: "The fast path of `regexp_replace` for anchored patterns misreads an alternation \
+                 at the top level.",
+        sql: "SELECT regexp_replace(s, '^(a)|b.*$', '\\1') FROM (VALUES ('axx'), ('c')) t(s)",
+        plain: Gives(Rows("a; c")),
+        right: Rows("axx; c"),
+        ..DEFAULT
+    },
+];

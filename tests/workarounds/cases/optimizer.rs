@@ -1,0 +1,436 @@
+//! Defects of DataFusion's optimizer rules and operators.
+
+use super::super::Outcome::{Error, Rows};
+use super::super::Symptom::{ByHand, Gives, Plan, Probe};
+use super::super::{Workaround, probes};
+use super::DEFAULT;
+
+pub(super) const CASES: &[Workaround] = &[
+    Workaround {
+        name: "aggregate_dynamic_filter",
+        files: &["src/optimizer/workarounds/aggregate_dynamic_filter.rs"],
+        defect: "The dynamic filter for `min(b)` skips rows that another aggregate, such as \
+                 `max(abs(a))`, needs.",
+        setup: &[
+            "COPY (SELECT * FROM (VALUES (1, 1), (1, 2)) t(a, b)) TO '{dir}/1.parquet'",
+            "COPY (SELECT * FROM (VALUES (1, 3), (1, 4)) t(a, b)) TO '{dir}/2.parquet'",
+            "COPY (SELECT * FROM (VALUES (1, 3), (1, 4)) t(a, b)) TO '{dir}/3.parquet'",
+            "COPY (SELECT * FROM (VALUES (-9, 5), (1, 6)) t(a, b)) TO '{dir}/4.parquet'",
+        ],
+        sql: "SELECT max(abs(a)), min(b) FROM '{dir}/*.parquet'",
+        plain: Gives(Rows("1 1")),
+        right: Rows("9 1"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "constant_below_outer_join",
+        files: &[
+            "src/optimizer/workarounds/constant_equivalence.rs",
+            "src/exec/property_barrier.rs",
+        ],
+        defect: "A column that is constant on the NULL-padded side of an outer join counts as \
+                 constant above it, so sorts by it are dropped.",
+        options: &[("datafusion.execution.target_partitions", "1")],
+        setup: &[
+            "CREATE VIEW l AS SELECT * FROM (VALUES (1), (2), (3), (4), (5), (6), (7), (8)) \
+             t(id)",
+            "CREATE VIEW r AS SELECT * FROM (VALUES (2, 'x', 20), (3, 'y', 30), (5, 'x', NULL), \
+             (6, 'y', 60), (8, 'x', 80)) t(id, kind, n)",
+        ],
+        sql: "SELECT l.id, r.kind FROM l LEFT JOIN r ON l.id = r.id AND r.kind = 'x' ORDER BY \
+              r.kind DESC NULLS LAST, l.id LIMIT 3",
+        plain: Gives(Rows("1 NULL; 2 x; 3 NULL")),
+        right: Rows("2 x; 5 x; 8 x"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "constant_below_union",
+        files: &[
+            "src/optimizer/workarounds/constant_equivalence.rs",
+            "src/exec/property_barrier.rs",
+        ],
+        defect: "A column that is constant in each input of a union is dropped from the sort \
+                 above it.",
+        sql: "SELECT 'all' AS src, i FROM (SELECT value + 1000 AS i FROM range(20000)) UNION ALL \
+              SELECT 'part', value FROM range(5) ORDER BY src, i LIMIT 2",
+        plain: Gives(Rows("part 0; part 1")),
+        right: Rows("all 1000; all 1001"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "constant_below_grouping_sets",
+        files: &[
+            "src/optimizer/workarounds/constant_equivalence.rs",
+            "src/exec/property_barrier.rs",
+        ],
+        defect: "A column that is constant below CUBE or ROLLUP counts as constant above it, \
+                 although it is NULL in the totals.",
+        options: &[("datafusion.execution.target_partitions", "1")],
+        sql: "SELECT y, s FROM (VALUES (1, 1), (1, 2)) t(y, s) WHERE y = 1 GROUP BY CUBE (y, s) \
+              ORDER BY y, s",
+        plain: Gives(Rows("1 1; NULL 1; 1 2; NULL 2; 1 NULL; NULL NULL")),
+        right: Rows("1 1; 1 2; 1 NULL; NULL 1; NULL 2; NULL NULL"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "offset_without_limit",
+        files: &[
+            "src/optimizer/workarounds/constant_equivalence.rs",
+            "src/exec/property_barrier.rs",
+        ],
+        defect: "An outer sort replaces the sort below an OFFSET without LIMIT, so other rows \
+                 are skipped.",
+        sql: "SELECT * FROM (SELECT a FROM (VALUES (3), (1), (2)) t(a) ORDER BY a OFFSET 1) \
+              ORDER BY a DESC",
+        plain: Gives(Rows("2; 1")),
+        right: Rows("3; 2"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "merge_join_ordering",
+        files: &[
+            "src/optimizer/workarounds/constant_equivalence.rs",
+            "src/exec/property_barrier.rs",
+        ],
+        defect: "An outer sort-merge join with a filter claims to keep the order of its keys, \
+                 but does not.",
+        setup: &["SET datafusion.optimizer.prefer_hash_join = false"],
+        sql: "SELECT count(*) FROM (SELECT k < lag(k) OVER (ORDER BY k NULLS FIRST) AS is_early \
+              FROM (SELECT x - x % 50 AS k, x FROM range(700) t(x)) a LEFT JOIN (SELECT y - y % \
+              50 AS j, y FROM range(700) t(y)) b ON k = j AND x + y = 7) WHERE is_early",
+        plain: Gives(Rows("2")),
+        right: Rows("0"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "merge_join_filter_nullability",
+        files: &["src/optimizer/physical/spill_plan.rs"],
+        defect: "An outer sort-merge join evaluates its filter on NULL-padded rows, and fails if \
+                 a column of the filter is declared NOT NULL.",
+        options: &[("datafusion.optimizer.prefer_hash_join", "false")],
+        sql: "SELECT count(*) FROM range(5) a(x) FULL JOIN range(2, 9) b(y) ON x = y AND x + y > \
+              4",
+        plain: Gives(Error(&["non-nullable"])),
+        right: Rows("10"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "topk_aggregation_below_window",
+        files: &["src/optimizer/workarounds/disabled_rules/topk_aggregation.rs"],
+        defect: "`TopKAggregation` pushes a LIMIT through a window, which then sees only the \
+                 groups that the LIMIT keeps.",
+        sql: "SELECT y, max(v) AS m, count(*) OVER () AS n FROM (VALUES (1, 5), (1, 6), (2, 7), \
+              (3, 1)) r(y, v) GROUP BY y ORDER BY m DESC LIMIT 1",
+        plain: Gives(Rows("2 7 1")),
+        right: Rows("2 7 3"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "topk_aggregation_large_limit",
+        files: &["src/optimizer/workarounds/disabled_rules/topk_aggregation.rs"],
+        defect: "`TopKAggregation` applies to a LIMIT of any size, and allocates memory for that \
+                 many groups at once.",
+        sql: "SELECT y, max(v) AS m FROM (VALUES (1, 5), (1, 6), (2, 7)) r(y, v) GROUP BY y \
+              ORDER BY m DESC LIMIT 10000000000",
+        plain: Plan("lim=[10000000000]"),
+        right: Rows("2 7; 1 6"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "projection_through_merge_join",
+        files: &["src/optimizer/workarounds/disabled_rules/projection_pushdown.rs"],
+        defect: "`ProjectionPushdown` removes columns below a sort-merge join without \
+                 renumbering those of its filter.",
+        setup: &["SET datafusion.optimizer.prefer_hash_join = false"],
+        sql: "SELECT a.k, a.y, b.k, b.y FROM (VALUES (1, 1, 9), (2, 9, 1)) a(k, x, y) JOIN \
+              (VALUES (1, 5, 5), (2, 5, 5)) b(k, x, y) ON a.k = b.k AND a.x < b.x",
+        plain: Gives(Rows("2 1 2 5")),
+        right: Rows("1 9 1 5"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "projection_through_filter",
+        files: &["src/optimizer/workarounds/disabled_rules/projection_pushdown.rs"],
+        defect: "`ProjectionPushdown` ignores the projection embedded in a filter, and reads \
+                 other columns of the same name.",
+        sql: "SELECT b.a, c.a + d.a FROM (SELECT 1 + x AS a FROM range(5) t(x)) a FULL JOIN \
+              range(6) b(a) ON a.a = b.a FULL JOIN range(7) c(a) ON c.a = b.a + 1 FULL JOIN \
+              range(9) d(a) ON d.a = c.a + 1 WHERE coalesce(a.a, 9) > 4 ORDER BY 1, 2",
+        plain: Gives(Rows("5 11; NULL 1; NULL NULL; NULL NULL; NULL NULL")),
+        right: Rows("0 3; 5 13; NULL 1; NULL NULL; NULL NULL"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "dynamic_filter_deadlock",
+        files: &["src/optimizer/workarounds/dynamic_filter_deadlock.rs"],
+        defect: "A `CollectLeft` hash join with a dynamic filter waits for all its partitions, \
+                 even those that a join above never reads.",
+        setup: &[
+            "CREATE TABLE one AS SELECT 2::INT AS b",
+            "CREATE TABLE other AS SELECT 5 AS a",
+            "CREATE TABLE zero AS SELECT 0 AS d",
+        ],
+        sql: "SELECT 1 FROM one LEFT JOIN LATERAL (SELECT 1 FROM (SELECT one.b FROM other) q(x) \
+              WHERE 1 = (SELECT q.x FROM zero WHERE zero.d = q.x ORDER BY 1 LIMIT 1)) z ON true",
+        plain: Probe(probes::join_waits_for_unread_partitions),
+        right: Rows("1"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "filter_below_global_aggregate",
+        files: &["src/optimizer/workarounds/filter_below_global_aggregate.rs"],
+        defect: "`push_down_filter` moves a predicate without columns below an aggregate without \
+                 keys, which still returns a row.",
+        sql: "SELECT count(*) FROM (VALUES (1)) t(a) HAVING (SELECT max(b) FROM (VALUES (1)) \
+              u(b)) > 5",
+        plain: Gives(Rows("0")),
+        right: Rows(""),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "filter_pushdown_by_name",
+        files: &["src/optimizer/workarounds/filter_pushdown_by_name.rs"],
+        defect: "`FilterPushdown` resolves columns by name, so a filter on one side of a join is \
+                 applied to the column of that name on the other.",
+        setup: &["COPY (SELECT * FROM (VALUES ('east', 1), ('west', 2), ('west', 3)) t(region, \
+             amount)) TO '{dir}/t.parquet'"],
+        sql: "SELECT count(*), sum(b.amount) FROM (SELECT * FROM '{dir}/t.parquet' WHERE region \
+              = 'east') a RIGHT JOIN '{dir}/t.parquet' b ON a.region = b.region AND a.amount = \
+              b.amount WHERE a.amount IS NULL",
+        plain: Gives(Rows("0 NULL")),
+        right: Rows("2 5"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "functional_dependency_over_join",
+        files: &["src/optimizer/workarounds/functional_dependencies.rs"],
+        defect: "The key of one side of a join counts as a key of an aggregate over the join, so \
+                 DISTINCT and group keys above it are dropped.",
+        setup: &[
+            "CREATE TABLE l AS SELECT * FROM (VALUES (1), (2)) v(k)",
+            "CREATE TABLE w AS SELECT * FROM (VALUES (1, 5), (2, 6)) v(b, d)",
+        ],
+        sql: "SELECT DISTINCT k FROM (SELECT k, d FROM w, (SELECT DISTINCT k FROM l) x GROUP BY \
+              k, d) ORDER BY k",
+        plain: Gives(Rows("1; 1; 2; 2")),
+        right: Rows("1; 2"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "implicit_group_keys",
+        files: &["src/optimizer/workarounds/functional_dependencies.rs"],
+        defect: "The planner adds columns to GROUP BY that it wrongly believes to depend on the \
+                 written keys.",
+        setup: &[
+            "CREATE TABLE l AS SELECT * FROM (VALUES (1), (2)) v(k)",
+            "CREATE TABLE w AS SELECT * FROM (VALUES (1, 5), (2, 6)) v(b, d)",
+        ],
+        sql: "SELECT k, count(*) FROM (SELECT k, d FROM w, (SELECT k FROM l GROUP BY k) x GROUP \
+              BY k, d) GROUP BY k ORDER BY k",
+        plain: Probe(probes::planner_adds_group_keys),
+        right: Rows("1 2; 2 2"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "in_list_merge_with_null",
+        files: &["src/optimizer/workarounds/in_list_simplify.rs"],
+        defect: "`x NOT IN (..) OR x NOT IN (..)` with disjoint lists is simplified to true, \
+                 although it is NULL where x is.",
+        sql: "SELECT count(*) FROM (SELECT CASE WHEN value < 10 THEN value END AS x FROM \
+              range(12)) WHERE x NOT IN (1, 3, 5, 7) OR x NOT IN (2, 4, 6, 8)",
+        plain: Gives(Rows("12")),
+        right: Rows("10"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "in_list_merge_with_columns",
+        files: &["src/optimizer/workarounds/in_list_simplify.rs"],
+        defect: "IN lists are intersected as if different columns always held different values.",
+        sql: "SELECT count(*) FROM (VALUES (1, 1, 1), (2, 2, 2)) t(x, y, z) WHERE x IN (y, 1, 7, \
+              8) AND x IN (z, 1, 7, 8)",
+        plain: Gives(Rows("1")),
+        right: Rows("2"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "join_literal_order",
+        files: &["src/optimizer/workarounds/join_literal_order.rs"],
+        defect: "`3 = x` in a join condition and `x = 3` in a filter are taken for a \
+                 contradiction.",
+        setup: &[
+            "CREATE VIEW l AS SELECT * FROM (VALUES (1), (2), (3), (4), (5), (6), (7), (8)) \
+             t(id)",
+            "CREATE VIEW r AS SELECT * FROM (VALUES (2, 'x', 20), (3, 'y', 30), (5, 'x', NULL), \
+             (6, 'y', 60), (8, 'x', 80)) t(id, kind, n)",
+        ],
+        sql: "SELECT l.id, r.n FROM l JOIN r ON l.id = r.id AND 20 = r.n WHERE r.n = abs(20)",
+        plain: Gives(Rows("")),
+        right: Rows("2 20"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "null_equality",
+        files: &["src/optimizer/workarounds/null_equality.rs"],
+        defect: "Next to a join on IS NOT DISTINCT FROM, a join on `=` also matches NULL with \
+                 NULL.",
+        setup: &[
+            "CREATE TABLE l AS SELECT * FROM (VALUES (1, 'a'), (NULL, 'b')) t(b, c)",
+            "CREATE TABLE r AS SELECT * FROM (VALUES (1), (NULL)) t(a)",
+        ],
+        sql: "SELECT r.a FROM l JOIN r ON l.b = r.a JOIN (VALUES ('a'), ('b'), (NULL)) k(c) ON \
+              k.c IS NOT DISTINCT FROM l.c ORDER BY 1",
+        plain: Gives(Rows("1; NULL")),
+        right: Rows("1"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "range_ordering",
+        files: &["src/optimizer/workarounds/range_ordering.rs"],
+        defect: "The ordering of `range()` lets the optimizer drop a sort above a join that does \
+                 not keep that ordering.",
+        options: &[("datafusion.execution.target_partitions", "1")],
+        sql: "SELECT value, m FROM (VALUES (2, 'a')) u(k, m) RIGHT JOIN range(4) t ON t.value = \
+              u.k ORDER BY value",
+        plain: Gives(Rows("2 a; 0 NULL; 1 NULL; 3 NULL")),
+        right: Rows("0 NULL; 1 NULL; 2 a; 3 NULL"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "unwrap_lossy_cast",
+        files: &["src/optimizer/workarounds/unwrap_lossy_cast.rs"],
+        defect: "`CAST(price AS INT) = 2` is simplified to `price = 2.00`, which loses the row \
+                 with 2.40.",
+        setup: &["CREATE TABLE prices AS SELECT p::DECIMAL(5, 2) AS price FROM (VALUES (2.00), \
+             (2.40)) t(p)"],
+        sql: "SELECT count(*) FROM prices WHERE CAST(price AS INT) = 2",
+        plain: Gives(Rows("1")),
+        right: Rows("2"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "window_string_view",
+        files: &["src/optimizer/workarounds/window_string_view.rs"],
+        defect: "A streaming window keeps the string view buffers of all earlier batches of a \
+                 partition.",
+        sql: "SELECT max(previous) FROM (SELECT lag(s) OVER (ORDER BY value) AS previous FROM \
+              (SELECT value, arrow_cast('row ' || value, 'Utf8View') AS s FROM range(3)))",
+        plain: Probe(probes::window_retains_string_buffers),
+        right: Rows("row 1"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "zero_column_sort",
+        files: &["src/optimizer/workarounds/zero_column_sort.rs"],
+        defect: "A sort fails when projection pruning has left it no columns.",
+        sql: "SELECT count(*) FROM (SELECT * FROM range(10) ORDER BY random() LIMIT 3)",
+        plain: Gives(Error(&["must either specify a row count or at least one column"])),
+        right: Rows("3"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "window_top_n",
+        files: &["src/optimizer/physical/partitioned_top_n.rs"],
+        defect: "`WindowTopN`, which is off by default, drops rows that another function of the \
+                 same window reads.",
+        options: &[("datafusion.optimizer.enable_window_topn", "true")],
+        sql: "SELECT * FROM (SELECT g, v, row_number() OVER (PARTITION BY g ORDER BY v) AS n, \
+              lead(v) OVER (PARTITION BY g ORDER BY v) AS next FROM (VALUES (1, 5), (1, 7)) t(g, \
+              v)) WHERE n <= 1",
+        plain: Gives(Rows("1 5 1 NULL")),
+        right: Rows("1 5 1 7"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "unmet_distribution",
+        files: &["src/engine/planner/physical.rs"],
+        defect: "Where a partition key turns out to be constant, the physical plan can fail its \
+                 own sanity check; swath matches the message and plans again with one partition.",
+        plain: ByHand {
+            version: "55.2.0",
+            how: "no reproducing statement is known; disable the retry with one partition, run \
+                  the SQL fuzzer, and look for `does not satisfy distribution requirements`",
+        },
+        ..DEFAULT
+    },
+    Workaround {
+        name: "aggregate_schema_check",
+        files: &["src/engine/config.rs"],
+        defect: "The logical and physical plans disagree on nullability above an outer join, and \
+                 the physical planner rejects the aggregate.",
+        setup: &[
+            "CREATE VIEW l AS SELECT * FROM (VALUES (1), (2), (3), (4), (5), (6), (7), (8)) \
+             t(id)",
+            "CREATE VIEW r AS SELECT * FROM (VALUES (2, 'x', 20), (3, 'y', 30), (5, 'x', NULL), \
+             (6, 'y', 60), (8, 'x', 80)) t(id, kind, n)",
+        ],
+        sql: "SELECT CASE WHEN r.n >= l.id THEN r.n * 1e0 ELSE 0.0 END FROM l FULL JOIN r ON \
+              l.id = r.id WHERE r.kind IS NULL OR r.n > 50 INTERSECT SELECT n * 1e0 FROM r UNION \
+              ALL SELECT 0.0 ORDER BY 1",
+        plain: Gives(Error(&["Physical input schema should be the same"])),
+        right: Rows("0.0; 60.0; 80.0"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "correlated_aggregate",
+        files: &["src/optimizer/analyzer/decorrelate/mod.rs"],
+        defect: "Decorrelation loses the row that an aggregate without keys returns for an empty \
+                 input.",
+        sql: "SELECT id FROM (VALUES (1), (2)) c(id) WHERE EXISTS (SELECT max(a) FROM (VALUES \
+              (1, 10)) o(cid, a) WHERE o.cid = c.id) ORDER BY id",
+        plain: Gives(Rows("1")),
+        right: Rows("1; 2"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "negative_zero",
+        files: &["src/optimizer/analyzer/normalize_zero.rs"],
+        defect: "`count(DISTINCT x)`, `nullif`, IN lists and windows tell -0.0 from 0.0, \
+                 although `=` does not.",
+        sql: "SELECT count(DISTINCT x), count(DISTINCT n) FROM (VALUES ('0'::DOUBLE, 1), \
+              ('-0'::DOUBLE, 2)) t(x, n)",
+        plain: Gives(Rows("2 2")),
+        right: Rows("1 2"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "interval_comparison",
+        files: &["src/optimizer/analyzer/normalize_intervals.rs"],
+        defect: "Intervals are compared field by field instead of by their length.",
+        sql: "SELECT INTERVAL '25 hours' > INTERVAL '1 day'",
+        plain: Gives(Rows("false")),
+        right: Rows("true"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "nested_comparison",
+        files: &["src/optimizer/analyzer/nested_comparison.rs"],
+        defect: "Comparisons of lists and structs put NULL first, whereas ORDER BY puts it last.",
+        sql: "SELECT [1, NULL] < [1, 2]",
+        plain: Gives(Rows("true")),
+        right: Rows("false"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "wide_aggregate_planning",
+        files: &["src/optimizer/logical/common_subplan.rs"],
+        defect: "Planning is very slow above an aggregate without keys that has hundreds of \
+                 results, because each one is tracked as a constant.",
+        plain: ByHand {
+            version: "55.2.0",
+            how: "time SUMMARIZE over 70 columns with `common_subplan::is_wide` returning false",
+        },
+        ..DEFAULT
+    },
+    Workaround {
+        name: "sort_spill_needs_memory",
+        files: &["src/exec/external_sort.rs"],
+        defect: "A sort asks for more memory in order to spill, and fails when rows are long or \
+                 other operators hold the pool.",
+        plain: ByHand {
+            version: "55.2.0",
+            how: "run the tests with a memory limit on DataFusion's `SortExec` instead of the \
+                  external sort",
+        },
+        ..DEFAULT
+    },
+];

@@ -1,0 +1,68 @@
+//! Defects in Parquet support, the SQL parser and Ballista.
+
+use super::super::Outcome::Rows;
+use super::super::Symptom::{ByHand, Gives, Probe};
+use super::super::{Workaround, probes};
+use super::DEFAULT;
+
+pub(super) const CASES: &[Workaround] = &[
+    Workaround {
+        name: "parquet_nan_statistics",
+        files: &["src/formats/parquet/statistics.rs"],
+        defect: "Pruning trusts the maximum of a float column, although Parquet statistics leave \
+                 out NaN, which compares greatest.",
+        setup: &[
+            "COPY (SELECT x::DOUBLE AS x FROM (VALUES ('5'), ('NaN')) t(x)) TO '{dir}/t.parquet'",
+        ],
+        sql: "SELECT count(*) FROM '{dir}/t.parquet' WHERE x > 6",
+        plain: Gives(Rows("0")),
+        right: Rows("1"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "parquet_page_checksums",
+        dependency: "parquet",
+        files: &["src/output/parquet.rs"],
+        defect: "The Parquet writer does not write page checksums, although the reader verifies \
+                 them.",
+        plain: Probe(probes::writer_omits_page_checksums),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "parquet_unchecked_counts",
+        dependency: "parquet",
+        files: &["src/formats/parquet/validate_metadata.rs"],
+        defect: "The Parquet reader allocates and recurses as far as a footer or page header \
+                 claims, so a corrupt file can abort the process.",
+        plain: ByHand {
+            version: "59.3.2",
+            how: "see whether the decoder bounds counts, page sizes and schema depth before it \
+                  uses them",
+        },
+        ..DEFAULT
+    },
+    Workaround {
+        name: "printed_quotes",
+        dependency: "sqlparser",
+        files: &["src/sql/ast/build.rs"],
+        defect: "Printing a string literal treats two quotes in a row as already escaped, so \
+                 parsing it again gives another value.",
+        sql: "SELECT 'it''''s' IN (s, 'x') FROM (VALUES ('it''''s'), ('it''s')) t(s)",
+        plain: Probe(probes::printer_drops_quotes),
+        right: Rows("true; false"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "lost_executor_duplicates_rows",
+        dependency: "ballista-scheduler",
+        files: &["src/cluster/shuffle_audit.rs"],
+        defect: "After an executor is lost, a stage may read the output of two attempts of the \
+                 stage before it, and return rows twice.",
+        plain: ByHand {
+            version: "55.0.0",
+            how: "stop executors during jobs with several stages and see whether the shuffle \
+                  audit still rejects any",
+        },
+        ..DEFAULT
+    },
+];
