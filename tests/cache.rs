@@ -151,7 +151,9 @@ fn padded_rows_are_reported_each_time() {
     let sql = format!("SELECT count(*) FROM read_csv('{}', ragged => 'pad')", path.display());
     for _ in 0..2 {
         let answer = engine(&cache, |builder| builder).query(&sql).expect("answers");
-        assert!(answer.notes().iter().any(|note| note.message.contains("padded short rows with NULL")));
+        assert!(
+            answer.notes().iter().any(|note| note.message.contains("padded short rows with NULL"))
+        );
     }
 }
 

@@ -17,7 +17,9 @@ use std::process::{Command, Output, Stdio};
 
 fn pages() -> Vec<PathBuf> {
     let docs = fs::read_dir("docs").expect("the manual").map(|entry| entry.expect("a page").path());
-    docs.filter(|path| path.extension().is_some_and(|extension| extension == "md")).chain(["README.md".into()]).collect()
+    docs.filter(|path| path.extension().is_some_and(|extension| extension == "md"))
+        .chain(["README.md".into()])
+        .collect()
 }
 
 /// The info string and the content of each fenced block.
@@ -74,10 +76,12 @@ fn run_page(path: &Path, failures: &mut Vec<String>) -> usize {
             }
             _ => continue,
         };
-        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        let printed =
+            String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         let next = blocks.get(idx + 1).filter(|(language, _)| *language == "text output");
         let expected = next.map_or("", |(_, expected)| expected);
-        if output.status.success() == expected.starts_with("error:") || !printed.contains(expected) {
+        if output.status.success() == expected.starts_with("error:") || !printed.contains(expected)
+        {
             failures.push(format!("{}:\n{code}\n--- printed:\n{printed}", path.display()));
         }
         count += 1;

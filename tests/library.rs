@@ -313,7 +313,8 @@ fn errors_have_codes_that_map_to_sqlstate() {
         assert_eq!(error.code().sqlstate(), sqlstate, "{sql}: {error}");
     }
     let small = Engine::builder().memory("1MB").and_then(|builder| builder.build()).expect("opens");
-    let error = small.query("SELECT list(value) FROM range(2000000) t(value)").expect_err("too big");
+    let error =
+        small.query("SELECT list(value) FROM range(2000000) t(value)").expect_err("too big");
     assert_eq!(error.code(), ErrorCode::OutOfMemory, "{error}");
 }
 
@@ -345,7 +346,8 @@ fn a_volatile_udf_is_treated_like_random() {
     let session = Engine::open().expect("opens").session();
     session.register_udf(udf("ticket", Volatility::Volatile, || {}));
     session.register_udf(udf("one", Volatility::Immutable, || {}));
-    let twice = |call| session.query(&format!("WITH c AS (SELECT {call} AS n) FROM c AS a, c AS b"));
+    let twice =
+        |call| session.query(&format!("WITH c AS (SELECT {call} AS n) FROM c AS a, c AS b"));
     assert_eq!(twice("one()").expect("stable").row_count(), 1);
     let error = |call| twice(call).expect_err("it would be evaluated twice").to_string();
     assert_eq!(error("ticket()"), error("random()"));
@@ -355,7 +357,8 @@ fn a_volatile_udf_is_treated_like_random() {
 fn elapsed_includes_the_work_before_the_first_batch() {
     static CALLED: OnceLock<Instant> = OnceLock::new();
     let session = Engine::open().expect("opens").session();
-    session.register_udf(udf("mark", Volatility::Volatile, || _ = CALLED.get_or_init(Instant::now)));
+    session
+        .register_udf(udf("mark", Volatility::Volatile, || _ = CALLED.get_or_init(Instant::now)));
     let stream = session.query_stream("SELECT sum(mark())", &Params::new(), &Handle::default());
     let since_call = CALLED.get().expect("called before the first batch").elapsed();
     assert!(stream.and_then(|stream| stream.collect_all()).expect("runs").elapsed() >= since_call);

@@ -467,10 +467,16 @@ fn a_file_of_the_web_is_a_table() {
         assert!(error.to_string().contains("no file matches"), "{error}");
         let error = engine.query(&format!("FROM 'http://me:SECRET@{address}/a.csv'"));
         let error = error.expect_err("a password").to_string();
-        assert!(error.contains("password are not supported") && !error.contains("SECRET"), "{error}");
+        assert!(
+            error.contains("password are not supported") && !error.contains("SECRET"),
+            "{error}"
+        );
         let copy = format!("COPY (SELECT 1 AS x) TO 'http://{address}/x.csv?sig=SECRET'");
         let error = engine.query(&copy).expect_err("no place to write").to_string();
-        assert!(error.contains("writing to HTTP(S) URLs is not supported") && !error.contains("SECRET"), "{error}");
+        assert!(
+            error.contains("writing to HTTP(S) URLs is not supported") && !error.contains("SECRET"),
+            "{error}"
+        );
         let error = engine.query(&format!("FROM 'http://{address}/*.csv'")).expect_err("a glob");
         assert!(error.to_string().contains("list each file"), "{error}");
     }

@@ -96,4 +96,3 @@ fn the_seed_reduces_by_key() {
     3 rows
     ");
 }
-

@@ -202,7 +202,10 @@ fn commands_look_at_files_results_and_settings() {
     let all = format!("SELECT count(*) + 40 AS lines FROM '{}';", file("all.csv.gz"));
     converse(&mut shell, &[(".output", "swath> "), (&all, "43")]);
     send(&mut shell, &format!(".output {}", file("all.parquet")));
-    converse(&mut shell, &[(row, "swath> "), (row, "can hold only one result"), (".output", "swath> ")]);
+    converse(
+        &mut shell,
+        &[(row, "swath> "), (row, "can hold only one result"), (".output", "swath> ")],
+    );
     // One command takes all answers, until they go elsewhere or it has read enough.
     send(&mut shell, &format!(".output |sort -r > {}", file("sorted")));
     let rows =

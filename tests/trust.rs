@@ -593,7 +593,10 @@ fn short_statements_without_measure_are_errors() {
         ("EXPLAIN ".repeat(50_000), "a chain"),
         (format!("FROM t {}", "QUALIFY ".repeat(50_000)), "too many clauses"),
         (nested("coalesce(", "random()", ", 1)", 80), "repeated parts are expanded"),
-        (nested("(", "random() > 0", " BETWEEN false AND true)", 80), "repeated parts are expanded"),
+        (
+            nested("(", "random() > 0", " BETWEEN false AND true)", 80),
+            "repeated parts are expanded",
+        ),
         (format!("WITH t0 AS (SELECT 1){twice} FROM t80"), "repeated parts are expanded"),
         (format!("FROM '{}'", "{a,b}".repeat(3000)), "too many paths"),
         ("FROM 'testdata/regions/**/?/part-{88824..04}/*.csv'".to_string(), "too many paths"),

@@ -46,7 +46,9 @@ use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::csv::reject::OnError;
 use crate::formats::csv::split::{Cuts, Splits};
 use crate::formats::csv::{Depth, Piece};
-use crate::formats::file_source::{FilePlan, MIXED_LABEL, RowSource, merge_projections, visit_exprs};
+use crate::formats::file_source::{
+    FilePlan, MIXED_LABEL, RowSource, merge_projections, visit_exprs,
+};
 use crate::formats::parquet::{InFlight, ParquetReaderFactory};
 use crate::formats::source_file::SourceFile;
 use crate::formats::text::parse::{DateOrder, Notation};

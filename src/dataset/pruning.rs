@@ -15,7 +15,7 @@ use datafusion::physical_optimizer::pruning::{PruningPredicate, PruningPredicate
 use datafusion::scalar::ScalarValue;
 
 use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::csv::zone_map::{ColumnBounds, ZoneMap, Zone};
+use crate::formats::csv::zone_map::{ColumnBounds, Zone, ZoneMap};
 use crate::formats::parquet::ParquetLayout;
 
 /// Rules out ranges in which a filter holds for no row.

@@ -257,7 +257,10 @@ fn rows_out(node: &Plan) -> Option<usize> {
 }
 
 /// What the metrics of a stage's operators say of it: all but rows and tasks.
-pub(crate) fn summarize_metrics(all: impl Iterator<Item = MetricsSet>, task_count: usize) -> Measured {
+pub(crate) fn summarize_metrics(
+    all: impl Iterator<Item = MetricsSet>,
+    task_count: usize,
+) -> Measured {
     let mut seconds = vec![0.0; task_count];
     let (mut read_bytes, mut spilled_bytes, mut reused_file_count) = (0, 0, 0);
     for metrics in all {

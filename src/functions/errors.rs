@@ -1,6 +1,6 @@
 //! Error messages that several functions share.
 
-use datafusion::arrow::datatypes::{DataType};
+use datafusion::arrow::datatypes::DataType;
 
 use crate::common::error::{Detail, Error, ErrorCode};
 
@@ -33,4 +33,3 @@ pub(crate) fn invalid_json(text: &str, cause: &serde_json::Error) -> Error {
     Error::data(format!("invalid JSON {}: {cause}", quote_value(text)))
         .with_code(ErrorCode::InvalidTextRepresentation)
 }
-

@@ -34,8 +34,8 @@ use datafusion::logical_expr::{
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 
 use super::array_udf;
-use crate::common::error::{Detail, Error, ErrorCode};
 use super::errors::wrong_argument_type;
+use crate::common::error::{Detail, Error, ErrorCode};
 
 /// Plans operators that DataFusion has not, or has with another meaning.
 #[derive(Debug)]
@@ -526,8 +526,6 @@ impl ScalarUDFImpl for OverloadedFunction {
         internal_err!("{} should have been rewritten by the optimizer", self.name)
     }
 }
-
-
 
 #[cfg(test)]
 mod tests {

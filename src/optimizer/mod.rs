@@ -50,8 +50,8 @@ mod rule;
 mod tree;
 pub(crate) mod workarounds;
 
-use rule::{ExprRule as ExprRule, OperatorRule as OperatorRule};
-use tree::replace_operators as replace_operators;
+use rule::{ExprRule, OperatorRule};
+use tree::replace_operators;
 use tree::{Plan, cast_parts, has_windows, is_cast, with_expressions};
 pub(crate) use tree::{any_expr, any_node, compares, schema_within};
 
@@ -170,7 +170,9 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
 /// # Errors
 /// When a plan cannot be rebuilt.
 #[cfg(feature = "cluster")]
-pub(crate) fn apply_executor_rules(mut plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+pub(crate) fn apply_executor_rules(
+    mut plan: Arc<dyn ExecutionPlan>,
+) -> Result<Arc<dyn ExecutionPlan>> {
     let rules: [&dyn PhysicalOptimizerRule; 3] =
         [&parquet_filter_pushdown::RULE, &predicate_reorder::PredicateReorder, &memoize_expr::RULE];
     for rule in rules {

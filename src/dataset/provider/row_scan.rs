@@ -19,7 +19,7 @@ use crate::dataset::{DatasetFile, is_worth_caching, options_key};
 use crate::formats::csv::Piece;
 use crate::formats::csv::reject::OnError;
 use crate::formats::csv::split::Splits;
-use crate::formats::csv::zone_map::{ZoneMap, ZoneMapBuilder, RANGE_LEN_BYTES, range_count};
+use crate::formats::csv::zone_map::{RANGE_LEN_BYTES, ZoneMap, ZoneMapBuilder, range_count};
 use crate::formats::file_source::{FilePlan, MIXED_LABEL, SkippedRanges};
 use crate::formats::{FileLayout, Wanted};
 

@@ -8,11 +8,11 @@ use datafusion::sql::sqlparser::ast::{Expr, Query, Statement as SqlStatement};
 use crate::common::error::Result;
 use crate::engine::attempt::Attempt;
 use crate::engine::session::Session;
+use crate::functions::registry::{Property, has_property};
+use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
 use crate::sql::desugar;
 use crate::sql::desugar::Lookups;
-use crate::sql::ast::build;
-use crate::functions::registry::{Property, has_property};
 
 impl Session {
     /// Desugars a statement. Returns whether its result depends on the order of rows in files.
@@ -42,7 +42,8 @@ impl Session {
         };
         let is_volatile = |name: &str| {
             let function = state.scalar_functions().get(name);
-            function.is_some_and(|function| function.signature().volatility == Volatility::Volatile) && !has_property(name, Property::ScanMetadata)
+            function.is_some_and(|function| function.signature().volatility == Volatility::Volatile)
+                && !has_property(name, Property::ScanMetadata)
         };
         let lookups = Lookups {
             columns: &columns_of,

@@ -43,7 +43,8 @@ pub(in crate::engine) fn is_query(plan: &LogicalPlan) -> bool {
 /// column, or if no scan would ask for them.
 fn check_sample(plan: &LogicalPlan, attempt: &Attempt) -> Result<()> {
     let needs_all = attempt.seen.is_partial()
-        && (matches!(plan, LogicalPlan::DescribeTable(_)) || identifiers::has_outer_references(plan)?);
+        && (matches!(plan, LogicalPlan::DescribeTable(_))
+            || identifiers::has_outer_references(plan)?);
     if needs_all { Err(attempt.seen.ask_for_all()) } else { Ok(()) }
 }
 
@@ -101,5 +102,6 @@ fn rewrite_for_types(error: &DataFusionError) -> Option<fn(&mut SqlStatement)> {
     {
         return Some(desugar::compute_time_quantiles);
     }
-    names(&["coalesce", "greatest", "least", "nullif", "nvl"]).then_some(desugar::type_string_alternatives)
+    names(&["coalesce", "greatest", "least", "nullif", "nvl"])
+        .then_some(desugar::type_string_alternatives)
 }

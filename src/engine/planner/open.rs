@@ -115,9 +115,10 @@ impl Session {
     /// The result of a statement in FROM, such as `FROM (DESCRIBE t)`.
     async fn open_nested_statement(&self, source: &Source, attempt: &Attempt) -> Result<OpenTable> {
         let sql = source.locations.join("");
-let statement = self.parse(&sql)?.pop();
-let statement = statement.ok_or_else(|| Error::sql(format!("expected a statement, got {sql}")))?;
-let result = self.run_nested(statement, &Params::new(), attempt).await?;
+        let statement = self.parse(&sql)?.pop();
+        let statement =
+            statement.ok_or_else(|| Error::sql(format!("expected a statement, got {sql}")))?;
+        let result = self.run_nested(statement, &Params::new(), attempt).await?;
         let provider =
             MemTable::try_new(Arc::clone(result.schema()), vec![result.batches().to_vec()])?;
         Ok(OpenTable {

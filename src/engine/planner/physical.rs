@@ -45,7 +45,11 @@ impl Session {
         };
         let mut physical = self.physical(state, logical, attempt).await?;
         if !attempt.remote.is_set() {
-            physical = if in_order { preserve_partition_order(physical)? } else { preserve_order_where_observable(physical)? };
+            physical = if in_order {
+                preserve_partition_order(physical)?
+            } else {
+                preserve_order_where_observable(physical)?
+            };
         }
         Ok(physical)
     }
@@ -216,5 +220,9 @@ async fn with_shared_aggregates(
         logical = common_subplan::replace_with_table(logical, aggregate, table)?;
     }
     // All columns of a wide aggregate are used, so there is nothing to prune.
-    if shared_aggregates.iter().all(common_subplan::is_wide) { Ok(logical) } else { state.optimize(&logical) }
+    if shared_aggregates.iter().all(common_subplan::is_wide) {
+        Ok(logical)
+    } else {
+        state.optimize(&logical)
+    }
 }

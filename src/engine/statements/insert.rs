@@ -14,8 +14,8 @@ use crate::dataset::listing;
 use crate::engine::attempt::Attempt;
 use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
-use crate::sql::binder::identifiers::{view_key, written_name};
 use crate::sql::ast::build;
+use crate::sql::binder::identifiers::{view_key, written_name};
 
 impl Session {
     /// Whether an INSERT names a location or a view, such as an external table.
@@ -40,7 +40,7 @@ impl Session {
         }
         let query = source_of(insert)?;
         let table = build::table(name.clone(), None, None);
- let sources = self.bind(&mut build::statement(build::select_all(table)))?;
+        let sources = self.bind(&mut build::statement(build::select_all(table)))?;
         let [source] = &sources[..] else { return Err(internal()) };
         let opened = self.open_source(&HashSet::new(), source, &HashMap::new(), attempt).await?;
         let table = opened.as_dataset().ok_or_else(internal)?;

@@ -5,14 +5,14 @@ use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{DropFunction, SelectItem, Statement as SqlStatement};
 
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::engine::Statement;
 use crate::engine::answer::Answer;
 use crate::engine::attempt::Attempt;
 use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
+use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
 use crate::sql::{desugar, macros};
-use crate::engine::Statement;
-use crate::sql::ast::build;
 
 impl Session {
     pub(super) async fn create_macro(
@@ -26,8 +26,8 @@ impl Session {
         // A variable keeps the value that its expression has now.
         if let Some(value) = macros::computed_value(&mut statement) {
             let query = build::select([SelectItem::UnnamedExpr(build::nested(value.clone()))], []);
-let query = Statement::new(build::statement(build::select_query(query)), "".into());
-let result = self.run_nested(query, request.params, attempt).await?;
+            let query = Statement::new(build::statement(build::select_query(query)), "".into());
+            let result = self.run_nested(query, request.params, attempt).await?;
             *value = desugar::literal(&first_value(&result)?)?;
         }
         let sql = identifiers::sql_of(&statement);

@@ -45,7 +45,12 @@ impl Session {
         let [name] = &variable[..] else { return None };
         let table =
             self.table_names().into_iter().find(|table| table.eq_ignore_ascii_case(&name.value))?;
-        Some(build::statement(SqlStatement::ExplainTable { describe_alias: DescribeAlias::Describe, hive_format: None, has_table_keyword: false, table_name: build::name(table).into() }))
+        Some(build::statement(SqlStatement::ExplainTable {
+            describe_alias: DescribeAlias::Describe,
+            hive_format: None,
+            has_table_keyword: false,
+            table_name: build::name(table).into(),
+        }))
     }
 
     /// The statement that creates a view or a table like the one with this lower-case name.

@@ -14,10 +14,10 @@ use crate::engine::attempt::Attempt;
 use crate::engine::planner::{Bound, Planned, Request};
 use crate::engine::session::Session;
 use crate::functions::registry::{Property, has_property};
+use crate::sql::ast::build;
 use crate::sql::ast::visit::walk;
 use crate::sql::binder::identifiers;
 use crate::sql::binder::identifiers::view_key;
-use crate::sql::ast::build;
 use crate::sql::statement::summarize;
 
 /// Quantiles are exact for files up to this size, because they keep all values in memory.
@@ -35,8 +35,10 @@ impl Session {
         // The size of a generated series is unknown.
         let is_exact = len_bytes <= EXACT_LEN_MAX_BYTES
             && !identifiers::sql_of(&bound.statement).is_some_and(has_series);
-        let Some(SqlStatement::Query(query)) = identifiers::sql_of(&bound.statement).cloned() else {
-            return Err(Error::sql("SUMMARIZE requires a table or a query").with_code(ErrorCode::SyntaxError));
+        let Some(SqlStatement::Query(query)) = identifiers::sql_of(&bound.statement).cloned()
+        else {
+            return Err(Error::sql("SUMMARIZE requires a table or a query")
+                .with_code(ErrorCode::SyntaxError));
         };
         let plan = self.shared.context.state().statement_to_plan(bound.statement).await?;
         if !is_exact {
@@ -44,7 +46,8 @@ impl Session {
                 .notes
                 .add(NoteKind::Rounded, "quantiles are approximate because the input is large");
         }
-        let statement = build::statement(summarize::build_query(*query, plan.schema().as_arrow(), is_exact));
+        let statement =
+            build::statement(summarize::build_query(*query, plan.schema().as_arrow(), is_exact));
         self.plan_bound(Bound { statement, headers: None, ..bound }, attempt).await
     }
 }

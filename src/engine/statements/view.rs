@@ -9,13 +9,13 @@ use datafusion::sql::sqlparser::ast::{ObjectName, ObjectType, Statement as SqlSt
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::engine::attempt::Attempt;
 use crate::engine::params::Params;
-use crate::engine::planner::{Planned, };
+use crate::engine::planner::Planned;
 use crate::engine::session::Session;
 use crate::engine::statement::Statement;
+use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
 use crate::sql::binder::identifiers::view_key;
 use crate::sql::desugar;
-use crate::sql::ast::build;
 
 impl Session {
     pub(super) async fn create_view(

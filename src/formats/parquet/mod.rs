@@ -18,6 +18,7 @@ use datafusion::arrow::datatypes::{DataType, SchemaRef, TimeUnit};
 use parquet::basic::Type as PhysicalType;
 use parquet::file::metadata::{ParquetMetaData, RowGroupMetaData};
 
+pub(crate) use self::metadata::inspect;
 use super::column_cache::kept_type;
 use super::compression::Compression;
 use super::csv::Depth;
@@ -26,7 +27,6 @@ use super::{
     Capabilities, Detection, FileFormat, FileLayout, FilePart, FormatOptions, ReadRequest, Rows,
 };
 use crate::common::error::{Error, Result};
-pub(crate) use self::metadata::inspect;
 pub(crate) use diagnose::InFlight;
 pub(crate) use reader::{ParquetReaderFactory, source};
 

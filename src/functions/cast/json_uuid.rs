@@ -14,8 +14,8 @@ use serde::de::IgnoredAny;
 use uuid::Uuid;
 
 use super::nested_to_string;
-use crate::functions::errors::quote_value;
 use crate::common::error::{Detail, Error, ErrorCode};
+use crate::functions::errors::quote_value;
 
 /// The functions that casts to these kinds call, with and without TRY.
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {

@@ -113,5 +113,3 @@ fn json(array: &ArrayRef) -> Result<ArrayRef> {
     }
     Ok(Arc::new(texts.finish()))
 }
-
-

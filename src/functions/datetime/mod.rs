@@ -1,13 +1,13 @@
 //! Date and time functions: parsing, bucketing, time zones and arithmetic, including timestamps
 //! outside the nanosecond range.
 
-pub(crate) mod catalog;
-pub(crate) mod to_timestamp;
 mod arithmetic;
 mod bucket;
+pub(crate) mod catalog;
 mod normalize;
 mod parse;
 mod time_zone;
+pub(crate) mod to_timestamp;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 

@@ -84,5 +84,3 @@ fn missing(found: &ColumnarValue) -> Result<Option<Vec<bool>>> {
         }
     })
 }
-
-

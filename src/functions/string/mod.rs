@@ -1,17 +1,17 @@
 //! String and regular expression functions.
 
+mod bar;
+mod byte_size;
 pub(crate) mod catalog;
+mod encoding;
 pub(crate) mod format;
+mod json;
 pub(crate) mod regexp;
 pub(crate) mod regexp_catalog;
 pub(crate) mod regexp_fast_path;
-pub(crate) mod slice;
-mod bar;
-mod byte_size;
-mod encoding;
-mod json;
 mod shift_left;
 mod similarity;
+pub(crate) mod slice;
 mod split;
 
 use std::sync::Arc;

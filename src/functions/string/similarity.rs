@@ -10,8 +10,8 @@ use datafusion::logical_expr::ScalarUDF;
 
 use super::TEXT;
 use crate::common::error::Error;
-use crate::functions::errors::quote_value;
 use crate::functions::array_udf;
+use crate::functions::errors::quote_value;
 
 /// The similarity functions.
 pub(super) fn functions() -> Vec<ScalarUDF> {

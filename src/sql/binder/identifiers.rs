@@ -195,7 +195,10 @@ pub(crate) fn unify(statement: &mut Statement, tables: &[(String, Vec<String>)])
             let relation = build::table(build::name(table).into(), None, None);
             (
                 table.as_str(),
-                Box::new(build::select_query(build::select(columns.iter().map(item).collect(), [ relation]))),
+                Box::new(build::select_query(build::select(
+                    columns.iter().map(item).collect(),
+                    [relation],
+                ))),
             )
         })
         .collect();

@@ -79,9 +79,10 @@ pub(crate) use float_literals::double;
 pub(crate) use joins::exclude;
 pub(crate) use literals::literal;
 pub(crate) use retry_rewrites::{
-    cast_conditions_to_boolean, negate_by_multiplication, compute_time_quantiles, type_string_alternatives,
+    cast_conditions_to_boolean, compute_time_quantiles, negate_by_multiplication,
+    type_string_alternatives,
 };
-pub(crate) use syntax::{factors, };
+pub(crate) use syntax::factors;
 pub(crate) use wildcard::has_columns as names_columns;
 
 /// Some rewrites repeat an operand, so nested ones grow exponentially. A rewritten expression may

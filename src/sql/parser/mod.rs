@@ -24,10 +24,10 @@ use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
 
 use super::complexity_limits::{DEPTH_MAX, check_chains};
 use crate::common::error::{Detail, Error, ErrorCode, Result};
+use crate::sql::ast::build;
 use crate::sql::ast::visit::visit_relations_mut;
 use dialect::SwathDialect;
 use token_rewrite::rewrite_tokens;
-use crate::sql::ast::build;
 
 /// Walking the deepest tree that is let through needs less stack than this.
 const STACK_LEN_BYTES: usize = 64 << 20;

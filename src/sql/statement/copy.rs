@@ -15,8 +15,8 @@ use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use crate::common::error::{Error, ErrorCode};
-use crate::sql::parser::normalize;
 use crate::sql::ast::build;
+use crate::sql::parser::normalize;
 
 /// Reads what follows the word COPY.
 ///

@@ -131,7 +131,10 @@ pub(crate) fn lower_alter_table(statement: &mut DfStatement) -> Result<Option<Al
         _ => return Err(unsupported_alter(&table)),
     }
     let projection = [SelectItem::Wildcard(wildcard)].into_iter().chain(added).collect();
-    let query = Box::new(build::select_query(build::select(projection, [ build::table(alter.name.clone(), None, None)])));
+    let query = Box::new(build::select_query(build::select(
+        projection,
+        [build::table(alter.name.clone(), None, None)],
+    )));
     let create = CreateTableBuilder::new(alter.name.clone()).or_replace(true).query(Some(query));
     *statement = build::statement(create.build());
     Ok(Some(Altered { table, column }))
@@ -208,8 +211,10 @@ fn select_affected_rows(
         }),
         alias: Ident::new(ROW_NUMBER),
     };
-    let numbered =
-        build::select(vec![build::wildcard(), row_number], [ build::table(table.clone(), None, None)]);
+    let numbered = build::select(
+        vec![build::wildcard(), row_number],
+        [build::table(table.clone(), None, None)],
+    );
     let alias = alias.or_else(|| table.0.last()?.as_ident());
     let numbered = TableFactor::Derived {
         lateral: false,
@@ -219,7 +224,7 @@ fn select_affected_rows(
     };
     let mut projection = vec![SelectItem::UnnamedExpr(Expr::Identifier(Ident::new(ROW_NUMBER)))];
     projection.extend(values);
-    let mut select = build::select(projection, [ numbered]);
+    let mut select = build::select(projection, [numbered]);
     select.distinct = (!others.is_empty()).then_some(Distinct::Distinct);
     select.from.extend_from_slice(others);
     select.selection = condition.cloned();

@@ -24,7 +24,7 @@ use crate::engine::session::Session;
 use crate::formats::InputFormat;
 use crate::optimizer::logical::tie_break;
 use crate::output::commit::{IfExists, Version};
-use crate::output::{FileOptions, PartitionedWriteOptions, OutputFormat};
+use crate::output::{FileOptions, OutputFormat, PartitionedWriteOptions};
 use crate::storage::object_store;
 use crate::storage::object_store::Objects;
 
@@ -211,7 +211,10 @@ impl Target {
             format == OutputFormat::Csv && append_check::format(&path) == Some(OutputFormat::Tsv);
         let format = if is_tsv { OutputFormat::Tsv } else { format };
         let (columns, keys) = append_check::columns(&path, dataset);
-        let options = PartitionedWriteOptions { if_exists: IfExists::Append, ..PartitionedWriteOptions::default() };
+        let options = PartitionedWriteOptions {
+            if_exists: IfExists::Append,
+            ..PartitionedWriteOptions::default()
+        };
         let folder = Some(Directory { options, keys, columns: Some(columns) });
         let places = places.clone();
         Ok(Target { path, format, file, folder, returns_stats: false, may_replace: true, places })

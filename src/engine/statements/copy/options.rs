@@ -5,7 +5,7 @@ use datafusion::sql::sqlparser::ast::Value;
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::output::commit::IfExists;
-use crate::output::{Compression, FileOptions, PartitionedWriteOptions, OutputFormat};
+use crate::output::{Compression, FileOptions, OutputFormat, PartitionedWriteOptions};
 use crate::sql::ast::build;
 
 /// The name, value and description of each option.

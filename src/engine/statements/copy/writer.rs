@@ -17,7 +17,9 @@ use crate::common::notes::NoteKind;
 use crate::engine::attempt::Attempt;
 use crate::engine::statements::append_check;
 use crate::output::commit::IfExists;
-use crate::output::{PartitionedWriteOptions, PartitionedWriter, OutputFile, OutputFormat, Written};
+use crate::output::{
+    OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, Written,
+};
 
 /// Batches that may wait for the disk.
 const BATCHES_WAITING_MAX: usize = 4;
@@ -122,10 +124,13 @@ impl Writer {
             if matches!(folder.options.if_exists, IfExists::Append | IfExists::ReplacePartitions) {
                 append_check::check_types(&target.path, schema, &roots)?;
             }
-            let (file, options) =
-                (target.file.clone(), PartitionedWriteOptions { roots, gate, ..folder.options.clone() });
+            let (file, options) = (
+                target.file.clone(),
+                PartitionedWriteOptions { roots, gate, ..folder.options.clone() },
+            );
             let schema = Arc::clone(schema);
-            let writer = PartitionedWriter::begin(&target.path, format, file, options, schema, keys)?;
+            let writer =
+                PartitionedWriter::begin(&target.path, format, file, options, schema, keys)?;
             return Ok(writer.map(|writer| Writer::Directory(Box::new(writer))));
         }
         let file = OutputFile::create(&target.path, &target.places.objects, &roots)?

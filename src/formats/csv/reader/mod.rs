@@ -34,7 +34,7 @@ use super::reject::OnError;
 use super::simd::fields::ColumnFields;
 use super::simd::{Scanner, Structure};
 use super::tokenizer::{Field, Tokenizer};
-use super::zone_map::{ZoneMapBuilder, RangeWalk};
+use super::zone_map::{RangeWalk, ZoneMapBuilder};
 use crate::common::error::{Error, Place, Result};
 use crate::common::notes::Counts;
 use crate::formats::{ReadRequest, Wanted};
