@@ -3,7 +3,7 @@
 
     python3 fuzz/bounds.py --swath PROGRAM [TRIAL ...] [--rounds 200] [--hostile FOLDER ...]
 
-Without names all trials run, and without --rounds each as often as TRUST.md says. They judge times and resident memory,
+Without names all trials run, and without --rounds each as often as docs/testing.md says. They judge times and resident memory,
 so they want an optimised build and a machine that does nothing else; `cargo test` has the forms of them that look at no
 clock. Needs Linux, GNU time and pyarrow.
 """

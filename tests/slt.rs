@@ -120,8 +120,10 @@ fn check(setting: usize) {
         runner.with_column_validator(|_, _| true);
         // `skipif a_cluster` says what Ballista cannot run yet.
         runner.add_label(&name.replace(' ', "_"));
-        if let Err(error) = runner.run_file(&file) {
-            wrong.push(format!("{name}: {}", error.display(false)));
+        for record in sqllogictest::parse_file(&file).expect("a valid file") {
+            if let Err(error) = runner.run(record) {
+                wrong.push(format!("{name}: {}", error.display(false)));
+            }
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));

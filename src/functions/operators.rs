@@ -35,7 +35,7 @@ use datafusion::sql::sqlparser::ast::BinaryOperator;
 
 use super::array_udf;
 use super::errors::wrong_argument_type;
-use crate::common::error::{Detail, Error, ErrorCode};
+use crate::common::error::{Error, ErrorCode};
 
 /// Plans operators that DataFusion has not, or has with another meaning.
 #[derive(Debug)]

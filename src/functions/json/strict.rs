@@ -14,7 +14,6 @@ use datafusion::logical_expr::{
 use datafusion::prelude::SessionContext;
 use serde::de::IgnoredAny;
 
-use crate::common::error::{Error, ErrorCode};
 use crate::functions::errors::invalid_json;
 
 /// So many characters of a text are shown.

@@ -593,7 +593,10 @@ mod tests {
         check(signed_number("-1.5").expect("a number"), "-1.5");
         assert_eq!(signed_number("inf"), None);
 
-        let inner = select_from([wildcard_excluding([object_name("a")])], table("t", None, None));
+        let inner = select_from(
+            [wildcard_excluding([object_name("a")])],
+            table(object_name("t"), None, None),
+        );
         let alias = alias_with_columns(Ident::new("u"), [Ident::new("b")]);
         let outer = select_from([wildcard()], derived(inner, Some(alias)));
         check(

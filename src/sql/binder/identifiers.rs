@@ -195,10 +195,7 @@ pub(crate) fn unify(statement: &mut Statement, tables: &[(String, Vec<String>)])
             let relation = build::table(build::name(table).into(), None, None);
             (
                 table.as_str(),
-                Box::new(build::select_query(build::select(
-                    columns.iter().map(item).collect(),
-                    [relation],
-                ))),
+                Box::new(build::select_query(build::select(columns.iter().map(item), [relation]))),
             )
         })
         .collect();

@@ -5,8 +5,7 @@
 
 use datafusion::sql::sqlparser::ast::{
     AccessExpr, Array, DataType as SqlType, Expr, Function, FunctionArg, FunctionArgExpr,
-    FunctionArgumentClause, FunctionArgumentList, FunctionArguments, Ident, ObjectName,
-    TimezoneInfo, Value,
+    FunctionArgumentClause, FunctionArguments, Ident, ObjectName, TimezoneInfo, Value,
 };
 
 use super::builtin::find_builtin;
@@ -180,7 +179,7 @@ pub(super) fn extract_named_groups(string: &Expr, pattern: &Expr, names: &[Expr]
         let args = vec![string.clone(), pattern.clone(), build::number(idx + 1)];
         [name.clone(), build::call("regexp_extract", args)]
     });
-    build::call("named_struct", fields.collect())
+    build::call("named_struct", fields)
 }
 
 /// Casts the timestamp arguments of the table functions `range` and `generate_series` to

@@ -130,7 +130,7 @@ pub(crate) fn lower_alter_table(statement: &mut DfStatement) -> Result<Option<Al
         }
         _ => return Err(unsupported_alter(&table)),
     }
-    let projection = [SelectItem::Wildcard(wildcard)].into_iter().chain(added).collect();
+    let projection: Vec<_> = [SelectItem::Wildcard(wildcard)].into_iter().chain(added).collect();
     let query = Box::new(build::select_query(build::select(
         projection,
         [build::table(alter.name.clone(), None, None)],

@@ -50,10 +50,9 @@ pub(crate) fn as_view(table: &CreateExternalTable) -> Result<Statement> {
     };
     let query = match table.columns.is_empty() {
         true => Box::new(build::select_all(source)),
-        false => Box::new(build::select_query(build::select(
-            table.columns.iter().map(item).collect(),
-            [source],
-        ))),
+        false => {
+            Box::new(build::select_query(build::select(table.columns.iter().map(item), [source])))
+        }
     };
     Ok(normalize(build::statement(CreateView {
         or_alter: false,

@@ -6,8 +6,7 @@
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::sql::sqlparser::ast::DataType as SqlType;
 use datafusion::sql::sqlparser::ast::{
-    AccessExpr, BinaryOperator, ExactNumberInfo, Expr, Ident, Query, SelectItem, Subscript,
-    TimezoneInfo,
+    AccessExpr, BinaryOperator, ExactNumberInfo, Expr, Ident, Query, Subscript, TimezoneInfo,
 };
 
 use crate::common::sql_type::sql_type_name;
