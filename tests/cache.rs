@@ -98,7 +98,7 @@ fn later_statements_count_and_skip_by_what_earlier_ones_showed() {
     assert_eq!(answer(&engine, &whole), answer(&plain_in_two, &whole));
     // A column with a word read as NULL is read again, because that is a note.
     let noted = answer(&engine, &format!("SELECT sum(mostly) FROM '{file}'"));
-    assert!(noted.contains("`NA`"), "{noted}");
+    assert!(noted.contains("'NA'"), "{noted}");
 }
 
 #[test]

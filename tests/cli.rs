@@ -255,7 +255,7 @@ fn errors_have_a_place_and_a_hint() {
     exit 3
     ");
     insta::assert_snapshot!(error("SELECT amout FROM 'testdata/traps/case.csv'"), @"
-    error: no column named `amout`
+    error: column `amout` does not exist
      --> statement:1:8
       |
     1 | SELECT amout FROM 'testdata/traps/case.csv'
@@ -264,7 +264,7 @@ fn errors_have_a_place_and_a_hint() {
     exit 1
     ");
     insta::assert_snapshot!(error("SELECT 1 +\n  FROM"), @"
-    error: no column named `from`
+    error: column `from` does not exist
      --> statement:2:3
       |
     2 |   FROM
@@ -299,28 +299,28 @@ fn errors_have_a_place_and_a_hint() {
 fn values_that_a_cast_refuses_name_it() {
     let error = |sql: &str| swath(&[sql]).show();
     insta::assert_snapshot!(error("SELECT amount, trim(region)::INT FROM 'testdata/sales'"), @r#"
-    error: 'east' is no INTEGER
+    error: cannot cast 'east' to INTEGER
      --> statement:1:21
       |
     1 | SELECT amount, trim(region)::INT FROM 'testdata/sales'
       |                     ^^^^^^
-    hint: TRY_CAST(TRIM(region) AS INTEGER) is NULL there
+    hint: to get NULL for such values: TRY_CAST(TRIM(region) AS INTEGER)
     exit 3
     "#);
     insta::assert_snapshot!(error("SELECT CAST(amount * 1000 AS TINYINT) FROM 'testdata/sales'"), @r#"
-    error: 344100 does not fit into TINYINT
+    error: 344100 is out of range for TINYINT
      --> statement:1:13
       |
     1 | SELECT CAST(amount * 1000 AS TINYINT) FROM 'testdata/sales'
       |             ^^^^^^
-    hint: TRY_CAST(amount * 1000 AS TINYINT) is NULL there
+    hint: to get NULL for such values: TRY_CAST(amount * 1000 AS TINYINT)
     exit 3
     "#);
     insta::assert_snapshot!(
         error("SELECT product::BOOL, region::BOOL FROM 'testdata/sales'"),
         @r#"
-    error: 'shelf' is no BOOLEAN
-    hint: TRY_CAST(x AS BOOLEAN) is NULL there
+    error: cannot cast 'shelf' to BOOLEAN
+    hint: to get NULL for such values: TRY_CAST(x AS BOOLEAN)
     exit 3
     "#
     );
@@ -346,11 +346,7 @@ fn a_statement_that_outgrows_the_limit_ends_and_not_the_process() {
         "SELECT max(length(repeat(value::VARCHAR, 200000))) FROM generate_series(1, 10000000)";
     let run = swath(&["--memory", "100MB", sql]);
     assert_eq!(run.code, 4, "{}", run.stderr);
-    assert!(
-        run.stderr.contains("the memory limit is reached: the statement has taken"),
-        "{}",
-        run.stderr
-    );
+    assert!(run.stderr.contains("out of memory: the statement used"), "{}", run.stderr);
 }
 
 #[test]
@@ -478,7 +474,7 @@ fn flags_say_how_csv_is_written() {
     exit 0
     ");
     insta::assert_snapshot!(swath(&["--csv-header", "maybe", "SELECT 1"]).show(), @r#"
-    error: --csv-header: option header must be true or false, found "maybe"
+    error: --csv-header: option `header` must be true or false, found "maybe"
     exit 2
     "#);
 }
@@ -490,7 +486,7 @@ fn verbs_stand_for_statements() {
     let run = swath(&["convert", "testdata/sales", &out]);
     assert_eq!((run.code, run.stdout.as_str()), (0, ""), "{}", run.stderr);
     assert!(
-        swath(&[&format!("COPY (SELECT 1) TO '{out}' (ERROR)")]).stderr.contains("such a file")
+        swath(&[&format!("COPY (SELECT 1) TO '{out}' (ERROR)")]).stderr.contains("already exists")
     );
     for shell in ["bash", "zsh", "fish"] {
         assert!(swath(&["completions", shell]).stdout.contains("convert"), "{shell}");

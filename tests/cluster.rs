@@ -98,6 +98,7 @@ fn a_statement_runs_on_the_executors_and_says_what_it_read() {
 }
 
 #[test]
+#[ignore = "slow: fuzz/all runs it"]
 fn no_statement_of_the_sql_files_runs_here() {
     let mut here: Vec<String> = Vec::new();
     let mut there = 0;
@@ -285,7 +286,8 @@ fn executors_that_are_killed_leave_the_answer_right() {
     let begun = Instant::now();
     assert_eq!(session.query(&sql).expect("there").to_string(), expected);
     let usual = begun.elapsed();
-    for (round, share) in [0.2, 0.5, 0.8].into_iter().enumerate() {
+    for (round, share) in crate::oracle::variations(&[0.5, 0.2, 0.8], 1).iter().copied().enumerate()
+    {
         let begun = Instant::now();
         let asked = {
             let (session, sql) = (session.clone(), sql.clone());
@@ -342,7 +344,7 @@ fn jobs_are_run_tried_again_and_fetched_later() {
     assert!(ended && rows == "region,n\neast,43\nnorth,41\nsouth,48\nwest,41", "{rows}{said}");
     assert_eq!(swath(&["submit", "SELECT nothing FROM 'testdata/sales'"], &address).1, "2");
     let (ended, _, said) = swath(&["job", "2", "--wait"], &address);
-    assert!(!ended && said.contains("no column named `nothing`"), "{said}");
+    assert!(!ended && said.contains("column `nothing` does not exist"), "{said}");
     // What only makes something has no rows to fetch.
     let made = format!("{kept}/made.csv");
     let sql = format!("CREATE TABLE '{made}' AS FROM 'testdata/sales' LIMIT 3");
@@ -507,6 +509,7 @@ impl Drop for Hosts {
 /// Where namespaces may not be made, there is nothing to be seen.
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "slow: fuzz/all runs it"]
 fn a_host_that_is_cut_off_leaves_the_answer_right() {
     let Some(hosts) = Hosts::new(4) else { return };
     let folder = tempfile::tempdir().expect("a folder");

@@ -2,7 +2,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The layers from the bottom up. A module may use only those in lower layers.
-const LAYERS: [&[&str]; 13] = [
+const LAYERS: [&[&str]; 14] = [
     &["common"],
     &["storage"],
     &["formats", "output"],
@@ -11,7 +11,8 @@ const LAYERS: [&[&str]; 13] = [
     &["exec"],
     &["optimizer"],
     &["sql"],
-    &["cluster", "explain"],
+    &["explain"],
+    &["cluster"],
     &["engine"],
     &["console"],
     &["shell"],

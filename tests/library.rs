@@ -52,7 +52,7 @@ fn notes_say_what_was_guessed() {
     date_order: `d1` is read with the day first: no other order matches its dates
     date_order: `d2` is read with the month first: no other order matches its dates
     date_order: `d3` contains dates whose day and month order is ambiguous and is read as VARCHAR; to set the order: dateformat => '%d/%m/%Y'
-    null_word: treated 'NA' and similar values as NULL: 1 time, first at testdata/traps/na.csv, `x`
+    null_word: treated 'NA' and similar values as NULL (1 time, first at testdata/traps/na.csv, `x`)
     widened: `stock` contains numbers but is read as VARCHAR because of 'sold out'; nullstr => 'sold out' reads it as NULL
     layout: 1 of 2 files are outside the partition directories year=; their missing keys are NULL (first: testdata/hive/mixed/root.csv)
     ");
@@ -371,7 +371,7 @@ fn words_in_string_literals_do_not_affect_planning() {
     let engine = Engine::open().expect("opens");
     let notes = |sql: &str| engine.session().query(sql).expect(sql).notes().to_vec();
     assert_eq!(notes("SUMMARIZE SELECT 1.5 AS a, 'range(' AS b"), []);
-    assert_eq!(notes("SUMMARIZE FROM RANGE(5)")[0].kind, NoteKind::Rounded);
+    assert_eq!(notes("SUMMARIZE FROM range(5)")[0].kind, NoteKind::Rounded);
     let pruned = |label| notes(&format!("SELECT '{label}', count(*) FROM '{days}' WHERE day = 7"));
     assert_ne!(pruned("a"), []);
     assert_eq!(pruned("a NATURAL b"), pruned("a"));

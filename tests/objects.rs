@@ -191,7 +191,7 @@ fn what_is_written_is_there_as_a_whole() {
     assert!(engine.query(failing).is_err());
     assert!(!store().bucket.join("out/never.csv").exists());
     let error = engine.query("COPY (SELECT 1 AS x) TO 's3://test/folder/'").expect_err("a folder");
-    assert!(error.to_string().contains("one object"), "{error}");
+    assert!(error.to_string().contains("a single object"), "{error}");
 }
 
 #[test]

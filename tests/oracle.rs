@@ -67,7 +67,17 @@ fn read_by_arrow(bytes: &[u8], delimiter: u8, names: &[String]) -> Vec<Vec<Strin
 
 /// How many cases to try; SWATH_FUZZ_ROUNDS asks for more.
 pub(crate) fn rounds() -> u32 {
-    std::env::var("SWATH_FUZZ_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(400)
+    std::env::var("SWATH_FUZZ_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(200)
+}
+
+/// Whether slow tests run in full, as they do in `fuzz/all`.
+pub(crate) fn is_long() -> bool {
+    std::env::var_os("SWATH_LONG_TESTS").is_some()
+}
+
+/// All of the variations in a long run, and otherwise the first `short_len`.
+pub(crate) fn variations<T>(all: &[T], short_len: usize) -> &[T] {
+    if is_long() { all } else { &all[..short_len] }
 }
 
 /// Where the sequence starts: always at the same place, unless more rounds are asked for.

@@ -216,7 +216,7 @@ fn arithmetic_and_sums_are_exact_or_an_error() {
         let term = Term::random(&mut random, &rows, 3);
         let (x, context) = (&term.sql, format!("{a}, {b}, {c}: {}", term.sql));
         let tried = match session.query(&format!("SELECT TRY({x}) FROM {table} ORDER BY id")) {
-            Err(error) if error.to_string().contains("takes signed numbers") => continue,
+            Err(error) if error.to_string().contains("requires a signed number") => continue,
             // What stands twice within TRY is computed before it.
             Err(error) if error.kind() == ErrorKind::Data => {
                 assert!(

@@ -167,9 +167,11 @@ const QUESTIONS: &[&str] = &[
 fn plans_of_ours_and_plain_ones_answer_alike() {
     let dir = tempfile::tempdir().expect("a folder");
     tables(dir.path());
-    let sessions: Vec<Session> = [(true, 2), (false, 1), (false, 2), (false, 17)]
-        .map(|(plain, threads)| session(plain, threads))
-        .into();
+    let sessions: Vec<Session> =
+        crate::oracle::variations(&[(true, 2), (false, 2), (false, 1), (false, 17)], 2)
+            .iter()
+            .map(|&(plain, threads)| session(plain, threads))
+            .collect();
     for session in &sessions {
         for table in ["facts", "small", "tiny", "middle"] {
             let folder = dir.path().join(table).display().to_string();

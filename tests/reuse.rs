@@ -142,6 +142,10 @@ fn answers_are_the_same_with_and_without() {
     ];
     for (idx, step) in steps.iter().enumerate() {
         step();
+        // A short run checks the first four changes together.
+        if (1..4).contains(&idx) && !crate::oracle::is_long() {
+            continue;
+        }
         settle();
         let plain = engine(|builder| builder.threads(2));
         let mut reused_total = 0;

@@ -44,7 +44,7 @@ fn statements_span_lines_and_commands_do_not() {
     send(&mut shell, "SELECT sum(n) AS total FROM 'testdata/traps/zeros.csv';");
     shell.exp_string("{\"total\":3}").expect("the other format");
     send(&mut shell, "SELECT nothing;");
-    shell.exp_string("no column named `nothing`").expect("an error");
+    shell.exp_string("column `nothing` does not exist").expect("an error");
     send(&mut shell, ".tabels");
     shell.exp_string("did you mean .tables?").expect("a hint");
     send(&mut shell, "CREATE VIEW zeros AS SELECT * FROM 'testdata/traps/zeros.csv';");
@@ -65,7 +65,9 @@ fn tab_completes_paths_and_columns() {
     shell
         .send("SELECT max(l_quant\t) AS m FROM 'testdata/tpch/lineitem.csv';\n")
         .expect("takes keys");
-    shell.exp_string("no column named `l_quant`").expect("nothing is known of what comes behind");
+    shell
+        .exp_string("column `l_quant` does not exist")
+        .expect("nothing is known of what comes behind");
     shell
         .send("SELECT l_returnflag FROM 'testdata/tpch/lineitem.csv' ORDER BY l_ret\t LIMIT 1;\n")
         .expect("keys");
@@ -112,7 +114,7 @@ fn to_ask_for_more_memory_than_there_is_ends_the_statement_and_not_the_shell() {
     ask(
         &mut shell,
         "SELECT max(len(l)) FROM (SELECT list(x) OVER () AS l FROM range(1000000) t(x));",
-        "of memory at once",
+        "a single allocation",
     );
     ask(&mut shell, "SELECT count(*) AS n FROM range(1000000) t(x) WHERE x < 700 + 11;", "711");
 }
@@ -172,7 +174,7 @@ fn commands_look_at_files_results_and_settings() {
             (".explain SELECT count(*) FROM 'testdata/sales'", "Stage 1"),
             (".set swath.reuse", "off"),
             (".set swath.max_scan_bytes 1kB", "swath> "),
-            ("SELECT sum(amount) FROM 'testdata/sales';", "1.00 kB is allowed"),
+            ("SELECT sum(amount) FROM 'testdata/sales';", "exceeds the limit of 1.00 kB"),
             (".rows 3", "swath> "),
             ("SELECT * FROM generate_series(1, 9) t(v);", "9 rows (3 shown)"),
             (".mode", "mode is table; available modes: table, box"),
@@ -226,7 +228,7 @@ fn commands_look_at_files_results_and_settings() {
         &[
             ("SELECT 4321 AS drawn;", "swath> "),
             ("SELECT drawn + 1 AS next FROM _;", "4322"),
-            ("SELECT nothing;", "no column named"),
+            ("SELECT nothing;", "does not exist"),
             ("SELECT next + 1 AS more FROM _;", "4323"),
         ],
     );
@@ -402,7 +404,7 @@ fn nothing_is_wider_than_the_terminal_with_colours_or_without() {
                 (".schema testdata/sales", "rows"),
                 (".partitions testdata/sales", "8 rows"),
                 ("SELECT repeat('long ', 100) AS text, 1 AS one;", "1 row"),
-                ("SELECT nothing FROM 'testdata/sales';", "no column named `nothing`"),
+                ("SELECT nothing FROM 'testdata/sales';", "column `nothing` does not exist"),
                 (".explain SELECT region, count(*) FROM 'testdata/sales' GROUP BY 1", "Stage 1"),
             ];
             for (line, answer) in lines {
@@ -839,11 +841,11 @@ fn a_big_scan_is_announced_and_shows_its_progress() {
 #[test]
 fn limits_stop_the_statement_and_not_the_shell() {
     const LIMITS: &[(&str, &str, &str)] = &[
-        ("--max-scan-bytes=1kB", "FROM 'testdata/sales';", "error:…1.00 kB is allowed"),
+        ("--max-scan-bytes=1kB", "FROM 'testdata/sales';", "error:…exceeds the limit of 1.00 kB"),
         (
             "--timeout=50ms",
             "SELECT count(*) FROM range(100000000000) t(v) WHERE v % 7 = 8;",
-            "error: the time limit is reached…--timeout",
+            "error: statement timed out…--timeout",
         ),
     ];
     for &(flag, sql, refusal) in LIMITS {

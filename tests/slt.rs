@@ -109,6 +109,11 @@ fn check(setting: usize) {
     assert!(files.len() >= 5, "the SQL files are there");
     let mut wrong = Vec::new();
     for file in files {
+        let reads_files =
+            std::fs::read_to_string(&file).is_ok_and(|sql| sql.contains("'testdata/"));
+        if name == FROM_A_STORE && !reads_files {
+            continue;
+        }
         let engine = set(Engine::builder()).build().expect("an engine");
         let mut runner = Runner::new(|| {
             let session = engine.session();
@@ -135,6 +140,7 @@ fn defaults() {
 }
 
 #[test]
+#[ignore = "slow: fuzz/all runs it"]
 fn one_thread() {
     check(1);
 }

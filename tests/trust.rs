@@ -2,6 +2,7 @@ use std::fs;
 use std::io::Write;
 use std::path::Path;
 
+use crate::oracle::{is_long, variations};
 use swath::{Engine, ErrorKind, Handle, Params, Place};
 
 fn engine(threads: usize) -> Engine {
@@ -45,7 +46,7 @@ fn quoted_newlines_count_the_same_on_any_number_of_cores() {
     let len = quoted_file(&path, row_count as usize);
     assert!(len > 10_000_000, "large enough to be cut: {len}");
     let expected = format!("{row_count} │ {}", row_count * (row_count - 1) / 2);
-    for threads in [1, 2, 3, 8] {
+    for &threads in variations(&[3, 1, 2, 8], 1) {
         assert_eq!(count(&engine(threads), &path), expected, "{threads} threads");
     }
 }
@@ -151,7 +152,7 @@ fn hostile_parquet_is_an_error_and_never_a_panic() {
     let mut errors = 0;
     // Every byte of the footer and many of the rest, one at a time.
     for position in 0..good.len() {
-        for value in [0x00, 0x7f, 0xff] {
+        for &value in variations(&[0xff, 0x00, 0x7f], 1) {
             let mut bad = good.clone();
             bad[position] = value;
             fs::write(&path, &bad).expect("write");
@@ -261,7 +262,7 @@ fn a_head_is_the_same_for_any_number_of_tasks() {
     let path = dir.path().display();
     for (filter, ids) in [("id % 90 = 89", "89 179 269"), ("id > 290", "291 292 293")] {
         let sql = format!("SELECT id FROM '{path}' WHERE {filter} LIMIT 3");
-        for threads in [1, 2, 5, 5, 5] {
+        for &threads in variations(&[5, 1, 2, 5, 5], 1) {
             let found = engine(threads).query(&sql).expect("answers").to_string();
             let found: Vec<&str> = found.lines().skip(3).take(3).map(str::trim).collect();
             assert_eq!(found.join(" "), ids, "{threads}");
@@ -272,7 +273,10 @@ fn a_head_is_the_same_for_any_number_of_tasks() {
             format!("SELECT list(id), first(id), last(id) FROM '{path}' WHERE id % 33 = 0 {keys}");
         let rows = |threads| super::slt::rows(&engine(threads).query(&sql).expect("answers"));
         let expected = rows(1);
-        assert!([2, 5, 8].into_iter().all(|threads| rows(threads) == expected), "{sql}");
+        assert!(
+            variations(&[5, 2, 8], 1).iter().all(|&threads| rows(threads) == expected),
+            "{sql}"
+        );
         let frugal = engine(5).query(&format!("SET swath.frugal = on; {sql}")).expect("answers");
         assert_eq!(super::slt::rows(&frugal), expected, "{sql}");
     }
@@ -424,7 +428,7 @@ fn a_panic_ends_its_statement_only() {
         "SELECT fails(year + amount::BIGINT) FROM 'testdata/sales'",
     ];
     session.query("CREATE VIEW t AS SELECT value AS v FROM range(3000)").expect("a view");
-    for sql in statements.iter().cycle().take(1000) {
+    for sql in statements.iter().cycle().take(if is_long() { 1000 } else { 100 }) {
         let error = session.query(sql).expect_err(sql);
         assert!(error.message().contains("on purpose"), "{sql}: {error}");
     }
@@ -655,7 +659,10 @@ fn a_value_far_beyond_the_limit_gets_no_room() {
     let done =
         command.args(["--no-rc", "--no-cache", "--memory", "100MB", sql]).output().expect("runs");
     let said = String::from_utf8_lossy(&done.stderr);
-    assert!(done.status.code() == Some(4) && said.contains("1.60 GB of memory at once"), "{said}");
+    assert!(
+        done.status.code() == Some(4) && said.contains("a single allocation of 1.60 GB"),
+        "{said}"
+    );
 }
 
 #[cfg(target_os = "linux")]

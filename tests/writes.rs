@@ -139,9 +139,9 @@ fn ways_to_write_into_what_is_there() {
     rows(&format!("INSERT INTO '{path}' BY NAME SELECT 9 AS k, 4 AS v"));
     assert_eq!(number(&format!("SELECT v FROM '{path}' WHERE k = 9")), 4);
     let wrong = answer(&format!("INSERT INTO '{path}' BY NAME SELECT 1 AS q")).expect_err("no q");
-    assert!(wrong.contains("the folder has no column q"), "{wrong}");
+    assert!(wrong.contains("column `q` does not exist in the directory"), "{wrong}");
     let wrong = answer(&format!("INSERT INTO '{path}' SELECT 1")).expect_err("one is missing");
-    assert!(wrong.contains("the query has 1 columns, 2 are to be filled"), "{wrong}");
+    assert!(wrong.contains("the query has 1 columns, but the target has 2"), "{wrong}");
     let wrong = answer(&format!("INSERT INTO '{path}' VALUES ('x', 1)")).expect_err("no number");
     assert!(wrong.contains("'x'") || wrong.contains("\"x\""), "{wrong}");
     assert_eq!(number(&format!("SELECT count(*) FROM '{path}'")), 6);
@@ -279,7 +279,7 @@ fn a_created_file_replaces_none() {
         engine.query(&format!("CREATE {how} '{}' AS SELECT 2 AS a", path.display())).map(|_| ())
     };
     let error = create("TABLE").expect_err("is there");
-    assert!(error.to_string().contains("such a file already"), "{error}");
+    assert!(error.to_string().contains("already exists"), "{error}");
     assert!(create("TABLE IF NOT EXISTS").is_err());
     assert_eq!(std::fs::read_to_string(&path).expect("reads"), "keep\n");
     create("OR REPLACE TABLE").expect("replaces");
@@ -371,14 +371,14 @@ fn what_would_be_lost_or_changed_is_refused() {
     for (script, said) in [
         (copy("PARTITION_BY (m, y), REPLACE_PARTITIONS"), "is partitioned by y, m"),
         (copy("APPEND"), "is partitioned by y, m"),
-        (copy("APPEND, OVERWRITE"), "no other way"),
+        (copy("APPEND, OVERWRITE"), "mutually exclusive"),
         (copy("OVERWRITE"), "would delete .git"),
-        (insert("(v, v) VALUES (5, 6)"), "named twice"),
+        (insert("(v, v) VALUES (5, 6)"), "specified more than once"),
         (insert("(v) VALUES (9.99)"), "9.99 would be changed"),
         (insert("(v) SELECT value / 2e0 FROM range(9)"), "0.5 would be changed"),
         (insert("(v, m) SELECT 1, '007'"), "007 would be changed"),
         (insert("(day) SELECT TIMESTAMP '2024-01-01 10:00:00'"), "would be changed"),
-        (format!("{view}; INSERT INTO t (v) VALUES (1)"), "is read with `decimal`"),
+        (format!("{view}; INSERT INTO t (v) VALUES (1)"), "is read with the option `decimal`"),
     ] {
         let found = in_folder(&files, &script);
         assert!(found.contains(said), "{script}: {found}");
@@ -469,7 +469,7 @@ fn a_write_that_is_stopped_while_it_waits_for_its_turn_is_never_published() {
         let lock = fs::File::open(folder.join("t/.swath/lock")).expect("there");
         lock.lock().expect("held");
         let hasty = Engine::builder().timeout(Duration::from_secs(1)).build().expect("an engine");
-        assert!(outcome(&hasty, sql, folder).contains("time limit"), "{sql}");
+        assert!(outcome(&hasty, sql, folder).contains("timed out"), "{sql}");
         drop(lock);
         // It waits for its threads.
         drop(hasty);
@@ -526,10 +526,10 @@ fn a_table_stays_if_what_is_to_replace_it_fails() {
         ("CREATE OR REPLACE TABLE t AS SELECT 1 // value FROM range(3)", "zero"),
         (
             "CREATE OR REPLACE TABLE t AS SELECT sum(value % 7) FROM range(1000000000000)",
-            "time limit",
+            "timed out",
         ),
-        ("CREATE OR REPLACE TABLE t AS FROM '$'", "is allowed"),
-        ("SELECT * INTO u FROM '$'", "is allowed"),
+        ("CREATE OR REPLACE TABLE t AS FROM '$'", "exceeds the limit"),
+        ("SELECT * INTO u FROM '$'", "exceeds the limit"),
         ("ALTER TABLE t ALTER v TYPE INT", "'x'"),
     ] {
         let found = ask(sql);
@@ -543,9 +543,9 @@ fn no_option_of_a_write_is_passed_over() {
     let copy = |rest: &str| format!("COPY (SELECT [1] AS v, 2 AS \".k\") TO {rest}");
     for (script, said) in [
         (copy("'$/a.parquet' (BLOOM_FILTER (w))"), "bloom filter column `w` does not exist"),
-        (copy("'$/a.csv' (APPEND)"), "cannot be added to the file"),
-        (copy("'$' (APPEND, BATCH)"), "BATCH needs a name"),
-        (copy("'$' (PARTITION_BY (\".k\"))"), "would not take"),
+        (copy("'$/a.csv' (APPEND)"), "cannot append to the file"),
+        (copy("'$' (APPEND, BATCH)"), "BATCH requires a name"),
+        (copy("'$' (PARTITION_BY (\".k\"))"), "would not recognize"),
         (format!("COPY (SELECT 1 AS v) TO '$'; {}", copy("'$' (APPEND)")), "no type holds both"),
         (
             "CREATE TABLE '$/t/' PARTITION BY (k) AS SELECT 1 AS k, 2 AS v".into(),
