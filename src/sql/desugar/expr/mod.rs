@@ -136,8 +136,8 @@ fn rewrite_call(function: &Function, lookups: Lookups<'_>) -> Option<Expr> {
         "list_transform" | "array_transform" | "array_filter" => {
             nested::rewrite_indexed_lambda(function)
         }
-        "lag" | "lead" => workarounds::lead_ignore_nulls_as_lag(function)
-            .or_else(|| window::rewrite_computed_default(function)),
+        "lag" | "lead" => window::rewrite_computed_default(function)
+            .or_else(|| workarounds::ignore_nulls_as_lag(function)),
         _ => window::rewrite_sliding_bool_aggregate(function)
             .or_else(|| workarounds::sort_distinct_aggregate(function)),
     }

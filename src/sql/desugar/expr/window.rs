@@ -3,10 +3,11 @@
 //! frame.
 
 use datafusion::sql::sqlparser::ast::{
-    DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, WindowFrameBound,
-    WindowType,
+    BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments,
+    NullTreatment, WindowFrameBound, WindowType,
 };
 
+use super::workarounds::{ignore_nulls_as_lag, ignores_nulls};
 use crate::sql::ast::build;
 use crate::sql::desugar::syntax::only_arg;
 
@@ -42,8 +43,22 @@ pub(super) fn rewrite_computed_default(function: &Function) -> Option<Expr> {
     let shifted = |value: FunctionArg| {
         let args = FunctionArguments::List(build::argument_list([value, count.clone()]));
         let call = build::function_with("lag", args);
-        Expr::Function(Function { name: function.name.clone(), over: Some(over.clone()), ..call })
+        let (name, over) = (function.name.clone(), Some(over.clone()));
+        Function { name, over, ..call }
     };
+    if ignores_nulls(function) {
+        // The result is NULL only where there is no such row, unless the offset is 0.
+        let FunctionArg::Unnamed(FunctionArgExpr::Expr(offset)) = count else { return None };
+        let found =
+            Function { null_treatment: Some(NullTreatment::IgnoreNulls), ..shifted(value.clone()) };
+        let found = ignore_nulls_as_lag(&found).unwrap_or(Expr::Function(found));
+        let moves = build::binary(offset.clone(), BinaryOperator::NotEq, build::number(0));
+        return Some(build::call(
+            "coalesce",
+            [found, build::case([(moves, default.clone())], None)],
+        ));
+    }
+    let shifted = |value| Expr::Function(shifted(value));
     let is_outside = build::is_null(shifted(build::argument(build::boolean(true))));
     Some(build::case([(is_outside, default.clone())], Some(shifted(value.clone()))))
 }

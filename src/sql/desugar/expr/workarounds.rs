@@ -4,7 +4,8 @@
 
 use datafusion::sql::sqlparser::ast::{
     Array, BinaryOperator, DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr,
-    FunctionArgumentClause, FunctionArguments, NullTreatment, OrderByExpr, WindowType,
+    FunctionArgumentClause, FunctionArguments, NullTreatment, OrderByExpr, UnaryOperator,
+    WindowType,
 };
 
 use crate::common::error::{Error, ErrorCode, Result};
@@ -88,24 +89,38 @@ pub(super) fn array_has_with_nulls(function: &Function, lookups: Lookups<'_>) ->
     Some(build::call("coalesce", [Expr::Function(function.clone()), absent]))
 }
 
-/// `lead(x, 2 IGNORE NULLS) OVER (ORDER BY k)` as `lag` in the other direction: DataFusion's own (55) stops at a NULL.
-pub(super) fn lead_ignore_nulls_as_lag(function: &Function) -> Option<Expr> {
-    let FunctionArguments::List(list) = &function.args else { return None };
-    let in_args = list.clauses.iter().any(|clause| {
-        matches!(clause, FunctionArgumentClause::IgnoreOrRespectNulls(NullTreatment::IgnoreNulls))
-    });
-    let ignores_nulls = in_args || function.null_treatment == Some(NullTreatment::IgnoreNulls);
-    if !is_called(function, "lead") || !ignores_nulls || list.args.len() < 2 {
+/// `lag` or `lead` with an offset and IGNORE NULLS, as a `lag` that only looks backward.
+///
+/// DataFusion (55) stops at a NULL when it looks forward, and it turns `lag` into `lead` when the
+/// input is already sorted the other way.
+pub(super) fn ignore_nulls_as_lag(function: &Function) -> Option<Expr> {
+    let mut lag = Some(function).filter(|function| ignores_nulls(function))?.clone();
+    let FunctionArguments::List(list) = &mut lag.args else { return None };
+    let FunctionArg::Unnamed(FunctionArgExpr::Expr(offset)) = list.args.get_mut(1)? else {
+        return None;
+    };
+    let mut looks_forward = is_called(function, "lead");
+    if let Expr::UnaryOp { op: UnaryOperator::Minus, expr } = offset {
+        *offset = expr.as_ref().clone();
+        looks_forward = !looks_forward;
+    }
+    let Some(WindowType::WindowSpec(window)) = &mut lag.over else { return None };
+    // Without keys there is no order to reverse.
+    if window.order_by.is_empty() {
         return None;
     }
-    let mut lag = function.clone();
-    let Some(WindowType::WindowSpec(window)) = &mut lag.over else { return None };
-    for key in &mut window.order_by {
+    for key in window.order_by.iter_mut().filter(|_| looks_forward) {
         key.options.asc = Some(!key.options.asc.unwrap_or(true));
         key.options.nulls_first = Some(!key.options.nulls_first.unwrap_or(false));
     }
     lag.name = build::object_name(non_reversible::LAG);
     Some(Expr::Function(lag))
+}
+
+pub(super) fn ignores_nulls(function: &Function) -> bool {
+    let clause = FunctionArgumentClause::IgnoreOrRespectNulls(NullTreatment::IgnoreNulls);
+    function.null_treatment == Some(NullTreatment::IgnoreNulls)
+        || matches!(&function.args, FunctionArguments::List(list) if list.clauses.contains(&clause))
 }
 
 /// `5 IN (x, 7)` as `5 = x OR 5 = 7`: DataFusion (55) asks of a literal only the first row.
