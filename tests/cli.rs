@@ -327,12 +327,12 @@ fn values_that_a_cast_refuses_name_it() {
     insta::assert_snapshot!(
         error("CREATE VIEW v AS SELECT region::DATE AS d FROM 'testdata/sales'; SELECT d FROM v"),
         @r#"
-    error: 'east' is no DATE
+    error: cannot cast 'east' to DATE
      --> statement:1:25
       |
     1 | CREATE VIEW v AS SELECT region::DATE AS d FROM 'testdata/sales'; SELECT d FROM v
       |                         ^^^^^^
-    hint: TRY_CAST(region AS DATE) is NULL there
+    hint: to get NULL for such values: TRY_CAST(region AS DATE)
     exit 3
     "#
     );

@@ -374,10 +374,10 @@ fn what_would_be_lost_or_changed_is_refused() {
         (copy("APPEND, OVERWRITE"), "mutually exclusive"),
         (copy("OVERWRITE"), "would delete .git"),
         (insert("(v, v) VALUES (5, 6)"), "specified more than once"),
-        (insert("(v) VALUES (9.99)"), "9.99 would be changed"),
-        (insert("(v) SELECT value / 2e0 FROM range(9)"), "0.5 would be changed"),
-        (insert("(v, m) SELECT 1, '007'"), "007 would be changed"),
-        (insert("(day) SELECT TIMESTAMP '2024-01-01 10:00:00'"), "would be changed"),
+        (insert("(v) VALUES (9.99)"), "cannot convert 9.99 to"),
+        (insert("(v) SELECT value / 2e0 FROM range(9)"), "cannot convert 0.5 to"),
+        (insert("(v, m) SELECT 1, '007'"), "cannot convert 007 to"),
+        (insert("(day) SELECT TIMESTAMP '2024-01-01 10:00:00'"), "without changing it"),
         (format!("{view}; INSERT INTO t (v) VALUES (1)"), "is read with the option `decimal`"),
     ] {
         let found = in_folder(&files, &script);
@@ -549,7 +549,7 @@ fn no_option_of_a_write_is_passed_over() {
         (format!("COPY (SELECT 1 AS v) TO '$'; {}", copy("'$' (APPEND)")), "no type holds both"),
         (
             "CREATE TABLE '$/t/' PARTITION BY (k) AS SELECT 1 AS k, 2 AS v".into(),
-            "nor any other clause",
+            "or other clauses",
         ),
     ] {
         let found = in_folder(&[], &script);
