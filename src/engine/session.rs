@@ -1,4 +1,7 @@
 //! A session: the entry points that parse and run statements, and the state that they share.
+//!
+//! A server or a language binding builds on this API: one session per connection,
+//! [`Session::parse`], then [`Session::start`] with a `Handle` for cancellation.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;

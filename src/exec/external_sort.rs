@@ -1,5 +1,5 @@
-//! External merge sort that completes under any memory limit: sorted runs are written to disk and
-//! then merged a few at a time (Knuth, The Art of Computer Programming, volume 3, section 5.4).
+//! External sort that completes under any memory limit: sorted runs are written to disk and then
+//! merged a few at a time (Knuth, The Art of Computer Programming, volume 3, section 5.4).
 //!
 //! DataFusion's sort (55) is faster, but it needs more memory in order to spill, and fails if rows
 //! are wide or other operators hold the memory. Here a refused allocation only ends the current

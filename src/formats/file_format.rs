@@ -1,7 +1,8 @@
 //! The `FileFormat` trait: everything that the rest of swath needs to know about an input format.
 //!
 //! Listing, schema merging, binding and the cluster ask this trait instead of testing for
-//! particular formats, so a new format needs no change there.
+//! particular formats, so a new file format, such as Excel (xlsx), needs no change there. To add a
+//! format, implement the trait in a new module and list it in [`super::FORMATS`].
 
 use std::sync::Arc;
 

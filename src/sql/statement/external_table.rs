@@ -14,6 +14,7 @@ use datafusion::sql::sqlparser::ast::{
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::options::{OptionDoc, OptionValue};
+use crate::formats::FORMATS;
 use crate::sql::ast::build;
 use crate::sql::parser::normalize;
 
@@ -25,16 +26,17 @@ pub(crate) fn as_view(table: &CreateExternalTable) -> Result<Statement> {
     reject_if(table.unbounded, "UNBOUNDED")?;
     reject_if(!table.order_exprs.is_empty(), "WITH ORDER")?;
     reject_if(!table.constraints.is_empty(), "a constraint on an external table")?;
-    let function = match table.file_type.to_uppercase().as_str() {
-        "CSV" | "TSV" => "read_csv",
-        "PARQUET" => "read_parquet",
-        "JSON" | "NDJSON" => "read_json",
-        "ARROW" => "read_arrow",
-        _ => {
-            return Err(Error::sql(format!("unknown file type `{}`", table.file_type))
-                .with_code(ErrorCode::UndefinedObject)
-                .hint("valid file types: CSV, PARQUET, JSON, ARROW"));
-        }
+    let file_type = match table.file_type.to_uppercase().as_str() {
+        "TSV" => "CSV",
+        "NDJSON" => "JSON",
+        _ => &table.file_type,
+    };
+    let known = FORMATS.map(|(_, function, format)| (format.name().to_uppercase(), function));
+    let Some(&(_, function)) = known.iter().find(|(name, _)| name.eq_ignore_ascii_case(file_type))
+    else {
+        return Err(Error::sql(format!("unknown file type `{}`", table.file_type))
+            .with_code(ErrorCode::UndefinedObject)
+            .hint(format!("valid file types: {}", known.map(|(name, _)| name).join(", "))));
     };
     let source = build::table(Ident::new(function).into(), Some(arguments(table, function)?), None);
     let item = |column: &ColumnDef| {

@@ -191,10 +191,9 @@ impl Target {
         }
         let layouts = || dataset.files.iter().filter_map(|file| file.layout.as_ref().ok());
         let format = match layouts().map(|layout| layout.format).max() {
-            Some(InputFormat::Csv) => OutputFormat::Csv,
             Some(InputFormat::Json) => OutputFormat::Jsonl,
-            Some(InputFormat::Arrow) => OutputFormat::Arrow,
-            Some(InputFormat::Parquet) | None => OutputFormat::Parquet,
+            Some(format) => OutputFormat::parse(format.reader().label())?,
+            None => OutputFormat::Parquet,
         };
         if format == OutputFormat::Csv {
             append_check::check_notation(&path, dataset)?;
