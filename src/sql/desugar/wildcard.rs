@@ -81,7 +81,7 @@ pub(crate) fn rewrite_unnested_series(select: &mut Select) {
     };
     let column = Ident::new("swath_item");
     let table = build::table(
-        build::object_name(&series.name.to_string().to_lowercase()),
+        build::object_name(series.name.to_string().to_lowercase()),
         Some(bounds.args.clone()),
         Some(build::alias_with_columns(Ident::new("swath_series"), [column.clone()])),
     );
