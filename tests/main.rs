@@ -33,6 +33,8 @@ mod roots;
 mod shell;
 /// The sqllogictest files, under several settings.
 mod slt;
+/// Plain writes into Delta Lake, Iceberg and Hudi tables are refused.
+mod table_formats;
 /// Files that change, break or are truncated while they are read.
 mod trust;
 mod workarounds;

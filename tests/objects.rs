@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use s3s::auth::SimpleAuth;
 use s3s::service::S3ServiceBuilder;
-use swath::{Engine, EngineBuilder, ErrorKind};
+use swath::{Engine, EngineBuilder, ErrorCode, ErrorKind};
 
 const KEY: &str = "test-key";
 const SECRET: &str = "test/secret+of=all";
@@ -25,33 +25,49 @@ fn store() -> &'static Store {
         let root = tempfile::tempdir().expect("a folder").keep();
         let bucket = root.join("test");
         copy_folder(Path::new("testdata"), &bucket.join("testdata"));
-        let (sender, receiver) = std::sync::mpsc::channel();
-        std::thread::spawn(move || {
-            let runtime = tokio::runtime::Builder::new_multi_thread()
-                .worker_threads(2)
-                .enable_all()
-                .build()
-                .expect("a runtime");
-            let files = s3s_fs::FileSystem::new(root).expect("a folder");
-            let mut service = S3ServiceBuilder::new(files);
-            service.set_auth(SimpleAuth::from_single(KEY, SECRET));
-            runtime.block_on(serve(service.build(), sender));
-        });
-        Store { address: receiver.recv().expect("it listens"), bucket }
+        Store { address: start(root, Arc::new(|_| None)), bucket }
     })
 }
 
-async fn serve(service: s3s::service::S3Service, started: std::sync::mpsc::Sender<SocketAddr>) {
+/// Sees each request as `METHOD /path?query`, and may answer it with a status.
+type Intercept = Arc<dyn Fn(&str) -> Option<u16> + Send + Sync>;
+
+fn start(root: PathBuf, intercept: Intercept) -> SocketAddr {
+    let (sender, receiver) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(2)
+            .enable_all()
+            .build()
+            .expect("a runtime");
+        let files = s3s_fs::FileSystem::new(root).expect("a folder");
+        let mut service = S3ServiceBuilder::new(files);
+        service.set_auth(SimpleAuth::from_single(KEY, SECRET));
+        runtime.block_on(serve(service.build(), intercept, sender));
+    });
+    receiver.recv().expect("it listens")
+}
+
+async fn serve(
+    service: s3s::service::S3Service,
+    intercept: Intercept,
+    started: std::sync::mpsc::Sender<SocketAddr>,
+) {
     use hyper::service::{Service, service_fn};
     use hyper_util::rt::{TokioExecutor, TokioIo};
     let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a port");
     started.send(listener.local_addr().expect("an address")).expect("someone waits");
     loop {
         let (socket, _) = listener.accept().await.expect("a connection");
-        let service = service.clone();
+        let (service, intercept) = (service.clone(), Arc::clone(&intercept));
         let service = service_fn(move |request: hyper::Request<hyper::body::Incoming>| {
             let (service, is_head) = (service.clone(), request.method() == hyper::Method::HEAD);
+            let status = intercept(&format!("{} {}", request.method(), request.uri()));
             async move {
+                if let Some(status) = status {
+                    let response = hyper::Response::builder().status(status);
+                    return Ok(response.body(s3s::Body::empty()).expect("a valid status"));
+                }
                 let mut response = Service::call(&service, request).await?;
                 // The server stumbles over folders, which no store has.
                 if is_head && response.status() == hyper::StatusCode::INTERNAL_SERVER_ERROR {
@@ -518,4 +534,90 @@ fn a_confined_statement_is_not_sent_out_of_the_roots() {
         let found = answer.map_or_else(|error| error.to_string(), |answer| answer.to_string());
         assert!(found.contains(said), "{root}: {found}");
     }
+}
+
+/// An engine for a server of its own, and the directory that holds the bucket `test`. `intercept`
+/// also gets the path of the object `x.csv`.
+fn intercepted(
+    intercept: impl Fn(&str, &Path) -> Option<u16> + Send + Sync + 'static,
+) -> (Engine, tempfile::TempDir) {
+    let root = tempfile::tempdir().expect("a directory");
+    std::fs::create_dir(root.path().join("test")).expect("created");
+    let object = root.path().join("test/x.csv");
+    let address = start(root.path().into(), Arc::new(move |request| intercept(request, &object)));
+    (with(Engine::builder(), address).build().expect("an engine"), root)
+}
+
+const CREATE_SMALL: &str = "CREATE TABLE 's3://test/x.csv' AS SELECT 1 AS n";
+/// One full part, and a last part of two bytes.
+const CREATE_LARGE: &str =
+    "CREATE TABLE 's3://test/x.csv' AS SELECT repeat('x', 1023) AS s FROM range(16384)";
+
+fn written(root: &tempfile::TempDir) -> Option<String> {
+    std::fs::read_to_string(root.path().join("test/x.csv")).ok()
+}
+
+#[test]
+fn an_existing_object_is_replaced_only_on_request() {
+    let (engine, root) = intercepted(|_, _| None);
+    engine.query("COPY (SELECT 0 AS n) TO 's3://test/x.csv' (ERROR)").expect("new");
+    for sql in [CREATE_SMALL, "COPY (SELECT 1 AS n) TO 's3://test/x.csv' (ERROR)"] {
+        assert_eq!(engine.query(sql).expect_err("exists").code(), ErrorCode::DuplicateFile);
+        assert_eq!(written(&root).as_deref(), Some("n\n0\n"));
+    }
+    engine.query(&CREATE_SMALL.replace("CREATE", "CREATE OR REPLACE")).expect("replaced");
+    assert_eq!(written(&root).as_deref(), Some("n\n1\n"));
+}
+
+#[test]
+fn an_object_that_appears_during_the_upload_is_kept() {
+    for sql in [CREATE_SMALL, CREATE_LARGE] {
+        let (engine, root) = intercepted(|request, object| {
+            if request.starts_with("PUT") {
+                std::fs::write(object, "theirs").expect("written");
+            }
+            None
+        });
+        assert_eq!(engine.query(sql).expect_err("exists").code(), ErrorCode::DuplicateFile);
+        assert_eq!(written(&root).as_deref(), Some("theirs"));
+    }
+}
+
+#[test]
+fn write_only_credentials_can_create_an_object() {
+    let (engine, root) = intercepted(|request, _| (!request.starts_with("PUT")).then_some(403));
+    engine.query(CREATE_SMALL).expect("new");
+    assert_eq!(engine.query(CREATE_SMALL).expect_err("exists").code(), ErrorCode::DuplicateFile);
+    engine.query("COPY (SELECT 2 AS n) TO 's3://test/x.csv'").expect("replaced");
+    assert_eq!(written(&root).as_deref(), Some("n\n2\n"));
+}
+
+#[test]
+fn an_upload_whose_last_part_fails_is_aborted() {
+    let aborts = Arc::new(AtomicU64::new(0));
+    let counted = Arc::clone(&aborts);
+    let (engine, root) = intercepted(move |request, _| {
+        counted.fetch_add(request.starts_with("DELETE").into(), Ordering::Relaxed);
+        request.contains("partNumber=2").then_some(403)
+    });
+    engine.query(CREATE_LARGE).expect_err("denied");
+    assert!(aborts.load(Ordering::Relaxed) > 0);
+    assert_eq!(written(&root), None);
+}
+
+#[test]
+fn a_write_into_a_table_in_a_bucket_is_refused() {
+    let (engine, root) = intercepted(|_, _| None);
+    let copy = |table: &str, file: &str| {
+        let path = root.path().join("test").join(table).join(file);
+        std::fs::create_dir_all(path.parent().expect("a parent")).expect("created");
+        std::fs::write(path, "{}").expect("written");
+        engine.query(&format!("COPY (SELECT 1 AS n) TO 's3://test/{table}/data/k=1/x.csv'"))
+    };
+    for (idx, (format, marker)) in super::table_formats::FORMATS.into_iter().enumerate() {
+        let error = copy(&format!("t{idx}"), marker).expect_err("a table").to_string();
+        assert!(error.contains(&format!("the {format} table s3://test/t{idx}")), "{error}");
+        assert!(!root.path().join(format!("test/t{idx}/data")).exists());
+    }
+    copy("plain", "metadata/notes.json").expect("not a table");
 }

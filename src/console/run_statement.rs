@@ -380,7 +380,7 @@ impl StatementRunner<'_> {
             _ => return self.to_file(answer, path),
         };
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
-        let file = OutputFile::behind(path, self.session.roots())?;
+        let file = OutputFile::behind(path, self.session.objects(), self.session.roots())?;
         let schema = std::sync::Arc::clone(answer.schema());
         let out = Box::new(io::BufWriter::new(file.handle()));
         let writer = format.writer(out, &schema, &self.whole_table(), true).map_err(fail)?;

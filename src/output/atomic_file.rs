@@ -20,6 +20,7 @@ use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::storage::object_store::{self, Objects};
 use crate::storage::sandbox::{Pinned, Sandbox};
+use crate::storage::table_format::check_outside_table;
 
 /// How the names of files begin that are not published.
 const STAGE_PREFIX: &str = ".swath-";
@@ -104,7 +105,7 @@ enum Stage {
     /// The same, for a name that must be free.
     New(NamedTempFile, Pinned),
     /// Becomes an object.
-    Here(NamedTempFile, Objects),
+    Upload { file: NamedTempFile, objects: Objects, may_replace: bool },
     /// Pipes and devices cannot be replaced: they are written to as they are.
     Direct(File),
     /// A folder that is published as a whole.
@@ -115,16 +116,18 @@ impl OutputFile {
     /// Starts a file that will be published as `target`, a path or a URL.
     ///
     /// # Errors
-    /// When the folder cannot be written to, or lies outside the roots.
+    /// When the folder cannot be written to, lies outside the roots, or is part of a table with a
+    /// log, such as Delta Lake.
     pub(crate) fn create(target: &Path, objects: &Objects, roots: &Sandbox) -> Result<Self> {
         roots.check_target(target)?;
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         if target.to_str().is_some_and(object_store::is_url) {
             Objects::check_writable(&target.to_string_lossy())?;
+            check_outside_table(target, objects, roots)?;
             let stage = NamedTempFile::new().map_err(fail)?;
             let file = stage.as_file().try_clone().map_err(fail)?;
             let compressor = Arc::new(Mutex::new(Compressor::new(file, target).map_err(fail)?));
-            let stage = Stage::Here(stage, objects.clone());
+            let stage = Stage::Upload { file: stage, objects: objects.clone(), may_replace: true };
             return Ok(OutputFile { target: target.to_path_buf(), stage, compressor });
         }
         if let Some(stdout) = stdout_of(target) {
@@ -135,6 +138,7 @@ impl OutputFile {
             return Err(Error::usage(error)
                 .hint("specify the path of the file, or write the result to stdout"));
         }
+        check_outside_table(target, objects, roots)?;
         // Through a link the file it points to is replaced, not the link.
         let target = fs::canonicalize(target).unwrap_or_else(|_| target.to_path_buf());
         let existing = fs::metadata(&target).ok();
@@ -183,6 +187,9 @@ impl OutputFile {
             Stage::Beside(stage, place) if !may_replace => {
                 OutputFile { stage: Stage::New(stage, place), ..self }
             }
+            Stage::Upload { file, objects, .. } => {
+                OutputFile { stage: Stage::Upload { file, objects, may_replace }, ..self }
+            }
             _ => self,
         }
     }
@@ -191,8 +198,10 @@ impl OutputFile {
     ///
     /// # Errors
     /// When it cannot be opened.
-    pub(crate) fn behind(target: &Path, roots: &Sandbox) -> Result<Self> {
+    pub(crate) fn behind(target: &Path, objects: &Objects, roots: &Sandbox) -> Result<Self> {
         roots.check_target(target)?;
+        Objects::check_writable(&target.to_string_lossy())?;
+        check_outside_table(target, objects, roots)?;
         OutputFile::direct(
             target,
             roots.open_with(target, File::options().append(true).create(true)),
@@ -236,9 +245,9 @@ impl OutputFile {
             self.compressor.lock().finish()?;
             let file = match &self.stage {
                 Stage::Direct(_) => return Ok(0),
-                Stage::Beside(staged, _) | Stage::New(staged, _) | Stage::Here(staged, _) => {
-                    staged.as_file()
-                }
+                Stage::Beside(staged, _)
+                | Stage::New(staged, _)
+                | Stage::Upload { file: staged, .. } => staged.as_file(),
                 Stage::Folder(file) => file,
             };
             file.sync_all()?;
@@ -265,9 +274,9 @@ impl OutputFile {
         match self.stage {
             Stage::Direct(mut file) => file.flush().map_err(|error| fail(&error)),
             Stage::Folder(_) => Ok(()),
-            Stage::Here(stage, objects) => {
-                let file = stage.reopen().map_err(|error| fail(&error))?;
-                objects.upload(&self.target.to_string_lossy(), file, gate)
+            Stage::Upload { file, objects, may_replace } => {
+                let reopened = file.reopen().map_err(|error| fail(&error))?;
+                objects.upload(&self.target.to_string_lossy(), reopened, may_replace, gate)
             }
             Stage::Beside(stage, place) | Stage::New(stage, place) => {
                 let persist =

@@ -16,6 +16,7 @@ use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers::{view_key, written_name};
+use crate::storage::table_format::check_outside_table;
 
 impl Session {
     /// Whether an INSERT names a location or a view, such as an external table.
@@ -42,6 +43,13 @@ impl Session {
         let table = build::table(name.clone(), None, None);
         let sources = self.bind(&mut build::statement(build::select_all(table)))?;
         let [source] = &sources[..] else { return Err(internal()) };
+        // Before the directory is opened: the log of a table may not be readable as data.
+        let places = self.places();
+        for location in &source.locations {
+            if let Ok(path) = listing::resolve(location, places) {
+                check_outside_table(path.as_ref(), &places.objects, &places.roots)?;
+            }
+        }
         let opened = self.open_source(&HashSet::new(), source, &HashMap::new(), attempt).await?;
         let table = opened.as_dataset().ok_or_else(internal)?;
         let [location] = &source.locations[..] else {

@@ -26,7 +26,7 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
-use futures::TryStreamExt;
+use futures::{StreamExt, TryStreamExt};
 use object_store::path::Path;
 use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
@@ -36,6 +36,7 @@ use super::sandbox::Sandbox;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 pub(crate) use read::{Object, ObjectReader, is_same_state};
 use trace::{Trace, Traced};
+pub(crate) use write::already_exists;
 
 /// Requests run here, whatever runs the code that waits for them.
 static REQUESTS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
@@ -270,6 +271,45 @@ impl Objects {
         })
     }
 
+    /// Lists the first `count_max` keys under each of some prefixes in the bucket of `url`,
+    /// concurrently and without the prefix. A prefix that may not be listed is empty.
+    ///
+    /// # Errors
+    /// When the store fails or cannot be reached.
+    pub(crate) fn probe_prefixes(
+        &self,
+        url: &str,
+        prefixes: &[String],
+        count_max: usize,
+    ) -> Result<Vec<Vec<String>>> {
+        let ((store, _), (bucket, _)) = (self.place(url)?, bucket_and_key(url)?);
+        let probe = |prefix: &String| {
+            let is_allowed = self.0.roots.check_url(&format!("{bucket}/{prefix}")).is_ok();
+            let path = Path::parse(prefix).ok().filter(|_| is_allowed);
+            let store = Arc::clone(&store);
+            async move {
+                let Some(path) = path else { return Ok(Vec::new()) };
+                let mut listing = store.list(Some(&path)).take(count_max);
+                let mut names = Vec::new();
+                while let Some(listed) = listing.next().await {
+                    match listed {
+                        Ok(meta) => {
+                            let key: &str = meta.location.as_ref();
+                            let name = key.get(path.as_ref().len() + 1..).unwrap_or_default();
+                            names.push(name.to_string());
+                        }
+                        Err(error) if is_refused(&error) => break,
+                        Err(error) => return Err(error),
+                    }
+                }
+                Ok(names)
+            }
+        };
+        let probes: Vec<_> = prefixes.iter().map(probe).collect();
+        wait(futures::future::try_join_all(probes))?
+            .map_err(|error| failed(Action::List, url, &error))
+    }
+
     /// Rejects a URL that cannot be written to.
     ///
     /// # Errors
@@ -440,6 +480,32 @@ fn failed(action: Action, url: &str, error: &object_store::Error) -> Error {
             refused
         }
     }
+}
+
+/// Whether a request can never succeed, as opposed to a failure of the store or the network.
+fn is_refused(error: &object_store::Error) -> bool {
+    use object_store::Error as Store;
+    matches!(
+        error,
+        Store::PermissionDenied { .. }
+            | Store::Unauthenticated { .. }
+            | Store::NotFound { .. }
+            | Store::InvalidPath { .. }
+    ) || matches!(http_status(error), Some(400..=405))
+        || is_unsupported(error)
+}
+
+/// Whether the store or its client does not implement a request.
+fn is_unsupported(error: &object_store::Error) -> bool {
+    use object_store::Error as Store;
+    matches!(error, Store::NotImplemented { .. } | Store::NotSupported { .. })
+        || http_status(error) == Some(501)
+}
+
+/// The status of a failed request. object_store reports every failed listing as `Generic`, with a
+/// private source type, so the status is only available from its text.
+fn http_status(error: &object_store::Error) -> Option<u16> {
+    error.to_string().split_once("status code: ")?.1.get(..3)?.parse().ok()
 }
 
 fn changed(url: &str) -> Error {

@@ -2,74 +2,195 @@
 //! all.
 
 use std::fs::File;
-use std::io::{Read, Seek, SeekFrom};
+use std::io::{self, Read, Seek, SeekFrom};
+use std::sync::Arc;
 
-use object_store::{ObjectStoreExt, PutPayload, WriteMultipart};
+use object_store::path::Path;
+use object_store::{MultipartUpload, ObjectStore, ObjectStoreExt, PutMode, PutPayload};
+use tokio::task::JoinSet;
 
-use super::{Action, Objects, failed, wait};
+use super::{Action, Objects, failed, is_unsupported, shown, wait};
 use crate::common::commit_gate::CommitGate;
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Place, Result};
 
-/// What is sent at once.
-const PART_LEN_BYTES: usize = 16 << 20;
+/// The largest single PUT, and the smallest part.
+const PART_LEN_MIN_BYTES: u64 = 16 << 20;
+/// The most parts that S3 and Google Cloud Storage accept for one object.
+const PART_COUNT_MAX: u64 = 10_000;
 /// Parts that are under way at once.
-const PARTS_MAX: usize = 4;
+const CONCURRENT_PARTS_MAX: usize = 4;
 
 impl Objects {
     /// Makes an object of a file: readers see all of it, or what was there before.
     ///
     /// # Errors
-    /// When the file cannot be read, the store fails or refuses, or the statement is stopped.
-    pub(crate) fn upload(&self, url: &str, mut file: File, gate: &CommitGate) -> Result<()> {
+    /// When the file cannot be read, the store fails or refuses, the object exists and may not be
+    /// replaced, or the statement is stopped.
+    pub(crate) fn upload(
+        &self,
+        url: &str,
+        mut file: File,
+        may_replace: bool,
+        gate: &CommitGate,
+    ) -> Result<()> {
         let (store, path) = self.place(url)?;
-        let unreadable = |error| Error::io("read the temporary file for the upload", url, &error);
-        let len = file.seek(SeekFrom::End(0)).map_err(unreadable)?;
-        file.rewind().map_err(unreadable)?;
-        if len <= PART_LEN_BYTES as u64 {
-            let mut bytes = Vec::new();
-            file.read_to_end(&mut bytes).map_err(unreadable)?;
-            gate.pass()?;
-            let put = wait(async move { store.put(&path, PutPayload::from(bytes)).await })?;
-            return put.map(drop).map_err(|error| failed(Action::Write, url, &error));
-        }
+        let len = file.seek(SeekFrom::End(0)).map_err(|error| unreadable(url, &error))?;
+        file.rewind().map_err(|error| unreadable(url, &error))?;
         let (url, gate) = (url.to_string(), gate.clone());
+        let upload = Upload { store, path, url, file, len, may_replace, gate };
         wait(async move {
-            let fail = |error| failed(Action::Write, &url, &error);
-            let upload = store.put_multipart(&path).await.map_err(fail)?;
-            let mut parts = WriteMultipart::new_with_chunk_size(upload, PART_LEN_BYTES);
-            match send(&url, &mut parts, file, &gate).await.and_then(|()| gate.pass()) {
-                Ok(()) => parts.finish().await.map(drop).map_err(fail),
-                Err(error) => {
-                    // Parts without an object cost money; why there are some matters more.
-                    let _ = parts.abort().await;
-                    Err(error)
-                }
+            if len <= PART_LEN_MIN_BYTES {
+                upload.put().await
+            } else {
+                upload.put_multipart().await
             }
         })?
     }
+
+    /// Whether an object exists. False if the credentials do not allow asking.
+    ///
+    /// # Errors
+    /// When the store fails.
+    pub(crate) fn is_known_to_exist(&self, url: &str) -> Result<bool> {
+        unless_denied(self.find(url).map(|found| found.is_some()))
+    }
 }
 
-async fn send(
-    url: &str,
-    parts: &mut WriteMultipart,
-    mut file: File,
-    gate: &CommitGate,
-) -> Result<()> {
-    loop {
-        gate.check()?;
-        let mut bytes = Vec::with_capacity(PART_LEN_BYTES);
-        let read = file.by_ref().take(PART_LEN_BYTES as u64).read_to_end(&mut bytes);
-        if read.map_err(|error| Error::io("read the temporary file for the upload", url, &error))?
-            == 0
-        {
-            // All have arrived, or what failed is known while parts can still be deleted.
-            let arrived = parts.wait_for_capacity(1).await;
-            return arrived.map_err(|error| failed(Action::Write, url, &error));
+struct Upload {
+    store: Arc<dyn ObjectStore>,
+    path: Path,
+    url: String,
+    file: File,
+    len: u64,
+    may_replace: bool,
+    gate: CommitGate,
+}
+
+impl Upload {
+    async fn put(&self) -> Result<()> {
+        let payload = self.read(self.len)?;
+        // Some S3-compatible stores ignore the condition of a PUT.
+        let absent = self.check_absent().await;
+        unless_denied(absent.clone())?;
+        self.gate.pass()?;
+        if !self.may_replace {
+            match self.store.put_opts(&self.path, payload.clone(), PutMode::Create.into()).await {
+                Err(object_store::Error::AlreadyExists { .. }) => return Err(self.exists()),
+                Err(error) if is_unsupported(&error) => absent?,
+                created => return created.map(drop).map_err(|error| self.failed(&error)),
+            }
         }
-        parts
-            .wait_for_capacity(PARTS_MAX)
-            .await
-            .map_err(|error| failed(Action::Write, url, &error))?;
-        parts.put(bytes.into());
+        self.store.put(&self.path, payload).await.map(drop).map_err(|error| self.failed(&error))
+    }
+
+    async fn put_multipart(&self) -> Result<()> {
+        self.check_absent().await?;
+        let started = self.store.put_multipart(&self.path).await;
+        let mut upload = started.map_err(|error| self.failed(&error))?;
+        let mut parts = JoinSet::new();
+        let sent = self.send_parts(upload.as_mut(), &mut parts).await;
+        if sent.is_err() {
+            parts.shutdown().await;
+            // Parts without an object cost money; the error that caused this matters more.
+            let _ = upload.abort().await;
+        }
+        sent
+    }
+
+    /// Sends all parts and completes the upload. `WriteMultipart` is not used because it sends the
+    /// last part and completes in one call, which does not abort if that part fails.
+    async fn send_parts(
+        &self,
+        upload: &mut dyn MultipartUpload,
+        parts: &mut JoinSet<object_store::Result<()>>,
+    ) -> Result<()> {
+        let part_len = part_len(self.len);
+        let mut unsent = self.len.div_ceil(part_len);
+        loop {
+            self.gate.check()?;
+            if unsent > 0 && parts.len() < CONCURRENT_PARTS_MAX {
+                parts.spawn(upload.put_part(self.read(part_len)?));
+                unsent -= 1;
+                continue;
+            }
+            let Some(part) = parts.join_next().await else { break };
+            part.map_err(|_| Error::internal("an object store request was aborted"))?
+                .map_err(|error| self.failed(&error))?;
+        }
+        // The client cannot make the completion conditional.
+        self.check_absent().await?;
+        self.gate.pass()?;
+        upload.complete().await.map(drop).map_err(|error| self.failed(&error))
+    }
+
+    /// Fails if the object may not be replaced and is not known to be absent.
+    async fn check_absent(&self) -> Result<()> {
+        if self.may_replace {
+            return Ok(());
+        }
+        match self.store.head(&self.path).await {
+            Ok(_) => Err(self.exists()),
+            Err(object_store::Error::NotFound { .. }) => Ok(()),
+            Err(error) => Err(failed(Action::ReadMetadata, &self.url, &error).hint(
+                "to write without checking that the object is new: COPY (SELECT ...) TO 'url'",
+            )),
+        }
+    }
+
+    /// Reads the next bytes of the file.
+    fn read(&self, len_max: u64) -> Result<PutPayload> {
+        let mut bytes = Vec::with_capacity(len_max as usize);
+        let read = (&self.file).take(len_max).read_to_end(&mut bytes);
+        read.map_err(|error| unreadable(&self.url, &error))?;
+        Ok(bytes.into())
+    }
+
+    fn exists(&self) -> Error {
+        already_exists(&self.url)
+    }
+
+    fn failed(&self, error: &object_store::Error) -> Error {
+        failed(Action::Write, &self.url, error)
+    }
+}
+
+/// The error for a file or object that exists and may not be replaced.
+pub(crate) fn already_exists(location: &str) -> Error {
+    Error::sql("the file already exists")
+        .with_code(ErrorCode::DuplicateFile)
+        .at(Place::file(shown(location)))
+        .hint(
+            "to replace it: CREATE OR REPLACE TABLE 'file' AS SELECT ..., or COPY (SELECT ...) TO \
+             'file'",
+        )
+}
+
+/// Write-only credentials cannot look an object up, but can still write it conditionally.
+fn unless_denied<T: Default>(result: Result<T>) -> Result<T> {
+    match result {
+        Err(error) if error.code() == ErrorCode::InsufficientPrivilege => Ok(T::default()),
+        result => result,
+    }
+}
+
+fn part_len(object_len: u64) -> u64 {
+    object_len.div_ceil(PART_COUNT_MAX).max(PART_LEN_MIN_BYTES)
+}
+
+fn unreadable(url: &str, error: &io::Error) -> Error {
+    Error::io("read the temporary file for the upload", url, error)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_upload_has_too_many_parts() {
+        let limit = PART_LEN_MIN_BYTES * PART_COUNT_MAX;
+        assert_eq!(part_len(limit), PART_LEN_MIN_BYTES);
+        for len in [PART_LEN_MIN_BYTES + 1, limit, limit + 1, 5 << 40] {
+            assert!(len.div_ceil(part_len(len)) <= PART_COUNT_MAX, "{len}");
+        }
     }
 }

@@ -14,7 +14,7 @@ use datafusion::sql::parser::{CopyToStatement, Statement as DfStatement};
 use self::options::CopyOptions;
 use super::append_check;
 use super::append_check::DirectoryColumn;
-use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::error::{Error, Result};
 use crate::dataset::Dataset;
 use crate::dataset::listing::StorageContext;
 use crate::engine::attempt::Attempt;
@@ -25,8 +25,8 @@ use crate::formats::InputFormat;
 use crate::optimizer::logical::tie_break;
 use crate::output::commit::{IfExists, Version};
 use crate::output::{FileOptions, OutputFormat, PartitionedWriteOptions};
-use crate::storage::object_store;
-use crate::storage::object_store::Objects;
+use crate::storage::object_store::{self, Objects};
+use crate::storage::table_format;
 
 /// The names of the options, for completion.
 pub(crate) const OPTIONS: [&str; options::OPTION_DOCS.len()] = {
@@ -111,12 +111,15 @@ impl Target {
     /// Fails if the target exists and may not be replaced.
     fn check_free(&mut self, may_replace: bool) -> Result<()> {
         self.may_replace &= may_replace;
-        if may_replace || !self.path.exists() {
+        if may_replace {
             return Ok(());
         }
-        Err(Error::sql("the file already exists").with_code(ErrorCode::DuplicateFile)
-            .at(Place::file(self.path.display().to_string()))
-            .hint("to replace it: CREATE OR REPLACE TABLE 'file' AS SELECT ..., or COPY (SELECT ...) TO 'file'"))
+        let location = self.path.to_string_lossy();
+        let exists = match object_store::is_url(&location) {
+            true => self.places.objects.is_known_to_exist(&location)?,
+            false => self.path.exists(),
+        };
+        if exists { Err(object_store::already_exists(&location)) } else { Ok(()) }
     }
 
     fn from_copy(copy: &CopyToStatement, places: &StorageContext) -> Result<Self> {
@@ -137,10 +140,12 @@ impl Target {
             is_directory,
             must_be_new,
         } = CopyOptions::parse(copy)?;
-        if must_be_new && is_object {
-            return Err(Error::sql("ERROR cannot be used with an object store")
-                .with_code(ErrorCode::FeatureNotSupported)
-                .hint("remove it; an existing object is then replaced"));
+        // Objects are checked only when the file is created, because that takes requests.
+        if !is_object && !is_stdout(&path) {
+            table_format::check_outside_table(&path, &places.objects, &places.roots)?;
+            if matches!(options.if_exists, IfExists::Overwrite | IfExists::ReplacePartitions) {
+                table_format::check_no_table_below(&path, &places.roots)?;
+            }
         }
         let is_directory = is_directory || copy.target.ends_with('/') || path.is_dir();
         let adds = matches!(options.if_exists, IfExists::Append | IfExists::ReplacePartitions);
