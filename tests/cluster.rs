@@ -361,6 +361,101 @@ fn jobs_are_run_tried_again_and_fetched_later() {
     assert!(listed.contains("1  done") && listed.contains("2  failed"), "{listed}");
 }
 
+/// Runs the program in a directory against a cluster. Returns stdout followed by stderr.
+fn run_client(dir: &Path, address: &str, args: &[&str]) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
+    let output = command.args(args).args(["--cluster", address]).current_dir(dir).output();
+    let output = output.expect("it runs");
+    String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+}
+
+fn count_rows(location: &Path) -> String {
+    let sql = format!("SELECT count(*) FROM '{}'", location.display());
+    let answer = Engine::open().expect("an engine").query(&sql).expect("a count");
+    super::slt::rows(&answer)[0][0].clone()
+}
+
+#[test]
+fn a_job_that_writes_waits_for_an_executor_and_is_not_retried() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let jobs = dir.path().join("jobs");
+    let jobs = jobs.to_str().expect("a path");
+    let (_scheduler, address) =
+        Part::start(&["scheduler", "--listen", "127.0.0.1:0", "--jobs", jobs]);
+    let swath = |args: &[&str]| run_client(dir.path(), &address, args);
+    swath(&["submit", "COPY (SELECT 1 AS n) TO 'log' (APPEND); FROM 'missing.csv'"]);
+    let (_executor, _) = Part::start(&["executor", "--scheduler", &address, "--cores", "1"]);
+    let shown = swath(&["job", "1", "--wait"]);
+    for part in ["missing.csv", "may already have taken effect", "job 1 failed"] {
+        assert!(shown.contains(part), "{part}: {shown}");
+    }
+    assert_eq!(count_rows(&dir.path().join("log")), "1");
+}
+
+#[test]
+fn a_restart_resumes_only_the_jobs_that_cannot_repeat_a_write() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (jobs, log) = (dir.path().join("jobs"), dir.path().join("log"));
+    std::fs::create_dir(&jobs).expect("created");
+    let append = |options: &str| format!("COPY (SELECT 1 AS n) TO '{}' ({options})", log.display());
+    let (plain, named) = (append("APPEND"), append("APPEND, BATCH 'a'"));
+    // What a scheduler leaves behind. The jobs that were running have committed their writes.
+    let queue = [(&plain, "Running", 1), (&plain, "Queued", 0), (&named, "Running", 1)];
+    for (id, (sql, state, attempt_count)) in (1..).zip(queue) {
+        if attempt_count > 0 {
+            Engine::open().expect("an engine").query(sql).expect("written");
+        }
+        let record = serde_json::json!({
+            "id": id, "submission": {"sql": sql, "folder": dir.path(), "output": null},
+            "state": state, "attempt_count": attempt_count,
+            "said": "", "submitted": 0, "ended": null,
+        });
+        std::fs::write(jobs.join(format!("{id}.json")), record.to_string()).expect("written");
+    }
+    let jobs = jobs.to_str().expect("a path");
+    let (_scheduler, address) =
+        Part::start(&["scheduler", "--listen", "127.0.0.1:0", "--jobs", jobs]);
+    let (_executor, _) = Part::start(&["executor", "--scheduler", &address, "--cores", "1"]);
+    let swath = |args: &[&str]| run_client(dir.path(), &address, args);
+    let shown = swath(&["job", "1", "--wait"]);
+    assert!(shown.contains("scheduler stopped") && shown.contains("taken effect"), "{shown}");
+    swath(&["job", "3", "--wait"]);
+    let listed = swath(&["jobs"]);
+    for part in ["1  failed", "2  done", "3  done"] {
+        assert!(listed.contains(part), "{part}: {listed}");
+    }
+    assert_eq!(count_rows(&log), "3");
+}
+
+#[test]
+fn a_client_deletes_its_result_before_it_exits() {
+    let work = tempfile::tempdir().expect("a directory");
+    let work_dir = work.path().to_str().expect("a path");
+    let (_scheduler, address) = Part::start(&["scheduler", "--listen", "127.0.0.1:0"]);
+    let (_executor, _) =
+        Part::start(&["executor", "--scheduler", &address, "--cores", "1", "--work-dir", work_dir]);
+    let wait_until = |what: &str, holds: &dyn Fn() -> bool| {
+        let started = Instant::now();
+        while !holds() {
+            assert!(started.elapsed() < Duration::from_secs(60), "{what}");
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    };
+    let query = || run_client(Path::new("."), &address, &["FROM 'testdata/sales'"]);
+    wait_until("the executor did not join", &|| query().contains("north"));
+    for _ in 0..5 {
+        assert!(query().contains("north"));
+    }
+    // The scheduler passes the request on to the executor asynchronously.
+    wait_until("a result is left", &|| !has_shuffle_files(work.path()));
+}
+
+fn has_shuffle_files(path: &Path) -> bool {
+    let mut entries = std::fs::read_dir(path).into_iter().flatten().flatten();
+    path.extension().is_some_and(|extension| extension == "arrow")
+        || entries.any(|entry| has_shuffle_files(&entry.path()))
+}
+
 #[test]
 fn jobs_are_confined_to_the_roots_of_the_scheduler_wherever_they_come_from() {
     let elsewhere = tempfile::tempdir().expect("a folder");

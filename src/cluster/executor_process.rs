@@ -46,6 +46,7 @@ const STOP_MAX: Duration = Duration::from_secs(20);
 /// How often an executor that waits looks whether it is to stop.
 const STOP_LOOK: Duration = Duration::from_millis(100);
 /// What was left in a work directory is deleted after this time, looked for at this interval.
+/// Nothing else deletes the result of a client that died, and no fetch can take longer than this.
 const WORK_KEPT_SECONDS: u64 = 24 * 3600;
 const WORK_SWEEP_SECONDS: u64 = 600;
 

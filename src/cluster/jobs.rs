@@ -3,8 +3,9 @@
 //!
 //! Each job is a file in a directory, so a restarted scheduler resumes where it stopped. A job runs
 //! as a child swath process on the scheduler's cluster, in the submitter's working directory. The
-//! child exits with the scheduler, and the job is then queued again. Retries depend only on its
-//! exit code.
+//! child exits with the scheduler, and the job is then queued again.
+//!
+//! The queue does not know how far an attempt got, so only an idempotent job is started twice.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -18,6 +19,8 @@ use serde::{Deserialize, Serialize};
 use tokio::io::AsyncReadExt;
 use tokio::sync::Notify;
 
+use super::client::Cluster;
+use super::idempotence::is_idempotent;
 use super::tls::Key;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::storage::object_store;
@@ -27,6 +30,15 @@ use crate::storage::sandbox::Sandbox;
 const ATTEMPTS_MAX: u32 = 3;
 /// After the first attempt; longer after each further one.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
+/// How long a job that cannot be retried waits for an executor, and how often it checks.
+const EXECUTOR_WAIT: Duration = Duration::from_secs(30);
+const EXECUTOR_POLL: Duration = Duration::from_millis(100);
+/// Follows the error of a failed job that is not idempotent.
+const NOT_REPEATED: &str = "\
+    note: the job is not run again, because some of its writes may already have taken effect\n\
+    hint: check the files and directories that it writes, then submit only the statements that \
+    are missing\n\
+    hint: to make an append safe to retry: COPY ... TO 'directory' (APPEND, BATCH 'name')\n";
 /// What a job says on its way is kept up to this length.
 const SAID_MAX_BYTES: u64 = 64 * 1024;
 /// Jobs that have ended and are remembered; the oldest are forgotten first.
@@ -163,6 +175,9 @@ impl Jobs {
         let mut file = tempfile::NamedTempFile::new_in(&self.folder).map_err(cannot)?;
         file.write_all(text.as_bytes()).and_then(|()| file.as_file().sync_all()).map_err(cannot)?;
         file.persist(&path).map_err(|error| cannot(error.error))?;
+        // If a power failure undid the rename, a job that has started would look new. Not every
+        // system can sync a directory.
+        let _ = std::fs::File::open(&self.folder).and_then(|folder| folder.sync_all());
         self.records.lock().insert(record.id, record);
         Ok(())
     }
@@ -276,29 +291,60 @@ impl Jobs {
     }
 
     async fn run(&self, record: JobRecord, terms: &Terms) -> Result<()> {
+        let sql = record.submission.sql.clone();
+        let may_repeat =
+            tokio::task::spawn_blocking(move || is_idempotent(&sql)).await.unwrap_or(false);
+        if !may_repeat {
+            if record.attempt_count > 0 {
+                let said =
+                    format!("error: the scheduler stopped before the job finished\n{NOT_REPEATED}");
+                let (state, ended) = (JobState::Failed, Some(now()));
+                let record = JobRecord { state, said, ended, ..record };
+                return self.keep_unless_cancelled(record).map(drop);
+            }
+            // After the timeout the attempt itself reports what is wrong with the cluster.
+            let executor = self.wait_for_executor(record.id, terms);
+            let _ = tokio::time::timeout(EXECUTOR_WAIT, executor).await;
+        }
         let attempt_count = record.attempt_count + 1;
         let record = JobRecord { state: JobState::Running, attempt_count, ..record };
         if !self.keep_unless_cancelled(record.clone())? {
             return Ok(());
         }
-        let (code, said) = match self.attempt(&record, terms).await {
+        let (code, mut said) = match self.attempt(&record, terms).await {
             Ok(Some(ended)) => ended,
             // It was cancelled, which is written down already.
             Ok(None) => return Ok(()),
-            Err(error) => (i32::from(error.kind().exit_code()), error.to_string()),
+            Err(error) => (i32::from(error.kind().exit_code()), format!("error: {error}\n")),
         };
         let is_data = code == i32::from(ErrorKind::Data.exit_code());
         let state = match code {
             0 => JobState::Done,
             // What the data or the cluster is to blame for may pass.
-            _ if is_data && attempt_count < ATTEMPTS_MAX => JobState::Queued,
+            _ if is_data && may_repeat && attempt_count < ATTEMPTS_MAX => JobState::Queued,
             _ => JobState::Failed,
         };
+        if state == JobState::Failed && !may_repeat {
+            said.push_str(NOT_REPEATED);
+        }
         if state == JobState::Queued {
             tokio::time::sleep(RETRY_PAUSE * attempt_count).await;
         }
         let ended = state.has_ended().then(now);
         self.keep_unless_cancelled(JobRecord { state, said, ended, ..record }).map(drop)
+    }
+
+    /// Waits until an executor has joined or the job is cancelled, so that a job's only attempt is
+    /// not spent on a cluster that is still starting.
+    async fn wait_for_executor(&self, id: u64, terms: &Terms) {
+        let Ok(cluster) = Cluster::new(&terms.scheduler) else { return };
+        let cluster = cluster.with_key(terms.key.clone());
+        while self.get(id).is_ok_and(|record| record.state == JobState::Queued) {
+            if cluster.members().await.is_ok_and(|members| !members.is_empty()) {
+                return;
+            }
+            tokio::time::sleep(EXECUTOR_POLL).await;
+        }
     }
 
     /// Runs a job once; its exit code and what it said, or None if it was cancelled.

@@ -19,6 +19,7 @@ mod executor_process;
 mod explain;
 mod flight_actions;
 mod functions;
+mod idempotence;
 mod job_ids;
 mod jobs;
 mod operator;

@@ -42,8 +42,8 @@ use crate::storage::sandbox::Sandbox;
 const SILENCE_MAX_SECONDS: u64 = 12;
 /// How long jobs wait for executors, if there are none.
 const WITHOUT_EXECUTORS_MAX_SECONDS: u64 = 30;
-/// What nobody fetched is deleted after this time.
-const UNFETCHED_KEPT_SECONDS: u64 = 300;
+/// How long the state of a finished job is kept. Fetching and deleting its result do not need it.
+const JOB_STATE_KEPT_SECONDS: u64 = 300;
 /// How long the records of a job that has ended may take to be written down.
 const WRITING_MAX: Duration = Duration::from_secs(20);
 
@@ -80,25 +80,7 @@ pub async fn run_scheduler(
     let host = advertised_host(options.advertise.as_deref(), address.ip())?;
     let kept = options.jobs_dir.as_deref().map(Jobs::open).transpose()?.map(Arc::new);
     let own_address = format!("{host}:{}", address.port());
-    let config = Arc::new(SchedulerConfig {
-        external_host: host,
-        bind_host: address.ip().to_string(),
-        bind_port: address.port(),
-        scheduling_policy: TaskSchedulingPolicy::PushStaged,
-        task_distribution: TaskDistributionPolicy::RoundRobin,
-        finished_job_data_clean_up_interval_seconds: UNFETCHED_KEPT_SECONDS,
-        finished_job_state_clean_up_interval_seconds: UNFETCHED_KEPT_SECONDS,
-        grpc_server_max_decoding_message_size: MESSAGE_LEN_MAX as u32,
-        grpc_server_max_encoding_message_size: MESSAGE_LEN_MAX as u32,
-        grpc_client_max_message_size: MESSAGE_LEN_MAX as u32,
-        executor_timeout_seconds: SILENCE_MAX_SECONDS,
-        expire_dead_executor_interval_seconds: HEARTBEAT_SECONDS,
-        no_executors_grace_period_seconds: WITHOUT_EXECUTORS_MAX_SECONDS,
-        override_physical_codec: Some(Arc::new(Codec::default())),
-        override_session_builder: Some(Arc::new(|config| Ok(functions::state(config)))),
-        override_create_grpc_client_endpoint: options.key.of_ballista(),
-        ..SchedulerConfig::default()
-    });
+    let config = Arc::new(scheduler_config(host, address, &options.key));
     let failed = |error: BallistaError| Error::data(format!("the scheduler failed: {error}"));
     let cluster = BallistaCluster::new_from_config(&config).await.map_err(failed)?;
     let jobs = cluster.job_state();
@@ -139,6 +121,30 @@ pub async fn run_scheduler(
         Error::data(format!("the scheduler stopped: {error}"))
             .with_code(ErrorCode::ConnectionFailure)
     })
+}
+
+fn scheduler_config(host: String, address: SocketAddr, key: &Key) -> SchedulerConfig {
+    SchedulerConfig {
+        external_host: host,
+        bind_host: address.ip().to_string(),
+        bind_port: address.port(),
+        scheduling_policy: TaskSchedulingPolicy::PushStaged,
+        task_distribution: TaskDistributionPolicy::RoundRobin,
+        // Zero disables the timer, which would delete a result even while it is being fetched. The
+        // client deletes its result, and executors sweep those of clients that died.
+        finished_job_data_clean_up_interval_seconds: 0,
+        finished_job_state_clean_up_interval_seconds: JOB_STATE_KEPT_SECONDS,
+        grpc_server_max_decoding_message_size: MESSAGE_LEN_MAX as u32,
+        grpc_server_max_encoding_message_size: MESSAGE_LEN_MAX as u32,
+        grpc_client_max_message_size: MESSAGE_LEN_MAX as u32,
+        executor_timeout_seconds: SILENCE_MAX_SECONDS,
+        expire_dead_executor_interval_seconds: HEARTBEAT_SECONDS,
+        no_executors_grace_period_seconds: WITHOUT_EXECUTORS_MAX_SECONDS,
+        override_physical_codec: Some(Arc::new(Codec::default())),
+        override_session_builder: Some(Arc::new(|config| Ok(functions::state(config)))),
+        override_create_grpc_client_endpoint: key.of_ballista(),
+        ..SchedulerConfig::default()
+    }
 }
 
 /// What a scheduler answers from.
@@ -285,4 +291,17 @@ fn measured(stage: &ExecutionStage) -> Option<Measured> {
         row_count: rows.unwrap_or(0) as u64,
         ..summarize_metrics(stage.stage_metrics.iter().cloned(), stage.partitions)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn job_state_expires_but_results_do_not() {
+        let address = SocketAddr::from(([127, 0, 0, 1], 0));
+        let config = scheduler_config("localhost".into(), address, &Key::default());
+        assert_eq!(config.finished_job_data_clean_up_interval_seconds, 0);
+        assert_ne!(config.finished_job_state_clean_up_interval_seconds, 0);
+    }
 }

@@ -9,8 +9,8 @@ use ballista_core::serde::protobuf::{CleanJobDataParams, PartitionLocation};
 use datafusion::arrow::array::RecordBatch;
 use futures::{Stream, TryStreamExt};
 
-use super::Cluster;
 use super::errors::unexpected_reply;
+use super::{CLEANUP_WAIT, Cluster};
 use crate::cluster::MESSAGE_LEN_MAX;
 use crate::common::error::{Error, ErrorCode, Result};
 
@@ -18,24 +18,41 @@ use crate::common::error::{Error, ErrorCode, Result};
 const FETCH_RETRIES: u8 = 3;
 const FETCH_RETRY_MS: u64 = 500;
 
-/// The rows of an ended job, on the executors; deleted when it is dropped.
+/// The result of a finished job, on the executors; deleted at the latest when this is dropped.
+///
+/// The request is always waited for: a spawned task would be lost when the process exits, and the
+/// result would stay on disk until the executors sweep it a day later.
 pub(super) struct JobData {
-    pub(super) cluster: Cluster,
-    pub(super) id: String,
+    cluster: Cluster,
+    /// `None` once it has been sent.
+    request: Option<CleanJobDataParams>,
+}
+
+impl JobData {
+    pub(super) fn new(cluster: Cluster, job_id: String) -> Self {
+        let request = Some(CleanJobDataParams { job_id, remove_stage_ids: Vec::new() });
+        JobData { cluster, request }
+    }
+
+    /// Deletes the result over the existing connection, which is cheaper than dropping it.
+    pub(super) async fn delete(mut self) {
+        let Some(request) = self.request.clone() else { return };
+        let sent = async {
+            if let Ok(mut scheduler) = self.cluster.scheduler().await {
+                let _ = scheduler.clean_job_data(request).await;
+            }
+        };
+        let _ = tokio::time::timeout(CLEANUP_WAIT, sent).await;
+        self.request = None;
+    }
 }
 
 impl Drop for JobData {
     fn drop(&mut self) {
-        let (cluster, id) = (self.cluster.clone(), self.id.clone());
-        let clean = async move {
-            if let Ok(mut scheduler) = cluster.scheduler().await {
-                let params = CleanJobDataParams { job_id: id, remove_stage_ids: Vec::new() };
-                let _ = scheduler.clean_job_data(params).await;
-            }
-        };
-        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
-            drop(runtime.spawn(clean));
-        }
+        let Some(request) = self.request.take() else { return };
+        self.cluster.call_from_drop(|mut scheduler| async move {
+            let _ = scheduler.clean_job_data(request).await;
+        });
     }
 }
 

@@ -6,11 +6,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use ballista_core::serde::protobuf::execute_query_params::Query;
 use ballista_core::serde::protobuf::execute_query_result::Result as Submitted;
-use ballista_core::serde::protobuf::scheduler_grpc_client::SchedulerGrpcClient;
 use ballista_core::serde::protobuf::{
     CancelJobParams, ExecuteQueryParams, KeyValuePair, RemoveSessionParams,
 };
@@ -26,14 +25,11 @@ use super::Cluster;
 use super::errors::unexpected_reply;
 use super::fetch::{JobData, fetch_partition};
 use crate::cluster::distribute::{self, Subqueries};
-use crate::cluster::flight_actions::{Answer, End, Question, connect};
+use crate::cluster::flight_actions::{Answer, End, Question};
 use crate::cluster::{codec, scan_codec};
 use crate::common::error::{Error, Result};
 use crate::common::notes::{Notes, Record};
 use crate::exec::progress::RemoteProgress;
-
-/// How long a stopped statement waits for the scheduler to hear of it.
-const CANCEL_WAIT: Duration = Duration::from_secs(2);
 
 impl Cluster {
     /// Runs a plan and gives its rows; scalar subqueries run before.
@@ -152,12 +148,12 @@ impl Job {
         let fetched = move |location| fetch_partition(location, key.clone());
         let rows = futures::stream::iter(parts).map_ok(fetched).try_flatten();
         // The job's data is of no use behind the last row, or where nobody wants one any more.
-        let data = JobData { cluster: self.cluster.clone(), id: self.id.clone() };
+        let data = JobData::new(self.cluster.clone(), self.id.clone());
         let session = self.session.clone();
         drop(tokio::spawn(forget_session(self.cluster.clone(), session)));
-        Ok(rows.inspect(move |_| {
-            let _kept = &data;
-        }))
+        let deleted =
+            futures::stream::once(data.delete()).filter_map(|()| std::future::ready(None));
+        Ok(rows.chain(deleted))
     }
 
     /// What there is to be known of the job once it has ended, if its rows can be believed.
@@ -180,25 +176,10 @@ impl Drop for Job {
         if !self.is_open {
             return;
         }
-        let (cluster, id) = (Arc::clone(&self.cluster.inner), self.id.clone());
-        // The runtime may be on its way down: the scheduler is told from a thread of its own, and
-        // whoever stopped the statement waits a moment for that.
-        let (sender, receiver) = std::sync::mpsc::channel();
-        let told = std::thread::Builder::new().name("swath-cancel".into()).spawn(move || {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            if let Ok(runtime) = runtime {
-                let cancel = async {
-                    let channel = connect(&cluster.address, &cluster.key).await.ok()?;
-                    let params = CancelJobParams { job_id: id };
-                    SchedulerGrpcClient::new(channel).cancel_job(params).await.ok()
-                };
-                let _ = runtime.block_on(async { tokio::time::timeout(CANCEL_WAIT, cancel).await });
-            }
-            let _ = sender.send(());
+        let params = CancelJobParams { job_id: self.id.clone() };
+        self.cluster.call_from_drop(|mut scheduler| async move {
+            let _ = scheduler.cancel_job(params).await;
         });
-        if told.is_ok() {
-            let _ = receiver.recv_timeout(CANCEL_WAIT);
-        }
     }
 }
 

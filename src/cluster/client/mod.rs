@@ -29,6 +29,8 @@ use crate::common::error::{Error, Result};
 const POLL_LAST: Duration = Duration::from_millis(100);
 /// So long executors may take to find a scheduler that was started anew.
 const COMEBACK_WAIT: Duration = Duration::from_secs(20);
+/// How long a statement waits for the scheduler to cancel its job or to delete its result.
+const CLEANUP_WAIT: Duration = Duration::from_secs(2);
 /// Of more objects, about so many are looked at by each executor before a statement runs.
 const OBJECTS_LOOKED_AT: usize = 32;
 
@@ -198,6 +200,32 @@ impl Cluster {
         let channel = channel.map_err(|cause| self.connect_error(&cause))?;
         *self.inner.channel.lock() = Some(channel.clone());
         Ok(channel)
+    }
+
+    /// Calls the scheduler from a destructor. The runtime may be shutting down, so the call gets a
+    /// thread and a connection of its own, and the caller waits briefly for it.
+    fn call_from_drop<F: Future<Output = ()>>(
+        &self,
+        call: impl FnOnce(Scheduler) -> F + Send + 'static,
+    ) {
+        let inner = Arc::clone(&self.inner);
+        let (sender, receiver) = std::sync::mpsc::channel();
+        let thread = std::thread::Builder::new().name("swath-cleanup".into()).spawn(move || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            if let Ok(runtime) = runtime {
+                let called = async {
+                    if let Ok(channel) = connect(&inner.address, &inner.key).await {
+                        call(SchedulerGrpcClient::new(channel)).await;
+                    }
+                };
+                let _ =
+                    runtime.block_on(async { tokio::time::timeout(CLEANUP_WAIT, called).await });
+            }
+            let _ = sender.send(());
+        });
+        if thread.is_ok() {
+            let _ = receiver.recv_timeout(CLEANUP_WAIT);
+        }
     }
 
     fn had_members(&self) -> bool {

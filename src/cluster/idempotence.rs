@@ -1,0 +1,100 @@
+//! Idempotence of queued jobs: whether a script may run again after an unknown part of it has run.
+//!
+//! Each attempt of a job has a new session, so only writes to files matter. Statements are listed
+//! by what is known to be safe, so that a new kind of statement is not repeated by accident.
+
+use datafusion::sql::parser::{CopyToStatement, Statement};
+use datafusion::sql::sqlparser::ast::{SetExpr, Statement as SqlStatement};
+
+use crate::sql::parser::{parse, with_stack};
+use crate::sql::statement::copy::from_create_table;
+
+/// Whether running a script again cannot repeat a write that has committed.
+pub(super) fn is_idempotent(sql: &str) -> bool {
+    with_stack(|| match parse(sql) {
+        Ok(script) => script.iter().all(|parsed| is_idempotent_statement(&parsed.statement)),
+        // No statement runs if one has a syntax error, but a dot-command could do anything.
+        Err(_) => !sql.lines().any(|line| line.trim_start().starts_with('.')),
+    })
+}
+
+fn is_idempotent_statement(statement: &Statement) -> bool {
+    let sql = match statement {
+        Statement::Statement(sql) => sql.as_ref(),
+        Statement::CopyTo(copy) => return is_idempotent_copy(copy),
+        Statement::Explain(explain) => return is_idempotent_statement(&explain.statement),
+        Statement::CreateExternalTable(_) | Statement::Reset(_) => return true,
+    };
+    match sql {
+        SqlStatement::Query(query) => !matches!(
+            *query.body,
+            SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_) | SetExpr::Merge(_)
+        ),
+        SqlStatement::CreateTable(_) => matches!(from_create_table(statement), Ok(None)),
+        SqlStatement::Prepare { statement, .. } => {
+            is_idempotent_statement(&Statement::Statement(statement.clone()))
+        }
+        // It can only run a statement that the same script prepares, which is checked there.
+        SqlStatement::Execute { immediate, .. } => !immediate,
+        SqlStatement::CreateFunction(_)
+        | SqlStatement::CreateMacro { .. }
+        | SqlStatement::CreateView(_)
+        | SqlStatement::Deallocate { .. }
+        | SqlStatement::Drop { .. }
+        | SqlStatement::DropFunction(_)
+        | SqlStatement::ExplainTable { .. }
+        | SqlStatement::Set(_)
+        | SqlStatement::ShowColumns { .. }
+        | SqlStatement::ShowCreate { .. }
+        | SqlStatement::ShowFunctions { .. }
+        | SqlStatement::ShowTables { .. }
+        | SqlStatement::ShowVariable { .. } => true,
+        // This includes every INSERT: a table name may stand for a directory.
+        _ => false,
+    }
+}
+
+/// A COPY with a BATCH name commits only once. OVERWRITE discards the names that the directory has
+/// recorded, so earlier statements of the script would commit again.
+fn is_idempotent_copy(copy: &CopyToStatement) -> bool {
+    let names = || copy.options.iter().map(|(name, _)| name.trim_start_matches("format."));
+    names().any(|name| name == "batch") && !names().any(|name| name.starts_with("overwrite"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_session_changes_and_named_batches_are_idempotent() {
+        for sql in [
+            "SELECT 'INSERT INTO x' FROM 'a'; FROM 'b' -- COPY",
+            "DESCRIBE t; SUMMARIZE 'a'; SHOW TABLES; EXPLAIN ANALYZE SELECT 1",
+            "SET VARIABLE x = 1; CREATE VIEW v AS FROM 'a'; CREATE TABLE t AS FROM v; DROP TABLE t",
+            "PREPARE p AS SELECT $1; EXECUTE p(1)",
+            "COPY (FROM 'a') TO 'b' (APPEND, BATCH 'day 1'); FROM 'b'",
+            "INSERT INTO 'a' VALUES (1); SELEC 1",
+        ] {
+            assert!(is_idempotent(sql), "{sql}");
+        }
+    }
+
+    #[test]
+    fn other_writes_are_not_idempotent() {
+        for sql in [
+            "SELECT 1; INSERT INTO 'a' VALUES (1); SELECT 2",
+            "CREATE EXTERNAL TABLE t STORED AS csv LOCATION 'a'; INSERT INTO t VALUES (1)",
+            "WITH w AS (SELECT 1) INSERT INTO 'a' SELECT * FROM w",
+            "COPY (FROM 'a') TO 'b.csv'",
+            "COPY (FROM 'a') TO 'b' (APPEND, BATCH 'x'); COPY (FROM 'a') TO 'b' (APPEND)",
+            "COPY (FROM 'a') TO 'b' (OVERWRITE, BATCH 'x')",
+            "CREATE OR REPLACE TABLE 'b.csv' AS FROM 'a'",
+            "PREPARE p AS INSERT INTO 'a' VALUES ($1); EXECUTE p(1)",
+            "PREPARE p AS CREATE TABLE 'b.csv' AS SELECT 1; EXECUTE p",
+            "EXPLAIN ANALYZE COPY (FROM 'a') TO 'b.csv'",
+            "SELECT 1;\n.once a.csv\nSELECT 2;",
+        ] {
+            assert!(!is_idempotent(sql), "{sql}");
+        }
+    }
+}
