@@ -593,3 +593,74 @@ fn partitions_that_are_read_as_one_are_named() {
     let answer = Engine::open().and_then(|engine| engine.query(&sql)).expect("answers");
     assert!(format!("{:?}", answer.notes()).contains("k=01 and k=1"), "{:?}", answer.notes());
 }
+
+#[test]
+fn partition_names_escape_only_what_hive_escapes() {
+    let dir = tempfile::tempdir().expect("dir");
+    let engine = Engine::open().expect("an engine");
+    // Percent-encoded, this is too long for a file name.
+    let long = "東".repeat(40);
+    let values = format!("('München', 1), ('{long}', 2), ('../ü%' || chr(10) || chr(133), 4)");
+    let script = format!(
+        "COPY (FROM (VALUES {values}) t(k, v)) TO '$' (PARTITION_BY (k)); \
+         SELECT count(*) FROM '$' JOIN (VALUES {values}) t(k, v) USING (k, v)"
+    );
+    assert_eq!(outcome(&engine, &script, dir.path()), "3");
+    for name in ["München", long.as_str(), "..%2Fü%25%0A%C2%85"] {
+        assert!(dir.path().join(format!("k={name}")).is_dir(), "{name}");
+    }
+}
+
+#[test]
+fn percent_encoded_partitions_are_written_to_and_not_doubled() {
+    let copy = |how: &str| {
+        format!("COPY (SELECT 2 AS v, 'Zürich' AS k, 'é' AS m) TO '$' (PARTITION_BY (k, m), {how})")
+    };
+    for (write, expected) in [
+        (copy("APPEND"), "3"),
+        (copy("REPLACE_PARTITIONS"), "2"),
+        ("INSERT INTO '$' VALUES (2, 'Zürich', 'é')".to_string(), "3"),
+    ] {
+        let dir = tempfile::tempdir().expect("dir");
+        let partition = dir.path().join("k=Z%C3%BCrich/m=%C3%A9");
+        fs::create_dir_all(&partition).expect("created");
+        fs::write(partition.join("a.csv"), "v\n1\n").expect("written");
+        let script = format!("{write}; SELECT sum(v) FROM '$' WHERE k = 'Zürich'");
+        assert_eq!(outcome(&Engine::open().expect("an engine"), &script, dir.path()), expected);
+        assert_eq!(files(dir.path()), files(&partition), "{write}");
+    }
+}
+
+#[test]
+fn timestamps_have_a_parquet_type_and_keep_their_digits() {
+    let dir = tempfile::tempdir().expect("dir");
+    let engine = Engine::open().expect("an engine");
+    let query = "SELECT s, [s] AS l, {'a': s} AS r, \
+         '2024-01-01 00:00:00.123456789+00'::TIMESTAMPTZ AS n \
+         FROM (SELECT '2024-01-01 10:00:01'::TIMESTAMP_S AS s)";
+    let script = format!("COPY ({query}) TO '$/a.parquet'; FROM '$/a.parquet'");
+    assert_eq!(outcome(&engine, &script, dir.path()), outcome(&engine, query, dir.path()));
+    let file = fs::File::open(dir.path().join("a.parquet")).expect("there");
+    let footer = parquet::file::metadata::ParquetMetaDataReader::new()
+        .parse_and_finish(&file)
+        .expect("Parquet");
+    let leaves = footer.file_metadata().schema_descr().columns();
+    assert_eq!(leaves.len(), 4);
+    for leaf in leaves {
+        assert!(leaf.logical_type_ref().is_some(), "{}", leaf.path());
+    }
+}
+
+#[test]
+fn timestamp_differences_in_parquet_get_a_note() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("a.parquet").display().to_string();
+    for (column, has_note) in [("x", true), ("[x]", true), ("date_part('epoch', x)", false)] {
+        let sql = format!(
+            "COPY (SELECT {column} AS d FROM \
+             (SELECT TIMESTAMP '2024-01-02' - TIMESTAMP '2024-01-01' AS x)) TO '{path}'"
+        );
+        let answer = Engine::open().and_then(|engine| engine.query(&sql)).expect("copies");
+        assert_eq!(format!("{:?}", answer.notes()).contains("as integers"), has_note, "{column}");
+    }
+}

@@ -21,6 +21,7 @@ use super::json::{JsonWriter, with_unique_names};
 use super::line::LineWriter;
 use super::markdown::MarkdownWriter;
 use super::parquet::ParquetWriter;
+use super::parquet_types::has_duration;
 use super::table::{TableOptions, TableStyle, TableWriter};
 use super::value::is_finite;
 use crate::common::error::{Error, ErrorCode, Result};
@@ -235,6 +236,14 @@ impl OutputFormat {
         let is_json = matches!(self, OutputFormat::Json | OutputFormat::Jsonl);
         if is_json && !is_finite(batch) {
             return Some("NaN and infinity were written as null in JSON");
+        }
+        if self == OutputFormat::Parquet
+            && batch.columns().iter().any(|column| has_duration(column.data_type()))
+        {
+            return Some(
+                "Parquet has no type for timestamp differences, so other tools may read them as \
+                 integers; to write seconds: date_part('epoch', x)",
+            );
         }
         // An empty line would be no row there.
         let is_null_text =

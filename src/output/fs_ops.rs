@@ -8,6 +8,11 @@ use std::path::Path;
 
 use crate::storage::sandbox::Sandbox;
 
+/// The file in a staging directory that its writer keeps locked.
+pub(super) const STAGE_LOCK: &str = ".swath.lock";
+/// Ends the name of a staging directory that is being deleted.
+const SWEPT_SUFFIX: &str = "-swept";
+
 /// The disk, as far as it lies in some roots.
 #[derive(Debug, Clone)]
 pub(super) struct Disk(pub(super) Sandbox);
@@ -90,9 +95,28 @@ impl Disk {
                 && let Ok(stage) = self.0.open(&entry.path())
                 && stage.try_lock().is_ok()
             {
-                self.discard(&entry.path());
+                let path = entry.path();
+                if !path.is_dir() || name.ends_with(SWEPT_SUFFIX) {
+                    self.discard(&path);
+                } else if !self.is_locked(&path.join(STAGE_LOCK)) {
+                    // If its writer lives after all, it must not publish a half-deleted directory.
+                    let swept = folder.join(format!("{name}{SWEPT_SUFFIX}"));
+                    if self.rename(&path, &swept).is_ok() {
+                        self.discard(&swept);
+                    }
+                }
             }
         }
+    }
+
+    /// Whether there is a regular file that cannot be locked.
+    fn is_locked(&self, path: &Path) -> bool {
+        if !path.symlink_metadata().is_ok_and(|found| found.is_file()) {
+            return false;
+        }
+        // NFS locks only files that are open for writing. Elsewhere, read access is enough.
+        let file = self.0.open_with(path, File::options().write(true));
+        !file.or_else(|_| self.0.open(path)).is_ok_and(|file| file.try_lock().is_ok())
     }
 
     /// Makes the names in a folder survive a power cut.

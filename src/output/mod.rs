@@ -14,6 +14,7 @@ mod json;
 mod line;
 mod markdown;
 mod parquet;
+mod parquet_types;
 mod partitioned_writer;
 mod table;
 pub(crate) mod value;

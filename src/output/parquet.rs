@@ -32,6 +32,7 @@ use parquet::file::reader::{ChunkReader, Length};
 use parquet::file::writer::SerializedFileWriter;
 
 use super::format::RowWriter;
+use super::parquet_types::{storable_column, storable_schema};
 use crate::common::error::{Error, ErrorCode};
 
 /// Writes rows as one Parquet file.
@@ -76,12 +77,12 @@ impl<W: Write + Send> ParquetWriter<W> {
         }
         let (rows_max, len_max_bytes) =
             (properties.max_row_group_row_count(), properties.max_row_group_bytes());
+        let schema = storable_schema(schema);
         // It writes the schema's description into the footer.
-        let writer = ArrowWriter::try_new(out, Arc::clone(schema), Some(properties));
+        let writer = ArrowWriter::try_new(out, Arc::clone(&schema), Some(properties));
         let (file, encoders) = writer.and_then(ArrowWriter::into_serialized_writer)?;
         let pages = Arc::new(Pages::default());
         let encoders = encoders.with_page_store_factory(Arc::clone(&pages) as _);
-        let schema = Arc::clone(schema);
         let (group, group_count) = (None, 0);
         Ok(ParquetWriter {
             file,
@@ -116,7 +117,8 @@ impl<W: Write + Send> ParquetWriter<W> {
         let rows = batch.slice(0, room.min(batch.num_rows()));
         let mut columns = group.columns.iter_mut();
         for (field, array) in self.schema.fields().iter().zip(rows.columns()) {
-            for (leaf, column) in compute_leaves(field, array)?.iter().zip(&mut columns) {
+            let array = storable_column(array)?;
+            for (leaf, column) in compute_leaves(field, &array)?.iter().zip(&mut columns) {
                 column.write(leaf)?;
             }
         }

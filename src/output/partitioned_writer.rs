@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
 use datafusion::arrow::compute::{cast, partition};
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
-use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
+use percent_encoding::{CONTROLS, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use super::atomic_file::OutputFile;
 use super::commit::{Commit, IfExists, Version};
@@ -21,23 +21,9 @@ use crate::storage::sandbox::Sandbox;
 
 /// The folder of rows whose key is NULL.
 const NULL_FOLDER: &str = "__HIVE_DEFAULT_PARTITION__";
-/// What Hive writes as `%XX` in the name of a folder.
-const ESCAPED: &AsciiSet = &CONTROLS
-    .add(b'"')
-    .add(b'#')
-    .add(b'%')
-    .add(b'\'')
-    .add(b'*')
-    .add(b'/')
-    .add(b':')
-    .add(b'=')
-    .add(b'?')
-    .add(b'\\')
-    .add(b'{')
-    .add(b'}')
-    .add(b'[')
-    .add(b']')
-    .add(b'^');
+/// What is written as `%XX` in the name of a directory, besides control characters. Hive and Spark
+/// decode each `%XX` as one character, so they would misread escaped UTF-8.
+const ESCAPED: &str = "\"#%'*/:=?\\{}[]^";
 
 /// How rows go into a folder.
 #[derive(Debug, Clone, Default)]
@@ -221,11 +207,12 @@ impl PartitionedWriter {
 
     fn end_file(&mut self) -> Result<()> {
         let Some(open) = self.open.take() else { return Ok(()) };
-        let OpenFile { folder, file, writer, row_count, .. } = open;
+        let OpenFile { file, writer, row_count, .. } = open;
         writer.finish().map_err(|error| Error::cannot_write(file.target(), &error))?;
         let len_bytes = file.check(self.format, row_count)?;
         file.publish()?;
-        self.written.push(Written { path: String::new(), row_count, len_bytes, partition: folder });
+        let (path, partition) = (String::new(), String::new());
+        self.written.push(Written { path, row_count, len_bytes, partition });
         Ok(())
     }
 
@@ -240,8 +227,9 @@ impl PartitionedWriter {
             self.write_run("", &none)?;
         }
         self.end_file()?;
-        for (written, path) in self.written.iter_mut().zip(self.commit.paths()) {
+        for (written, (partition, path)) in self.written.iter_mut().zip(self.commit.paths()) {
             written.path = path.display().to_string();
+            written.partition = partition.to_string();
         }
         Ok(self.commit.publish()?.then_some(self.written))
     }
@@ -269,11 +257,29 @@ pub(crate) fn is_code(value: &str) -> bool {
 
 /// `key=value`, so that a reader gets the value back.
 fn folder_name(key: &str, texts: &ArrayRef, row: usize) -> String {
-    let escaped = |text: &str| utf8_percent_encode(text, ESCAPED).to_string();
     let value = match texts.is_valid(row).then(|| texts.as_string::<i32>().value(row)) {
         None => NULL_FOLDER.to_string(),
         Some(NULL_FOLDER) => NULL_FOLDER.replacen('_', "%5F", 1),
-        Some(text) => escaped(text),
+        Some(text) => escape(text),
     };
-    format!("{}={value}", escaped(key))
+    format!("{}={value}", escape(key))
+}
+
+fn escape(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        if character.is_control() || ESCAPED.contains(character) {
+            let mut bytes = [0; 4];
+            escaped
+                .extend(utf8_percent_encode(character.encode_utf8(&mut bytes), NON_ALPHANUMERIC));
+        } else {
+            escaped.push(character);
+        }
+    }
+    escaped
+}
+
+/// The name that the first release gave a partition directory: it also escaped all non-ASCII bytes.
+pub(super) fn legacy_name(name: &str) -> String {
+    utf8_percent_encode(name, CONTROLS).to_string()
 }

@@ -8,16 +8,21 @@
 //!                     ... the staged files are renamed to their final paths ...
 //!        commit-ID    begin-ID renamed: the commit point; readers now skip the removed files
 //!                     ... the removed files are deleted, then commit-ID ...
-//!        version      changes with each begin and each commit
+//!        versions/ID  gets a new name with each begin and each commit
 //!        done-BATCH   marks a committed batch, so that a writer can safely run again
 //! ```
 //!
 //! A reader checks the journal before and after it lists a directory, and lists again if it changed
 //! ([`State`]). The next writer rolls back what a dead writer began and finishes what it committed.
 //!
+//! Between commits all these files are empty, because Polars refuses a directory that contains any
+//! other file with content. The first release keeps its version as the content of a file named
+//! `version`: readers compare that too, and writers delete it.
+//!
 //! The file names and the JSON form of [`Change`] are a stored format that other releases read.
 
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Component, Path, PathBuf};
@@ -25,7 +30,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::is_same;
+use super::{is_same, new_id};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode};
 use crate::output::fs_ops::Disk;
@@ -33,6 +38,10 @@ use crate::storage::sandbox::without_links;
 
 /// The folder of the journal.
 pub(super) const JOURNAL: &str = ".swath";
+/// The directory of the version's file. It is small enough to be listed in one atomic call.
+const VERSIONS: &str = "versions";
+/// The file in which writers of the first release keep the version.
+const LEGACY_VERSION: &str = "version";
 
 /// What one commit does, as the journal has it. Paths are relative to the folder.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,8 +97,14 @@ impl Journal {
         self.disk.sync_folder(&self.folder)
     }
 
-    pub(super) fn bump(&self, version: &str) -> io::Result<()> {
-        self.write(&self.at("version"), version.as_bytes())
+    /// Gives the journal a version that it never had before.
+    pub(super) fn bump(&self) -> io::Result<()> {
+        let (old, folder) = (versions(&self.folder)?, self.at(VERSIONS));
+        self.disk.create_dir_all(&folder)?;
+        // The new one comes first: having no version is a state that could recur.
+        self.write(&folder.join(new_id()), b"")?;
+        old.iter().try_for_each(|name| self.disk.remove_file(&folder.join(name)))?;
+        self.disk.remove_file(&self.at(LEGACY_VERSION))
     }
 
     /// Ends what dead writers left: the lock says that they are dead.
@@ -115,7 +130,7 @@ impl Journal {
             self.write(&self.at(&done_name(batch)), b"")?;
         }
         self.remove(&change.remove)?;
-        self.bump(&committed.display().to_string())?;
+        self.bump()?;
         self.disk.remove_file(committed)
     }
 
@@ -190,7 +205,8 @@ fn read_own(path: &Path) -> io::Result<Option<Vec<u8>>> {
 /// What the journal of a folder says at one moment; None where there is none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct State {
-    version: Vec<u8>,
+    legacy_version: Vec<u8>,
+    versions: BTreeSet<OsString>,
     pub(super) changes: Vec<(String, Change)>,
 }
 
@@ -204,8 +220,10 @@ impl State {
         if !journal.is_dir() || journal.is_symlink() {
             return Ok(None);
         }
-        let version = read_own(&journal.join("version"))?.unwrap_or_default();
-        Ok(Some(State { version, changes: entries(&journal)? }))
+        // In this order: a writer deletes the legacy version only after it has added its own.
+        let legacy_version = read_own(&journal.join(LEGACY_VERSION))?.unwrap_or_default();
+        let versions = versions(&journal)?;
+        Ok(Some(State { legacy_version, versions, changes: entries(&journal)? }))
     }
 
     /// Files below the folder that are not part of it: not yet, or no more.
@@ -214,6 +232,18 @@ impl State {
             let paths = if name.starts_with("begin-") { &change.add } else { &change.remove };
             paths.iter().map(PathBuf::as_path)
         })
+    }
+}
+
+/// The names of the version files: one, unless a writer is changing it or died doing so.
+fn versions(journal: &Path) -> io::Result<BTreeSet<OsString>> {
+    let folder = journal.join(VERSIONS);
+    if folder.is_symlink() {
+        return Ok(BTreeSet::new());
+    }
+    match fs::read_dir(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeSet::new()),
+        listing => listing?.map(|entry| entry.map(|entry| entry.file_name())).collect(),
     }
 }
 

@@ -10,9 +10,10 @@
 //! links point, nothing outside it is modified.
 
 mod journal;
+mod stage;
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,9 +21,10 @@ use std::time::SystemTime;
 
 pub(crate) use self::journal::State;
 use self::journal::{Change, JOURNAL, Journal, check_journal, done_name};
+use self::stage::Stage;
 use super::atomic_file::OutputFile;
-use super::fs_ops::{self, Disk};
-use super::partitioned_writer::{PartitionedWriteOptions, is_code, key_and_value};
+use super::fs_ops::Disk;
+use super::partitioned_writer::{PartitionedWriteOptions, is_code, key_and_value, legacy_name};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 
@@ -56,41 +58,6 @@ pub(crate) struct Commit {
     stage: Stage,
     /// The staged files: folder below the target, and name.
     files: Vec<(String, String)>,
-}
-
-/// The folder in which files wait, locked as long as its writer lives.
-#[derive(Debug)]
-struct Stage {
-    disk: Disk,
-    path: PathBuf,
-    lock: File,
-}
-
-impl Stage {
-    fn new(disk: &Disk, folder: &Path, prefix: &str) -> io::Result<Self> {
-        loop {
-            let path = folder.join(format!("{prefix}{}", new_id()));
-            disk.create_dir(&path)?;
-            match disk
-                .0
-                .open(&path)
-                .and_then(|lock| Ok(fs_ops::claim(&lock, &path)?.then_some(lock)))
-            {
-                Ok(Some(lock)) => return Ok(Stage { disk: disk.clone(), path, lock }),
-                Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    disk.discard(&path);
-                    return Err(error);
-                }
-                _ => {}
-            }
-        }
-    }
-}
-
-impl Drop for Stage {
-    fn drop(&mut self) {
-        self.disk.discard(&self.path);
-    }
 }
 
 impl Commit {
@@ -146,7 +113,7 @@ impl Commit {
         if let Some(old) = permissions(&target).filter(|_| is_whole)
             && permissions(&stage.path).as_ref() != Some(&old)
         {
-            stage.lock.set_permissions(old).map_err(fail)?;
+            stage.set_permissions(old).map_err(fail)?;
         }
         let batch = batch.map(str::to_string);
         Ok(Some(Commit {
@@ -175,30 +142,57 @@ impl Commit {
         } else {
             format!("part-{}-{number:05}.{extension}", self.id)
         };
-        let parent = self.stage.path.join(folder);
-        self.disk
-            .create_dir_all(&parent)
-            .map_err(|error| Error::cannot_write(&self.target, &error))?;
-        let staged = if self.is_beside() { name.clone() } else { staged_name(&name) };
-        let file = OutputFile::staged(&parent.join(staged), &name, &self.disk.0)?;
-        self.files.push((folder.to_string(), name));
+        let folder = self.resolve_partition(folder);
+        self.stage.create_dir_all(Path::new(&folder)).map_err(|error| self.to_error(&error))?;
+        let file = OutputFile::staged(&self.staged_path(&folder, &name), &name, &self.disk.0)?;
+        self.files.push((folder, name));
         Ok(file)
+    }
+
+    /// The directory for a partition: the one with its legacy name, if only that exists and stays.
+    fn resolve_partition(&self, folder: &str) -> String {
+        if folder.is_ascii() || self.is_beside() || self.if_exists == IfExists::Overwrite {
+            return folder.to_string();
+        }
+        let (mut parent, mut names) = (self.target.clone(), Vec::new());
+        for name in folder.split('/') {
+            let legacy = legacy_name(name);
+            let is_legacy = !parent.join(name).is_dir() && parent.join(&legacy).is_dir();
+            let name = if is_legacy { legacy } else { name.to_string() };
+            parent.push(&name);
+            names.push(name);
+        }
+        names.join("/")
+    }
+
+    /// Where a file waits. Within the target it has another extension, because other programs look
+    /// there for `**/*.parquet`.
+    fn staged_path(&self, folder: &str, name: &str) -> PathBuf {
+        let suffix = if self.is_beside() { "" } else { ".tmp" };
+        self.stage.path.join(folder).join(format!("{name}{suffix}"))
+    }
+
+    /// Fails if a staged file is gone, as when a writer that cannot see our locks swept the stage.
+    fn check_staged(&self) -> io::Result<()> {
+        let mut paths = self.files.iter().map(|(folder, name)| self.staged_path(folder, name));
+        paths.try_for_each(|path| self.stage.check_exists(&path))
     }
 
     fn is_beside(&self) -> bool {
         !self.stage.path.starts_with(&self.target)
     }
 
-    /// Where the files will lie, in the order in which they were created.
-    pub(crate) fn paths(&self) -> Vec<PathBuf> {
-        self.files.iter().map(|(folder, name)| self.target.join(folder).join(name)).collect()
+    /// The partition and the final path of each file, in the order in which they were created.
+    pub(crate) fn paths(&self) -> impl Iterator<Item = (&str, PathBuf)> {
+        let files = self.files.iter();
+        files.map(|(folder, name)| (folder.as_str(), self.target.join(folder).join(name)))
     }
 
     /// Makes all files appear; returns false if the batch got in meanwhile, through another writer.
     ///
     /// # Errors
     /// When the disk fails; the folder is then as it was.
-    pub(crate) fn publish(self) -> Result<bool> {
+    pub(crate) fn publish(mut self) -> Result<bool> {
         if self.files.is_empty()
             && self.batch.is_none()
             && !self.is_beside()
@@ -209,18 +203,20 @@ impl Commit {
         let done = self.lock_dataset().and_then(|_held| {
             if self.is_beside() { self.publish_by_rename() } else { self.publish_through_journal() }
         });
-        done.map_err(|error| {
-            let failed = Error::cannot_write(&self.target, &error);
-            match error.kind() {
-                // Another writer has made the folder meanwhile, changed it, or put a new one in its place.
-                io::ErrorKind::DirectoryNotEmpty
-                | io::ErrorKind::ResourceBusy
-                | io::ErrorKind::NotFound => {
-                    failed.with_code(ErrorCode::SerializationFailure).transient()
-                }
-                _ => failed,
+        done.map_err(|error| self.to_error(&error))
+    }
+
+    fn to_error(&self, error: &io::Error) -> Error {
+        let failed = Error::cannot_write(&self.target, error);
+        match error.kind() {
+            // Another writer has created, changed or replaced the directory, or swept the stage.
+            io::ErrorKind::DirectoryNotEmpty
+            | io::ErrorKind::ResourceBusy
+            | io::ErrorKind::NotFound => {
+                failed.with_code(ErrorCode::SerializationFailure).transient()
             }
-        })
+            _ => failed,
+        }
     }
 
     /// If the target is a partition, waits for the writers of the folders that it is part of, and ends what dead ones left.
@@ -260,8 +256,7 @@ impl Commit {
         if batches.is_empty() {
             return Ok(());
         }
-        let (stage, journal) = (&self.stage.path, self.stage.path.join(JOURNAL));
-        self.disk.create_dir_all(&journal)?;
+        let (stage, journal) = (&self.stage.path, self.stage.create_dir_all(Path::new(JOURNAL))?);
         batches.iter().try_for_each(|done| self.disk.write(&stage.join(done), b""))?;
         self.disk.sync_folder(&journal)?;
         self.disk.sync_folder(stage)
@@ -283,13 +278,11 @@ impl Commit {
     }
 
     /// The staged folder becomes the target.
-    fn publish_by_rename(&self) -> io::Result<bool> {
-        let stage = &self.stage.path;
+    fn publish_by_rename(&mut self) -> io::Result<bool> {
         if let Some(batch) = &self.batch {
             self.stage_batches(&[Path::new(JOURNAL).join(done_name(batch))])?;
         }
-        self.sync_folders(stage)?;
-        let (parent, _) = split(&self.target)?;
+        self.sync_folders(&self.stage.path)?;
         if self.if_exists == IfExists::Overwrite && self.target.is_dir() {
             // Whoever adds to the old folder comes before, or finds that it is another one.
             let Some(journal) = self.lock_journal()? else { return Ok(false) };
@@ -297,20 +290,28 @@ impl Commit {
             if self.made_from.is_some() {
                 self.stage_batches(&journal.batches()?)?;
             }
-            self.gate.pass().map_err(io::Error::other)?;
-            self.disk.exchange(stage, &self.target)?;
+            self.seal_stage()?;
+            self.disk.exchange(&self.stage.path, &self.target)?;
             // The old folder is deleted with the stage.
         } else {
-            self.gate.pass().map_err(io::Error::other)?;
-            self.disk.rename(stage, &self.target)?;
+            self.seal_stage()?;
+            self.disk.rename(&self.stage.path, &self.target)?;
         }
-        let _ = self.disk.sync_folder(parent);
+        let _ = split(&self.target).and_then(|(parent, _)| self.disk.sync_folder(parent));
         Ok(true)
+    }
+
+    /// The last steps before the stage is renamed, after all waiting for other writers.
+    fn seal_stage(&mut self) -> io::Result<()> {
+        self.check_staged()?;
+        self.stage.remove_lock_file()?;
+        self.gate.pass().map_err(io::Error::other)
     }
 
     /// The staged files go to their places, by the journal.
     fn publish_through_journal(&self) -> io::Result<bool> {
         let Some(journal) = self.lock_journal()? else { return Ok(false) };
+        self.check_staged()?;
         let add: Vec<PathBuf> =
             self.files.iter().map(|(folder, name)| Path::new(folder).join(name)).collect();
         let mut remove = Vec::new();
@@ -340,15 +341,11 @@ impl Commit {
         let published = (|| {
             let text = serde_json::to_vec(&change).map_err(io::Error::other)?;
             journal.write(&begin, &text)?;
-            journal.bump(&format!("begin {}", self.id))?;
-            for path in &change.add {
-                let place = self.target.join(path);
-                self.disk.create_dir_all(place.parent().unwrap_or(&self.target))?;
-                let name = path.file_name().unwrap_or_default().to_string_lossy();
-                self.disk.rename(
-                    &self.stage.path.join(path).with_file_name(staged_name(&name)),
-                    &place,
-                )?;
+            journal.bump()?;
+            for (folder, name) in &self.files {
+                let parent = self.target.join(folder);
+                self.disk.create_dir_all(&parent)?;
+                self.disk.rename(&self.staged_path(folder, name), &parent.join(name))?;
             }
             self.sync_folders(&self.target)?;
             self.gate.pass().map_err(io::Error::other)?;
@@ -364,11 +361,6 @@ impl Commit {
         let _ = journal.finish(&committed, &change);
         Ok(true)
     }
-}
-
-/// What a file is called while it waits within its folder: others look there for `**/*.parquet`.
-fn staged_name(name: &str) -> String {
-    format!("{name}.tmp")
 }
 
 /// A folder at one moment: each commit makes it another one.
@@ -568,6 +560,7 @@ fn files_below(target: &Path, folder: &Path, found: &mut Vec<PathBuf>) -> io::Re
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::output::fs_ops;
     use std::io::Write;
 
     /// What a reader finds: each file's path without its number, and its text.
@@ -599,12 +592,22 @@ mod tests {
         let Some(mut commit) = Commit::begin(target, &options)? else {
             return Ok(false);
         };
+        add_files(&mut commit, files)?;
+        commit.publish()
+    }
+
+    fn add_files(commit: &mut Commit, files: &[(&str, &str)]) -> Result<()> {
         for (folder, text) in files {
             let file = commit.create(folder, "csv")?;
             file.handle().write_all(text.as_bytes()).expect("written");
             file.publish()?;
         }
-        commit.publish()
+        Ok(())
+    }
+
+    fn begin(target: &Path, if_exists: IfExists) -> Commit {
+        let options = PartitionedWriteOptions { if_exists, ..PartitionedWriteOptions::default() };
+        Commit::begin(target, &options).expect("begins").expect("has no batch")
     }
 
     fn set(files: &[(&str, &str)]) -> BTreeSet<(String, String)> {
@@ -639,6 +642,82 @@ mod tests {
         assert_eq!(read(&target), set(&OLD));
         // Nothing else is left beside it.
         assert_eq!(fs::read_dir(dir.path().join("deep")).expect("lists").count(), 1);
+    }
+
+    #[test]
+    fn a_write_that_loses_staged_files_publishes_nothing() {
+        use IfExists::{Append, Overwrite, ReplacePartitions};
+        for how in [IfExists::Error, Overwrite, Append, ReplacePartitions] {
+            for loses_stage in [false, true] {
+                let dir = tempfile::tempdir().expect("dir");
+                let target = dir.path().join("t");
+                if how != IfExists::Error {
+                    write(&target, IfExists::Error, None, &OLD).expect("old");
+                }
+                let before = read(&target);
+                let mut commit = begin(&target, how);
+                add_files(&mut commit, &NEW).expect("staged");
+                let stage = commit.stage.path.clone();
+                if loses_stage {
+                    fs::remove_dir_all(&stage).expect("deleted");
+                } else {
+                    let (folder, name) = &commit.files[0];
+                    fs::remove_file(commit.staged_path(folder, name)).expect("deleted");
+                }
+                assert_eq!(add_files(&mut commit, &NEW).is_err(), loses_stage, "{how:?}");
+                assert_eq!(stage.exists(), !loses_stage, "{how:?}");
+                commit.publish().expect_err("a file is missing");
+                assert_eq!(read(&target), before, "{how:?}");
+            }
+        }
+    }
+
+    /// Another NFS client sees only the lock of the file. The first release locks the directory.
+    #[test]
+    fn either_lock_keeps_a_stage_from_being_swept() {
+        let dir = tempfile::tempdir().expect("dir");
+        let target = dir.path().join("t");
+        let live = begin(&target, IfExists::Overwrite);
+        for locked in ["", fs_ops::STAGE_LOCK] {
+            let lock = fs::File::open(live.stage.path.join(locked)).expect("opens");
+            assert!(lock.try_lock().is_err(), "{locked}");
+            let stage = dir.path().join(".t.swath-other");
+            fs::create_dir(&stage).expect("created");
+            fs::write(stage.join(fs_ops::STAGE_LOCK), "").expect("written");
+            let lock = fs::File::open(stage.join(locked)).expect("opens");
+            lock.lock().expect("locked");
+            write(&target, IfExists::Overwrite, None, &OLD).expect("written");
+            assert!(stage.exists(), "{locked}");
+            lock.unlock().expect("unlocked");
+            write(&target, IfExists::Overwrite, None, &OLD).expect("written");
+            assert!(!stage.exists(), "{locked}");
+        }
+        assert!(!target.join(fs_ops::STAGE_LOCK).exists());
+    }
+
+    #[test]
+    fn commits_of_any_release_are_noticed_and_ours_leave_only_empty_files() {
+        let dir = tempfile::tempdir().expect("dir");
+        let (target, journal) = (dir.path().join("t"), dir.path().join("t").join(JOURNAL));
+        write(&target, IfExists::Error, Some("b"), &OLD).expect("old");
+        let mut states = Vec::new();
+        let mut check_changed = || {
+            let state = State::of(&target).expect("readable");
+            assert!(!states.contains(&state), "{state:?}");
+            states.push(state);
+        };
+        check_changed();
+        for legacy_version in ["/t/.swath/commit-1", "/t/.swath/commit-2"] {
+            fs::write(journal.join("version"), legacy_version).expect("written");
+            check_changed();
+            write(&target, IfExists::Append, None, &NEW).expect("appends");
+            check_changed();
+            let mut files = Vec::new();
+            files_below(&journal, Path::new(""), &mut files).expect("lists");
+            let is_empty = |file: &PathBuf| fs::read(journal.join(file)).expect("reads").is_empty();
+            // The lock, the batch and the version.
+            assert!(files.len() == 3 && files.iter().all(is_empty), "{files:?}");
+        }
     }
 
     /// Each step that changes the disk fails once, and all after it: as if the process died there.
