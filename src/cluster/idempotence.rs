@@ -31,7 +31,7 @@ fn is_idempotent_statement(statement: &Statement) -> bool {
             SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_) | SetExpr::Merge(_)
         ),
         SqlStatement::CreateTable(_) => matches!(from_create_table(statement), Ok(None)),
-        SqlStatement::Prepare { statement, .. } => {
+        SqlStatement::Explain { statement, .. } | SqlStatement::Prepare { statement, .. } => {
             is_idempotent_statement(&Statement::Statement(statement.clone()))
         }
         // It can only run a statement that the same script prepares, which is checked there.
