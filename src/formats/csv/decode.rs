@@ -1,7 +1,7 @@
 //! Column decoding: converts string fields to typed Arrow arrays, exactly or with an error.
 //!
 //! The CSV and JSON readers share it, so a value written as a string follows the same rules in
-//! both. Its fast paths must accept the same values as [`crate::formats::text::parse`].
+//! both. Its fast paths must accept the same values as `formats::text::parse`.
 
 use std::sync::Arc;
 
