@@ -4,7 +4,7 @@
 //! Every layer writes into the one `Notes` of a statement, and the engine returns it with the
 //! result.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -125,15 +125,22 @@ pub struct FileNote {
     pub(crate) kind: NoteKind,
     pub(crate) message: String,
     pub(crate) tag: Option<NoteTag>,
+    /// The columns that the note is about; empty if it is about the whole file.
+    pub(crate) columns: Vec<String>,
 }
 
 impl FileNote {
     pub(crate) fn new(kind: NoteKind, message: String) -> Self {
-        FileNote { kind, message, tag: None }
+        FileNote { kind, message, tag: None, columns: Vec::new() }
     }
 
     pub(crate) fn tagged(kind: NoteKind, tag: NoteTag, message: String) -> Self {
-        FileNote { kind, message, tag: Some(tag) }
+        FileNote { tag: Some(tag), ..FileNote::new(kind, message) }
+    }
+
+    /// Limits the note to statements that use one of these columns.
+    pub(crate) fn about<'a>(self, columns: impl IntoIterator<Item = &'a str>) -> Self {
+        FileNote { columns: columns.into_iter().map(str::to_lowercase).collect(), ..self }
     }
 }
 
@@ -169,6 +176,8 @@ struct Shared {
     counts: Counts,
     notes: Mutex<Vec<Note>>,
     tags: Mutex<Vec<(NoteTag, Note)>>,
+    /// The lower-case names of the columns that a note is about, for notes that have any.
+    columns: Mutex<BTreeMap<Note, BTreeSet<String>>>,
     tallies: Mutex<BTreeMap<(NoteKind, String), Tally>>,
 }
 
@@ -240,6 +249,10 @@ impl Notes {
         match &note.tag {
             Some(tag) => self.add_tagged(note.kind, tag.clone(), &note.message),
             None => self.add(note.kind, &note.message),
+        }
+        if !note.columns.is_empty() {
+            let key = Note { kind: note.kind, message: note.message.clone() };
+            self.0.columns.lock().entry(key).or_default().extend(note.columns.iter().cloned());
         }
     }
 

@@ -102,6 +102,8 @@ pub(crate) struct ReadOptions {
     pub no_partitions: bool,
     /// `schema => 'first'`: the columns of the first file alone.
     pub first_schema: bool,
+    /// `ignore_table_log`: the data files of a table format may be read as plain files.
+    pub ignore_table_log: bool,
 }
 
 /// One option, for help, flags and "did you mean".
@@ -161,8 +163,8 @@ fn own_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub(crate) const OPTIONS: [OptionDoc; 32] = [
-    csv("delim", "BYTE", "Field delimiter, optionally followed by a space [detected]"),
+pub(crate) const OPTIONS: [OptionDoc; 34] = [
+    csv("delim", "TEXT", "Field delimiter, of one or more characters [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
         "escape",
@@ -172,6 +174,7 @@ pub(crate) const OPTIONS: [OptionDoc; 32] = [
     csv("comment", "BYTE", "Character that starts a comment line [detected]"),
     csv("header", "BOOL", "Whether the first record contains the column names [detected]"),
     csv("skip", "LINES", "Number of lines to skip before the header [detected]"),
+    csv("skip_footer", "LINES", "Number of lines to skip at the end of each file [detected]"),
     csv("encoding", "NAME", "Character encoding, such as windows-1252 or utf-16le [detected]"),
     csv("names", "LIST", "Column names, in order"),
     csv("nullstr", "LIST", "Strings to read as NULL in every column [NA, NULL, - and similar]"),
@@ -216,6 +219,11 @@ pub(crate) const OPTIONS: [OptionDoc; 32] = [
         "Add a file_row_number column that counts the rows of each file from 0 [false]",
     ),
     any("hive_partitioning", "BOOL", "Read key=value directory names as columns [true]"),
+    any(
+        "ignore_table_log",
+        "BOOL",
+        "Read the files of a Delta Lake, Iceberg or Hudi table, including deleted rows [false]",
+    ),
     any(
         "columns",
         "MAP",
@@ -271,14 +279,7 @@ impl ReadOptions {
         }
         let csv = &mut self.format.csv;
         match own {
-            "delim" => {
-                let written = text(name, value)?;
-                // As in `a, "b, c"`: blanks behind the byte belong to no field.
-                let bare = written.strip_suffix(' ').filter(|bare| !bare.is_empty());
-                csv.blank_after_delimiter = bare.is_some();
-                let delimiter = one_byte(name, bare.unwrap_or(written))?;
-                csv.delimiter = Some(delimiter.ok_or_else(|| wrong(name, "one character", value))?);
-            }
+            "delim" => csv.set_delimiter(name, text(name, value)?)?,
             "quote" => csv.quote = Some(one_byte(name, text(name, value)?)?),
             "escape" => csv.escape = Some(one_byte(name, text(name, value)?)?),
             "comment" => csv.comment = Some(one_byte(name, text(name, value)?)?),
@@ -287,6 +288,10 @@ impl ReadOptions {
             "all_varchar" => csv.all_varchar = flag(name, value)?,
             "skip" => match value {
                 OptionValue::Number(count @ 0..) => csv.skip_lines = usize::try_from(*count).ok(),
+                _ => return Err(wrong(name, "a number of lines", value)),
+            },
+            "skip_footer" => match value {
+                OptionValue::Number(count @ 0..) => csv.skip_footer = usize::try_from(*count).ok(),
                 _ => return Err(wrong(name, "a number of lines", value)),
             },
             "nullstr" => csv.null_words = Some(list(name, value)?),
@@ -374,6 +379,7 @@ impl ReadOptions {
             "compression" => _ = text(name, value)?,
             "filename" => self.filename = flag(name, value)?,
             "file_row_number" => self.file_row_number = flag(name, value)?,
+            "ignore_table_log" => self.ignore_table_log = flag(name, value)?,
             "hive_partitioning" => self.no_partitions = !flag(name, value)?,
             // This is how swath always reads; the word is for those who come from DuckDB.
             "union_by_name" => {

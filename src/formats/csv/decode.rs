@@ -35,6 +35,11 @@ pub struct ColumnSpec {
     pub null_words: Option<Arc<[String]>>,
     /// How numbers and dates are written; its formats come before `order`.
     pub notation: Notation,
+    /// The type was inferred from a notation that SQL casts do not accept, such as `$1,200` or
+    /// `15 Jan 2024`. A statement that uses the column as a string reads it as written instead.
+    pub is_converted: bool,
+    /// For a column that a few values made VARCHAR: how all its other values can be read.
+    pub majority: Option<Arc<ColumnSpec>>,
 }
 
 impl ColumnSpec {
@@ -47,6 +52,8 @@ impl ColumnSpec {
             guessed: false,
             null_words: None,
             notation: Notation::default(),
+            is_converted: false,
+            majority: None,
         }
     }
 

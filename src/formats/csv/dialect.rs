@@ -81,6 +81,8 @@ pub struct CsvOptions {
     pub header: Option<bool>,
     /// `skip`: lines before the header.
     pub skip_lines: Option<usize>,
+    /// `skip_footer`: lines after the last row.
+    pub skip_footer: Option<usize>,
     /// `encoding`.
     pub encoding: Option<&'static Encoding>,
     /// `nullstr`: texts that are NULL in every column.
@@ -108,6 +110,19 @@ pub struct CsvOptions {
 }
 
 impl CsvOptions {
+    /// Sets the delimiter from the value of the option called `option`.
+    pub(crate) fn set_delimiter(&mut self, option: &str, written: &str) -> Result<()> {
+        // As in `a, "b, c"`: spaces after the delimiter belong to no field.
+        let bare = written.strip_suffix(' ').filter(|bare| !bare.is_empty());
+        self.blank_after_delimiter = bare.is_some();
+        let empty = || {
+            Error::sql(format!("option `{option}` must be one character, found \"\""))
+                .with_code(ErrorCode::InvalidParameterValue)
+        };
+        self.delimiter = Some(one_byte(option, bare.unwrap_or(written))?.ok_or_else(empty)?);
+        Ok(())
+    }
+
     /// Whether the first row may have another width than the table.
     pub(crate) fn takes_any_width(&self) -> bool {
         self.lenient || self.ragged != Ragged::Error
