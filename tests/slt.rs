@@ -107,8 +107,10 @@ fn check(setting: usize) {
     let (name, set) = SETTINGS[setting];
     let files = files(Path::new("testdata/slt"));
     assert!(files.len() >= 5, "the SQL files are there");
+    // `SWATH_SLT=joins` runs only the files whose path contains `joins`.
+    let filter = std::env::var("SWATH_SLT").unwrap_or_default();
     let mut wrong = Vec::new();
-    for file in files {
+    for file in files.into_iter().filter(|file| file.to_string_lossy().contains(&filter)) {
         let reads_files =
             std::fs::read_to_string(&file).is_ok_and(|sql| sql.contains("'testdata/"));
         if name == FROM_A_STORE && !reads_files {
