@@ -190,7 +190,7 @@ impl Shape {
             }
             Some(b'"') if is_new(self.has_text) => {
                 self.has_text = true;
-                self.evidence.observe_text(text.trim_matches('"'));
+                self.evidence.observe_text(text.trim_matches('"'), &Notation::default());
             }
             Some(b'-' | b'0'..=b'9')
                 if is_new(self.has_number) || self.evidence.is_open_to(text) =>

@@ -150,16 +150,15 @@ impl Evidence {
         })
     }
 
-    /// Takes in a value that is a text by itself, as in JSON: of dates and times only those are taken for
-    /// more that are written as in SQL.
-    pub fn observe_text(&mut self, text: &str) {
-        let notation = Notation::default();
+    /// Observes a value that is known to be a string, as in JSON. It may be a date or a time, but
+    /// never a number or a boolean.
+    pub fn observe_text(&mut self, text: &str, notation: &Notation) {
         let is_moment = notation.moment(text.as_bytes(), DateOrder::Iso).is_some();
         if !is_moment && parse::parse_time(text.as_bytes()).is_none() {
             self.force_text();
             return;
         }
-        self.observe(text, &notation);
+        self.observe(text, notation);
         self.prose = true;
         self.words.clear();
     }
