@@ -111,6 +111,7 @@ enum Bytes {
     Local(PathBuf, Sandbox),
     Object(Arc<Object>),
     Stream(Arc<StreamSource>),
+    Memory(bytes::Bytes),
 }
 
 impl SourceFile {
@@ -161,6 +162,17 @@ impl SourceFile {
         }
     }
 
+    /// A file in memory. It can be read at any offset, but has no address and is never cached.
+    pub fn from_bytes(name: String, bytes: bytes::Bytes) -> Arc<Self> {
+        Arc::new(SourceFile {
+            name,
+            identity: Identity { len: bytes.len() as u64, ..Identity::default() },
+            bytes: Bytes::Memory(bytes),
+            changed_ns: 0,
+            small: OnceLock::new(),
+        })
+    }
+
     /// Whether the bytes can be read only once, from the front.
     pub fn is_stream(&self) -> bool {
         matches!(self.bytes, Bytes::Stream(_))
@@ -170,7 +182,7 @@ impl SourceFile {
     pub fn path(&self) -> Option<&Path> {
         match &self.bytes {
             Bytes::Local(path, _) => Some(path),
-            Bytes::Object(_) | Bytes::Stream(_) => None,
+            Bytes::Object(_) | Bytes::Stream(_) | Bytes::Memory(_) => None,
         }
     }
 
@@ -178,7 +190,7 @@ impl SourceFile {
     pub fn as_object(&self) -> Option<&Arc<Object>> {
         match &self.bytes {
             Bytes::Object(object) => Some(object),
-            Bytes::Local(..) | Bytes::Stream(_) => None,
+            Bytes::Local(..) | Bytes::Stream(_) | Bytes::Memory(_) => None,
         }
     }
 
@@ -190,7 +202,7 @@ impl SourceFile {
             Bytes::Object(object) => {
                 Some(object.url.clone()).filter(|url| object.has_state() && *url == object.name)
             }
-            Bytes::Stream(_) => None,
+            Bytes::Stream(_) | Bytes::Memory(_) => None,
         }
     }
 
@@ -206,7 +218,7 @@ impl SourceFile {
         match &self.bytes {
             Bytes::Local(path, _) => path.to_str().is_some(),
             Bytes::Object(_) => self.address().is_some(),
-            Bytes::Stream(_) => false,
+            Bytes::Stream(_) | Bytes::Memory(_) => false,
         }
     }
 
@@ -245,6 +257,7 @@ impl SourceFile {
                 roots.open(path).map_err(|error| Error::io("open file", &self.name, &error))?,
             ),
             Bytes::Object(object) => OpenBytes::Object(Arc::clone(object), Mutex::default()),
+            Bytes::Memory(bytes) => OpenBytes::Memory(bytes.clone()),
             Bytes::Stream(_) => {
                 let message =
                     format!("{} is a stream and can only be read sequentially", self.name);
@@ -263,7 +276,7 @@ impl SourceFile {
             Bytes::Stream(stream) => {
                 stream.head(len_max).map_err(|error| Error::io("read", &self.name, &error))
             }
-            Bytes::Local(..) | Bytes::Object(_) => {
+            Bytes::Local(..) | Bytes::Object(_) | Bytes::Memory(_) => {
                 let len = len_max.min(usize::try_from(self.identity.len).unwrap_or(len_max));
                 let mut head = vec![0; len];
                 self.read_at(&mut head, 0)?;
@@ -296,7 +309,7 @@ impl SourceFile {
         let len = match &self.bytes {
             _ if self.is_small() => self.identity.len as usize,
             Bytes::Object(_) => OBJECT_HEAD_LEN_BYTES,
-            Bytes::Local(..) | Bytes::Stream(_) => return Ok(None),
+            Bytes::Local(..) | Bytes::Stream(_) | Bytes::Memory(_) => return Ok(None),
         };
         if !Small::fits(len) {
             return Ok(None);
@@ -313,7 +326,7 @@ impl SourceFile {
         match &self.bytes {
             Bytes::Local(..) => self.identity.len <= SMALL_LEN_MAX_BYTES,
             Bytes::Object(_) => self.identity.len <= SMALL_OBJECT_LEN_MAX_BYTES,
-            Bytes::Stream(_) => false,
+            Bytes::Stream(_) | Bytes::Memory(_) => false,
         }
     }
 
@@ -349,7 +362,7 @@ impl SourceFile {
                 let object = Arc::clone(object);
                 Ok(Box::new(ObjectReader::new(object, start, likely_end, end)))
             }
-            Bytes::Local(..) => {
+            Bytes::Local(..) | Bytes::Memory(_) => {
                 let file = self.open()?;
                 Ok(Box::new(RangeReader { file, position: start, end }))
             }
@@ -377,6 +390,7 @@ enum OpenBytes {
     Local(File),
     /// With what was read last, if only a little of it was wanted.
     Object(Arc<Object>, Mutex<Window>),
+    Memory(bytes::Bytes),
 }
 
 /// Bytes of an object and where they begin.
@@ -419,6 +433,12 @@ impl OpenFile {
             OpenBytes::Object(object, window) => {
                 let mut window = window.lock();
                 return window.read(object, buffer, offset);
+            }
+            OpenBytes::Memory(bytes) => {
+                let rest = usize::try_from(offset).ok().and_then(|start| bytes.get(start..));
+                let mut rest = rest.unwrap_or_default();
+                let read = rest.read_exact(buffer);
+                return read.map_err(|error| Error::io("read", &self.source.name, &error));
             }
         };
         read_exact_at(file, buffer, offset).map_err(|error| {
