@@ -7,14 +7,14 @@ use datafusion::arrow::array::{Int64Array, RecordBatch};
 use datafusion::arrow::ipc::writer::StreamWriter;
 
 /// Runs the program in an environment that no machine's settings reach.
-fn swath(args: &[&str]) -> Run {
+pub(crate) fn swath(args: &[&str]) -> Run {
     swath_with_input(args, None)
 }
 
-struct Run {
-    code: i32,
-    stdout: String,
-    stderr: String,
+pub(crate) struct Run {
+    pub(crate) code: i32,
+    pub(crate) stdout: String,
+    pub(crate) stderr: String,
 }
 
 impl Run {

@@ -8,6 +8,7 @@ mod cli;
 mod cluster;
 /// The in-memory column cache.
 mod column_cache;
+mod diagnostics;
 mod docs;
 /// Which modules may use which, and where unsafe code may be.
 mod layers;
@@ -33,6 +34,7 @@ mod roots;
 mod shell;
 /// The sqllogictest files, under several settings.
 mod slt;
+mod spreadsheets;
 /// Plain writes into Delta Lake, Iceberg and Hudi tables are refused.
 mod table_formats;
 /// Files that change, break or are truncated while they are read.

@@ -35,7 +35,7 @@ pub(super) struct Args {
     #[arg(short = 'o', long, value_name = "FILE")]
     pub(super) output: Option<PathBuf>,
 
-    /// Output format: table, box, csv, tsv, json, jsonl, markdown, arrow, parquet, line, html, insert
+    /// Output format: table, box, csv, tsv, json, jsonl, markdown, arrow, parquet, line, html, insert, xlsx
     #[arg(long, value_name = "NAME")]
     pub(super) format: Option<String>,
 
@@ -55,7 +55,7 @@ pub(super) struct Args {
     #[arg(short, long)]
     pub(super) quiet: bool,
 
-    /// Format of notes, errors and the summary on stderr
+    /// Format of notes, errors and the summary on stderr, or off to hide all notes
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub(super) notes: NotesForm,
 
@@ -70,6 +70,10 @@ pub(super) struct Args {
     /// Omit the column names from CSV and table output
     #[arg(long)]
     pub(super) no_header: bool,
+
+    /// In CSV and TSV output, put ' before strings that spreadsheets would take for formulas
+    #[arg(long)]
+    pub(super) escape_formulas: bool,
 
     /// Print this string for NULL values
     #[arg(long, value_name = "TEXT")]
@@ -202,6 +206,8 @@ pub(super) enum NotesForm {
     Text,
     /// One JSON object per statement.
     Json,
+    /// No notes; errors are plain text.
+    Off,
 }
 
 /// How progress is shown.

@@ -221,6 +221,7 @@ fn settings(args: &Args) -> Result<Settings> {
             upright: if terminal && args.format.is_none() { UPRIGHT_LINES_MAX } else { 0 },
             header: !args.no_header,
             null: args.null.clone(),
+            escapes_formulas: args.escape_formulas,
             ..defaults
         },
         format: args.output_format()?,
@@ -233,6 +234,8 @@ fn report(args: &Args) -> Report {
     Report {
         color: wants_color(args, terminal),
         json: args.notes == NotesForm::Json,
+        hides_notes: args.notes == NotesForm::Off,
+        shown_notes: None,
         summary: terminal && !args.quiet,
         quiet: args.quiet,
         timer: args.timer,

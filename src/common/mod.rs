@@ -7,4 +7,5 @@ pub(crate) mod generated_docs;
 pub(crate) mod notes;
 pub(crate) mod sql_type;
 pub(crate) mod string_view;
+pub(crate) mod terminal;
 pub(crate) mod units;

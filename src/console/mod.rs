@@ -14,6 +14,7 @@ mod progress;
 mod report;
 mod run_statement;
 mod snippet;
+mod terminal_writer;
 mod watch;
 
 pub(crate) use self::interrupt::{Interrupt, next_stop};

@@ -1,14 +1,19 @@
 //! Diagnostics on stderr: errors, notes, the summary line and timings.
 
+use std::collections::BTreeSet;
 use std::io::{IsTerminal, Write};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::pager::terminal_width;
 use super::progress::ProgressForm;
 use super::snippet::SourceSnippet;
 use crate::common::error::Error;
-use crate::common::notes::Notes;
+use crate::common::notes::{Note, NoteKind, Notes};
+use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
 use crate::common::units::{format_bytes, format_counted, show_count, show_seconds};
 
 /// Writes a line to stderr; whoever closed it wants to hear nothing.
@@ -25,6 +30,10 @@ pub(crate) struct Report {
     pub color: bool,
     /// Notes and errors as JSON objects, one a line.
     pub json: bool,
+    /// Whether to show no notes at all.
+    pub hides_notes: bool,
+    /// The notes about input files that were already shown, if each is to be shown only once.
+    pub shown_notes: Option<Arc<Mutex<BTreeSet<Note>>>>,
     /// Whether to show the summary line.
     pub summary: bool,
     /// Whether to say only what changes the answer.
@@ -44,26 +53,33 @@ impl Report {
             say!("{object}");
             return;
         }
+        let message = printable(error.message());
         match SourceSnippet::from_place(error.place(), sql) {
             Some(snippet) => {
                 let width = std::io::stderr().is_terminal().then(terminal_width).flatten();
-                say!("{}", snippet.draw(error.message(), self.color, width));
+                say!("{}", snippet.draw(&message, self.color, width));
             }
             None => {
-                say!("{} {}", self.paint("1;31", "error:"), error.message());
+                say!("{} {}", self.paint("1;31", "error:"), message);
                 if let Some(place) = error.place() {
-                    say!("  {} {place}", self.paint("34", "-->"));
+                    say!(
+                        "  {} {}",
+                        self.paint("34", "-->"),
+                        escape_control(&place.to_string(), &[])
+                    );
                 }
             }
         }
         for hint in error.hints() {
-            say!("{} {hint}", self.paint("1;36", "hint:"));
+            say!("{} {}", self.paint("1;36", "hint:"), printable(hint));
         }
     }
 
     /// Shows a warning of the program itself.
     pub(crate) fn warn(&self, message: &str) {
-        say!("{} {message}", self.paint("33", "note:"));
+        if !self.hides_notes {
+            say!("{} {}", self.paint("33", "note:"), printable(message));
+        }
     }
 
     /// Shows the notes, the summary and the time of one statement.
@@ -77,8 +93,11 @@ impl Report {
         }
         for note in notes.list() {
             let is_wanted = self.summary || note.kind.is_about_the_cluster() && !self.quiet;
-            if note.kind.changes_the_answer() || is_wanted {
-                say!("{} {note}", self.paint("33", "note:"));
+            if (note.kind.changes_the_answer() || is_wanted)
+                && !self.hides_notes
+                && self.is_new(&note)
+            {
+                self.warn(&note.message);
             }
         }
         if self.summary
@@ -87,6 +106,14 @@ impl Report {
             say!("{}", self.paint("2", &summary));
         }
         self.time(elapsed);
+    }
+
+    /// Records a note as shown. Notes on what a statement did, or on rows it dropped, always count
+    /// as new.
+    fn is_new(&self, note: &Note) -> bool {
+        use NoteKind::{Lost, NotKept, NotWritten, RanHere, Rejected, Verified};
+        matches!(note.kind, Rejected | Verified | RanHere | NotWritten | Lost | NotKept)
+            || self.shown_notes.as_ref().is_none_or(|shown| shown.lock().insert(note.clone()))
     }
 
     /// Shows the time that something took, where that was asked for.
@@ -99,6 +126,11 @@ impl Report {
     fn paint(&self, code: &str, text: &str) -> String {
         if self.color { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_string() }
     }
+}
+
+/// Messages quote file names, column names and values, which may contain control characters.
+fn printable(message: &str) -> std::borrow::Cow<'_, str> {
+    escape_control(message, LINE_BREAK_AND_TAB)
 }
 
 /// `read 12 of 340 files (1 of 12 partitions), 1,234 rows, 1.20 MB in 0.012 s`

@@ -17,8 +17,10 @@ use super::pager::{Paged, Screen};
 use super::pipe::Pipe;
 use super::progress::{Bar, ProgressForm};
 use super::report::Report;
+use super::terminal_writer::TerminalWriter;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::notes::{NoteKind, Notes};
+use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
 use crate::engine::{Answer, AnswerKind, AnswerStream, Handle, Params, Session, Statement};
 use crate::output::{FileOptions, OutputFile, OutputFormat, RowWriter, TableOptions};
 use crate::storage::sandbox::Sandbox;
@@ -175,6 +177,7 @@ impl StatementRunner<'_> {
                     });
                 }
                 let text = answer.to_string();
+                let text = escape_control(&text, LINE_BREAK_AND_TAB);
                 self.with_output(|mut out| {
                     let written = out.write_all(text.as_bytes()).and_then(|()| out.flush());
                     written.map_err(failed_write).map(|()| timed(answer.row_count() as u64))
@@ -249,6 +252,7 @@ impl StatementRunner<'_> {
                 .hint("use -o FILE, or redirect stdout")
                 .into());
         }
+        let out = if is_terminal { for_terminal(out, format) } else { out };
         let schema = std::sync::Arc::clone(answer.schema());
         let table = match self.destination {
             Destination::Command(_) | Destination::Pipe(_) => self.whole_table(),
@@ -424,6 +428,14 @@ impl StatementRunner<'_> {
     }
 }
 
+/// Data formats write strings unchanged. The others escape control characters themselves.
+fn for_terminal<'a>(
+    out: Box<dyn Write + Send + 'a>,
+    format: OutputFormat,
+) -> Box<dyn Write + Send + 'a> {
+    if format.is_data() { Box::new(TerminalWriter::new(out)) } else { out }
+}
+
 fn println_bytes(text: &[u8]) -> Result<(), Failure> {
     let mut out = io::stdout().lock();
     let ends = text.ends_with(b"\n");
@@ -457,8 +469,10 @@ pub(crate) fn show_rows(
     table: &TableOptions,
     screen: Option<Screen>,
 ) -> Result<()> {
-    let write =
-        |out: Box<dyn Write + Send + '_>| write_rows(out, schema, batches, format, table, false);
+    let write = |out: Box<dyn Write + Send + '_>| {
+        let out = if io::stdout().is_terminal() { for_terminal(out, format) } else { out };
+        write_rows(out, schema, batches, format, table, false)
+    };
     let written = match screen {
         Some(screen) if !format.is_binary() => {
             let mut paged = Paged::new(screen, false);
@@ -503,6 +517,9 @@ fn failed_write(error: io::Error) -> Failure {
             Some(inner) => Some(inner),
             None => current.source(),
         };
+    }
+    if let Some(own) = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
+        return Failure::Error(own.clone());
     }
     Failure::Error(
         Error::new(ErrorKind::Data, format!("cannot write the result: {error}"))

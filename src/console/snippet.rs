@@ -9,6 +9,7 @@ use std::path::Path;
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 
 use crate::common::error::Place;
+use crate::common::terminal::{escape_control, is_control};
 use crate::common::units::quote_literal;
 use crate::formats::compression::Compression;
 use crate::storage::object_store::is_url;
@@ -72,10 +73,11 @@ impl SourceSnippet {
 
     /// Tabs are one blank wide, and control characters none of the terminal's business.
     fn new(name: String, line_number: usize, line: &str, mark: Range<usize>) -> Option<Self> {
-        if line.chars().any(|c| c.is_control() && c != '\t') || line_number == 0 {
+        if line.chars().any(|c| is_control(c) && c != '\t') || line_number == 0 {
             return None;
         }
         let line = line.replace('\t', " ");
+        let name = escape_control(&name, &[]).into_owned();
         Some(SourceSnippet { name, line_number, line, mark })
     }
 

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::{Interrupt, Screen, Settings};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
+use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
 use crate::engine::{Answer, Handle, Session};
 use crate::output::{OutputFormat, Table, TableOptions};
 
@@ -88,7 +89,9 @@ fn show_answers(answers: impl Iterator<Item = Result<Answer>>, settings: &Settin
 
 /// The table in the place of the one before.
 fn screen(answer: &Answer, settings: &Settings) -> String {
-    let notes: Vec<String> = answer.notes().iter().map(|note| format!("note: {note}\n")).collect();
+    let notes = answer.notes().iter().filter(|_| !settings.report.hides_notes);
+    let notes: Vec<String> =
+        notes.map(|note| format!("note: {}\n", escape_control(&note.message, &[]))).collect();
     // What scrolls away is not drawn over.
     let height = Screen::of_terminal().map_or(usize::MAX, |screen| screen.height);
     let room = height.saturating_sub(notes.len() + OTHER_LINES).max(2);
@@ -118,6 +121,10 @@ fn line(answer: &Answer, settings: &Settings) -> Result<String> {
         writer.finish().map_err(fail)?;
     }
     let text = String::from_utf8_lossy(&bytes).into_owned();
+    let text = match std::io::stdout().is_terminal() && format.is_data() {
+        true => escape_control(&text, LINE_BREAK_AND_TAB).into_owned(),
+        false => text,
+    };
     if format != OutputFormat::Json {
         return Ok(text);
     }

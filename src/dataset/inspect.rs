@@ -67,6 +67,7 @@ impl Dataset {
         }
         let mut options = options.clone();
         options.name_types(&readable[0].1.columns)?;
+        options.report_ignored(&readable.iter().map(|(_, layout)| layout.format).collect(), notes);
         report_sampling(&seen, notes);
         for note in readable.iter().flat_map(|(_, layout)| &layout.notes) {
             notes.add_file_note(note);

@@ -3,13 +3,16 @@
 //! [`OPTIONS`] is the one source for the `--csv-*` flags, completion, suggestions and the table in
 //! `docs/options.md`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use datafusion::arrow::datatypes::DataType;
 
 use crate::common::error::{Error, ErrorCode, Result, nearest};
+use crate::common::notes::{NoteKind, Notes};
+use crate::common::units::unique_names;
 use crate::formats::csv::dialect::{Ragged, one_byte};
 use crate::formats::csv::reject::OnError;
+use crate::formats::excel::{CellRange, SheetChoice};
 use crate::formats::{FileColumn, FormatOptions, InputFormat};
 
 /// No record can be longer: offsets within one have 32 bits.
@@ -100,10 +103,14 @@ pub(crate) struct ReadOptions {
     pub file_row_number: bool,
     /// `hive_partitioning => false` switches partition columns off.
     pub no_partitions: bool,
+    /// `hive_types_autocast => false` reads partition keys as VARCHAR.
+    pub string_partitions: bool,
     /// `schema => 'first'`: the columns of the first file alone.
     pub first_schema: bool,
     /// `ignore_table_log`: the data files of a table format may be read as plain files.
     pub ignore_table_log: bool,
+    /// The options in the call that only some formats have.
+    pub format_specific: Vec<&'static str>,
 }
 
 /// One option, for help, flags and "did you mean".
@@ -115,11 +122,17 @@ pub(crate) struct OptionDoc {
     pub value: &'static str,
     /// What it does, followed by its default in square brackets if it has one.
     pub help: &'static str,
-    /// Whether it is about CSV alone.
+    /// Whether it has a `--csv-*` flag because it describes CSV files.
     pub csv: bool,
+    /// Whether it applies to all formats. For the others, each format says whether it does.
+    is_universal: bool,
 }
 
 impl OptionDoc {
+    fn applies_to(&self, format: InputFormat) -> bool {
+        self.is_universal || format.reader().takes_option(self.name)
+    }
+
     /// The option of that name, or of another word for it.
     ///
     /// # Errors
@@ -131,11 +144,15 @@ impl OptionDoc {
 }
 
 const fn csv(name: &'static str, value: &'static str, help: &'static str) -> OptionDoc {
-    OptionDoc { name, value, help, csv: true }
+    OptionDoc { name, value, help, csv: true, is_universal: false }
 }
 
 const fn any(name: &'static str, value: &'static str, help: &'static str) -> OptionDoc {
-    OptionDoc { name, value, help, csv: false }
+    OptionDoc { name, value, help, csv: false, is_universal: true }
+}
+
+const fn some(name: &'static str, value: &'static str, help: &'static str) -> OptionDoc {
+    OptionDoc { name, value, help, csv: false, is_universal: false }
 }
 
 /// Other words for options, most of them DuckDB's.
@@ -163,7 +180,7 @@ fn own_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub(crate) const OPTIONS: [OptionDoc; 34] = [
+pub(crate) const OPTIONS: [OptionDoc; 37] = [
     csv("delim", "TEXT", "Field delimiter, of one or more characters [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
@@ -206,6 +223,8 @@ pub(crate) const OPTIONS: [OptionDoc; 34] = [
         "ROWS",
         "Number of rows to sample for type inference; -1 for all [start, middle and end of the file]",
     ),
+    some("sheet", "TEXT", "Name of the sheet, or its position from 1 [the first with values]"),
+    some("range", "TEXT", "Cells to read, such as B3:F100, B:F or B3 [all]"),
     any("types", "MAP", "Column types, by name or as a list in column order [detected]"),
     any(
         "schema",
@@ -219,6 +238,7 @@ pub(crate) const OPTIONS: [OptionDoc; 34] = [
         "Add a file_row_number column that counts the rows of each file from 0 [false]",
     ),
     any("hive_partitioning", "BOOL", "Read key=value directory names as columns [true]"),
+    any("hive_types_autocast", "BOOL", "Infer the types of partition keys [true]"),
     any(
         "ignore_table_log",
         "BOOL",
@@ -244,8 +264,8 @@ pub(crate) const OPTIONS: [OptionDoc; 34] = [
         "BOOL",
         "Accepted for compatibility; options that are not specified are always detected",
     ),
-    any("ignore_errors", "BOOL", "DuckDB's name for on_error => 'reject' [false]"),
-    any("null_padding", "BOOL", "DuckDB's name for ragged => 'pad' [false]"),
+    some("ignore_errors", "BOOL", "DuckDB's name for on_error => 'reject' [false]"),
+    some("null_padding", "BOOL", "DuckDB's name for ragged => 'pad' [false]"),
 ];
 
 impl ReadOptions {
@@ -277,6 +297,8 @@ impl ReadOptions {
                 .with_code(ErrorCode::FeatureNotSupported)
                 .hint("to find invalid data: FROM check('path')"));
         }
+        let specific = OPTIONS.iter().find(|option| option.name == own && !option.is_universal);
+        self.format_specific.extend(specific.map(|option| option.name));
         let csv = &mut self.format.csv;
         match own {
             "delim" => csv.set_delimiter(name, text(name, value)?)?,
@@ -380,6 +402,21 @@ impl ReadOptions {
             "filename" => self.filename = flag(name, value)?,
             "file_row_number" => self.file_row_number = flag(name, value)?,
             "ignore_table_log" => self.ignore_table_log = flag(name, value)?,
+            "hive_types_autocast" => self.string_partitions = !flag(name, value)?,
+            "sheet" => {
+                self.format.excel.sheet = Some(match value {
+                    OptionValue::Text(name) => SheetChoice::Name(name.clone()),
+                    OptionValue::Number(position @ 1..) => {
+                        SheetChoice::Position(usize::try_from(*position).unwrap_or(usize::MAX))
+                    }
+                    _ => return Err(wrong(name, "a name or a position from 1", value)),
+                });
+            }
+            "range" => {
+                let invalid = || wrong(name, "a range of cells such as 'B3:F100'", value);
+                self.format.excel.range =
+                    Some(CellRange::parse(text(name, value)?).ok_or_else(invalid)?);
+            }
             "hive_partitioning" => self.no_partitions = !flag(name, value)?,
             // This is how swath always reads; the word is for those who come from DuckDB.
             "union_by_name" => {
@@ -394,6 +431,20 @@ impl ReadOptions {
             _ => return Err(unknown(name)),
         }
         Ok(())
+    }
+
+    /// Adds a note for each option in the call that none of these formats honors. It is not an
+    /// error, because a location may hold other formats tomorrow.
+    pub(super) fn report_ignored(&self, formats: &BTreeSet<InputFormat>, notes: &Notes) {
+        let given = OPTIONS.iter().filter(|option| self.format_specific.contains(&option.name));
+        for option in given.filter(|option| !formats.iter().any(|f| option.applies_to(*f))) {
+            let formats: Vec<String> = formats.iter().map(ToString::to_string).collect();
+            let (name, formats) = (option.name, formats.join(" and "));
+            notes.add(
+                NoteKind::Dialect,
+                format!("option `{name}` has no effect on {formats} files"),
+            );
+        }
     }
 
     /// Gives the types that are named in order to the columns of a file.
@@ -411,8 +462,8 @@ impl ReadOptions {
             .with_code(ErrorCode::InvalidParameterValue)
             .hint("to set types by column name: types => {'price': 'DOUBLE'}"));
         }
-        let names = columns.iter().map(|column| column.name.to_lowercase());
-        self.types.extend(names.zip(types));
+        let names = unique_names(columns.iter().map(|column| column.name.clone()));
+        self.types.extend(names.iter().map(|name| name.to_lowercase()).zip(types));
         Ok(())
     }
 }
@@ -481,19 +532,10 @@ mod tests {
     use super::*;
     use crate::common::generated_docs::{check_section, table};
 
-    fn applies_to(option: &OptionDoc, format: InputFormat) -> bool {
-        let capabilities = format.capabilities();
-        if REJECT_OPTIONS.contains(&option.name) {
-            return capabilities.can_reject_rows;
-        }
-        // `null_padding` has no flag, but it only sets the CSV option `ragged`.
-        capabilities.takes_csv_options || !(option.csv || option.name == "null_padding")
-    }
-
     fn row(option: &OptionDoc) -> [String; 6] {
         let with_default = option.help.strip_suffix(']').and_then(|help| help.rsplit_once(" ["));
         let (description, default) = with_default.unwrap_or((option.help, ""));
-        let formats = InputFormat::all().filter(|format| applies_to(option, *format));
+        let formats = InputFormat::all().filter(|format| option.applies_to(*format));
         let formats: Vec<String> = formats.map(|format| format.to_string()).collect();
         let is_for_all = formats.len() == InputFormat::all().count();
         let aliases = SYNONYMS.iter().filter(|(_, name)| *name == option.name);

@@ -85,9 +85,8 @@ fn decompress_head(file: &Arc<SourceFile>, compression: Compression) -> Result<V
 
 /// The kind of a binary file that starts with a well-known signature of something else.
 fn unsupported_kind(head: &[u8]) -> Option<&'static str> {
-    const KINDS: [(&[u8], &str); 13] = [
-        (b"PK\x03\x04", "a ZIP archive or an Excel workbook"),
-        (b"\xd0\xcf\x11\xe0", "a legacy Excel or Word file"),
+    const KINDS: [(&[u8], &str); 12] = [
+        (b"PK\x03\x04", "a ZIP archive"),
         (b"SQLite format 3", "an SQLite database"),
         (b"FEA1", "a Feather version 1 file"),
         (b"Obj\x01", "an Avro file"),
@@ -110,8 +109,10 @@ mod tests {
 
     #[test]
     fn the_strongest_evidence_decides() {
-        let cases: [(&[u8], &str, InputFormat); 9] = [
+        let cases: [(&[u8], &str, InputFormat); 11] = [
             (b"a,b\n", "f", InputFormat::Csv),
+            (b"a\tb\n", "f.xls", InputFormat::Csv),
+            (b"PK\x03\x04", "F.XLSX", InputFormat::Excel),
             (b"[1, 2]", "f", InputFormat::Csv),
             (b"[1, 2]", "f.json.gz", InputFormat::Json),
             (b"", "f.json", InputFormat::Csv),

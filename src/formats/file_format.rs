@@ -1,7 +1,7 @@
 //! The `FileFormat` trait: everything that the rest of swath needs to know about an input format.
 //!
 //! Listing, schema merging, binding and the cluster ask this trait instead of testing for
-//! particular formats, so a new file format, such as Excel (xlsx), needs no change there. To add a
+//! particular formats, so a new file format needs no change there. To add a
 //! format, implement the trait in a new module and list it in [`super::FORMATS`].
 
 use std::sync::Arc;
@@ -32,6 +32,11 @@ pub(crate) trait FileFormat: Sync {
 
     /// What the format can do, and which options apply to it.
     fn capabilities(&self) -> Capabilities;
+
+    /// Whether the format honors a read option that not all formats have, given by its main name.
+    fn takes_option(&self, _name: &str) -> bool {
+        false
+    }
 
     /// How strongly the first bytes and the name of a file indicate this format. `head` is empty
     /// when the name alone is tested.

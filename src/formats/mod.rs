@@ -11,6 +11,7 @@ pub(crate) mod column_cache;
 pub(crate) mod compression;
 pub mod csv;
 mod detect;
+pub(crate) mod excel;
 mod file_format;
 pub(crate) mod file_source;
 pub(crate) mod json;
@@ -49,15 +50,18 @@ pub enum InputFormat {
     Parquet,
     /// Arrow IPC, file or stream.
     Arrow,
+    /// An Excel or OpenDocument workbook.
+    Excel,
 }
 
 /// All input formats, each with its table function and its implementation, in the order of the
 /// function names. A new format needs a module, a variant of [`InputFormat`] and a line here.
-pub(crate) const FORMATS: [(InputFormat, &str, &dyn FileFormat); 4] = [
+pub(crate) const FORMATS: [(InputFormat, &str, &dyn FileFormat); 5] = [
     (InputFormat::Arrow, "read_arrow", &arrow_ipc::ArrowFormat),
     (InputFormat::Csv, "read_csv", &csv::CsvFormat),
     (InputFormat::Json, "read_json", &json::JsonFormat),
     (InputFormat::Parquet, "read_parquet", &parquet::ParquetFormat),
+    (InputFormat::Excel, "read_xlsx", &excel::ExcelFormat),
 ];
 
 impl InputFormat {
@@ -137,6 +141,8 @@ pub struct FileLayout {
 pub enum FormatDetails {
     /// The format needs nothing besides the columns.
     None,
+    /// The cells that hold the table.
+    Excel(excel::SheetLayout),
     /// The dialect and the start of the data.
     Csv(CsvLayout),
     /// The footer, which is never serialized. Skipped variants must come last, because postcard
@@ -235,4 +241,6 @@ pub(crate) struct FormatOptions {
     pub format: Option<InputFormat>,
     /// Options of CSV.
     pub csv: CsvOptions,
+    /// Options of workbooks.
+    pub excel: excel::ExcelOptions,
 }

@@ -23,7 +23,7 @@ use super::markdown::MarkdownWriter;
 use super::parquet::ParquetWriter;
 use super::parquet_types::has_duration;
 use super::table::{TableOptions, TableStyle, TableWriter};
-use super::value::is_finite;
+use super::value::{has_empty_string, is_finite};
 use crate::common::error::{Error, ErrorCode, Result};
 
 /// How rows are written.
@@ -53,6 +53,8 @@ pub(crate) enum OutputFormat {
     Html,
     /// One INSERT statement a row.
     Insert,
+    /// An Excel workbook with one sheet.
+    Xlsx,
 }
 
 /// How a file is written; what is `None` is the format's own choice.
@@ -74,6 +76,8 @@ pub(crate) struct FileOptions {
     pub no_header: bool,
     /// What CSV writes for NULL.
     pub null_text: String,
+    /// Whether CSV keeps spreadsheets from taking strings for formulas.
+    pub escapes_formulas: bool,
 }
 
 /// What packs bytes.
@@ -139,7 +143,7 @@ pub(crate) trait RowWriter: Send {
 
 impl OutputFormat {
     /// All formats with their names.
-    pub(crate) const ALL: [(&'static str, OutputFormat); 12] = [
+    pub(crate) const ALL: [(&'static str, OutputFormat); 13] = [
         ("table", OutputFormat::Table),
         ("box", OutputFormat::Box),
         ("csv", OutputFormat::Csv),
@@ -152,6 +156,7 @@ impl OutputFormat {
         ("line", OutputFormat::Line),
         ("html", OutputFormat::Html),
         ("insert", OutputFormat::Insert),
+        ("xlsx", OutputFormat::Xlsx),
     ];
 
     /// The format of a name.
@@ -198,25 +203,27 @@ impl OutputFormat {
             "sql" => Ok(OutputFormat::Insert),
             "arrow" | "ipc" | "feather" => Ok(OutputFormat::Arrow),
             "parquet" | "parq" => Ok(OutputFormat::Parquet),
+            "xlsx" => Ok(OutputFormat::Xlsx),
             "txt" => Ok(OutputFormat::Table),
             extension @ ("bz2" | "xz" | "lz4" | "br" | "zip") => {
                 Err(Error::usage(format!("writing .{extension} files is not supported"))
                     .with_code(ErrorCode::FeatureNotSupported)
                     .hint("use gzip or zstd: x.csv.gz or x.csv.zst"))
             }
-            _ => {
-                Err(Error::usage(format!("cannot infer the output format from {}", path.display()))
-                    .hint(
-                        "use .csv, .parquet, .jsonl, .arrow or .md, or specify the format: COPY .. \
+            _ => Err(Error::usage(format!(
+                "cannot infer the output format from {}",
+                path.display()
+            ))
+            .hint(
+                "use .csv, .parquet, .jsonl, .xlsx, .arrow or .md, or specify the format: COPY .. \
                          (FORMAT csv), -o .. --format csv",
-                    ))
-            }
+            )),
         }
     }
 
     /// Whether a terminal would show it as noise.
     pub(crate) fn is_binary(self) -> bool {
-        matches!(self, OutputFormat::Arrow | OutputFormat::Parquet)
+        matches!(self, OutputFormat::Arrow | OutputFormat::Parquet | OutputFormat::Xlsx)
     }
 
     /// Whether it is read by programs, and not by people.
@@ -244,6 +251,9 @@ impl OutputFormat {
                 "Parquet has no type for timestamp differences, so other tools may read them as \
                  integers; to write seconds: date_part('epoch', x)",
             );
+        }
+        if self == OutputFormat::Xlsx && batch.columns().iter().any(has_empty_string) {
+            return Some("empty strings were written as empty cells, which read back as NULL");
         }
         // An empty line would be no row there.
         let is_null_text =
@@ -309,10 +319,7 @@ impl OutputFormat {
             OutputFormat::Csv | OutputFormat::Tsv => {
                 let out = BufWriter::with_capacity(1 << 16, out);
                 let delimiter = if self == OutputFormat::Tsv { b'\t' } else { b',' };
-                let delimiter = options.delimiter.unwrap_or(delimiter);
-                let written =
-                    CsvWriter::new(out, delimiter, schema, !options.no_header, &options.null_text)?;
-                Ok(Box::new(written))
+                Ok(Box::new(CsvWriter::new(out, delimiter, schema, options)?))
             }
             OutputFormat::Parquet => {
                 let out = BufWriter::with_capacity(1 << 16, out);
@@ -321,7 +328,9 @@ impl OutputFormat {
                 Ok(Box::new(ParquetWriter::new(out, &schema, properties(options, &schema)?)?))
             }
             _ => {
-                let table = TableOptions { rows_max: usize::MAX, ..TableOptions::default() };
+                let header = !options.no_header;
+                let table =
+                    TableOptions { rows_max: usize::MAX, header, ..TableOptions::default() };
                 self.writer(out, schema, &table, true)
             }
         }
@@ -347,8 +356,13 @@ impl OutputFormat {
             }
             OutputFormat::Csv | OutputFormat::Tsv => {
                 let delimiter = if self == OutputFormat::Tsv { b'\t' } else { b',' };
-                let null = table.null.as_deref().unwrap_or_default();
-                Box::new(CsvWriter::new(out, delimiter, schema, table.header, null)?)
+                let options = FileOptions {
+                    no_header: !table.header,
+                    null_text: table.null.clone().unwrap_or_default(),
+                    escapes_formulas: table.escapes_formulas,
+                    ..FileOptions::default()
+                };
+                Box::new(CsvWriter::new(out, delimiter, schema, &options)?)
             }
             OutputFormat::Json => Box::new(JsonWriter::array(out)),
             OutputFormat::Jsonl => Box::new(JsonWriter::lines(out)),
@@ -356,6 +370,14 @@ impl OutputFormat {
             OutputFormat::Line => Box::new(LineWriter::new(out, schema, table.null())),
             OutputFormat::Html => Box::new(HtmlWriter::new(out, schema, table.null())?),
             OutputFormat::Insert => Box::new(InsertWriter::new(out, schema)),
+            #[cfg(feature = "excel")]
+            OutputFormat::Xlsx => {
+                Box::new(super::xlsx::XlsxWriter::new(out, schema, table.header)?)
+            }
+            #[cfg(not(feature = "excel"))]
+            OutputFormat::Xlsx => {
+                return Err(Error::unsupported("writing xlsx without the `excel` feature").into());
+            }
             OutputFormat::Arrow => {
                 let schema = with_unique_names(schema);
                 match seekable {

@@ -7,15 +7,20 @@ use datafusion::arrow::datatypes::SchemaRef;
 
 use super::format::RowWriter;
 use super::value::{Values, names};
+use crate::common::terminal::escape_control;
 
 pub(super) struct HtmlWriter<W> {
     out: W,
     null: String,
 }
 
-/// A text as it stands in a page.
+/// Escapes a string for HTML. Control characters are not valid there, nor in SVG.
 pub(crate) fn escape(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    escape_control(text, &['\n', '\r', '\t'])
+        .replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;")
+        .replace('"', "&quot;")
 }
 
 impl<W: Write> HtmlWriter<W> {

@@ -8,7 +8,8 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 
 use super::format::RowWriter;
-use super::value::{Values, harmless, names};
+use super::value::{Values, names};
+use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
 
 pub(super) struct LineWriter<W> {
     out: W,
@@ -19,7 +20,8 @@ pub(super) struct LineWriter<W> {
 
 impl<W: Write> LineWriter<W> {
     pub(super) fn new(out: W, schema: &SchemaRef, null: &str) -> Self {
-        let names = names(schema);
+        let names: Vec<_> =
+            names(schema).into_iter().map(|name| escape_control(name, &[])).collect();
         let width = names.iter().map(|name| name.chars().count()).max().unwrap_or(0);
         let names = names.into_iter().map(|name| format!("{name:>width$}")).collect();
         LineWriter { out, names, null: null.to_string(), row_count: 0 }
@@ -36,9 +38,9 @@ impl<W: Write + Send> RowWriter for LineWriter<W> {
             self.row_count += 1;
             for (name, column) in self.names.iter().zip(&columns) {
                 let text = column.get(row)?;
-                let text = text
-                    .as_deref()
-                    .map_or(Cow::Borrowed(&*self.null), |text| harmless(text, &['\n', '\t']));
+                let text = text.as_deref().map_or(Cow::Borrowed(&*self.null), |text| {
+                    escape_control(text, LINE_BREAK_AND_TAB)
+                });
                 writeln!(self.out, "{name} = {text}")?;
             }
         }

@@ -6,7 +6,8 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 
 use super::format::RowWriter;
-use super::value::{Values, harmless, is_number, names};
+use super::value::{Values, is_number, names};
+use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
 
 pub(super) struct MarkdownWriter<W> {
     out: W,
@@ -23,12 +24,28 @@ impl<W: Write> MarkdownWriter<W> {
             .map(|field| if is_number(field.data_type()) { "---:" } else { "---" })
             .collect();
         writeln!(out, "| {} |", rules.join(" | "))?;
-        Ok(MarkdownWriter { out, null: null.to_string() })
+        Ok(MarkdownWriter { out, null: escape(null) })
     }
 }
 
+/// Escapes what CommonMark or GitHub would take for markup, and leaves `order_id` or `$5` readable.
 fn escape(text: &str) -> String {
-    harmless(text, &['\n', '\t']).replace('\\', "\\\\").replace('|', "\\|").replace('\n', "<br>")
+    let characters: Vec<char> = escape_control(text, LINE_BREAK_AND_TAB).chars().collect();
+    let is_word = |idx: usize| characters.get(idx).is_some_and(|c| c.is_alphanumeric());
+    let has_math = text.matches('$').count() > 1;
+    let mut escaped = String::with_capacity(text.len());
+    for (idx, character) in characters.iter().enumerate() {
+        match character {
+            '\n' => escaped.push_str("<br>"),
+            '<' => escaped.push_str("&lt;"),
+            '&' if text.contains(';') => escaped.push_str("&amp;"),
+            '_' if idx > 0 && is_word(idx - 1) && is_word(idx + 1) => escaped.push('_'),
+            '$' if !has_math => escaped.push('$'),
+            '\\' | '|' | '*' | '_' | '`' | '[' | '~' | '$' => escaped.extend(['\\', *character]),
+            _ => escaped.push(*character),
+        }
+    }
+    escaped
 }
 
 impl<W: Write + Send> RowWriter for MarkdownWriter<W> {
@@ -48,5 +65,17 @@ impl<W: Write + Send> RowWriter for MarkdownWriter<W> {
 
     fn finish(mut self: Box<Self>) -> io::Result<()> {
         self.out.flush()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::escape;
+
+    #[test]
+    fn markup_is_escaped() {
+        assert_eq!(escape("<b>**a**</b> ![x](y) `c`"), r"&lt;b>\*\*a\*\*&lt;/b> !\[x](y) \`c\`");
+        assert_eq!(escape("_a_ ~~b~~ &lt; $x$ a|b\n"), r"\_a\_ \~\~b\~\~ &amp;lt; \$x\$ a\|b<br>");
+        assert_eq!(escape("order_id, R&D, $5"), "order_id, R&D, $5");
     }
 }

@@ -18,6 +18,8 @@ mod parquet_types;
 mod partitioned_writer;
 mod table;
 pub(crate) mod value;
+#[cfg(feature = "excel")]
+mod xlsx;
 
 #[cfg(feature = "shell")]
 pub(crate) use self::html::escape;

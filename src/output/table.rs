@@ -16,7 +16,8 @@ use datafusion::arrow::datatypes::SchemaRef;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 use super::format::RowWriter;
-use super::value::{Values, harmless, is_number};
+use super::value::{Values, is_number};
+use crate::common::terminal::escape_control;
 use crate::common::units::{format_counted, show_count};
 
 /// No column of texts is made narrower than this to fit, ...
@@ -60,6 +61,8 @@ pub(crate) struct TableOptions {
     pub header: bool,
     /// What stands for NULL; `None` leaves it to the format.
     pub null: Option<String>,
+    /// Whether CSV and TSV keep spreadsheets from taking strings for formulas.
+    pub escapes_formulas: bool,
 }
 
 /// The lines of a table.
@@ -95,6 +98,7 @@ impl Default for TableOptions {
             wraps: false,
             header: true,
             null: None,
+            escapes_formulas: false,
         }
     }
 }
@@ -449,7 +453,7 @@ fn fit_end(text: &str, width: usize) -> String {
 
 /// A value that cannot move the cursor or break a line.
 fn printable(text: &str) -> String {
-    harmless(text, &[]).into_owned()
+    escape_control(text, &[]).into_owned()
 }
 
 impl fmt::Display for Table {

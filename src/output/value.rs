@@ -1,6 +1,5 @@
 //! Value formatting: converts Arrow values to strings, identically in every text format.
 
-use std::borrow::Cow;
 use std::io;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
@@ -19,17 +18,6 @@ fn format_options() -> FormatOptions<'static> {
         .with_timestamp_format(Some("%Y-%m-%d %H:%M:%S%.f"))
         .with_timestamp_tz_format(Some("%Y-%m-%d %H:%M:%S%.f%:z"))
         .with_duration_format(DurationFormat::Pretty)
-}
-
-/// A text whose control characters are escapes, but for some that are `kept`: no value can give orders to a terminal.
-pub(super) fn harmless<'t>(text: &'t str, kept: &[char]) -> Cow<'t, str> {
-    let is_order = |c: char| c.is_control() && !kept.contains(&c);
-    if !text.contains(is_order) {
-        return Cow::Borrowed(text);
-    }
-    text.chars()
-        .map(|c| if is_order(c) { c.escape_default().to_string() } else { c.to_string() })
-        .collect()
 }
 
 /// Formats the values of one column of a batch.
@@ -222,6 +210,16 @@ pub(super) fn is_finite(batch: &RecordBatch) -> bool {
         }
         _ => true,
     })
+}
+
+/// Whether a column of strings contains an empty one.
+pub(super) fn has_empty_string(column: &ArrayRef) -> bool {
+    match column.data_type() {
+        DataType::Utf8 => column.as_string::<i32>().iter().flatten().any(str::is_empty),
+        DataType::LargeUtf8 => column.as_string::<i64>().iter().flatten().any(str::is_empty),
+        DataType::Utf8View => column.as_string_view().iter().flatten().any(str::is_empty),
+        _ => false,
+    }
 }
 
 /// Whether a column's values stand to the right.

@@ -15,6 +15,7 @@ use super::command::{is_command, of_word};
 use super::complete::Completion;
 use super::highlight::Palette;
 use super::lexer::{Kind, is_whole, tokenize};
+use crate::common::terminal::is_control;
 use crate::console::Screen;
 
 /// Tells rustyline whether more lines must follow, what Tab offers, and the colours.
@@ -47,7 +48,11 @@ impl Completer for EditorHelper {
         position: usize,
         _context: &Context<'_>,
     ) -> Result<(usize, Vec<Pair>)> {
-        let (start, found) = self.completion.candidates(line, position);
+        let (start, mut found) = self.completion.candidates(line, position);
+        // The editor would send the control characters of a file or column name to the terminal.
+        found.retain(|pair| {
+            !pair.display.contains(is_control) && !pair.replacement.contains(is_control)
+        });
         Ok((start, fitted(found)))
     }
 }

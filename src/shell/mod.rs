@@ -28,6 +28,7 @@ use self::history::FuzzyHistory;
 use self::input::EditorHelper;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::notes::Note;
+use crate::common::terminal::is_control;
 use crate::console::{
     Destination, Failure, Interrupt, LastResult, Pipe, Screen, Settings, StatementRunner, is_dumb,
     terminal_width,
@@ -173,7 +174,7 @@ fn prompt(session: &Session) -> String {
     let name =
         here.as_deref().and_then(Path::file_name).map(|name| name.to_string_lossy().into_owned());
     let places = name.into_iter().chain(session.cluster_address());
-    let places = places.filter(|place| !place.contains(char::is_control));
+    let places = places.filter(|place| !place.contains(is_control));
     places.map(|place| place + " ").collect::<String>() + "swath> "
 }
 
@@ -239,7 +240,8 @@ impl Output {
 }
 
 impl<'a> Shell<'a> {
-    fn new(session: Session, settings: Settings, interrupt: &'a Interrupt) -> Self {
+    fn new(session: Session, mut settings: Settings, interrupt: &'a Interrupt) -> Self {
+        settings.report.shown_notes = Some(Default::default());
         Shell {
             session,
             settings,

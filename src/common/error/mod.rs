@@ -309,6 +309,14 @@ impl Error {
         })
     }
 
+    /// Replaces the message and rewrites each hint.
+    #[must_use]
+    pub(crate) fn reworded(mut self, message: String, hint: impl Fn(&str) -> String) -> Self {
+        self.0.message = message;
+        self.0.hints.iter_mut().for_each(|text| *text = hint(text));
+        self
+    }
+
     /// Sets the position.
     #[must_use]
     pub fn at(mut self, place: Place) -> Self {

@@ -17,6 +17,7 @@ use datafusion::arrow::datatypes::{DataType, Float64Type, SchemaRef, TimeUnit};
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::terminal::{escape_control, is_control};
 use crate::common::units::{format_counted, show_count};
 use crate::output::OutputFile;
 pub(crate) use image::ImageFormat;
@@ -258,7 +259,7 @@ impl Plan {
 
     fn draw(&self, rows: &RecordBatch) -> Result<Chart> {
         let schema = rows.schema();
-        let name = |idx: usize| schema.field(idx).name().clone();
+        let name = |idx: usize| label(&schema, idx);
         let names: Vec<String> = self.ys.iter().map(|idx| name(*idx)).collect();
         let mut left_out = Vec::new();
         let shape = match self.kind {
@@ -327,14 +328,14 @@ impl Plan {
             if self.kind == Kind::Line {
                 points.sort_by(|a, b| a.0.total_cmp(&b.0));
             }
-            series.push(Series { name: schema.field(*idx).name().clone(), points });
+            series.push(Series { name: label(&schema, *idx), points });
         }
         say_nulls(null_count, left_out);
         if series.iter().all(|series| series.points.is_empty()) {
             return Err(Error::usage("cannot plot the result: all values are NULL"));
         }
         Ok(Shape::Points {
-            x_name: schema.field(x).name().clone(),
+            x_name: label(&schema, x),
             is_time: role(schema.field(x).data_type()) == Role::Time,
             is_joined: self.kind == Kind::Line,
             series,
@@ -410,11 +411,16 @@ fn numbers(column: &ArrayRef) -> Result<Vec<Option<f64>>> {
         .collect())
 }
 
+/// The name of a column as a chart shows it.
+fn label(schema: &SchemaRef, idx: usize) -> String {
+    escape_control(schema.field(idx).name(), &[]).into_owned()
+}
+
 fn texts(column: &ArrayRef) -> Result<Vec<String>> {
     let options = FormatOptions::default().with_null("NULL");
     let format = ArrayFormatter::try_new(column, &options)
         .map_err(|error| Error::usage(format!("cannot plot a column: {error}")))?;
-    let plain = |text: String| text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
+    let plain = |text: String| text.chars().map(|c| if is_control(c) { ' ' } else { c }).collect();
     Ok((0..column.len()).map(|row| plain(format.value(row).to_string())).collect())
 }
 

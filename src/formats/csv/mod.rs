@@ -70,6 +70,10 @@ impl FileFormat for CsvFormat {
         Capabilities { takes_csv_options: true, can_reject_rows: true, ..Capabilities::default() }
     }
 
+    fn takes_option(&self, name: &str) -> bool {
+        !matches!(name, "sheet" | "range")
+    }
+
     fn detect(&self, _head: &[u8], _name: &str) -> Detection {
         Detection::Fallback
     }

@@ -46,6 +46,11 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("read_parquet(location [, option => value, ...])",
         "Reads Parquet files from a path, directory, glob, URL or list of these.",
         "SELECT * FROM read_parquet('testdata/formats/data.parquet')"),
+    function("read_xlsx(location [, option => value, ...])",
+        "Reads one sheet of each Excel or OpenDocument workbook at a path, directory, glob, URL or \
+         list of these.",
+        "SELECT * FROM read_xlsx('testdata/excel/report.xlsx', sheet => 'Sales')")
+        .aliases(&["read_excel"]),
     function("rejects(location [, option => value, ...])",
         "Lists the CSV rows that cannot be read, with their position and the reason.",
         "SELECT * FROM rejects('testdata/traps/ragged.csv')"),

@@ -9,6 +9,7 @@ use rustyline::EditMode;
 use super::help::describe_functions;
 use super::{DEFAULT_SCREEN, Done, Outcome, STAY, tells_format};
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::terminal::escape_control;
 use crate::common::units::quote_literal;
 use crate::console::chart::{Chart, ImageFormat, Request};
 use crate::console::{Screen, inspect_queries, show_rows, show_text, watch};
@@ -92,7 +93,7 @@ impl Shell<'_> {
     }
 
     pub(super) fn tables(&self) -> Done {
-        self.table_names().iter().for_each(|name| println!("{name}"));
+        self.table_names().iter().for_each(|name| println!("{}", escape_control(name, &[])));
         STAY
     }
 
@@ -106,7 +107,7 @@ impl Shell<'_> {
         }
         let mut done = STAY;
         for name in names {
-            println!("{name}");
+            println!("{}", escape_control(&name, &[]));
             let quoted = name.replace('"', "\"\"");
             done = self.inspect(&format!("\"{quoted}\""), inspect_queries::SCHEMA, "");
         }
@@ -178,11 +179,19 @@ impl Shell<'_> {
         STAY
     }
 
-    pub(super) fn show_notes(&self) -> Done {
+    pub(super) fn notes(&mut self, word: &str) -> Done {
+        if !word.is_empty() {
+            let mut is_on = !self.settings.report.hides_notes;
+            let done = switch(".notes", word, &mut is_on);
+            self.settings.report.hides_notes = !is_on;
+            return done;
+        }
         if self.notes.is_empty() {
             println!("the last statement has no notes");
         }
-        self.notes.iter().for_each(|note| println!("{}: {note}", note.kind.name()));
+        for note in &self.notes {
+            println!("{}: {}", note.kind.name(), escape_control(&note.message, &[]));
+        }
         STAY
     }
 

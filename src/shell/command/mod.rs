@@ -98,9 +98,12 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 "Plot the last result, in the terminal or to a .svg, .png or .html file",
                 |shell, request| shell.chart(request),
             ),
-            command(".notes", "", "Show the notes of the last statement", |shell, _| {
-                shell.show_notes()
-            }),
+            command(
+                ".notes",
+                "[on|off]",
+                "Show all notes of the last statement, or turn notes on or off",
+                |shell, word| shell.notes(word),
+            ),
             command(".mode", "[FORMAT]", "Show or set the output format", |shell, format| {
                 shell.mode(format)
             }),

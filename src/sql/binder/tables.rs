@@ -273,6 +273,8 @@ impl Binder<'_> {
         for (name, value) in self.context.defaults {
             options.set(name, value, self.context.parse_type)?;
         }
+        // Defaults are for whichever files they fit, so none is reported as ignored.
+        options.format_specific.clear();
         Ok(options)
     }
 

@@ -12,6 +12,8 @@ use std::path::{Path, PathBuf};
 use datafusion::sql::parser::{CopyToStatement, Statement as DfStatement};
 
 use self::options::CopyOptions;
+#[cfg(feature = "shell")]
+pub(crate) use self::options::OPTION_DOCS;
 use super::append_check;
 use super::append_check::DirectoryColumn;
 use crate::common::error::{Error, Result};
@@ -27,17 +29,6 @@ use crate::output::commit::{IfExists, Version};
 use crate::output::{FileOptions, OutputFormat, PartitionedWriteOptions};
 use crate::storage::object_store::{self, Objects};
 use crate::storage::table_format;
-
-/// The names of the options, for completion.
-pub(crate) const OPTIONS: [&str; options::OPTION_DOCS.len()] = {
-    let mut names = [""; options::OPTION_DOCS.len()];
-    let mut idx = 0;
-    while idx < names.len() {
-        names[idx] = options::OPTION_DOCS[idx].0;
-        idx += 1;
-    }
-    names
-};
 
 /// Where the rows of a statement are written.
 #[derive(Debug, Clone)]

@@ -9,7 +9,7 @@ use crate::output::{Compression, FileOptions, OutputFormat, PartitionedWriteOpti
 use crate::sql::ast::build;
 
 /// The name, value and description of each option.
-pub(crate) const OPTION_DOCS: [(&str, &str, &str); 17] = [
+pub(crate) const OPTION_DOCS: [(&str, &str, &str); 18] = [
     (
         "FORMAT",
         "name",
@@ -29,8 +29,13 @@ pub(crate) const OPTION_DOCS: [(&str, &str, &str); 17] = [
     ("BLOOM_FILTER", "(column, ...)", "Parquet: write Bloom filters for these columns"),
     ("STATISTICS", "boolean", "Parquet: write min/max statistics (default true)"),
     ("DELIMITER", "'character'", "CSV: the field delimiter"),
-    ("HEADER", "boolean", "CSV: write a header row (default true)"),
+    ("HEADER", "boolean", "CSV, xlsx: write a header row (default true)"),
     ("NULLSTR", "'string'", "CSV: the string written for NULL"),
+    (
+        "ESCAPE_FORMULAS",
+        "boolean",
+        "CSV: put `'` before strings that start with `=`, `+`, `-` or `@`, for spreadsheets",
+    ),
 ];
 
 /// The parsed options of a COPY.
@@ -105,6 +110,7 @@ impl CopyOptions {
                     _ => return Err(value.wrong("one ASCII character")),
                 },
                 "header" | "has_header" => file.no_header = !value.flag()?,
+                "escape_formulas" => file.escapes_formulas = value.flag()?,
                 "nullstr" | "null" | "null_value" => file.null_text = value.text(),
                 _ => {
                     return Err(Error::sql(format!("unknown COPY option `{name}`"))
@@ -189,7 +195,10 @@ impl OptionValue<'_> {
 /// Rejects options that the format would ignore.
 pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<()> {
     let is_csv = matches!(format, OutputFormat::Csv | OutputFormat::Tsv);
-    let of_csv = file.delimiter.is_some() || file.no_header || !file.null_text.is_empty();
+    let of_csv = file.delimiter.is_some()
+        || file.no_header && format != OutputFormat::Xlsx
+        || !file.null_text.is_empty()
+        || file.escapes_formulas;
     let of_parquet =
         file.row_group_rows.is_some() || !file.bloom_filters.is_empty() || file.no_statistics;
     let wrong = |what: &str| {
@@ -197,7 +206,7 @@ pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<(
             .hint("remove the option or choose another FORMAT"))
     };
     if of_csv && !is_csv {
-        return wrong("DELIMITER, HEADER or NULLSTR");
+        return wrong("DELIMITER, HEADER, NULLSTR or ESCAPE_FORMULAS");
     }
     if of_parquet && format != OutputFormat::Parquet {
         return wrong("ROW_GROUP_SIZE, BLOOM_FILTER or STATISTICS");
@@ -208,7 +217,9 @@ pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<(
         {
             wrong("this compression codec")
         }
-        Some(_) if format == OutputFormat::Arrow => wrong("COMPRESSION"),
+        Some(_) if matches!(format, OutputFormat::Arrow | OutputFormat::Xlsx) => {
+            wrong("COMPRESSION")
+        }
         _ => Ok(()),
     }
 }

@@ -1,0 +1,179 @@
+//! Excel writer: one worksheet with a header row.
+//!
+//! Invariant: no cell is a formula, and no value is rounded. A value that Excel cannot store
+//! exactly as a number or date, such as an integer of more than 15 digits, is written as a string.
+
+use std::io::{self, Write};
+
+use chrono::{NaiveDate, NaiveDateTime, NaiveTime, Timelike};
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::{DataType, SchemaRef};
+use rust_xlsxwriter::utility::row_col_to_cell;
+use rust_xlsxwriter::{Format, Workbook, Worksheet, XlsxError};
+
+use super::format::RowWriter;
+use super::value::{Values, names};
+use crate::common::error::{Error, ErrorKind};
+use crate::common::units::show_count;
+
+const SHEET_ROWS_MAX: usize = 1_048_576;
+const SHEET_COLUMNS_MAX: usize = 16_384;
+/// Excel shows and edits numbers with this many significant digits.
+const DIGITS_MAX: usize = 15;
+/// The serial numbers of 1900-03-01 and 10000-01-01. Earlier ones count a February 29 of 1900.
+const SERIAL_DAYS: std::ops::Range<i64> = 61..2_958_466;
+const MILLIS_PER_DAY: f64 = 86_400_000.0;
+
+pub(super) struct XlsxWriter<W> {
+    out: W,
+    workbook: Workbook,
+    /// Keeps its rows in a temporary file.
+    sheet: Worksheet,
+    /// The number format of each column.
+    formats: Vec<Format>,
+    row_count: usize,
+}
+
+impl<W: Write + Send> XlsxWriter<W> {
+    pub(super) fn new(out: W, schema: &SchemaRef, has_header: bool) -> io::Result<Self> {
+        if schema.fields().len() > SHEET_COLUMNS_MAX {
+            return Err(limit_error(SHEET_COLUMNS_MAX, "columns"));
+        }
+        let mut workbook = Workbook::new();
+        let mut sheet = workbook.new_worksheet_with_constant_memory().map_err(io::Error::other)?;
+        let (mut formats, bold) = (Vec::new(), Format::new().set_bold());
+        for ((column, field), name) in (0..).zip(schema.fields()).zip(names(schema)) {
+            let code = number_format(field.data_type());
+            // Excel shows ### for a date that is wider than its column.
+            let width = name.chars().count().max(code.len()).clamp(10, 50) + 2;
+            sheet.set_column_width(column, width as f64).map_err(io::Error::other)?;
+            formats.push(Format::new().set_num_format(code));
+            if has_header {
+                let written = sheet.write_string_with_format(0, column, name, &bold);
+                written.map_err(|error| cell_error(0, column, &error))?;
+            }
+        }
+        if has_header {
+            sheet.set_freeze_panes(1, 0).map_err(io::Error::other)?;
+        }
+        Ok(XlsxWriter { out, workbook, sheet, formats, row_count: usize::from(has_header) })
+    }
+}
+
+impl<W: Write + Send> RowWriter for XlsxWriter<W> {
+    fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
+        if self.row_count + batch.num_rows() > SHEET_ROWS_MAX {
+            return Err(limit_error(SHEET_ROWS_MAX, "rows"));
+        }
+        let columns = Values::of(batch)?;
+        for idx in 0..batch.num_rows() {
+            let row = (self.row_count + idx) as u32;
+            for ((column, values), array) in (0u16..).zip(&columns).zip(batch.columns()) {
+                let Some(text) = values.get(idx)? else { continue };
+                let format = &self.formats[usize::from(column)];
+                let written = match (array.data_type(), to_number(array.data_type(), &text)) {
+                    (DataType::Boolean, _) => self.sheet.write_boolean(row, column, text == "true"),
+                    (_, Some(number)) => {
+                        self.sheet.write_number_with_format(row, column, number, format)
+                    }
+                    (_, None) => self.sheet.write_string(row, column, text),
+                };
+                written.map_err(|error| cell_error(row, column, &error))?;
+            }
+        }
+        self.row_count += batch.num_rows();
+        Ok(())
+    }
+
+    fn finish(self: Box<Self>) -> io::Result<()> {
+        let XlsxWriter { mut out, mut workbook, sheet, .. } = *self;
+        workbook.push_worksheet(sheet);
+        workbook.save_to_writer(&mut out).map_err(|error| match error {
+            XlsxError::IoError(error) => error,
+            other => io::Error::other(other),
+        })?;
+        out.flush()
+    }
+}
+
+fn number_format(data_type: &DataType) -> &'static str {
+    match data_type {
+        DataType::Date32 => "yyyy-mm-dd",
+        DataType::Timestamp(..) => "yyyy-mm-dd hh:mm:ss",
+        DataType::Time32(_) | DataType::Time64(_) => "hh:mm:ss",
+        // `General` shows integers of 12 or more digits with an exponent.
+        data_type if data_type.is_integer() => "0",
+        _ => "General",
+    }
+}
+
+/// The number that stands for a formatted value in Excel, if there is an exact one.
+fn to_number(data_type: &DataType, text: &str) -> Option<f64> {
+    match data_type {
+        DataType::Date32 => serial_day(text.parse().ok()?),
+        DataType::Time32(_) | DataType::Time64(_) => day_fraction(text.parse().ok()?),
+        DataType::Timestamp(_, None) => {
+            let timestamp = NaiveDateTime::parse_from_str(text, "%Y-%m-%d %H:%M:%S%.f").ok()?;
+            Some(serial_day(timestamp.date())? + day_fraction(timestamp.time())?)
+        }
+        _ if data_type.is_floating() => text.parse().ok().filter(|number: &f64| number.is_finite()),
+        _ if data_type.is_numeric() => {
+            let digits = if text.contains('.') { text.trim_end_matches('0') } else { text };
+            let significant = digits.bytes().filter(u8::is_ascii_digit).skip_while(|b| *b == b'0');
+            text.parse().ok().filter(|_| significant.count() <= DIGITS_MAX)
+        }
+        _ => None,
+    }
+}
+
+fn serial_day(date: NaiveDate) -> Option<f64> {
+    let days = (date - NaiveDate::from_ymd_opt(1899, 12, 30)?).num_days();
+    SERIAL_DAYS.contains(&days).then_some(days as f64)
+}
+
+/// Excel resolves times to milliseconds.
+fn day_fraction(time: NaiveTime) -> Option<f64> {
+    let millis = time.num_seconds_from_midnight() * 1000 + time.nanosecond() / 1_000_000;
+    time.nanosecond().is_multiple_of(1_000_000).then(|| f64::from(millis) / MILLIS_PER_DAY)
+}
+
+fn limit_error(limit: usize, what: &str) -> io::Error {
+    let limit = show_count(limit as u64);
+    Error::new(ErrorKind::Limit, format!("an Excel sheet holds at most {limit} {what}"))
+        .hint("write CSV or Parquet instead")
+        .into()
+}
+
+fn cell_error(row: u32, column: u16, error: &XlsxError) -> io::Error {
+    let cell = row_col_to_cell(row, column);
+    Error::data(format!("cannot write cell {cell}: {error}"))
+        .hint("write CSV or Parquet instead")
+        .into()
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::datatypes::TimeUnit;
+
+    use super::*;
+
+    #[test]
+    fn only_exact_values_become_numbers() {
+        let timestamp = DataType::Timestamp(TimeUnit::Microsecond, None);
+        let cases = [
+            (DataType::Int64, "-999999999999999", Some(-999_999_999_999_999.0)),
+            (DataType::Int64, "1234567890123456", None),
+            (DataType::Decimal128(38, 20), "12.50000000000000000000", Some(12.5)),
+            (DataType::Decimal128(38, 20), "0.12345678901234567890", None),
+            (DataType::Float64, "NaN", None),
+            (DataType::Date32, "2024-01-01", Some(45292.0)),
+            (DataType::Date32, "1899-12-31", None),
+            (timestamp.clone(), "2024-01-01 12:00:00", Some(45292.5)),
+            (timestamp, "2024-01-01 12:00:00.000001", None),
+            (DataType::Utf8, "12", None),
+        ];
+        for (data_type, text, expected) in cases {
+            assert_eq!(to_number(&data_type, text), expected, "{text}");
+        }
+    }
+}

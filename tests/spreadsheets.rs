@@ -1,0 +1,72 @@
+//! Writing workbooks, the notes of reading them, and CSV output for spreadsheets.
+
+use std::io::Write;
+
+use super::cli::swath;
+
+#[test]
+fn a_workbook_reads_back_as_it_was_written() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("out.xlsx").display().to_string();
+    let rows = "FROM (VALUES \
+        (1, 9007199254740993, 0.1::DOUBLE, '=1+1', DATE '2024-02-29', \
+         TIMESTAMP '2024-02-29 23:59:59.999', TIME '09:30:00', true), \
+        (2, NULL, -1.5e300, '007', DATE '1850-01-01', \
+         TIMESTAMP '2024-01-01 00:00:00.000001', NULL, false)) t(a, b, c, d, e, f, g, h)";
+    assert_eq!(swath(&[&format!("COPY ({rows}) TO '{path}'")]).code, 0);
+    let back = swath(&["--format", "csv", &format!("FROM '{path}'")]);
+    assert_eq!(back.stdout, swath(&["--format", "csv", rows]).stdout, "{}", back.stderr);
+
+    let mut archive =
+        zip::ZipArchive::new(std::fs::File::open(&path).expect("a file")).expect("ZIP");
+    let sheet = archive.by_name("xl/worksheets/sheet1.xml").expect("a sheet");
+    let xml = std::io::read_to_string(sheet).expect("XML");
+    assert!(xml.contains("<t>=1+1</t>") && !xml.contains("<f>"), "{xml}");
+}
+
+#[test]
+fn a_value_that_does_not_fit_leaves_no_workbook() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("out.xlsx");
+    let run = swath(&["-o", &path.display().to_string(), "SELECT 1, repeat('x', 40000) AS s"]);
+    assert!(run.stderr.contains("cannot write cell B2") && !path.exists(), "{}", run.stderr);
+}
+
+#[test]
+fn notes_say_what_a_sheet_does_not_show() {
+    let cases = [
+        ("'testdata/excel/report.xlsx'", "sheet 'Sales' was read, but not 'Ratios';"),
+        ("read_xlsx('testdata/excel/report.xlsx', sheet => 3)", "merged across rows (first A2:A3)"),
+        ("'testdata/excel/uncomputed.xlsx'", "2 formulas without a stored result"),
+        ("read_xlsx('testdata/excel/open.ods', delim => ';')", "`delim` has no effect on Excel"),
+    ];
+    for (table, note) in cases {
+        let run = swath(&[&format!("FROM {table}")]);
+        assert!(run.code == 0 && run.stderr.contains(note), "{table}: {}", run.stderr);
+    }
+}
+
+#[test]
+fn a_workbook_that_expands_beyond_the_limit_is_refused() {
+    let mut archive = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
+    archive.start_file("xl/workbook.xml", zip::write::SimpleFileOptions::default()).expect("ZIP");
+    archive.write_all(b"<workbook/>").expect("written");
+    let mut bytes = archive.finish().expect("ZIP").into_inner();
+    // The expanded size in the central directory.
+    let entry = bytes.windows(4).position(|bytes| bytes == b"PK\x01\x02").expect("an entry");
+    bytes[entry + 24..entry + 28].copy_from_slice(&3_000_000_000u32.to_le_bytes());
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("large.xlsx");
+    std::fs::write(&path, bytes).expect("written");
+    let run = swath(&[&format!("FROM '{}'", path.display())]);
+    assert!(run.code == 4 && run.stderr.contains("expanded workbook exceeds"), "{}", run.stderr);
+}
+
+#[test]
+fn csv_output_can_escape_formulas() {
+    let query = "SELECT '=1+1' AS \"@a\", ' -x' AS b, -1 AS c, 'a=b' AS d";
+    let expected = "'@a,b,c,d\n'=1+1,' -x,-1,a=b\n";
+    assert_eq!(swath(&["--format", "csv", "--escape-formulas", query]).stdout, expected);
+    let copy = format!("COPY ({query}) TO '/dev/stdout' (FORMAT csv, ESCAPE_FORMULAS)");
+    assert_eq!(swath(&[&copy]).stdout, expected);
+}
