@@ -51,7 +51,7 @@ use crate::formats::file_source::{
 };
 use crate::formats::parquet::{InFlight, ParquetReaderFactory};
 use crate::formats::source_file::SourceFile;
-use crate::formats::text::parse::{DateOrder, Notation};
+use crate::formats::text::parse::{Conversion, DateOrder, Notation};
 use crate::formats::{FileLayout, FormatOptions, Found, InputFormat, Wanted, parquet};
 use crate::storage::object_store::is_same_state;
 
@@ -181,6 +181,8 @@ enum Reading {
 /// A column as text is read into it; its name and type are the field's.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct SentColumn {
+    source_name: Option<String>,
+    conversion: Conversion,
     order: DateOrder,
     guessed: bool,
     null_words: Option<Vec<String>>,
@@ -195,6 +197,8 @@ impl SentColumn {
     fn of(spec: &ColumnSpec) -> Self {
         let text = |text: &Option<Arc<str>>| text.as_deref().map(str::to_string);
         SentColumn {
+            source_name: spec.source_name.clone(),
+            conversion: spec.conversion.clone(),
             order: spec.order,
             guessed: spec.guessed,
             null_words: spec.null_words.as_ref().map(|words| words.to_vec()),
@@ -209,6 +213,8 @@ impl SentColumn {
     fn spec(&self, field: &datafusion::arrow::datatypes::Field) -> ColumnSpec {
         let text = |text: &Option<String>| text.as_deref().map(Arc::from);
         ColumnSpec {
+            source_name: self.source_name.clone(),
+            conversion: self.conversion.clone(),
             order: self.order,
             guessed: self.guessed,
             null_words: self.null_words.clone().map(Into::into),
@@ -578,10 +584,11 @@ fn open_scan(
                 plan
             }
         };
-        if let (Some((cuts, idx)), Some(csv)) = (&sent.piece, plan.layout.csv()) {
+        if let Some((cuts, idx)) = &sent.piece {
+            // Only CSV needs a dialect to find the first record of a piece.
+            let dialect = || plan.layout.csv().map(|csv| csv.dialect.clone()).unwrap_or_default();
             let splits = splits.entry(Arc::as_ptr(cuts)).or_insert_with(|| {
-                let (file, dialect) = (Arc::clone(&plan.file), csv.dialect.clone());
-                Arc::new(Splits::of(file, dialect, cuts.as_ref().clone()))
+                Arc::new(Splits::of(Arc::clone(&plan.file), dialect(), cuts.as_ref().clone()))
             });
             plan.piece = Some(Piece { splits: Arc::clone(splits), idx: *idx });
         }

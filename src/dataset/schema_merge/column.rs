@@ -1,17 +1,20 @@
 //! The type of one column across all files, and the notes that explain it.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 
+use super::column_notes::ColumnNotes;
 use super::{TypeMismatches, format_widening_note, shown_names, widen};
 use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{NoteKind, NoteTag, Notes};
+use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::dataset::options::ReadOptions;
 use crate::formats::Found;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
+use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::text::parse::DateOrder;
 use crate::formats::text::type_inference::{Decision, Evidence};
 
@@ -81,85 +84,110 @@ impl Column {
     ) -> Result<ColumnSpec> {
         let csv = &options.format.csv;
         let lower = self.name.to_lowercase();
-        let mut spec = ColumnSpec::new(&self.name, DataType::Utf8View);
-        spec.null_words = csv.null_words.clone().map(Into::into);
-        spec.notation = csv.notation.clone();
-        if let Some(data_type) = options.types.get(&lower) {
-            spec.data_type = data_type.clone();
-            spec.order = spec.notation.order_of(data_type);
-            // A format of dates alone says nothing of times.
-            let is_open = spec.order == DateOrder::Iso
-                || csv.notation.timestamp_format.is_none()
-                    && matches!(data_type, DataType::Timestamp(..));
-            let found = self.evidence.decide();
-            if is_open && data_type.is_temporal() && found.data_type.is_temporal() {
-                // The type is given, and how it is written is found.
-                spec.order = found.order;
+        let mut spec = match options.types.get(&lower) {
+            Some(data_type) => self.spec_for_type(data_type, csv, notes),
+            None => {
+                let mismatches = misfits.get(&lower).map_or(&[][..], Vec::as_slice);
+                self.observe_mismatches(mismatches, csv, notes);
+                self.infer_spec(csv, !mismatches.is_empty(), notes)?
             }
-            return Ok(spec);
+        };
+        if csv.all_varchar && spec.data_type == DataType::Utf8View {
+            // Every value is read as written, even `\N`.
+            spec.null_words.get_or_insert_default();
         }
-        if let Some(texts) = misfits.get(&lower) {
-            let before = self.evidence.decide();
-            // The statement that met the value has said where it stands.
-            let tag = NoteTag::TypeMismatch(lower.clone());
-            if notes.tagged(&tag).is_empty() {
-                notes.add(NoteKind::Widened, format_widening_note(&self.name, &texts[0]));
-            }
-            texts.iter().for_each(|text| self.evidence.observe(text, &spec.notation));
-            let guess = ColumnSpec {
-                data_type: before.data_type.clone(),
-                order: before.order,
-                guessed: true,
-                // What was met is a value.
-                null_words: Some([].into()),
-                ..spec.clone()
-            };
-            let fits = |text: &String| {
-                let mut column = ColumnBuilder::new(guess.clone());
-                !text.is_empty() && column.push(text.as_bytes(), true).is_ok()
-            };
-            // It may have met a narrower type, in another statement.
-            if self.evidence.decide() == before && !texts.iter().all(fits) {
-                self.evidence.force_text();
-            }
-        }
-        spec.guessed = self.typed.is_none();
-        let decision = self.evidence.decide();
-        spec.order = decision.order;
-        spec.data_type = self.combined(&decision)?;
-        if decision.ambiguous_order && self.typed.is_none() {
-            notes.add_tagged(
-                NoteKind::DateOrder,
-                NoteTag::ReadAsString,
-                format!(
-                    "`{}` contains dates whose day and month order is ambiguous and is read as VARCHAR; to set the order: dateformat => '%d/%m/%{}'",
-                    self.name,
-                    if self.evidence.has_short_years() { 'y' } else { 'Y' }
-                ),
-            );
-        }
-        if let Some(first) = spec.order.first().filter(|_| spec.data_type.is_temporal()) {
-            let note = format!(
-                "`{}` is read with the {first} first: no other order matches its dates",
-                self.name
-            );
-            notes.add_tagged(NoteKind::DateOrder, NoteTag::Routine, note);
-        }
-        if spec.order.is_short() && spec.data_type.is_temporal() {
-            notes.add(
-                NoteKind::DateOrder,
-                format!(
-                    "`{0}` has two-digit years, read as 1970 to 2039; to read it as a string: types => {{'{0}': 'VARCHAR'}}",
-                    self.name
-                ),
-            );
-        }
-        let is_text = spec.data_type == DataType::Utf8View && self.typed.is_none();
-        if is_text && !decision.ambiguous_order && !misfits.contains_key(&lower) {
-            self.report_orders(notes);
-        }
-        self.report_widening(&spec.data_type, notes);
         Ok(spec)
+    }
+
+    fn spec_from(&self, decision: &Decision, csv: &CsvOptions) -> ColumnSpec {
+        let null_words = csv.null_words.clone().map(Into::into);
+        ColumnSpec { null_words, ..decision.column_spec(&self.name, &csv.notation) }
+    }
+
+    fn notes<'a>(&'a self, notes: &'a Notes) -> ColumnNotes<'a> {
+        ColumnNotes { name: &self.name, evidence: &self.evidence, notes }
+    }
+
+    /// The user gives the type, and the values show how it is written.
+    fn spec_for_type(&self, data_type: &DataType, csv: &CsvOptions, notes: &Notes) -> ColumnSpec {
+        let mut decision = self.evidence.decide_for_type(data_type);
+        // A format of dates alone says nothing about timestamps.
+        let lacks_format =
+            csv.notation.timestamp_format.is_none() && matches!(data_type, DataType::Timestamp(..));
+        let is_found = lacks_format && self.evidence.decide().data_type.is_temporal();
+        if csv.notation.order_of(data_type) == DateOrder::Given && !is_found {
+            decision.order = DateOrder::Given;
+        }
+        self.notes(notes).report_conversion(&decision, data_type);
+        ColumnSpec { guessed: false, ..self.spec_from(&decision, csv) }
+    }
+
+    /// Adds the values beyond the sample that did not fit the type in an earlier scan.
+    fn observe_mismatches(&mut self, texts: &[String], csv: &CsvOptions, notes: &Notes) {
+        let Some(first) = texts.first() else { return };
+        // The statement that met the value has already reported its position.
+        if notes.tagged(&NoteTag::TypeMismatch(self.name.to_lowercase())).is_empty() {
+            let note = FileNote::new(NoteKind::Widened, format_widening_note(&self.name, first));
+            notes.add_file_note(&note.about([self.name.as_str()]));
+        }
+        texts.iter().for_each(|text| self.evidence.observe(text, &csv.notation));
+        // The scan took these for values, even if they look like NULL words.
+        let spec = self.evidence.decide().column_spec(&self.name, &csv.notation);
+        let mut column = ColumnBuilder::new(ColumnSpec { null_words: Some([].into()), ..spec });
+        let fits = |text: &String| !text.is_empty() && column.push(text.as_bytes(), true).is_ok();
+        if self.evidence.is_empty() || !texts.iter().all(fits) {
+            self.evidence.force_text();
+        }
+    }
+
+    fn infer_spec(
+        &mut self,
+        csv: &CsvOptions,
+        has_mismatches: bool,
+        notes: &Notes,
+    ) -> Result<ColumnSpec> {
+        let decision = self.evidence.decide();
+        let data_type = self.combined(&decision)?;
+        let is_string = data_type == DataType::Utf8View;
+        // Beside VARCHAR in another file, the values are read as written.
+        let as_written = Decision::plain(DataType::Utf8View);
+        let reading = if is_string { &as_written } else { &decision };
+        let mut spec = ColumnSpec { data_type, ..self.spec_from(reading, csv) };
+        spec.guessed = self.typed.is_none();
+        spec.is_converted |= self.mixes_zones(&spec.data_type);
+        let column_notes = self.notes(notes);
+        if !is_string {
+            column_notes.report_conversion(&decision, &spec.data_type);
+        }
+        if spec.data_type.is_temporal() {
+            column_notes.report_date_assumptions(&spec);
+        }
+        if spec.guessed {
+            column_notes.report_ambiguity(&decision);
+        }
+        if is_string && spec.guessed && !csv.all_varchar {
+            spec.has_no_values = self.evidence.is_empty();
+            let majority = self.evidence.decide_for_majority();
+            spec.majority = majority.map(|majority| Arc::new(self.spec_from(&majority, csv)));
+            if !decision.ambiguous_order && !has_mismatches {
+                self.report_conflicting_formats(&column_notes);
+            }
+        }
+        self.report_widening(&spec, &column_notes);
+        Ok(spec)
+    }
+
+    /// The types that the files have by themselves, each with the first such file.
+    fn file_types(&self) -> impl Iterator<Item = &(DataType, String)> {
+        self.seen.iter().chain(&self.sniffed)
+    }
+
+    /// Whether the chosen type has a time zone that the values of some file lack.
+    fn mixes_zones(&self, chosen: &DataType) -> bool {
+        matches!(chosen, DataType::Timestamp(_, Some(_)))
+            && self
+                .file_types()
+                .any(|(seen, _)| matches!(seen, DataType::Date32 | DataType::Timestamp(_, None)))
     }
 
     /// What files say by themselves, joined with what values say.
@@ -182,46 +210,60 @@ impl Column {
         })
     }
 
-    fn report_widening(&self, chosen: &DataType, notes: &Notes) {
-        let all = || self.seen.iter().chain(&self.sniffed);
-        // Types may differ in what SQL does not know, as in the names of items.
+    fn report_widening(&self, spec: &ColumnSpec, notes: &ColumnNotes<'_>) {
+        let chosen = &spec.data_type;
+        // Types may differ in what SQL does not show, such as the names of list items.
         let chosen_name = sql_type_name(chosen);
-        let narrower = all().find(|(seen, _)| sql_type_name(seen) != chosen_name);
-        let (Some((first_type, first_file)), true) = (narrower, all().count() > 1) else { return };
-        let other = all().find(|(seen, _)| seen != first_type);
+        let narrower = self.file_types().find(|(seen, _)| sql_type_name(seen) != chosen_name);
+        let (Some((first_type, first_file)), 2..) = (narrower, self.file_types().count()) else {
+            return;
+        };
+        let other = self.file_types().find(|(seen, _)| seen != first_type);
         let other = other.map_or_else(String::new, |(seen, file)| {
             format!(" and {} in {file}", sql_type_name(seen))
         });
-        let is_long =
-            |(seen, _): &(DataType, String)| matches!(seen, DataType::Int64 | DataType::UInt64);
-        let loses = *chosen == DataType::Float64 && self.seen.iter().any(is_long);
-        let loses = if loses { "; integers beyond 2^53 lose precision" } else { "" };
-        notes.add(
-            NoteKind::Widened,
-            format!(
-                "`{}` is {} in {first_file}{other}: read as {}{loses}",
-                self.name,
-                sql_type_name(first_type),
-                chosen_name
-            ),
-        );
+        let has = |test: fn(&DataType) -> bool| self.seen.iter().any(|(seen, _)| test(seen));
+        let consequence = match chosen {
+            DataType::Float64 if has(|seen| matches!(seen, DataType::Int64 | DataType::UInt64)) => {
+                "; integers beyond 2^53 lose precision".to_string()
+            }
+            DataType::Utf8View if has(is_date_or_timestamp) => {
+                let is_zoned = has(|seen| matches!(seen, DataType::Timestamp(_, Some(_))));
+                let option = notes.types_option(if is_zoned { "TIMESTAMPTZ" } else { "TIMESTAMP" });
+                format!("; it is compared as a string; to read it as a timestamp: {option}")
+            }
+            _ if self.mixes_zones(chosen) && !spec.conversion.assumes_utc => {
+                "; values without a time zone are taken as UTC".to_string()
+            }
+            _ => String::new(),
+        };
+        let first_type = sql_type_name(first_type);
+        let message =
+            format!("is {first_type} in {first_file}{other}: read as {chosen_name}{consequence}");
+        notes.add(NoteKind::Widened, None, &message);
     }
 
-    /// Files that write their dates in different orders.
-    fn report_orders(&self, notes: &Notes) {
-        let are_dates = |(seen, _): &(DataType, String)| {
-            matches!(seen, DataType::Date32 | DataType::Timestamp(..))
+    /// Reports files whose dates or numbers can be read by themselves, but not together.
+    fn report_conflicting_formats(&self, notes: &ColumnNotes<'_>) {
+        let all_are = |test: fn(&DataType) -> bool| {
+            !self.sniffed.is_empty() && self.sniffed.iter().all(|(seen, _)| test(seen))
         };
-        if !self.sniffed.is_empty() && self.sniffed.iter().all(are_dates) {
-            notes.add_tagged(
-                NoteKind::DateOrder, NoteTag::ReadAsString,
-                format!(
-                    "`{}` is read as VARCHAR because the files use different date orders, or only some have a time zone; read the files separately",
-                    self.name
-                ),
-            );
-        }
+        let (kind, cause) = if all_are(is_date_or_timestamp) {
+            (NoteKind::DateOrder, "date formats")
+        } else if all_are(DataType::is_numeric) && self.evidence.mixes_decimal_separators() {
+            (NoteKind::Dialect, "decimal separators")
+        } else {
+            return;
+        };
+        let message = format!(
+            "is read as VARCHAR because the files use different {cause}; read the files separately"
+        );
+        notes.add(kind, Some(NoteTag::ReadAsString), &message);
     }
+}
+
+fn is_date_or_timestamp(data_type: &DataType) -> bool {
+    matches!(data_type, DataType::Date32 | DataType::Timestamp(..))
 }
 
 /// Says which few words keep columns of numbers from being read as numbers.
@@ -269,11 +311,11 @@ pub(super) fn report_words(
         format!("; nullstr => {shown} reads it as NULL")
     };
     let (hold, are) = if names.len() == 1 { ("contains", "is") } else { ("contain", "are") };
-    let names = shown_names(names.into_iter());
     let others = others.into_iter().collect::<Vec<_>>().join(" or ");
-    notes.add_tagged(
-        NoteKind::Widened,
-        NoteTag::ReadAsString,
-        format!("{names} {hold} {others} but {are} read as VARCHAR because of {shown}{cure}"),
+    let message = format!(
+        "{} {hold} {others} but {are} read as VARCHAR because of {shown}{cure}",
+        shown_names(names.iter().copied())
     );
+    let note = FileNote::tagged(NoteKind::Widened, NoteTag::ReadAsString, message);
+    notes.add_file_note(&note.about(names));
 }

@@ -8,6 +8,7 @@
 //! changes no value in any sampled file.
 
 mod column;
+mod column_notes;
 mod widen;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};

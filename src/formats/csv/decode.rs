@@ -17,14 +17,15 @@ use super::simd::fields::{ColumnFields, Lanes, STRIDE, Span};
 use super::simd::numbers;
 use super::simd::strings::TextBuilder;
 use super::tokenizer::Field;
-use crate::common::units::NULL_WORDS;
-use crate::formats::text::parse::{self, DateOrder, Notation};
+use crate::formats::text::parse::{self, Conversion, DUMP_NULL, DateOrder, Notation};
 
 /// How one column of a dataset is read from text.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ColumnSpec {
     /// The column's name as the dataset spells it.
     pub name: String,
+    /// The exact spelling in the files, if other columns differ from it only by case.
+    pub source_name: Option<String>,
     /// The type to produce.
     pub data_type: DataType,
     /// The order of dates, for dates and timestamps.
@@ -35,11 +36,15 @@ pub struct ColumnSpec {
     pub null_words: Option<Arc<[String]>>,
     /// How numbers and dates are written; its formats come before `order`.
     pub notation: Notation,
+    /// How the values of this column are written, beyond what the user said.
+    pub conversion: Conversion,
     /// The type was inferred from a notation that SQL casts do not accept, such as `$1,200` or
     /// `15 Jan 2024`. A statement that uses the column as a string reads it as written instead.
     pub is_converted: bool,
     /// For a column that a few values made VARCHAR: how all its other values can be read.
     pub majority: Option<Arc<ColumnSpec>>,
+    /// The column is VARCHAR only because no value was found in it.
+    pub has_no_values: bool,
 }
 
 impl ColumnSpec {
@@ -47,24 +52,32 @@ impl ColumnSpec {
     pub fn new(name: impl Into<String>, data_type: DataType) -> Self {
         ColumnSpec {
             name: name.into(),
+            source_name: None,
             data_type,
             order: DateOrder::Iso,
             guessed: false,
             null_words: None,
             notation: Notation::default(),
+            conversion: Conversion::default(),
             is_converted: false,
             majority: None,
+            has_no_values: false,
         }
     }
 
-    /// The name under which is remembered what its values are; read in another way, a column is another one.
+    /// The name under which zone maps store the column. Each way of reading it has its own.
     pub fn learned_name(&self) -> String {
-        let lower = self.name.to_lowercase();
-        let is_usual = self.guessed && self.order == DateOrder::Iso;
-        match is_usual || self.data_type == DataType::Utf8View {
-            true => lower,
-            false => format!("{lower}\n{:?} {}", self.order, self.guessed),
+        let mut name = self.name.to_lowercase();
+        if let Some(source) = &self.source_name {
+            name += &format!("\n={source}");
         }
+        let is_usual = self.guessed
+            && self.order == DateOrder::Iso
+            && self.conversion == Conversion::default();
+        if !is_usual && self.data_type != DataType::Utf8View {
+            name += &format!("\n{:?} {} {:?}", self.order, self.guessed, self.conversion);
+        }
+        name
     }
 }
 
@@ -139,7 +152,8 @@ impl ColumnBuilder {
             spec.data_type,
             DataType::Int8 | DataType::Int16 | DataType::Int32 | DataType::Float32
         );
-        let has_rules = spec.null_words.is_some() || spec.notation.adorns_numbers() || is_narrow;
+        let has_null_words = spec.null_words.as_ref().is_some_and(|words| !words.is_empty());
+        let has_rules = has_null_words || spec.notation.adorns_numbers() || is_narrow;
         ColumnBuilder { spec, values, null_words_seen: None, rounded_count: 0, has_rules }
     }
 
@@ -212,7 +226,14 @@ impl ColumnBuilder {
         let rest = spans[lane..].iter().map(|span| span.range());
         match &mut self.values {
             Values::Text(builder) => {
-                builder.append_fields(fields.text, &spans[lane..], fields.tokenizer)
+                let mut null_count = 0;
+                let counter = self.spec.null_words.is_none().then_some(&mut null_count);
+                let count = builder.append_fields(bytes, &spans[lane..], fields.tokenizer, counter);
+                if null_count > 0 {
+                    let seen = &mut self.null_words_seen;
+                    seen.get_or_insert_with(|| (0, DUMP_NULL.to_string())).0 += null_count;
+                }
+                count
             }
             Values::Integer(builder) => {
                 if lane == 0 {
@@ -261,29 +282,40 @@ impl ColumnBuilder {
             self.push_null();
             return Ok(());
         }
+        if text == DUMP_NULL.as_bytes() && !quoted && self.spec.null_words.is_none() {
+            self.push_null_word(DUMP_NULL);
+            return Ok(());
+        }
         if self.push_value(text) {
             return Ok(());
         }
-        if is_text || std::str::from_utf8(text).is_err() {
+        let Some(text) = std::str::from_utf8(text).ok().filter(|_| !is_text) else {
             return Err(Misread::NotUtf8);
-        }
-        if self.spec.null_words.is_none()
-            && let Some(word) = NULL_WORDS.iter().find(|word| word.as_bytes() == text)
-        {
-            self.null_words_seen.get_or_insert_with(|| (0, (*word).to_string())).0 += 1;
-            self.push_null();
+        };
+        if self.spec.null_words.is_none() && parse::is_null_word(text) {
+            self.push_null_word(text);
             return Ok(());
         }
         Err(Misread::NotOfType)
+    }
+
+    fn push_null_word(&mut self, word: &str) {
+        self.null_words_seen.get_or_insert_with(|| (0, word.to_string())).0 += 1;
+        self.push_null();
     }
 
     /// Appends the value, or returns false and leaves the column as it was.
     fn push_value(&mut self, text: &[u8]) -> bool {
         let (notation, guessed) = (&self.spec.notation, self.spec.guessed);
         let decimal = notation.decimal;
-        let bare = match notation.adorns_numbers() && self.values.are_numbers() {
-            true => notation.bare(trim_blanks(text)),
-            false => Some(text.into()),
+        let conversion = &self.spec.conversion;
+        let plain = conversion.number.as_ref().and_then(|format| format.to_plain(text, notation));
+        let bare = match plain {
+            Some(plain) => Some(plain.into()),
+            None if notation.adorns_numbers() && self.values.are_numbers() => {
+                notation.bare(trim_blanks(text))
+            }
+            None => Some(text.into()),
         };
         let Some(text) = bare.as_deref() else { return false };
         match &mut self.values {
@@ -320,10 +352,15 @@ impl ColumnBuilder {
                     None => return false,
                 }
             }
-            Values::Boolean(builder) => match parse::parse_boolean(trim_blanks(text), guessed) {
-                Some(flag) => builder.append_value(flag),
-                None => return false,
-            },
+            Values::Boolean(builder) => {
+                let text = trim_blanks(text);
+                let letter =
+                    parse::parse_boolean_letter(text).filter(|_| conversion.boolean_letters);
+                match letter.or_else(|| parse::parse_boolean(text, guessed)) {
+                    Some(flag) => builder.append_value(flag),
+                    None => return false,
+                }
+            }
             Values::Date(builder) => {
                 let text = trim_blanks(text);
                 let days = notation.date(text, self.spec.order);
@@ -337,9 +374,9 @@ impl ColumnBuilder {
                 let moment = notation.moment(text, self.spec.order);
                 let moment = moment
                     .filter(|moment| match (moment.zoned, has_zone(&self.spec.data_type)) {
-                        // A zone is never dropped, and only assumed where the user asked.
+                        // A zone is never dropped, and only assumed if the user or a note says so.
                         (true, false) => false,
-                        (false, true) => !guessed,
+                        (false, true) => !guessed || conversion.assumes_utc,
                         _ => true,
                     })
                     .and_then(|moment| moment.in_unit(*unit));

@@ -13,6 +13,7 @@ use super::digits::HIGHEST_BITS;
 use super::fields::{Lanes, STRIDE, Span, each_lane};
 use super::vectorised;
 use crate::formats::csv::tokenizer::Tokenizer;
+use crate::formats::text::parse::DUMP_NULL;
 
 const VIEW_LEN: usize = size_of::<u128>();
 const INLINE_LEN_MAX: usize = MAX_INLINE_VIEW_LEN as usize;
@@ -191,13 +192,14 @@ impl TextBuilder {
         true
     }
 
-    /// Appends at most a stride of fields, up to the first that is no UTF-8, and says how many. Nothing between two
-    /// delimiters is NULL.
+    /// Appends at most a stride of fields, up to the first that is not UTF-8, and returns how many.
+    /// An empty field is NULL. So is an unquoted `\N` if there is a `dump_null_count` to count it.
     pub(crate) fn append_fields(
         &mut self,
         text: &[u8],
         spans: &[Span],
         tokenizer: &Tokenizer,
+        mut dump_null_count: Option<&mut u64>,
     ) -> usize {
         let (mut views, quote) = ([0; STRIDE], tokenizer.quote());
         let mut others = vectorised(
@@ -219,10 +221,17 @@ impl TextBuilder {
         let (mut count, mut marked) = (spans.len().min(STRIDE), 0);
         for lane in each_lane(others) {
             let field = spans[lane].field(text, quote);
-            let view = if field.escaped {
+            let mut is_null = !field.quoted && field.start == field.end;
+            if &text[spans[lane].range()] == DUMP_NULL.as_bytes()
+                && let Some(count) = dump_null_count.as_deref_mut()
+            {
+                *count += 1;
+                is_null = true;
+            }
+            let view = if field.escaped && !is_null {
                 let value = tokenizer.value(text, field);
                 self.view(&value, value.len())
-            } else if field.quoted || field.start < field.end {
+            } else if !is_null {
                 self.view(&text[field.start..], field.end - field.start)
             } else {
                 self.nulls.append_n_non_nulls(lane - marked);
@@ -336,7 +345,8 @@ impl TextBuilder {
     }
 }
 
-/// Makes the views of fields that are short, ASCII and not in quotes, without a branch; returns the others.
+/// Makes the views of short ASCII fields without a branch, and returns the other fields. Those that
+/// start with a quote or a backslash are among the others.
 #[inline(always)]
 fn plain_views(
     text: &[u8],
@@ -361,7 +371,8 @@ fn plain_views(
         let is_other = (len == 0)
             | (len > INLINE_LEN_MAX as u64)
             | ((low | high) & HIGHEST_BITS != 0)
-            | (first & 0xff == quote);
+            | (first & 0xff == quote)
+            | (first & 0xff == u64::from(b'\\'));
         others |= Lanes::from(is_other | cfg!(target_endian = "big")) << lane;
     }
     others
@@ -420,7 +431,7 @@ mod tests {
             let (written, expected): (Vec<_>, Vec<_>) = fields(round).into_iter().unzip();
             let (text, spans) = Span::joined(&written);
             for spans in spans.chunks(STRIDE) {
-                assert_eq!(builder.append_fields(&text, spans, &tokenizer), spans.len());
+                assert_eq!(builder.append_fields(&text, spans, &tokenizer, None), spans.len());
             }
             arrays.push((builder.finish(), StringViewArray::from(expected)));
         }
@@ -434,7 +445,7 @@ mod tests {
             let mut fields = [vec![b'a'; len], vec![b'a'; len], vec![b'a'; 80]];
             fields[1][at] = 0xc3;
             let (text, spans) = Span::joined(&fields);
-            assert_eq!(builder.append_fields(&text, &spans, &tokenizer), 1);
+            assert_eq!(builder.append_fields(&text, &spans, &tokenizer, None), 1);
             assert!(!builder.append(&fields[1]));
             assert_eq!(builder.finish().len(), 1);
         }

@@ -17,8 +17,7 @@ use datafusion::arrow::datatypes::DataType;
 use self::dialect::{declared_delimiter, sniff_dialect};
 use self::header::{begins_with_names, has_header, unique_names};
 use self::notes::{
-    check_numbers_with_commas, report_offsets, report_prose, report_repeated_header,
-    report_short_years, report_thousands_periods,
+    report_offsets, report_prose, report_repeated_header, report_short_years, share_number_hints,
 };
 use self::sample::{gather_evidence, read_records, skip_lines, walk_records};
 pub(crate) use self::sample::{sniff_piece, sniff_records};
@@ -26,9 +25,8 @@ use super::dialect::{CsvOptions, Dialect};
 use super::reader::too_wide;
 use super::tokenizer::Malformed;
 use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{FileNote, NoteKind, NoteTag};
+use crate::common::notes::{FileNote, NoteKind};
 use crate::formats::text::encoding::{self, Detected};
-use crate::formats::text::parse::Notation;
 use crate::formats::text::type_inference::Evidence;
 
 /// What a sample of one file says.
@@ -154,22 +152,7 @@ pub fn sniff(
             ),
         ));
     }
-    if options.notation == Notation::default() {
-        let is_split_by_commas = dialect.delimiter == Some(b',');
-        check_numbers_with_commas(
-            data,
-            &names,
-            &mut evidence,
-            is_split_by_commas,
-            file_name,
-            &mut notes,
-        );
-    } else if options.notation.decimal == b',' {
-        notes.retain(|note| note.tag != Some(NoteTag::OtherDelimiter(Some(b','))));
-    }
-    if options.notation == Notation::default() && dialect.delimiter == Some(b';') {
-        report_thousands_periods(data, &names, &evidence, file_name, &mut notes);
-    }
+    share_number_hints(&mut evidence, dialect.delimiter, &mut notes);
     if options.delimiter.is_none() && dialect.delimiter == Some(b',') {
         report_prose(&records, &evidence, file_name, &mut notes);
     }
@@ -247,7 +230,7 @@ mod tests {
     #[test]
     fn dialects() {
         check("a|b\n1|2\n", "`|` header=true skip=0: a Int64, b Int64");
-        check("a;b\n1,5;2,5\n3,5;4\n", "`;` header=true skip=0: a Utf8View, b Utf8View");
+        check("a;b\n1,5;2,5\n3,5;4\n", "`;` header=true skip=0: a Float64, b Float64");
         check("a\tb\n1\tx,y\n", "tab header=true skip=0: a Int64, b Utf8View");
         check("a,b,c\n1,2\n1,2,3\n1,2,3,4\n", "`,` header=true skip=0: a Int64, b Int64, c Int64");
         check("'a,1','b'\n'c,2','d'\n", "`,` header=true skip=0: a,1 Utf8View, b Utf8View");
@@ -255,7 +238,7 @@ mod tests {
             "n,word,m\n1,'n,a\n2,dog,b\n3,n',c\n",
             "`,` header=true skip=0: n Int64, word Utf8View, m Utf8View",
         );
-        check("a;b\n1.000;2,50\n2.500;3\n", "`;` header=true skip=0: a Utf8View, b Utf8View");
+        check("a;b\n1.000;2,50\n2.500;3\n", "`;` header=true skip=0: a Int64, b Float64");
         check("code\n12E4\n", "`,` header=true skip=0: code Utf8View");
         check("v\n9.5\n1e20\n", "`,` header=true skip=0: v Float64");
         check("word\nhello\nworld\n", "`,` header=true skip=0: word Utf8View");
@@ -263,7 +246,7 @@ mod tests {
         check("len,unit\n5,'\n6,'\n", "`,` header=true skip=0: len Int64, unit Utf8View");
         check(
             "Ulm\t12,50\nBonn\t13,70\nRom\t1,00\n",
-            "tab header=false skip=0: column1 Utf8View, column2 Utf8View",
+            "tab header=false skip=0: column1 Utf8View, column2 Float64",
         );
     }
 

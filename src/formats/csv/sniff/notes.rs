@@ -1,105 +1,37 @@
-//! Notes about suspicious CSV values: decimal commas, thousands separators, two-digit years, UTC
-//! offsets, repeated headers, and prose that was split at a comma.
+//! Notes about suspicious CSV values: two-digit years, UTC offsets, repeated headers, and prose that
+//! was split at a comma.
 //!
 //! These cases are ambiguous, so a note says how the values were read and, where there is one,
-//! which option changes that. Only [`check_numbers_with_commas`] also changes the inferred types.
+//! which option changes that. Only [`share_number_hints`] affects the inferred types.
 
 use datafusion::arrow::datatypes::DataType;
 
 use super::sample::{Record, is_text, values_of};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units;
-use crate::formats::text::parse::{Notation, number_shape};
-use crate::formats::text::type_inference::Evidence;
+use crate::formats::text::type_inference::{Evidence, NumberHints};
 
-/// Says which columns are numbers with commas, and keeps `1.000` beside decimal commas from being 1.
-pub(super) fn check_numbers_with_commas(
-    records: &[Record],
-    names: &[String],
+/// Tells each column how the others write their numbers, so that `1.000` beside a column with `2,50`
+/// is a thousand.
+pub(super) fn share_number_hints(
     evidence: &mut [Evidence],
-    is_split_by_commas: bool,
-    file_name: &str,
+    delimiter: Option<u8>,
     notes: &mut Vec<FileNote>,
 ) {
-    let european = Notation { decimal: b',', thousands: Some(b'.'), ..Notation::default() };
-    let american = Notation { thousands: Some(b','), ..Notation::default() };
-    let values = |idx: usize| values_of(records, idx);
-    let is_number = |value: &str, notation: &Notation| {
-        let plain = notation.ungrouped(value.as_bytes());
-        plain.is_some_and(|plain| number_shape(&plain, notation.decimal).is_some())
+    let mut hints = NumberHints {
+        comma_delimited: delimiter == Some(b','),
+        semicolon_delimited: delimiter == Some(b';'),
+        ..NumberHints::default()
     };
-    let are_numbers = |idx, notation| values(idx).all(|value| is_number(value, notation));
-    let has_commas = |idx: &usize| {
-        evidence[*idx].decide().data_type == DataType::Utf8View
-            && values(*idx).any(|value| value.contains(','))
-            && (are_numbers(*idx, &european) || are_numbers(*idx, &american))
+    evidence.iter_mut().for_each(|column| column.add_number_hints(hints));
+    evidence.iter().for_each(|column| hints.merge(column.number_hints()));
+    evidence.iter_mut().for_each(|column| column.add_number_hints(hints));
+    let has_commas = |column: &Evidence| {
+        !column.is_text() && column.number_example().is_some_and(|number| number.contains(','))
     };
-    let columns: Vec<usize> = (0..names.len()).filter(has_commas).collect();
-    let Some(first) = columns.first() else { return };
-    let all_are = |notation| columns.iter().all(|idx| are_numbers(*idx, notation));
-    let (are_decimal, are_groups) = (all_are(&european), all_are(&american));
-    if are_decimal && !(are_groups && is_split_by_commas) {
-        for (idx, evidence) in evidence.iter_mut().enumerate() {
-            let is_grouped = |value: &str| value.contains('.') && is_number(value, &european);
-            if values(idx).any(is_grouped) && are_numbers(idx, &european) {
-                evidence.force_text();
-            }
-        }
-    }
-    // What commas are is known now.
-    notes.retain(|note| note.tag != Some(NoteTag::OtherDelimiter(Some(b','))));
-    let call = |options: &str| format!("read_csv('{file_name}', {options})");
-    // Points are named only where they part thousands: elsewhere they may be decimal ones, or part an address.
-    let has_points = columns.iter().any(|idx| values(*idx).any(|value| value.contains('.')));
-    let decimal =
-        call(if has_points { "decimal => ',', thousands => '.'" } else { "decimal => ','" });
-    let groups = call("thousands => ','");
-    let (what, cure) = match (are_decimal, are_groups) {
-        (true, false) => ("decimal commas", decimal),
-        (false, true) => ("commas as thousands separators", groups),
-        _ => (
-            "commas",
-            format!("{groups} if the comma is a thousands separator, otherwise {decimal}"),
-        ),
-    };
-    notes.push(FileNote::tagged(
-        NoteKind::Dialect,
-        NoteTag::ReadAsString,
-        format!(
-            "{file_name}: `{}` has {what} and was read as VARCHAR; to read it as numbers: {cure}",
-            names[*first]
-        ),
-    ));
-}
-
-/// Says of numbers with three digits behind each point that the points may part thousands: in files with semicolons
-/// they often do.
-pub(super) fn report_thousands_periods(
-    records: &[Record],
-    names: &[String],
-    evidence: &[Evidence],
-    file_name: &str,
-    notes: &mut Vec<FileNote>,
-) {
-    let is_grouped = |value: &str| {
-        let (whole, rest) = value.split_once('.').unwrap_or((value, ""));
-        let digits = whole.trim_start_matches('-');
-        (1..=3).contains(&digits.len()) && !digits.starts_with('0') && rest.len() == 3
-    };
-    for (idx, (name, column)) in names.iter().zip(evidence).enumerate() {
-        let values = || values_of(records, idx);
-        if column.decide().data_type == DataType::Float64
-            && values().count() > 1
-            && values().all(is_grouped)
-            && let Some(first) = values().next()
-        {
-            let note = format!(
-                "{file_name}: `{name}` has three digits after every period, and {first} was read \
-                 as a decimal number; if the period is a thousands separator: \
-                 read_csv('{file_name}', decimal => ',', thousands => '.')"
-            );
-            notes.push(FileNote::new(NoteKind::Dialect, note));
-        }
+    if hints.decimal_comma || evidence.iter().any(has_commas) {
+        // The commas are inside numbers, so they are not delimiters.
+        notes.retain(|note| note.tag != Some(NoteTag::OtherDelimiter(Some(b','))));
     }
 }
 
@@ -122,7 +54,7 @@ pub(super) fn report_prose(
     }
 }
 
-/// Says of times with an offset from UTC that they are cut into days there.
+/// Reports timestamps with a UTC offset, whose date and hour change when they are converted.
 pub(super) fn report_offsets(
     records: &[Record],
     names: &[String],
@@ -136,15 +68,16 @@ pub(super) fn report_offsets(
     for (idx, name) in names.iter().enumerate().filter(|(idx, _)| is_zoned(&evidence[*idx])) {
         let offset = records.iter().filter_map(|record| {
             let value = record.values.get(idx)?.trim();
-            let at = value.rfind(['+', '-']).filter(|at| *at > "2024-01-01".len())?;
-            value[at + 1..].bytes().any(|byte| matches!(byte, b'1'..=b'9')).then_some(&value[at..])
+            let time = &value[value.find(':')?..];
+            let offset = time[time.find(['+', '-'])?..].split(' ').next()?;
+            offset.bytes().any(|byte| matches!(byte, b'1'..=b'9')).then_some(offset)
         });
         if let Some(offset) = offset.into_iter().next() {
             let note = format!(
                 "{file_name}: `{name}` has the UTC offset {offset}; its timestamps were \
                  converted to UTC"
             );
-            notes.push(FileNote::new(NoteKind::Dialect, note));
+            notes.push(FileNote::new(NoteKind::Dialect, note).about([name.as_str()]));
         }
     }
 }
@@ -177,7 +110,7 @@ pub(super) fn report_repeated_header(
     }
 }
 
-/// Says of dates such as `12/31/45` that they stay text: their century would be a guess.
+/// Reports dates such as `12/31/45`, which stay VARCHAR because their century would be a guess.
 pub(super) fn report_short_years(
     records: &[Record],
     names: &[String],
@@ -219,7 +152,7 @@ pub(super) fn report_short_years(
                      it as dates from 1969 to 2068: {option} => {}",
                     formats.join(" or ")
                 ),
-            ));
+            ).about([name.as_str()]));
         }
     }
 }

@@ -4,8 +4,6 @@
 //! middle of a file can start inside a quoted field, so it counts only if most of its records have
 //! the expected number of fields.
 
-use datafusion::arrow::datatypes::DataType;
-
 use crate::formats::csv::dialect::{CsvOptions, Dialect};
 use crate::formats::csv::tokenizer::{Field, Malformed, Tokenizer};
 use crate::formats::text::parse::Notation;
@@ -194,9 +192,5 @@ pub(super) fn evidence_for(value: &str) -> Evidence {
 }
 
 pub(super) fn is_text(evidence: &Evidence) -> bool {
-    let is_text = || {
-        let decision = evidence.decide();
-        decision.data_type == DataType::Utf8View && !decision.ambiguous_order
-    };
-    evidence.is_empty() || is_text()
+    evidence.is_text()
 }

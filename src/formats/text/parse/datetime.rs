@@ -9,6 +9,7 @@ use chrono::{DateTime, NaiveDate};
 use datafusion::arrow::datatypes::TimeUnit;
 use serde::{Deserialize, Serialize};
 
+use super::month_names::NamedDate;
 use crate::formats::csv::simd::digits;
 
 /// The order of day, month and year in a date.
@@ -27,6 +28,10 @@ pub enum DateOrder {
     DayFirstShort,
     /// `12/31/99`, of the years 1970 to 2039.
     MonthFirstShort,
+    /// `31 Dec 2024` or `December 31, 2024`, and also `2024-12-31`.
+    MonthName,
+    /// The same, and also `31-Dec-99`, of the years 1970 to 2039.
+    MonthNameShort,
 }
 
 impl DateOrder {
@@ -35,36 +40,47 @@ impl DateOrder {
         match self {
             DateOrder::DayFirst | DateOrder::DayFirstShort => Some("day"),
             DateOrder::MonthFirst | DateOrder::MonthFirstShort => Some("month"),
-            DateOrder::Iso | DateOrder::Given => None,
+            _ => None,
         }
     }
 
     /// All orders.
-    pub const ALL: [DateOrder; 6] = [
+    pub const ALL: [DateOrder; 8] = [
         DateOrder::Iso,
         DateOrder::DayFirst,
         DateOrder::MonthFirst,
         DateOrder::Given,
         DateOrder::DayFirstShort,
         DateOrder::MonthFirstShort,
+        DateOrder::MonthName,
+        DateOrder::MonthNameShort,
     ];
-    pub(crate) const ALL_MASK: u8 = 0b11_1111;
 
-    pub(crate) fn mask(self) -> u8 {
-        1 << self as u8
+    pub(crate) fn has_month_names(self) -> bool {
+        matches!(self, DateOrder::MonthName | DateOrder::MonthNameShort)
     }
 
     /// Whether years have two digits, so that their century is a guess.
     pub(crate) fn is_short(self) -> bool {
-        matches!(self, DateOrder::DayFirstShort | DateOrder::MonthFirstShort)
+        matches!(
+            self,
+            DateOrder::DayFirstShort | DateOrder::MonthFirstShort | DateOrder::MonthNameShort
+        )
     }
 }
 
 /// A date as days since 1970-01-01.
 #[inline]
 pub(crate) fn parse_date(text: &[u8], order: DateOrder) -> Option<i32> {
-    let (days, rest) = date_prefix(text, order)?;
-    rest.is_empty().then_some(days)
+    match date_prefix(text, order) {
+        Some((days, rest)) => rest.is_empty().then_some(days),
+        None => named_date(text, order).filter(|date| !date.has_time()).map(|date| date.days),
+    }
+}
+
+fn named_date(text: &[u8], order: DateOrder) -> Option<NamedDate> {
+    let date = order.has_month_names().then(|| NamedDate::parse(text))??;
+    (order.is_short() || !date.has_short_year).then_some(date)
 }
 
 #[inline(always)]
@@ -80,32 +96,36 @@ fn date_prefix(text: &[u8], order: DateOrder) -> Option<(i32, &[u8])> {
 fn any_date_prefix(text: &[u8], order: DateOrder) -> Option<(i32, &[u8])> {
     let (first, separator, second, third, rest) = three_numbers(text)?;
     let (year, month, day) = match order {
-        DateOrder::Iso => (first, second, third),
+        DateOrder::Iso | DateOrder::MonthName | DateOrder::MonthNameShort => (first, second, third),
         DateOrder::DayFirst | DateOrder::DayFirstShort => (third, second, first),
         DateOrder::MonthFirst | DateOrder::MonthFirstShort => (third, first, second),
         DateOrder::Given => return None,
     };
     let (separators, digits): (&[u8], _) = match order {
-        DateOrder::Iso | DateOrder::MonthFirst => (b"-/", 4),
         DateOrder::DayFirst | DateOrder::Given => (b"-/.", 4),
         // With other marks it may be a version or a score.
         DateOrder::DayFirstShort | DateOrder::MonthFirstShort => (b"/", 2),
+        _ => (b"-/", 4),
     };
     if !separators.contains(&separator) || year.1 != digits || month.1 > 2 || day.1 > 2 {
         return None;
     }
-    let century = match year.0 {
-        _ if digits == 4 => 0,
-        70.. => 1900,
-        0..40 => 2000,
-        // Who was born in 45, and which lease ends then?
-        _ => return None,
-    };
-    Some((days_of(century + year.0, month.0, day.0)?, rest))
+    Some((days_of(full_year(year)?, month.0, day.0)?, rest))
+}
+
+/// A year of four digits, or of two if its century is clear enough.
+pub(super) fn full_year(year: Counted) -> Option<u32> {
+    match year {
+        (year, 4) => Some(year),
+        (year @ 70.., 2) => Some(1900 + year),
+        (year @ 0..40, 2) => Some(2000 + year),
+        // 45 may be a year of birth or the end of a lease.
+        _ => None,
+    }
 }
 
 /// A number and how many digits it was written in.
-type Counted = (u32, usize);
+pub(super) type Counted = (u32, usize);
 
 /// Three numbers with one separator twice, and what follows.
 fn three_numbers(text: &[u8]) -> Option<(Counted, u8, Counted, Counted, &[u8])> {
@@ -129,12 +149,12 @@ fn iso_prefix(text: &[u8]) -> Option<(i32, &[u8])> {
 }
 
 #[inline(always)]
-fn days_of(year: u32, month: u32, day: u32) -> Option<i32> {
+pub(super) fn days_of(year: u32, month: u32, day: u32) -> Option<i32> {
     Some(NaiveDate::from_ymd_opt(i32::try_from(year).ok()?, month, day)?.to_epoch_days())
 }
 
 /// One to `len_max` digits, their number and count, and what follows.
-fn number_prefix(text: &[u8], len_max: usize) -> Option<(Counted, &[u8])> {
+pub(super) fn number_prefix(text: &[u8], len_max: usize) -> Option<(Counted, &[u8])> {
     let len = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
     if len == 0 || len > len_max {
         return None;
@@ -153,6 +173,18 @@ pub(crate) struct Moment {
 }
 
 impl Moment {
+    /// A time of day, in nanoseconds, on a day since 1970-01-01.
+    pub(super) fn new(
+        days: i32,
+        clock: i64,
+        fraction_digits: u32,
+        offset_seconds: Option<i32>,
+    ) -> Self {
+        let seconds = i128::from(days) * 86_400 - i128::from(offset_seconds.unwrap_or(0));
+        let nanos = seconds * 1_000_000_000 + i128::from(clock);
+        Moment { nanos, fraction_digits, zoned: offset_seconds.is_some() }
+    }
+
     /// The moment in a unit since 1970, if it is whole in that unit and fits 64 bits.
     pub(crate) fn in_unit(self, unit: TimeUnit) -> Option<i64> {
         let divisor = match unit {
@@ -168,17 +200,16 @@ impl Moment {
 
 /// A date, or a date with a time: `2024-12-31 23:59[:59[.999999999]][Z|+01:00]`, also with `T`.
 pub(super) fn parse_timestamp(text: &[u8], order: DateOrder) -> Option<Moment> {
-    const SECOND: i128 = 1_000_000_000;
-    let (days, rest) = date_prefix(text, order)?;
-    let midnight = i128::from(days) * 86_400 * SECOND;
+    let Some((days, rest)) = date_prefix(text, order) else {
+        return named_date(text, order).map(|date| date.moment());
+    };
     if rest.is_empty() {
-        return Some(Moment { nanos: midnight, fraction_digits: 0, zoned: false });
+        return Some(Moment::new(days, 0, 0, None));
     }
     let rest = rest.strip_prefix(b"T").or_else(|| rest.strip_prefix(b" "))?;
     let (clock, fraction_digits, rest) = clock_prefix(rest)?;
     let offset_seconds = if rest.is_empty() { None } else { Some(parse_offset(rest)?) };
-    let nanos = midnight + i128::from(clock) - i128::from(offset_seconds.unwrap_or(0)) * SECOND;
-    Some(Moment { nanos, fraction_digits, zoned: offset_seconds.is_some() })
+    Some(Moment::new(days, clock, fraction_digits, offset_seconds))
 }
 
 /// `2024/1/5 9:30+02` as `2024-01-05 09:30:00`: what a clock there shows; `None` if it is no such text.
@@ -203,7 +234,7 @@ pub(crate) fn parse_time(text: &[u8]) -> Option<i64> {
 }
 
 /// A time of day in nanoseconds, the digits of its fraction of a second, and what follows.
-fn clock_prefix(text: &[u8]) -> Option<(i64, u32, &[u8])> {
+pub(super) fn clock_prefix(text: &[u8]) -> Option<(i64, u32, &[u8])> {
     // As nearly all are written.
     if let &[h1, h2, b':', m1, m2, b':', s1, s2] = text
         && let Some([_, hour @ ..24, minute @ ..60, second @ ..60]) =
@@ -251,7 +282,7 @@ fn half_day(text: &[u8]) -> Option<(u32, &[u8])> {
 }
 
 /// `Z`, `+01:00`, `-0530` or `+01`, in seconds east of Greenwich.
-fn parse_offset(text: &[u8]) -> Option<i32> {
+pub(super) fn parse_offset(text: &[u8]) -> Option<i32> {
     let text = text.strip_prefix(b" ").unwrap_or(text);
     let (sign, rest) = match text {
         b"Z" | b"z" | b"UTC" => return Some(0),

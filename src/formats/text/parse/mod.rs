@@ -6,23 +6,42 @@
 //! These parsers define which values each type accepts, so the cautions in
 //! [`super::type_inference`] apply to any change here.
 
+mod currency;
 mod datetime;
+mod formatted_number;
+mod month_names;
+mod null_words;
 mod number;
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
+use serde::{Deserialize, Serialize};
 
 pub(crate) use self::datetime::{
-    DateOrder, names_offset, parse_date, parse_time, parts_by, with_all_parts,
+    DateOrder, Moment, names_offset, parse_date, parse_time, parts_by, with_all_parts,
 };
-use self::datetime::{Moment, formatted_date, formatted_moment, parse_timestamp};
+use self::datetime::{formatted_date, formatted_moment, parse_timestamp};
+pub(crate) use self::formatted_number::{Features, FormattedNumber, NumberFormat};
+pub(crate) use self::month_names::NamedDate;
+pub(crate) use self::null_words::{DUMP_NULL, is_null_word};
 use self::number::ungroup;
 pub(crate) use self::number::{
     DecimalShape, decimal_within, loses_digits, number_shape, parse_decimal, parse_double,
     parse_integer,
 };
+
+/// What type inference found out about how one column is written, beyond the user's [`Notation`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Conversion {
+    /// The format of numbers with separators, a currency or an unusual sign.
+    pub(crate) number: Option<Box<NumberFormat>>,
+    /// Booleans may be written as `t` and `f`.
+    pub(crate) boolean_letters: bool,
+    /// Timestamps without a zone, among others that have one, are in UTC.
+    pub(crate) assumes_utc: bool,
+}
 
 /// How numbers, dates and timestamps are written in a file; what is `None` is found or not used.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,6 +98,15 @@ impl Notation {
         formats.into_iter().flatten().find_map(|format| formatted_moment(text, format))
     }
 
+    /// The decimal separator, if the user's options determine it.
+    pub(crate) fn given_decimal(&self) -> Option<u8> {
+        match (self.decimal, self.thousands) {
+            (b',', _) | (_, Some(b'.')) => Some(b','),
+            (_, Some(b',')) => Some(b'.'),
+            _ => None,
+        }
+    }
+
     /// Whether numbers may hold more than their sign, digits and decimal mark.
     pub(crate) fn adorns_numbers(&self) -> bool {
         self.thousands.is_some() || !self.units.is_empty()
@@ -120,6 +148,15 @@ pub(crate) fn parse_boolean(text: &[u8], guessed: bool) -> Option<bool> {
             b"false" | b"f" | b"no" | b"n" | b"off" | b"0" => Some(false),
             _ => None,
         },
+    }
+}
+
+/// `t` and `f`, as PostgreSQL writes booleans, or `T` and `F`, as R does.
+pub(crate) fn parse_boolean_letter(text: &[u8]) -> Option<bool> {
+    match text {
+        b"t" | b"T" => Some(true),
+        b"f" | b"F" => Some(false),
+        _ => None,
     }
 }
 

@@ -1,0 +1,46 @@
+//! Values that stand for NULL in a column that is not VARCHAR.
+
+use crate::common::units::NULL_WORDS;
+
+/// What database dumps write for NULL. Unquoted, it is NULL in VARCHAR columns too.
+pub(crate) const DUMP_NULL: &str = "\\N";
+
+/// Error cells that do not have the usual form `#NAME!` or `#NAME?`: mostly translations of `#N/A`.
+const OTHER_ERROR_CELLS: [&str; 10] =
+    ["#NV", "#N/V", "#N/D", "#N/B", "#I/T", "#Н/Д", "#YOK", "#BRAK", "#GETTING_DATA", "#N/A N/A"];
+
+/// Whether a value is a word such as `NA` or a spreadsheet error cell, with any padding, or only
+/// padding.
+pub(crate) fn is_null_word(text: &str) -> bool {
+    let text = text.trim_matches(' ');
+    text.is_empty() || NULL_WORDS.contains(&text) || is_error_cell(text)
+}
+
+/// Recognizes `#DIV/0!` and `#NAME?` in any language, and `Err:502` of LibreOffice.
+fn is_error_cell(text: &str) -> bool {
+    if let Some(code) = text.strip_prefix("Err:") {
+        return code.len() == 3 && code.bytes().all(|byte| byte.is_ascii_digit());
+    }
+    let Some(name) = text.strip_prefix('#') else { return false };
+    let Some(name) = name.trim_start_matches(['¡', '¿']).strip_suffix(['!', '?']) else {
+        return OTHER_ERROR_CELLS.contains(&text);
+    };
+    name.starts_with(char::is_uppercase)
+        && name.chars().all(|c| c.is_uppercase() || matches!(c, '/' | '0' | '.' | '_' | ' '))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn error_cells() {
+        for text in ["#DIV/0!", "#NAME?", "#WERT!", "#¡VALOR!", "#ДЕЛ/0!", "#NV", "Err:502", " - "]
+        {
+            assert!(is_null_word(text), "{text}");
+        }
+        for text in ["#1", "#FFF", "#wow!", "#!", "#", "Err:5"] {
+            assert!(!is_null_word(text), "{text}");
+        }
+    }
+}

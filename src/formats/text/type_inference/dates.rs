@@ -1,0 +1,141 @@
+//! Type inference for dates and timestamps: which [`DateOrder`] fits the values of a column.
+
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use serde::{Deserialize, Serialize};
+
+use crate::formats::text::parse::{DateOrder, Moment, NamedDate, Notation};
+
+/// What the dates and timestamps of a column look like.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct DateEvidence {
+    /// Values that fit some order.
+    count: u64,
+    /// Values that fit each of [`DateOrder::ALL`].
+    order_counts: [u64; DateOrder::ALL.len()],
+    /// Values that fit with the day first and with the month first.
+    ambiguous_count: u64,
+    /// The separators of dates that do not start with the year, as a set of bits. A column that
+    /// mixes `31.12.2024` and `01/02/2024` may mix their orders as well.
+    separators: u8,
+    has_time: bool,
+    has_zoned: bool,
+    has_unzoned: bool,
+    fraction_digits_max: u32,
+    /// The first value with a month name.
+    pub(super) example: Option<String>,
+}
+
+/// The reading that fits the most values.
+pub(super) struct DateReading {
+    /// How many values it fits.
+    pub(super) count: u64,
+    /// `None` if two orders fit equally well.
+    pub(super) order: Option<DateOrder>,
+    pub(super) data_type: DataType,
+    /// Some values have a time zone and others have none.
+    pub(super) mixes_zones: bool,
+}
+
+impl DateEvidence {
+    /// Observes a value and returns whether it is a date or a timestamp.
+    pub(super) fn observe(&mut self, text: &str, notation: &Notation) -> bool {
+        let bytes = text.as_bytes();
+        let is_given = self.observe_in_order(bytes, DateOrder::Given, notation);
+        let fits = self.observe_numeric(bytes, notation) || self.observe_named(text) || is_given;
+        self.count += u64::from(fits);
+        fits
+    }
+
+    fn observe_numeric(&mut self, text: &[u8], notation: &Notation) -> bool {
+        let mut separators = text.iter().filter(|byte| !byte.is_ascii_digit());
+        let (Some(separator), Some(_)) = (separators.next(), separators.next()) else {
+            return false;
+        };
+        let Some(separator) = b"./-".iter().position(|known| known == separator) else {
+            return false;
+        };
+        if self.observe_in_order(text, DateOrder::Iso, notation) {
+            self.order_counts[DateOrder::MonthName as usize] += 1;
+            self.order_counts[DateOrder::MonthNameShort as usize] += 1;
+            return true;
+        }
+        let orders = DateOrder::ALL.into_iter().filter(|order| order.first().is_some());
+        let count = orders.filter(|order| self.observe_in_order(text, *order, notation)).count();
+        self.ambiguous_count += u64::from(count > 1);
+        self.separators |= u8::from(count > 0) << separator;
+        count > 0
+    }
+
+    fn observe_in_order(&mut self, text: &[u8], order: DateOrder, notation: &Notation) -> bool {
+        if notation.date(text, order).is_some() {
+            self.has_unzoned = true;
+        } else if let Some(moment) = notation.moment(text, order) {
+            self.observe_moment(moment, true);
+        } else {
+            return false;
+        }
+        self.order_counts[order as usize] += 1;
+        true
+    }
+
+    fn observe_named(&mut self, text: &str) -> bool {
+        let Some(date) = NamedDate::parse(text.as_bytes()) else { return false };
+        self.observe_moment(date.moment(), date.has_time());
+        self.order_counts[DateOrder::MonthName as usize] += u64::from(!date.has_short_year);
+        self.order_counts[DateOrder::MonthNameShort as usize] += 1;
+        self.example.get_or_insert_with(|| text.to_string());
+        true
+    }
+
+    fn observe_moment(&mut self, moment: Moment, has_time: bool) {
+        self.has_time |= has_time;
+        self.has_zoned |= moment.zoned;
+        self.has_unzoned |= !moment.zoned;
+        self.fraction_digits_max = self.fraction_digits_max.max(moment.fraction_digits);
+    }
+
+    pub(super) fn merge(&mut self, other: &DateEvidence) {
+        self.count += other.count;
+        for (count, more) in self.order_counts.iter_mut().zip(other.order_counts) {
+            *count += more;
+        }
+        self.ambiguous_count += other.ambiguous_count;
+        self.separators |= other.separators;
+        self.has_time |= other.has_time;
+        self.has_zoned |= other.has_zoned;
+        self.has_unzoned |= other.has_unzoned;
+        self.fraction_digits_max = self.fraction_digits_max.max(other.fraction_digits_max);
+        self.example = self.example.take().or_else(|| other.example.clone());
+    }
+
+    /// How many values fit an order.
+    pub(super) fn count_in(&self, order: DateOrder) -> u64 {
+        self.order_counts[order as usize]
+    }
+
+    /// `None` if there are no dates, or if they contradict each other so that some could be misread.
+    pub(super) fn reading(&self) -> Option<DateReading> {
+        let count = self.order_counts.into_iter().max().filter(|count| *count > 0)?;
+        let fits = |order: &DateOrder| self.count_in(*order) == count;
+        let preferred =
+            [DateOrder::Given, DateOrder::Iso, DateOrder::MonthName, DateOrder::MonthNameShort];
+        let mut order = preferred.into_iter().find(fits);
+        if order.is_none() {
+            if self.separators.count_ones() > 1 || count < self.count && self.ambiguous_count > 0 {
+                return None;
+            }
+            let mut fitting = DateOrder::ALL.into_iter().filter(fits);
+            order = fitting.next().filter(|_| fitting.next().is_none());
+        }
+        let unit = match self.fraction_digits_max {
+            0..=6 => TimeUnit::Microsecond,
+            _ => TimeUnit::Nanosecond,
+        };
+        let data_type = match self.has_time {
+            true => DataType::Timestamp(unit, self.has_zoned.then(|| "UTC".into())),
+            false => DataType::Date32,
+        };
+        let mixes_zones = self.has_zoned && self.has_unzoned;
+        Some(DateReading { count, order, data_type, mixes_zones })
+    }
+}

@@ -1,0 +1,117 @@
+//! Explanations of type inference, for notes and for `sniff`.
+
+use datafusion::arrow::datatypes::DataType;
+
+use super::{Ambiguity, Decision, Evidence, VALUES_PER_EXCEPTION};
+use crate::common::units::{format_counted, quote_literal};
+use crate::formats::text::parse::{DateOrder, Features};
+
+impl Evidence {
+    /// Why the column is VARCHAR although all its values look like numbers.
+    pub(crate) fn ambiguity(&self) -> Option<Ambiguity> {
+        self.reading_of_all_numbers()?.ambiguity
+    }
+
+    /// A value that shows how the numbers are written, unless they are all plain.
+    pub(crate) fn number_example(&self) -> Option<&str> {
+        self.numbers.example()
+    }
+
+    /// Whether the periods that were read as decimal points could be thousands separators.
+    pub(crate) fn may_have_thousands_periods(&self) -> bool {
+        self.numbers.may_have_thousands_periods()
+    }
+
+    /// Whether all values are numbers, but no decimal separator fits them all.
+    pub(crate) fn mixes_decimal_separators(&self) -> bool {
+        self.numbers.count() == self.value_count && self.reading_of_all_numbers().is_none()
+    }
+
+    /// Whether some dates have two-digit years and no month name.
+    pub(crate) fn has_short_years(&self) -> bool {
+        let orders = [DateOrder::DayFirstShort, DateOrder::MonthFirstShort];
+        orders.into_iter().any(|order| self.dates.count_in(order) > 0)
+    }
+
+    /// The few words that make a column of numbers or dates VARCHAR.
+    pub fn words_among_others(&self) -> &[String] {
+        let other_count = self.number_count().max(self.date_count());
+        let word_count = self.value_count - other_count;
+        if other_count >= word_count * VALUES_PER_EXCEPTION { &self.words } else { &[] }
+    }
+
+    /// What the column holds besides [`Evidence::words_among_others`].
+    pub fn others(&self) -> &'static str {
+        if self.date_count() > self.number_count() { "dates" } else { "numbers" }
+    }
+
+    fn number_count(&self) -> u64 {
+        let reading = self.numbers.reading().filter(|reading| reading.ambiguity.is_none());
+        reading.map_or(0, |reading| reading.tally.count)
+    }
+
+    fn date_count(&self) -> u64 {
+        self.dates.reading().map_or(0, |reading| reading.count)
+    }
+
+    /// Names the notation that a decision converts from: "a decimal comma, as in '1,5'".
+    pub(crate) fn describe_notation(&self, decision: &Decision) -> Option<String> {
+        let with_example = |notation: String, example: Option<&str>| {
+            Some(format!("{notation}, as in {}", quote_literal(example?)))
+        };
+        if decision.conversion.boolean_letters {
+            return Some("'t' for true and 'f' for false".to_string());
+        }
+        if decision.order.has_month_names() {
+            return with_example("month names".to_string(), self.dates.example.as_deref());
+        }
+        let (format, reading) = (decision.conversion.number.as_ref()?, self.numbers.reading()?);
+        let has = |features| reading.tally.features.has_any(features);
+        let has_groups = has(Features::LONE_GROUP | Features::CLEAR_GROUPS);
+        let currency = format.currency.as_ref().map(|sign| format!("the currency {sign}"));
+        let parts = [
+            (currency.is_some(), currency.as_deref().unwrap_or_default()),
+            (format.decimal == b',' && has(Features::FRACTION), "decimal commas"),
+            (format.decimal == b',' && has_groups, "periods as thousands separators"),
+            (format.decimal == b'.' && has_groups, "commas as thousands separators"),
+            (has(Features::SPACED_GROUPS), "thousands separators"),
+            (has(Features::PARENTHESES), "negative numbers in parentheses"),
+            (has(Features::TRAILING_MINUS), "trailing minus signs"),
+        ];
+        let parts: Vec<&str> = parts.iter().filter(|part| part.0).map(|part| part.1).collect();
+        let mut notation =
+            if parts.is_empty() { "formatted numbers".to_string() } else { parts.join(" and ") };
+        if reading.follows_hints {
+            notation += " (judging by the other columns)";
+        }
+        with_example(notation, self.number_example())
+    }
+
+    /// What has led to the decision, in a few words.
+    pub(crate) fn why(&self) -> String {
+        let decision = self.decide();
+        let values = format_counted(self.value_count, "value");
+        if self.is_empty() {
+            return "has no values".to_string();
+        }
+        if decision.ambiguous_order {
+            return "has dates that could be day-first or month-first".to_string();
+        }
+        if decision.data_type != DataType::Utf8View {
+            let first = decision.order.first().map(|first| format!("the {first} first"));
+            return match self.describe_notation(&decision).or(first) {
+                Some(notation) => format!("has {values} of the inferred type, with {notation}"),
+                None => format!("has {values} of the inferred type"),
+            };
+        }
+        match (self.reading_of_all_numbers().map(|reading| reading.ambiguity), self.words.first()) {
+            (Some(None), _) => "has too many digits for a numeric type".to_string(),
+            (Some(Some(ambiguity)), _) if ambiguity != Ambiguity::Identifier => {
+                let example = quote_literal(self.number_example().unwrap_or_default());
+                format!("has values such as {example}, which have more than one reading")
+            }
+            (_, Some(word)) => format!("contains {}", quote_literal(word)),
+            (_, None) => format!("has {values} that only VARCHAR preserves exactly"),
+        }
+    }
+}

@@ -1,0 +1,357 @@
+//! Type inference: finds the narrowest type that represents every value of a column exactly.
+//!
+//! An [`Evidence`] counts the values that each type and notation can read, and a type fits if it
+//! reads them all. Evidence from two samples or files is merged by adding the counts, so the result
+//! does not depend on the order in which files are inspected.
+//!
+//! When you change type inference:
+//!
+//! - The fast parsers in `formats/csv/simd/` and `formats/csv/decode.rs` must accept the same
+//!   values. Otherwise a type is inferred that the scan cannot read.
+//! - JSON, spreadsheets and Hive partition values share this inference, so they change too.
+//! - Evidence is cached on disk. Increase `LAYOUTS_VERSION` in `dataset/metadata_cache.rs`, even if
+//!   no struct changes, or the change has no effect on files that are already cached.
+
+mod dates;
+mod explain;
+mod numbers;
+#[cfg(test)]
+mod tests;
+
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use serde::{Deserialize, Serialize};
+
+use self::dates::{DateEvidence, DateReading};
+pub(crate) use self::numbers::{Ambiguity, NumberHints};
+use self::numbers::{NumberEvidence, NumberReading};
+use super::parse::{self, Conversion, DateOrder, Notation};
+use crate::common::units::NULL_WORDS;
+use crate::formats::csv::decode::ColumnSpec;
+
+/// More digits than this do not survive in a DOUBLE.
+pub(crate) const DOUBLE_DIGITS_MAX: u32 = 17;
+/// At most this many distinct words are kept to explain why a column is VARCHAR.
+const WORDS_MAX: usize = 3;
+/// Exceptions are few if there are this many other values for each of them.
+const VALUES_PER_EXCEPTION: u64 = 9;
+/// In a short file, this many exceptions are few if they are at most a third of the values.
+const SHORT_FILE_EXCEPTIONS_MAX: u64 = 3;
+/// A column with more strings than this, and mostly strings, is not parsed any further.
+const STRINGS_PARSED_MAX: u64 = 32;
+
+/// What the values seen so far allow.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Evidence {
+    /// Values that are neither empty nor a NULL word.
+    value_count: u64,
+    /// Values that no type but VARCHAR reads.
+    string_count: u64,
+    time_count: u64,
+    true_count: u64,
+    false_count: u64,
+    has_boolean_letters: bool,
+    has_null_words: bool,
+    /// Some NULL words are error cells or have padding.
+    has_unusual_null_words: bool,
+    /// Some values were quoted by their format, as JSON strings are.
+    has_quoted_values: bool,
+    numbers: Box<NumberEvidence>,
+    dates: Box<DateEvidence>,
+    /// The distinct values that are neither numbers nor dates, unless `has_prose` is set.
+    words: Vec<String>,
+    /// There are too many such values to keep, or some have digits.
+    has_prose: bool,
+}
+
+/// The decision: how a column is read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Decision {
+    /// The Arrow type.
+    pub data_type: DataType,
+    /// The order of day, month and year, for dates and timestamps.
+    pub order: DateOrder,
+    /// The column holds dates, but two orders fit all of them, so it is VARCHAR.
+    pub ambiguous_order: bool,
+    /// How the values are written.
+    pub conversion: Conversion,
+    /// See [`ColumnSpec::is_converted`].
+    pub is_converted: bool,
+}
+
+impl Decision {
+    /// A type whose values are written as in SQL.
+    pub(crate) fn plain(data_type: DataType) -> Self {
+        Decision {
+            data_type,
+            order: DateOrder::Iso,
+            ambiguous_order: false,
+            conversion: Conversion::default(),
+            is_converted: false,
+        }
+    }
+
+    /// The specification that decodes the column; `notation` is the one it was observed with.
+    pub fn column_spec(&self, name: &str, notation: &Notation) -> ColumnSpec {
+        let format = self.conversion.number.as_ref();
+        let decimal = format.map_or(notation.decimal, |format| format.decimal);
+        ColumnSpec {
+            order: self.order,
+            guessed: true,
+            notation: Notation { decimal, ..notation.clone() },
+            conversion: self.conversion.clone(),
+            is_converted: self.is_converted,
+            ..ColumnSpec::new(name, self.data_type.clone())
+        }
+    }
+}
+
+impl Evidence {
+    /// Observes a value that may be of any type, as a CSV field is.
+    pub fn observe(&mut self, text: &str, notation: &Notation) {
+        if text.is_empty() {
+            return;
+        }
+        let has_formats = notation.date_format.is_some() || notation.timestamp_format.is_some();
+        if !has_formats && self.numbers.observe_short(text.as_bytes(), notation) {
+            self.value_count += 1;
+            return;
+        }
+        if parse::is_null_word(text) {
+            self.has_null_words = true;
+            self.has_unusual_null_words |= !NULL_WORDS.contains(&text);
+            return;
+        }
+        if self.is_mostly_strings() {
+            return self.force_text();
+        }
+        self.value_count += 1;
+        let trimmed = text.trim_matches(' ');
+        let is_number = self.numbers.observe(trimmed, notation);
+        // In the user's format, `20240131` is a date as well.
+        let is_date = (!is_number || has_formats) && self.dates.observe(trimmed, notation);
+        if !is_number && !is_date {
+            let is_typed = self.observe_boolean(trimmed) || self.observe_time(trimmed);
+            self.string_count += u64::from(!is_typed);
+            self.observe_word(text);
+        }
+    }
+
+    /// Observes a value that is known to be a string, as in JSON. It may be a date or a time, but
+    /// never a number, a boolean or NULL.
+    pub fn observe_text(&mut self, text: &str, notation: &Notation) {
+        if self.is_mostly_strings()
+            || !(self.dates.observe(text, notation) || self.observe_time(text))
+        {
+            return self.force_text();
+        }
+        self.value_count += 1;
+        self.has_quoted_values = true;
+    }
+
+    /// Observes a value that is known to be a number, as in JSON: `1.234` has only one reading.
+    pub fn observe_number(&mut self, text: &str) {
+        if !self.numbers.observe_literal(text.as_bytes()) {
+            return self.force_text();
+        }
+        self.value_count += 1;
+    }
+
+    /// Counts a value that only VARCHAR can hold.
+    pub fn force_text(&mut self) {
+        self.value_count += 1;
+        self.string_count += 1;
+        self.has_prose = true;
+        self.words.clear();
+    }
+
+    fn is_mostly_strings(&self) -> bool {
+        self.string_count > STRINGS_PARSED_MAX && self.string_count * 2 > self.value_count
+    }
+
+    fn observe_boolean(&mut self, text: &str) -> bool {
+        let letter = parse::parse_boolean_letter(text.as_bytes());
+        let value = letter.or_else(|| parse::parse_boolean(text.as_bytes(), true));
+        self.has_boolean_letters |= letter.is_some();
+        self.true_count += u64::from(value == Some(true));
+        self.false_count += u64::from(value == Some(false));
+        value.is_some()
+    }
+
+    fn observe_time(&mut self, text: &str) -> bool {
+        let is_time = parse::parse_time(text.as_bytes()).is_some();
+        self.time_count += u64::from(is_time);
+        is_time
+    }
+
+    fn observe_word(&mut self, word: &str) {
+        if self.has_prose || self.words.iter().any(|known| known == word) {
+            return;
+        }
+        if self.words.len() == WORDS_MAX || word.bytes().any(|byte| byte.is_ascii_digit()) {
+            self.has_prose = true;
+            self.words.clear();
+        } else {
+            self.words.push(word.to_string());
+        }
+    }
+
+    /// Adds the evidence of another sample or file.
+    pub fn merge(&mut self, other: &Evidence) {
+        self.value_count += other.value_count;
+        self.string_count += other.string_count;
+        self.time_count += other.time_count;
+        self.true_count += other.true_count;
+        self.false_count += other.false_count;
+        self.has_boolean_letters |= other.has_boolean_letters;
+        self.has_null_words |= other.has_null_words;
+        self.has_unusual_null_words |= other.has_unusual_null_words;
+        self.has_quoted_values |= other.has_quoted_values;
+        self.numbers.merge(&other.numbers);
+        self.dates.merge(&other.dates);
+        self.has_prose |= other.has_prose;
+        if self.has_prose {
+            self.words.clear();
+        }
+        other.words.iter().for_each(|word| self.observe_word(word));
+    }
+
+    /// What the numbers of this column say about those of other columns in the same file.
+    pub(crate) fn number_hints(&self) -> NumberHints {
+        self.numbers.hints_for_others(self.value_count)
+    }
+
+    pub(crate) fn add_number_hints(&mut self, hints: NumberHints) {
+        self.numbers.hints.merge(hints);
+    }
+
+    /// The narrowest type that holds all values without changing one.
+    pub fn decide(&self) -> Decision {
+        let mut decision = self.decide_for_all().unwrap_or(Decision::plain(DataType::Utf8View));
+        decision.is_converted |=
+            self.has_unusual_null_words && decision.data_type != DataType::Utf8View;
+        decision
+    }
+
+    fn decide_for_all(&self) -> Option<Decision> {
+        let all = self.value_count;
+        if all == 0 || self.string_count > 0 {
+            return None;
+        }
+        if self.true_count + self.false_count == all {
+            // A column of only `F` is more likely a sex, and one of only `t` a unit.
+            let is_clear = !self.has_boolean_letters || self.true_count.min(self.false_count) > 0;
+            return is_clear.then(|| Decision {
+                conversion: Conversion {
+                    boolean_letters: self.has_boolean_letters,
+                    ..Conversion::default()
+                },
+                is_converted: self.has_boolean_letters,
+                ..Decision::plain(DataType::Boolean)
+            });
+        }
+        if self.time_count == all {
+            return Some(Decision::plain(DataType::Time64(TimeUnit::Nanosecond)));
+        }
+        self.decide_for_at_least(all)
+    }
+
+    /// The numeric or temporal type that reads at least `count` of the values.
+    fn decide_for_at_least(&self, count: u64) -> Option<Decision> {
+        let numbers = self.numbers.reading().filter(|reading| {
+            reading.tally.count >= count
+                && reading.ambiguity.is_none()
+                // `20240131` is a number, unless it fits the user's date format.
+                && self.dates.count_in(DateOrder::Given) < reading.tally.count
+        });
+        if let Some(reading) = numbers {
+            let decision = number_decision(reading);
+            return (decision.data_type != DataType::Utf8View).then_some(decision);
+        }
+        let dates = self.dates.reading().filter(|reading| reading.count >= count);
+        dates.map(|reading| self.date_decision(reading))
+    }
+
+    fn date_decision(&self, reading: DateReading) -> Decision {
+        let Some(order) = reading.order else {
+            return Decision { ambiguous_order: true, ..Decision::plain(DataType::Utf8View) };
+        };
+        Decision {
+            order,
+            conversion: Conversion { assumes_utc: reading.mixes_zones, ..Conversion::default() },
+            is_converted: reading.mixes_zones
+                || order.has_month_names()
+                || self.has_quoted_values && order != DateOrder::Iso,
+            ..Decision::plain(reading.data_type)
+        }
+    }
+
+    /// For a column that a few exceptions make VARCHAR: how all its other values are read.
+    pub(crate) fn decide_for_majority(&self) -> Option<Decision> {
+        let exception_count = (self.value_count / (VALUES_PER_EXCEPTION + 1))
+            .max(SHORT_FILE_EXCEPTIONS_MAX.min(self.value_count / 3));
+        self.decide_for_at_least(self.value_count - exception_count)
+            .filter(|decision| decision.data_type != DataType::Utf8View)
+    }
+
+    /// How the values are written if the user says that they have this type. The user's word
+    /// settles whether they are numbers, but not which of two readings they have.
+    pub(crate) fn decide_for_type(&self, data_type: &DataType) -> Decision {
+        let found = if data_type.is_numeric() {
+            self.numbers.reading().map(number_decision)
+        } else if matches!(data_type, DataType::Date32 | DataType::Timestamp(..)) {
+            self.dates.reading().map(|reading| self.date_decision(reading))
+        } else {
+            None
+        };
+        let plain = Decision::plain(data_type.clone());
+        match found {
+            Some(found) => Decision { order: found.order, conversion: found.conversion, ..plain },
+            None => plain,
+        }
+    }
+
+    /// A DECIMAL of at least this precision and scale that holds all values seen, if there is one.
+    pub fn decimal_with(&self, precision: u8, scale: i8) -> Option<DataType> {
+        let reading =
+            self.reading_of_all_numbers().filter(|reading| reading.ambiguity.is_none())?;
+        reading.tally.decimal_with(precision, scale)
+    }
+
+    fn reading_of_all_numbers(&self) -> Option<NumberReading> {
+        self.numbers.reading().filter(|reading| reading.tally.count == self.value_count)
+    }
+
+    /// Whether observing this number could change the type that the earlier numbers allow.
+    pub(crate) fn is_open_to(&self, number: &str) -> bool {
+        number.len() > f64::DIGITS as usize
+            || self.numbers.are_integers()
+                && number.bytes().any(|byte| matches!(byte, b'.' | b'e' | b'E'))
+    }
+
+    /// Whether no value has been seen, apart from NULL words.
+    pub fn is_empty(&self) -> bool {
+        self.value_count == 0
+    }
+
+    /// Whether the values are plain strings: not of another type, and not numbers or dates with two
+    /// readings either.
+    pub fn is_text(&self) -> bool {
+        let decision = self.decide();
+        decision.data_type == DataType::Utf8View
+            && !decision.ambiguous_order
+            && matches!(self.ambiguity(), None | Some(Ambiguity::Lookalike | Ambiguity::Identifier))
+    }
+
+    /// Whether some values are `NA` or the like.
+    pub fn has_null_words(&self) -> bool {
+        self.has_null_words
+    }
+}
+
+fn number_decision(reading: NumberReading) -> Decision {
+    Decision {
+        is_converted: reading.format.is_some(),
+        conversion: Conversion { number: reading.format.map(Box::new), ..Conversion::default() },
+        ..Decision::plain(reading.tally.data_type())
+    }
+}
