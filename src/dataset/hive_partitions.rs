@@ -1,89 +1,180 @@
 //! Hive partitioning: directories named `key=value` become typed columns.
 //!
-//! Invariant: the keys and their types are inferred from all paths of a dataset before any file is
-//! opened. A file whose path lacks a key has NULL for it, and a note reports that.
+//! Invariant: the keys and their types are inferred from all paths of a dataset, not only from
+//! those that a statement reads. A file whose path lacks a key has NULL for it, and a note reports
+//! that.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::scalar::ScalarValue;
 
-use crate::common::notes::NoteTag;
+use super::options::ReadOptions;
+use super::partition_types::{self, TypedKey};
+use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{NoteKind, Notes};
-use crate::formats::text::parse::{DateOrder, parse_date, parse_integer};
-use crate::output::{is_code, key_and_value};
+use crate::common::sql_type::sql_type_name;
+use crate::common::units::quote_literal;
+use crate::output::key_and_value;
+use crate::output::value::Values;
 
 /// The partition columns of a dataset and each file's values.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Partitions {
-    /// One field for each key, in the order of first sight.
+    /// One field for each key, in order of first appearance.
     pub fields: Vec<Field>,
     /// For each file one value for each field.
     pub values: Vec<Vec<ScalarValue>>,
-    /// How many different combinations of values there are.
+    /// The number of distinct combinations of values.
     pub count: usize,
+    /// The keys for which [`Partitions::is_converted`] holds.
+    pub converted: Vec<String>,
 }
 
-/// Finds the partition columns in the paths of a dataset's files.
+/// What decides the types of partition keys, besides their values.
+pub(super) struct KeyTyping<'a> {
+    pub options: &'a ReadOptions,
+    /// The session time zone, unless it is UTC.
+    pub zone: Option<&'a Arc<str>>,
+    /// Whether the files record that a key was written from a VARCHAR column.
+    pub was_varchar: &'a dyn Fn(&str) -> bool,
+}
+
+impl Partitions {
+    /// Whether a key has an inferred type although statements may mean its strings: a cast to
+    /// VARCHAR does not restore the directory names (`month=01`), or the first release read such
+    /// values as VARCHAR.
+    pub(crate) fn is_converted(&self, name: &str) -> bool {
+        self.converted.iter().any(|key| key.eq_ignore_ascii_case(name))
+    }
+
+    /// Converts the VARCHAR keys that [`find`] returned for `paths` to their types.
+    ///
+    /// # Errors
+    /// When a value does not fit the type that the options give to its key.
+    pub(super) fn assign_types(
+        &mut self,
+        paths: &[&str],
+        typing: &KeyTyping<'_>,
+        notes: &Notes,
+    ) -> Result<()> {
+        for idx in 0..self.fields.len() {
+            let name = self.fields[idx].name().clone();
+            let strings: Vec<Option<&str>> =
+                self.values.iter().map(|values| values[idx].try_as_str().flatten()).collect();
+            let distinct: BTreeSet<&str> = strings.iter().flatten().copied().collect();
+            let distinct: Vec<&str> = distinct.into_iter().collect();
+            let Some(key) = type_key(&name, &distinct, paths, typing, notes)? else { continue };
+            let data_type = key.values.data_type().clone();
+            let positions: HashMap<&str, usize> = distinct.iter().copied().zip(0..).collect();
+            let typed = strings.iter().map(|string| match string {
+                Some(string) => ScalarValue::try_from_array(&key.values, positions[string]),
+                None => ScalarValue::try_from(&data_type),
+            });
+            let typed = typed.collect::<Result<Vec<_>, _>>().map_err(|error| {
+                Error::internal(format!("cannot convert partition key `{name}`: {error}"))
+            })?;
+            for (values, value) in self.values.iter_mut().zip(typed) {
+                values[idx] = value;
+            }
+            self.fields[idx] = Field::new(&name, data_type, true);
+            self.converted.extend(key.is_converted.then_some(name));
+        }
+        Ok(())
+    }
+}
+
+/// Converts the distinct values of a key; `None` if it stays VARCHAR.
+fn type_key(
+    name: &str,
+    values: &[&str],
+    paths: &[&str],
+    typing: &KeyTyping<'_>,
+    notes: &Notes,
+) -> Result<Option<TypedKey>> {
+    let KeyTyping { options, zone, was_varchar } = typing;
+    let csv = &options.format.csv;
+    let key = match options.types.get(&name.to_lowercase()) {
+        Some(data_type) if data_type.is_string() => None,
+        Some(data_type) => Some(
+            partition_types::declared(values, data_type, &csv.notation)
+                .map_err(|value| invalid_value(name, value, data_type, paths))?,
+        ),
+        None if csv.all_varchar || options.string_partitions => None,
+        None => match partition_types::infer(values) {
+            Some(key) if key.is_converted && was_varchar(name) => None,
+            key => {
+                let note = partition_types::describe(name, values, key.as_ref());
+                note.iter().for_each(|note| notes.add_file_note(note));
+                key
+            }
+        },
+    };
+    Ok(key.map(|key| key.in_zone(*zone)))
+}
+
+fn invalid_value(key: &str, value: &str, data_type: &DataType, paths: &[&str]) -> Error {
+    let is_meant = |name: &str| {
+        key_and_value(name).is_some_and(|(found_key, found)| {
+            found_key.eq_ignore_ascii_case(key) && found.as_deref() == Some(value)
+        })
+    };
+    let directory = paths.iter().find_map(|path| {
+        let mut directories = path.match_indices('/').map(|(end, _)| &path[..end]);
+        directories.find(|directory| directory.rsplit('/').next().is_some_and(is_meant))
+    });
+    let (value, sql_type) = (quote_literal(value), sql_type_name(data_type));
+    Error::data(format!("cannot cast {value} to {sql_type} for partition key `{key}`"))
+        .with_code(ErrorCode::InvalidTextRepresentation)
+        .at(Place::file(directory.unwrap_or(key)))
+        .hint(format!(
+            "to read the key as a string: hive_types => {{{}: 'VARCHAR'}}",
+            quote_literal(key)
+        ))
+}
+
+/// Finds the partition keys in the paths of a dataset's files. They are VARCHAR until
+/// [`Partitions::assign_types`] is called.
 pub(crate) fn find(paths: &[&str], notes: &Notes) -> Partitions {
     let mut found: Vec<Vec<(String, Option<String>)>> =
         paths.iter().map(|path| keys_in(path)).collect();
     let mut keys: Vec<String> = Vec::new();
     for (key, _) in found.iter_mut().flatten() {
-        // Names match without regard to case, as those of columns do.
+        // Keys match case-insensitively, as column names do.
         match keys.iter().find(|known| known.eq_ignore_ascii_case(key)) {
             Some(known) => key.clone_from(known),
             None => keys.push(key.clone()),
         }
     }
     report_outsiders(paths, &found, &keys, notes);
-    let columns: Vec<(DataType, Vec<Option<&str>>)> = keys
-        .iter()
-        .map(|key| {
-            let texts: Vec<Option<&str>> = found
-                .iter()
-                .map(|pairs| {
-                    pairs
-                        .iter()
-                        .rev()
-                        .find(|(name, _)| name == key)
-                        .and_then(|(_, text)| text.as_deref())
-                })
-                .collect();
-            let data_type = type_of(&texts);
-            match data_type {
-                DataType::Utf8View => report_stray(key, &texts, notes),
-                DataType::Int64 => report_merged(key, &texts, notes),
-                _ => {}
-            }
-            (data_type, texts)
-        })
-        .collect();
-    let fields = keys
-        .iter()
-        .zip(&columns)
-        .map(|(key, (data_type, _))| Field::new(key, data_type.clone(), true))
-        .collect();
-    let values: Vec<Vec<ScalarValue>> = (0..paths.len())
-        .map(|file| {
-            columns.iter().map(|(data_type, texts)| typed(texts[file], data_type)).collect()
-        })
-        .collect();
-    let distinct: BTreeSet<Vec<Option<&str>>> = (0..paths.len())
-        .map(|file| columns.iter().map(|(_, texts)| texts[file]).collect())
-        .collect();
-    Partitions { fields, values, count: if keys.is_empty() { 0 } else { distinct.len() } }
+    let value_of = |pairs: &[(String, Option<String>)], key: &String| {
+        let innermost = pairs.iter().rev().find(|(name, _)| name == key);
+        ScalarValue::Utf8View(innermost.and_then(|(_, value)| value.clone()))
+    };
+    let values: Vec<Vec<ScalarValue>> =
+        found.iter().map(|pairs| keys.iter().map(|key| value_of(pairs, key)).collect()).collect();
+    let count = if keys.is_empty() { 0 } else { values.iter().collect::<HashSet<_>>().len() };
+    let fields = keys.iter().map(|key| Field::new(key, DataType::Utf8View, true)).collect();
+    Partitions { fields, values, count, converted: Vec::new() }
 }
 
-/// The `key=value` folders of a path, decoded; the file's own name is no folder.
+/// The decoded `key=value` directories of a path, without the file name.
 pub(crate) fn keys_in(path: &str) -> Vec<(String, Option<String>)> {
     let folders = path.rsplit_once('/').map_or("", |(folders, _)| folders);
     folders.split('/').filter_map(key_and_value).filter(|(key, _)| !key.is_empty()).collect()
 }
 
-/// Whether a path has a folder `key=value` of this key.
+/// Whether a path has a `key=value` directory with this key.
 pub(crate) fn has_key(path: &str, key: &str) -> bool {
     keys_in(path).iter().any(|(name, _)| name.eq_ignore_ascii_case(key))
+}
+
+/// A partition value as results display it.
+pub(crate) fn format_value(value: &ScalarValue) -> String {
+    let array = value.to_array().ok();
+    let formatted = array.as_ref().and_then(|array| Values::new(array).ok()?.get(0).ok()?);
+    formatted.unwrap_or_else(|| value.to_string())
 }
 
 fn report_outsiders(
@@ -99,6 +190,7 @@ fn report_outsiders(
         .map(|(path, _)| *path)
         .collect();
     if let Some(first) = outside.first() {
+        // It also concerns statements that do not use the keys: such a file is often a stray copy.
         notes.add(
             NoteKind::Layout,
             format!(
@@ -111,75 +203,24 @@ fn report_outsiders(
     }
 }
 
-/// Says which value makes texts of a key whose values are mostly numbers or dates.
-fn report_stray(key: &str, texts: &[Option<&str>], notes: &Notes) {
-    let values: BTreeSet<&str> = texts.iter().flatten().copied().collect();
-    let is_stray = |text: &&&str| {
-        !text.bytes().all(|byte| byte.is_ascii_digit())
-            && type_of(&[Some(**text)]) == DataType::Utf8View
-    };
-    let strays: Vec<_> = values.iter().filter(is_stray).collect();
-    if let (Some(first), true) = (strays.first(), 3 * strays.len() <= values.len()) {
-        let note = format!(
-            "directory {key}={first} does not match the type of the others; `{key}` is read as VARCHAR"
-        );
-        notes.add_tagged(NoteKind::Layout, NoteTag::ReadAsString, note);
-    }
-}
-
-/// Says where two names of folders are one number.
-fn report_merged(key: &str, texts: &[Option<&str>], notes: &Notes) {
-    let values: BTreeSet<&str> = texts.iter().flatten().copied().collect();
-    if let Some(short) = values.iter().find_map(|text| values.get(text.strip_prefix('0')?)) {
-        let note =
-            format!("directories {key}=0{short} and {key}={short} are read as the same number");
-        notes.add(NoteKind::Layout, note);
-    }
-}
-
-/// BIGINT if all values are whole numbers (also `01`, not `007`), DATE if all are dates, else text.
-fn type_of(texts: &[Option<&str>]) -> DataType {
-    let mut values = texts.iter().flatten().peekable();
-    if values.peek().is_none() {
-        return DataType::Utf8View;
-    }
-    let is_number = |text: &&str| !is_code(text) && parse_integer(text.as_bytes(), false).is_some();
-    if values.clone().all(is_number) {
-        DataType::Int64
-    } else if values.all(|text| parse_date(text.as_bytes(), DateOrder::Iso).is_some()) {
-        DataType::Date32
-    } else {
-        DataType::Utf8View
-    }
-}
-
-fn typed(text: Option<&str>, data_type: &DataType) -> ScalarValue {
-    let bytes = text.map(str::as_bytes);
-    match data_type {
-        DataType::Int64 => ScalarValue::Int64(bytes.and_then(|text| parse_integer(text, false))),
-        DataType::Date32 => {
-            ScalarValue::Date32(bytes.and_then(|text| parse_date(text, DateOrder::Iso)))
-        }
-        _ => ScalarValue::Utf8View(text.map(str::to_string)),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn check(paths: &[&str], expected: &str) {
-        let notes = Notes::default();
-        let partitions = find(paths, &notes);
-        let fields: Vec<_> = partitions
-            .fields
-            .iter()
-            .map(|field| format!("{} {}", field.name(), field.data_type()))
-            .collect();
+        let (notes, options) = (Notes::default(), ReadOptions::default());
+        let mut partitions = find(paths, &notes);
+        let typing = KeyTyping { options: &options, zone: None, was_varchar: &|key| key == "s" };
+        partitions.assign_types(paths, &typing, &notes).expect("no type is given");
+        let describe = |field: &Field| {
+            let mark = if partitions.is_converted(field.name()) { "*" } else { "" };
+            format!("{} {}{mark}", field.name(), sql_type_name(field.data_type()))
+        };
+        let fields: Vec<_> = partitions.fields.iter().map(describe).collect();
         let values: Vec<_> = partitions
             .values
             .iter()
-            .map(|values| values.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "))
+            .map(|values| values.iter().map(format_value).collect::<Vec<_>>().join(" "))
             .collect();
         let notes = notes.list().len();
         assert_eq!(format!("{}: {}; {notes}", fields.join(", "), values.join(", ")), expected);
@@ -187,13 +228,48 @@ mod tests {
 
     #[test]
     fn types_over_all_paths() {
-        check(&["t/y=2023/m=01/a", "t/y=2023/m=12/a"], "y Int64, m Int64: 2023 1, 2023 12; 0");
-        check(&["d=2024-01-01/a", "d=2024-01-02/a"], "d Date32: 2024-01-01, 2024-01-02; 0");
-        check(&["id=007/a", "id=8/a"], "id Utf8View: 007, 8; 0");
-        check(&["k=1/a", "k=x/a"], "k Utf8View: 1, x; 0");
-        check(&["y=2023/a", "y=2024/a", "y=20x4/a"], "y Utf8View: 2023, 2024, 20x4; 1");
-        check(&["k=a%20b/a", "k=__HIVE_DEFAULT_PARTITION__/a"], "k Utf8View: a b, NULL; 0");
-        check(&["t/k=1/a", "t/root.csv"], "k Int64: 1, NULL; 1");
+        check(&["t/y=2023/m=01/a", "t/y=2023/m=12/a"], "y BIGINT, m BIGINT*: 2023 1, 2023 12; 0");
+        check(&["m=01/a", "m=1/a"], "m BIGINT*: 1, 1; 1");
+        check(&["d=2024-01-01/a", "d=2024-01-02/a"], "d DATE: 2024-01-01, 2024-01-02; 0");
+        check(&["d=2024-1-5/a"], "d DATE*: 2024-01-05; 0");
+        check(&["id=007/a", "id=8/a"], "id VARCHAR: 007, 8; 0");
+        check(&["k=1/a", "k=x/a"], "k VARCHAR: 1, x; 0");
+        check(&["y=2023/a", "y=2024/a", "y=20x4/a"], "y VARCHAR: 2023, 2024, 20x4; 1");
+        check(&["k=a%20b/a", "k=__HIVE_DEFAULT_PARTITION__/a"], "k VARCHAR: a b, NULL; 0");
+        check(&["t/k=1/a", "t/root.csv"], "k BIGINT: 1, NULL; 1");
         check(&["a/b.csv", "x=1.csv"], ": , ; 0");
+    }
+
+    #[test]
+    fn timestamps_times_and_booleans() {
+        check(
+            &["t=2024-03-09T06%3A00%3A00/a", "t=2024-03-09 07%3A00%3A00.5/a"],
+            "t TIMESTAMP*: 2024-03-09 06:00:00, 2024-03-09 07:00:00.5; 0",
+        );
+        check(&["t=2024-03-09T06:00:00%2B01:00/a"], "t TIMESTAMPTZ*: 2024-03-09 05:00:00+00:00; 0");
+        check(&["t=10%3A30%3A00/a"], "t TIME*: 10:30:00; 0");
+        check(&["ratio=16%3A10/a"], "ratio VARCHAR: 16:10; 0");
+        check(&["b=true/a", "b=False/a"], "b BOOLEAN*: true, false; 0");
+        check(&["b=t/a", "b=f/a"], "b VARCHAR: t, f; 0");
+        check(&["b=true/a", "b=NULL/a"], "b VARCHAR: true, NULL; 0");
+        check(&["b=true/a", "b=/a"], "b VARCHAR: true, ; 0");
+    }
+
+    #[test]
+    fn fractions_are_numbers_only_if_their_digits_are_kept() {
+        check(&["x=-1.5/a", "x=1e20/a", "x=2/a"], "x DOUBLE*: -1.5, 1e20, 2.0; 0");
+        check(&["x=2.50/a", "x=10.25/a"], "x DECIMAL(38,2)*: 2.50, 10.25; 0");
+        check(&["x=18446744073709551615/a"], "x DECIMAL(38,0)*: 18446744073709551615; 0");
+        check(&["v=1.9/a", "v=1.10/a"], "v VARCHAR: 1.9, 1.10; 0");
+        check(&["v=1/a", "v=1.0/a"], "v VARCHAR: 1, 1.0; 0");
+        check(&["v=1e5/a"], "v VARCHAR: 1e5; 0");
+        check(&["v=inf/a"], "v VARCHAR: inf; 0");
+    }
+
+    #[test]
+    fn strings_are_not_converted_if_the_files_record_their_type() {
+        check(&["s=01/a", "s=1/a"], "s VARCHAR: 01, 1; 0");
+        check(&["s=true/a"], "s VARCHAR: true; 0");
+        check(&["s=2024/a"], "s BIGINT: 2024; 0");
     }
 }

@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use datafusion::arrow::datatypes::{DataType, Field};
 
 use super::duplicates::report_duplicates;
-use super::hive_partitions::Partitions;
+use super::hive_partitions::{KeyTyping, Partitions};
 use super::layout_cache::Layouts;
 use super::metadata_cache::Entry;
 use super::options::ReadOptions;
@@ -19,12 +19,13 @@ use super::{
     is_worth_caching, options_key, provider, schema_merge,
 };
 use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{Counts, NoteKind, Notes};
+use crate::common::notes::{Counts, FileNote, NoteKind, Notes};
 use crate::common::units::show_count;
 use crate::formats::FileLayout;
 use crate::formats::csv::Depth;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::source_file::SourceFile;
+use crate::output::partition_names;
 use crate::storage::object_store::shown;
 
 /// How many files are sampled in the middle and at the end as well.
@@ -35,9 +36,10 @@ impl Dataset {
     ///
     /// # Errors
     /// When no file can be read, or the schemas cannot be merged.
-    pub(super) fn from_snapshot(snapshot: Snapshot, request: OpenRequest<'_>) -> Result<Self> {
+    pub(super) fn from_snapshot(mut snapshot: Snapshot, request: OpenRequest<'_>) -> Result<Self> {
         let OpenRequest { locations, options, notes, .. } = &request;
-        let Snapshot { files, partitions, .. } = &snapshot;
+        let mut partitions = std::mem::take(&mut snapshot.partitions);
+        let files = &snapshot.files;
         // The key is written to disk, so it must not contain credentials.
         let shown: Vec<String> = locations.iter().map(|location| shown(location)).collect();
         let location_key = format!("{shown:?}\n{}", options_key(options));
@@ -72,8 +74,18 @@ impl Dataset {
         for note in readable.iter().flat_map(|(_, layout)| &layout.notes) {
             notes.add_file_note(note);
         }
+        // The sample is the same for every statement, so the types are too.
+        let was_varchar = |key: &str| {
+            let sampled =
+                layouts.iter().enumerate().filter(|(idx, _)| is_glance || is_sampled(*idx));
+            let mut sampled = sampled.filter_map(|(_, layout)| layout.as_ref().ok()).peekable();
+            sampled.peek().is_some() && sampled.all(|layout| records_varchar_key(layout, key))
+        };
+        let zone = request.zone.as_ref();
+        let typing = KeyTyping { options: &options, zone, was_varchar: &was_varchar };
+        partitions.assign_types(&names, &typing, notes)?;
         let entries = load_cache_entries(files, &layouts, &request);
-        let mut columns = merge_columns(&readable, &entries, partitions, &options, &request)?;
+        let mut columns = merge_columns(&readable, &entries, &partitions, &options, &request)?;
         if columns.is_empty() {
             return Err(no_columns_error(&readable).at(Place::file(names[0])));
         }
@@ -89,19 +101,19 @@ impl Dataset {
                 (file, layout, depth(idx), fingerprint)
             }),
         );
-        check_unpartitioned_files(&readable, &columns, partitions)?;
-        drop_shadowed(&mut columns, partitions, notes);
-        check_types_option(&options, &columns)?;
+        check_unpartitioned_files(&readable, &columns, &partitions)?;
+        drop_shadowed(&mut columns, &partitions, notes);
+        check_types_option(&options, &columns, &partitions)?;
         let has = |name: &str| columns.iter().any(|column| column.name.eq_ignore_ascii_case(name));
         // A column of that name in the files comes first.
         options.filename &= !has(provider::FILENAME);
         options.file_row_number &= !has(provider::FILE_ROW_NUMBER);
-        let schema = provider::table_schema(&columns, partitions, &options);
+        let schema = provider::table_schema(&columns, &partitions, &options);
         let counts = notes.counts();
         Counts::bump(&counts.files_total, files.len() as u64);
         Counts::bump(&counts.partitions_total, partitions.count as u64);
-        let Snapshot { files, partitions, .. } = snapshot;
-        let files = files
+        let files = snapshot
+            .files
             .into_iter()
             .zip(layouts)
             .zip(seen)
@@ -165,6 +177,11 @@ fn merge_columns(
     Ok(columns)
 }
 
+/// Whether a file records that COPY wrote its partition key from a VARCHAR column.
+fn records_varchar_key(layout: &FileLayout, key: &str) -> bool {
+    layout.parquet().is_some_and(|footer| partition_names::is_varchar_key(&footer.schema, key))
+}
+
 fn no_columns_error(readable: &[(&str, &FileLayout)]) -> Error {
     let specific =
         readable.iter().find_map(|(_, layout)| layout.format.reader().no_columns_message());
@@ -222,19 +239,25 @@ fn drop_shadowed(columns: &mut Vec<ColumnSpec>, partitions: &Partitions, notes: 
         let before = columns.len();
         columns.retain(|column| column.name.to_lowercase() != lower);
         if columns.len() < before {
-            notes.add(
-                NoteKind::Layout,
-                format!("`{lower}` is both a column and a partition key; using the value from the directory name"),
+            let message = format!(
+                "`{lower}` is both a column and a partition key; using the value from the directory name"
             );
+            notes.add_file_note(&FileNote::new(NoteKind::Layout, message).about([lower.as_str()]));
         }
     }
 }
 
 /// A type for a column that does not exist is most likely a misspelling.
-fn check_types_option(options: &ReadOptions, columns: &[ColumnSpec]) -> Result<()> {
+fn check_types_option(
+    options: &ReadOptions,
+    columns: &[ColumnSpec],
+    partitions: &Partitions,
+) -> Result<()> {
+    let keys = partitions.fields.iter().map(Field::name);
+    let names = columns.iter().map(|column| &column.name).chain(keys);
     for name in options.types.keys() {
-        if !columns.iter().any(|column| column.name.to_lowercase() == *name) {
-            let names: Vec<_> = columns.iter().map(|column| column.name.as_str()).collect();
+        if !names.clone().any(|known| known.to_lowercase() == *name) {
+            let names: Vec<_> = names.map(String::as_str).collect();
             return Err(Error::sql(format!("column `{name}` in option `types` does not exist"))
                 .with_code(ErrorCode::UndefinedColumn)
                 .hint(format!("available columns: {}", names.join(", "))));

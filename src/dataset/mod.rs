@@ -15,6 +15,7 @@ pub(crate) mod listing;
 pub(crate) mod metadata_cache;
 pub(crate) mod options;
 mod parallel;
+mod partition_types;
 pub(crate) mod provider;
 pub(crate) mod pruning;
 pub(crate) mod schema_merge;

@@ -15,6 +15,7 @@ mod line;
 mod markdown;
 mod parquet;
 mod parquet_types;
+pub(crate) mod partition_names;
 mod partitioned_writer;
 mod table;
 pub(crate) mod value;
@@ -30,6 +31,5 @@ pub(crate) use self::value::Values;
 pub(crate) use atomic_file::OutputFile;
 pub(crate) use format::{Compression, FileOptions, OutputFormat, RowWriter};
 pub(crate) use line::text_lines;
-pub(crate) use partitioned_writer::{
-    PartitionedWriteOptions, PartitionedWriter, Written, is_code, key_and_value,
-};
+pub(crate) use partition_names::{is_code, key_and_value};
+pub(crate) use partitioned_writer::{PartitionedWriteOptions, PartitionedWriter, Written};

@@ -8,22 +8,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
-use datafusion::arrow::compute::{cast, partition};
+use datafusion::arrow::compute::{CastOptions, cast_with_options, partition};
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
-use percent_encoding::{CONTROLS, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use super::atomic_file::OutputFile;
 use super::commit::{Commit, IfExists, Version};
 use super::format::{FileOptions, OutputFormat, RowWriter};
+use super::partition_names::{self, ExistingPartitions};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, Result};
 use crate::storage::sandbox::Sandbox;
-
-/// The folder of rows whose key is NULL.
-const NULL_FOLDER: &str = "__HIVE_DEFAULT_PARTITION__";
-/// What is written as `%XX` in the name of a directory, besides control characters. Hive and Spark
-/// decode each `%XX` as one character, so they would misread escaped UTF-8.
-const ESCAPED: &str = "\"#%'*/:=?\\{}[]^";
 
 /// How rows go into a folder.
 #[derive(Debug, Clone, Default)]
@@ -65,8 +59,10 @@ pub(crate) struct PartitionedWriter {
     file: FileOptions,
     options: PartitionedWriteOptions,
     schema: SchemaRef,
-    /// Names and positions of the partition keys.
-    keys: Vec<(String, usize)>,
+    /// The positions of the partition keys.
+    keys: Vec<usize>,
+    /// The partitions that new rows may join; `None` if no existing files are kept.
+    existing: Option<ExistingPartitions>,
     /// The columns that go into files.
     columns: Vec<usize>,
     open: Option<OpenFile>,
@@ -108,7 +104,15 @@ impl PartitionedWriter {
         let Some(commit) = Commit::begin(target, &options)? else {
             return Ok(None);
         };
-        let keys = keys.into_iter().map(|at| (schema.field(at).name().clone(), at)).collect();
+        let existing = match options.if_exists {
+            IfExists::Append => Some(ExistingPartitions::new(target, false)),
+            IfExists::ReplacePartitions => Some(ExistingPartitions::new(target, true)),
+            IfExists::Error | IfExists::Overwrite => None,
+        };
+        let schema = match format {
+            OutputFormat::Parquet => partition_names::record_varchar_keys(&schema, &keys),
+            _ => schema,
+        };
         let extension = format.extension(&file);
         let (open, written) = (None, Vec::new());
         Ok(Some(PartitionedWriter {
@@ -119,6 +123,7 @@ impl PartitionedWriter {
             options,
             schema,
             keys,
+            existing,
             columns,
             open,
             written,
@@ -148,21 +153,28 @@ impl PartitionedWriter {
         if self.keys.is_empty() {
             return self.write_run("", &rows);
         }
-        let keys: Vec<ArrayRef> =
-            self.keys.iter().map(|(_, at)| Arc::clone(batch.column(*at))).collect();
-        let texts = keys
+        // A value without a string form must not end up in the partition of NULL.
+        let strict = CastOptions { safe: false, ..CastOptions::default() };
+        let strings = self
+            .keys
             .iter()
-            .map(|key| cast(key, &DataType::Utf8))
+            .map(|at| cast_with_options(batch.column(*at), &DataType::Utf8, &strict))
             .collect::<Result<Vec<_>, _>>()
             .map_err(arrow)?;
-        for run in partition(&texts).map_err(arrow)?.ranges() {
-            let folder: Vec<String> = self
-                .keys
-                .iter()
-                .zip(&texts)
-                .map(|((name, _), texts)| folder_name(name, texts, run.start))
-                .collect();
-            self.write_run(&folder.join("/"), &rows.slice(run.start, run.len()))?;
+        for run in partition(&strings).map_err(arrow)?.ranges() {
+            let mut names: Vec<String> = Vec::with_capacity(self.keys.len());
+            for (at, strings) in self.keys.iter().zip(&strings) {
+                let key = self.schema.field(*at);
+                let value = strings
+                    .is_valid(run.start)
+                    .then(|| strings.as_string::<i32>().value(run.start));
+                let existing = match (&mut self.existing, value) {
+                    (Some(existing), Some(value)) => existing.find(&names, key, value)?,
+                    _ => None,
+                };
+                names.push(existing.unwrap_or_else(|| partition_names::format(key.name(), value)));
+            }
+            self.write_run(&names.join("/"), &rows.slice(run.start, run.len()))?;
         }
         Ok(())
     }
@@ -182,7 +194,9 @@ impl PartitionedWriter {
                 &mut self.commit,
                 folder,
                 (self.format, &self.extension, &self.file),
-                &rows.schema(),
+                &Arc::new(
+                    rows.schema().as_ref().clone().with_metadata(self.schema.metadata().clone()),
+                ),
             )?),
         };
         open.writer.write(rows).map_err(|error| Error::cannot_write(open.file.target(), &error))?;
@@ -236,50 +250,9 @@ impl PartitionedWriter {
 }
 
 /// About the bytes of a column, without those that it shares with other rows.
-fn own_len_bytes(column: &ArrayRef) -> usize {
+pub(super) fn own_len_bytes(column: &ArrayRef) -> usize {
     match column.as_string_view_opt() {
         Some(texts) => texts.lengths().map(|len| len as usize).sum(),
         None => column.to_data().get_slice_memory_size().unwrap_or_default(),
     }
-}
-
-/// The key and the value that a folder named `key=value` stands for; NULL is None.
-pub(crate) fn key_and_value(folder: &str) -> Option<(String, Option<String>)> {
-    let (key, value) = folder.split_once('=')?;
-    let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
-    Some((decoded(key), (value != NULL_FOLDER).then(|| decoded(value))))
-}
-
-/// Whether digits in the name of a folder are a text: only months, days and hours have a zero before them.
-pub(crate) fn is_code(value: &str) -> bool {
-    value.starts_with('+') || value.starts_with('0') && value.len() > "01".len()
-}
-
-/// `key=value`, so that a reader gets the value back.
-fn folder_name(key: &str, texts: &ArrayRef, row: usize) -> String {
-    let value = match texts.is_valid(row).then(|| texts.as_string::<i32>().value(row)) {
-        None => NULL_FOLDER.to_string(),
-        Some(NULL_FOLDER) => NULL_FOLDER.replacen('_', "%5F", 1),
-        Some(text) => escape(text),
-    };
-    format!("{}={value}", escape(key))
-}
-
-fn escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for character in text.chars() {
-        if character.is_control() || ESCAPED.contains(character) {
-            let mut bytes = [0; 4];
-            escaped
-                .extend(utf8_percent_encode(character.encode_utf8(&mut bytes), NON_ALPHANUMERIC));
-        } else {
-            escaped.push(character);
-        }
-    }
-    escaped
-}
-
-/// The name that the first release gave a partition directory: it also escaped all non-ASCII bytes.
-pub(super) fn legacy_name(name: &str) -> String {
-    utf8_percent_encode(name, CONTROLS).to_string()
 }

@@ -16,6 +16,7 @@ use crate::dataset::listing::is_hidden;
 use crate::dataset::schema_merge::widen;
 use crate::dataset::{Dataset, hive_partitions};
 use crate::formats::compression::Compression;
+use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::parquet;
 use crate::formats::source_file::SourceFile;
 use crate::formats::text::parse::{DateOrder, Notation};
@@ -40,8 +41,25 @@ impl DirectoryColumn {
     /// A value in the type of the column; nothing is cut off it for a type that nobody has declared.
     fn fitted(&self, value: Expr, schema: &DFSchema) -> Result<Expr> {
         let (given, wanted) = (value.get_type(schema)?, self.field.data_type());
+        if self.is_key {
+            match (&given, wanted) {
+                // Written as given: a cast would turn the version '1.10' into 1.1.
+                (_, DataType::Boolean | DataType::Float64 | DataType::Decimal128(..))
+                    if given.is_string() =>
+                {
+                    return Ok(value);
+                }
+                (DataType::Timestamp(TimeUnit::Nanosecond, _), DataType::Timestamp(_, zone)) => {
+                    let exact = DataType::Timestamp(TimeUnit::Nanosecond, zone.clone());
+                    return Ok(value.cast_to(&exact, schema)?);
+                }
+                _ => {}
+            }
+        }
         let fitted = value.clone().cast_to(wanted, schema)?;
-        let may_cut = wanted.is_integer() && !given.is_integer() || *wanted == DataType::Date32;
+        let may_cut = wanted.is_integer() && !given.is_integer()
+            || *wanted == DataType::Date32
+            || self.is_key && (wanted.is_decimal() || *wanted == DataType::Boolean);
         if !self.is_guessed || !may_cut || given == *wanted || given.is_null() {
             return Ok(fitted);
         }
@@ -52,7 +70,7 @@ impl DirectoryColumn {
             _ if given.is_numeric() => fitted.clone().eq(value),
             _ => cast(fitted.clone(), given).eq(value),
         };
-        if self.is_key {
+        if self.is_key && wanted.is_integer() {
             // The month 01 is the month 1.
             is_same = is_same.or(text.clone().like(lit("0_")));
         }
@@ -164,17 +182,23 @@ pub(crate) fn check_notation(path: &Path, dataset: &Dataset) -> Result<()> {
         ("escape", said.escape.flatten().is_some_and(|escape| escape != b'"')),
         ("encoding", said.encoding.is_some_and(|encoding| encoding.name() != "UTF-8")),
     ];
+    let has_decimal_comma = |column: &&ColumnSpec| column.notation.decimal != b'.';
+    let numbers = dataset.columns.iter().find(has_decimal_comma);
     let mut columns = dataset.columns.iter();
     let dates =
         columns.find(|column| column.data_type.is_temporal() && column.order != DateOrder::Iso);
-    let message = match (options.iter().find(|(_, differs)| *differs), dates) {
-        (Some((name, _)), _) => {
+    let message = match (options.iter().find(|(_, differs)| *differs), dates, numbers) {
+        (Some((name, _)), ..) => {
             format!(
                 "cannot append to {shown}: it is read with the option `{name}`, but new files are written without it"
             )
         }
-        (_, Some(column)) => format!(
+        (_, Some(column), _) => format!(
             "cannot append to {shown}: column {} has a date format other than YYYY-MM-DD, which new files would use",
+            column.name
+        ),
+        (.., Some(column)) => format!(
+            "cannot append to {shown}: column `{}` has decimal commas, but new files are written with periods",
             column.name
         ),
         _ => return Ok(()),

@@ -24,7 +24,8 @@ use self::journal::{Change, JOURNAL, Journal, check_journal, done_name};
 use self::stage::Stage;
 use super::atomic_file::OutputFile;
 use super::fs_ops::Disk;
-use super::partitioned_writer::{PartitionedWriteOptions, is_code, key_and_value, legacy_name};
+use super::partition_names::{is_code, key_and_value, legacy_name};
+use super::partitioned_writer::PartitionedWriteOptions;
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 

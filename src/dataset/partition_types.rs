@@ -1,0 +1,176 @@
+//! Type inference for partition keys, with the inference and the parsers of text files.
+//!
+//! A directory name is written by a program and identifies its partition, so only plain notations
+//! are converted: `NA`, `t` and `1,5` stay strings, as do the versions `1.9` and `1.10`. Unlike in
+//! a CSV file, `01` is a number, because months, days and hours are padded that way.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, AsArray, Date32Array, Int64Array};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
+
+use crate::common::notes::{FileNote, NoteKind, NoteTag};
+use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
+use crate::formats::text::parse::{DateOrder, Notation, parse_date, parse_integer};
+use crate::formats::text::type_inference::Evidence;
+use crate::output::is_code;
+
+/// The distinct values of a key, in its type.
+pub(super) struct TypedKey {
+    pub values: ArrayRef,
+    /// See `Partitions::is_converted`.
+    pub is_converted: bool,
+}
+
+impl TypedKey {
+    /// The same instants in the session time zone.
+    pub(super) fn in_zone(mut self, zone: Option<&Arc<str>>) -> Self {
+        if let (DataType::Timestamp(unit, Some(_)), Some(zone)) = (self.values.data_type(), zone)
+            && let Ok(values) =
+                cast(&self.values, &DataType::Timestamp(*unit, Some(Arc::clone(zone))))
+        {
+            self.values = values;
+        }
+        self
+    }
+}
+
+/// Infers the type of a key from its distinct values; `None` for VARCHAR.
+pub(super) fn infer(values: &[&str]) -> Option<TypedKey> {
+    if values.is_empty() || values.iter().any(|value| value.is_empty() || value.trim() != *value) {
+        return None;
+    }
+    if let Some(typed) = integers_or_dates(values) {
+        let is_converted = !is_written_as(&typed, values, |written, value| written == value);
+        return Some(TypedKey { values: typed, is_converted });
+    }
+    let (mut evidence, notation) = (Evidence::default(), Notation::default());
+    values.iter().for_each(|value| evidence.observe(value, &notation));
+    let is_boolean =
+        |value: &&str| value.eq_ignore_ascii_case("true") || value.eq_ignore_ascii_case("false");
+    // `16:10` could also be a ratio or a score.
+    let has_seconds = |value: &&str| value.matches(':').count() == 2;
+    let typed = match evidence.decide().data_type {
+        DataType::Boolean if values.iter().all(is_boolean) => parse(values, DataType::Boolean),
+        time @ DataType::Time64(_) if values.iter().all(has_seconds) => parse(values, time),
+        timestamp @ DataType::Timestamp(..) => parse(values, timestamp),
+        DataType::Float64 | DataType::Decimal128(..) => {
+            doubles(values).or_else(|| decimals(values))
+        }
+        _ => None,
+    };
+    Some(TypedKey { values: typed?, is_converted: true })
+}
+
+/// Converts the values of a key to the type that the user gave it, or returns one that does not
+/// fit. Dates and timestamps may be in ISO 8601 or in the format of `notation`.
+pub(super) fn declared<'a>(
+    values: &[&'a str],
+    data_type: &DataType,
+    notation: &Notation,
+) -> Result<TypedKey, &'a str> {
+    let mut iso = ColumnSpec::new("", data_type.clone());
+    // Some versions of DuckDB write `key=NULL`.
+    iso.null_words = Some(["NULL".to_string(), "null".to_string()].into());
+    let mut given = iso.clone();
+    (given.order, given.notation) = (notation.order_of(data_type), notation.clone());
+    let values = decode(values, given).or_else(|value| decode(values, iso).map_err(|_| value))?;
+    Ok(TypedKey { values, is_converted: false })
+}
+
+/// A note on the inferred type of a key, if it may surprise.
+pub(super) fn describe(name: &str, values: &[&str], key: Option<&TypedKey>) -> Option<FileNote> {
+    let note = match key.map(|key| key.values.data_type()) {
+        None => {
+            let stray = find_stray(values)?;
+            let message = format!(
+                "directory {name}={stray} does not match the type of the others; `{name}` is read as VARCHAR"
+            );
+            FileNote::tagged(NoteKind::Layout, NoteTag::ReadAsString, message)
+        }
+        Some(DataType::Int64) => {
+            let mut unpadded = values.iter().filter_map(|value| value.strip_prefix('0'));
+            let short = unpadded.find(|short| values.contains(short))?;
+            let message = format!(
+                "directories {name}=0{short} and {name}={short} are read as the same number"
+            );
+            FileNote::new(NoteKind::Layout, message)
+        }
+        Some(DataType::Timestamp(_, Some(_))) => {
+            let notation = Notation::default();
+            let local = values.iter().find(|value| {
+                notation.moment(value.as_bytes(), DateOrder::Iso).is_some_and(|found| !found.zoned)
+            })?;
+            let message = format!(
+                "directory {name}={local} has no time zone, unlike others; its value is taken as UTC"
+            );
+            FileNote::new(NoteKind::Widened, message)
+        }
+        Some(_) => return None,
+    };
+    Some(note.about([name]))
+}
+
+/// The first of the few values that keep a key from having a type.
+fn find_stray<'a>(values: &[&'a str]) -> Option<&'a str> {
+    let is_stray = |value: &&str| {
+        !value.bytes().all(|byte| byte.is_ascii_digit()) && infer(&[*value]).is_none()
+    };
+    let strays_max = values.len() / 3;
+    let strays: Vec<&str> = values.iter().copied().filter(is_stray).take(strays_max + 1).collect();
+    strays.first().copied().filter(|_| strays.len() <= strays_max)
+}
+
+fn integers_or_dates(values: &[&str]) -> Option<ArrayRef> {
+    let integer = |value: &&str| parse_integer(value.as_bytes(), false).filter(|_| !is_code(value));
+    if let Some(integers) = values.iter().map(integer).collect::<Option<Vec<_>>>() {
+        return Some(Arc::new(Int64Array::from(integers)));
+    }
+    let dates = values.iter().map(|value| parse_date(value.as_bytes(), DateOrder::Iso));
+    Some(Arc::new(Date32Array::from(dates.collect::<Option<Vec<_>>>()?)))
+}
+
+/// The values as DOUBLE, if each is the shortest form of its number and no two are equal.
+fn doubles(values: &[&str]) -> Option<ArrayRef> {
+    let typed = parse(values, DataType::Float64)?;
+    let distinct: HashSet<&str> =
+        values.iter().map(|value| value.strip_suffix(".0").unwrap_or(value)).collect();
+    let has_digits = values.iter().any(|value| value.contains(|c: char| c.is_ascii_digit()));
+    let is_same =
+        |written: &str, value: &str| written == value || written.strip_suffix(".0") == Some(value);
+    (has_digits && distinct.len() == values.len() && is_written_as(&typed, values, is_same))
+        .then_some(typed)
+}
+
+/// The values as DECIMAL, if all have the same scale.
+fn decimals(values: &[&str]) -> Option<ArrayRef> {
+    let scale = values.first()?.split_once('.').map_or(0, |(_, fraction)| fraction.len());
+    let scale = u8::try_from(scale).ok().filter(|scale| *scale <= DECIMAL128_MAX_PRECISION)?;
+    let typed = parse(values, DataType::Decimal128(DECIMAL128_MAX_PRECISION, scale.cast_signed()))?;
+    is_written_as(&typed, values, |written, value| written == value).then_some(typed)
+}
+
+/// Whether the directory names that COPY would write for `typed` match `values`.
+fn is_written_as(typed: &ArrayRef, values: &[&str], matches: impl Fn(&str, &str) -> bool) -> bool {
+    let Ok(written) = cast(typed, &DataType::Utf8) else { return false };
+    let mut pairs = written.as_string::<i32>().iter().zip(values);
+    pairs.all(|(written, value)| written.is_some_and(|written| matches(written, value)))
+}
+
+/// Parses values in the default notation, none of which stands for NULL.
+fn parse(values: &[&str], data_type: DataType) -> Option<ArrayRef> {
+    let mut spec = ColumnSpec::new("", data_type);
+    spec.null_words = Some([].into());
+    decode(values, spec).ok()
+}
+
+/// Decodes values as the fields of a CSV column, or returns the first that does not fit.
+fn decode<'a>(values: &[&'a str], spec: ColumnSpec) -> Result<ArrayRef, &'a str> {
+    let mut column = ColumnBuilder::new(spec);
+    for value in values {
+        column.push(value.as_bytes(), true).map_err(|_| *value)?;
+    }
+    column.finish().map_err(|_| values.first().copied().unwrap_or_default())
+}

@@ -1,0 +1,202 @@
+//! The names of partition directories: `key=value`, escaped as Hive escapes them.
+//!
+//! A name does not say what type its value has, and programs spell the same value differently
+//! (`true` and `True`, a timestamp with `T` or a space). So Parquet files record which keys were
+//! strings, and new rows join an existing directory with the same value.
+
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use chrono::Utc;
+use datafusion::arrow::compute::kernels::cast_utils::{
+    string_to_datetime, string_to_time_nanoseconds,
+};
+use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use percent_encoding::{CONTROLS, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
+use crate::common::error::{Error, ErrorCode, Place, Result};
+
+/// The value in the directory name of rows whose key is NULL.
+const NULL_FOLDER: &str = "__HIVE_DEFAULT_PARTITION__";
+/// What is written as `%XX` in the name of a directory, besides control characters. Hive and Spark
+/// decode each `%XX` as one character, so they would misread escaped UTF-8.
+const ESCAPED: &str = "\"#%'*/:=?\\{}[]^";
+/// The entry in the metadata of a file's Arrow schema that lists its VARCHAR keys, escaped and
+/// separated by `/`.
+const VARCHAR_KEYS: &str = "swath.varchar_partition_keys";
+
+/// The key and the value of a directory named `key=value`; NULL is `None`.
+pub(crate) fn key_and_value(folder: &str) -> Option<(String, Option<String>)> {
+    let (key, value) = folder.split_once('=')?;
+    let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
+    Some((decoded(key), (value != NULL_FOLDER).then(|| decoded(value))))
+}
+
+/// Whether the digits of a value are a code rather than a number. Only months, days and hours are
+/// numbers with a leading zero.
+pub(crate) fn is_code(value: &str) -> bool {
+    value.starts_with('+') || value.starts_with('0') && value.len() > "01".len()
+}
+
+/// The name `key=value`, escaped so that a reader gets the value back.
+pub(super) fn format(key: &str, value: Option<&str>) -> String {
+    let value = match value {
+        None => NULL_FOLDER.to_string(),
+        Some(NULL_FOLDER) => NULL_FOLDER.replacen('_', "%5F", 1),
+        Some(text) => escape(text),
+    };
+    format!("{}={value}", escape(key))
+}
+
+fn escape(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        if character.is_control() || ESCAPED.contains(character) {
+            let mut bytes = [0; 4];
+            escaped
+                .extend(utf8_percent_encode(character.encode_utf8(&mut bytes), NON_ALPHANUMERIC));
+        } else {
+            escaped.push(character);
+        }
+    }
+    escaped
+}
+
+/// The name that the first release gave a partition directory: it also escaped all non-ASCII bytes.
+pub(super) fn legacy_name(name: &str) -> String {
+    utf8_percent_encode(name, CONTROLS).to_string()
+}
+
+/// Records in the metadata of a schema which of the columns `keys` are strings.
+pub(super) fn record_varchar_keys(schema: &Schema, keys: &[usize]) -> SchemaRef {
+    let keys = keys.iter().map(|at| schema.field(*at));
+    let strings = keys.filter(|key| value_type(key).is_string());
+    let names: Vec<String> = strings.map(|key| escape(key.name())).collect();
+    let mut schema = schema.clone();
+    if !names.is_empty() {
+        schema.metadata.insert(VARCHAR_KEYS.to_string(), names.join("/"));
+    }
+    Arc::new(schema)
+}
+
+/// Whether the schema of a file records that a partition key was written from strings.
+pub(crate) fn is_varchar_key(schema: &Schema, key: &str) -> bool {
+    let key = escape(key);
+    let names = schema.metadata().get(VARCHAR_KEYS);
+    names.is_some_and(|names| names.split('/').any(|name| name.eq_ignore_ascii_case(&key)))
+}
+
+fn value_type(key: &Field) -> &DataType {
+    match key.data_type() {
+        DataType::Dictionary(_, values) => values,
+        other => other,
+    }
+}
+
+/// Finds the existing directory of a partition, however its value is spelled.
+pub(super) struct ExistingPartitions {
+    target: PathBuf,
+    /// Whether the files of a partition are replaced, which covers only one directory.
+    replaces: bool,
+    /// For each parent that was listed, the names in it by canonical value.
+    listed: HashMap<String, HashMap<String, Vec<String>>>,
+}
+
+impl ExistingPartitions {
+    pub(super) fn new(target: &Path, replaces: bool) -> Self {
+        ExistingPartitions { target: target.to_path_buf(), replaces, listed: HashMap::new() }
+    }
+
+    /// The name of the directory below `parents` that has this value of a key.
+    ///
+    /// # Errors
+    /// When a partition is to be replaced that has several directories.
+    pub(super) fn find(
+        &mut self,
+        parents: &[String],
+        key: &Field,
+        value: &str,
+    ) -> Result<Option<String>> {
+        let Some(wanted) = canonical_value(value, value_type(key)) else { return Ok(None) };
+        let parent = self.target.join(parents.join("/"));
+        let names = self.listed.entry(parents.join("/")).or_insert_with(|| list(&parent, key));
+        match names.get(&wanted).map_or(&[][..], Vec::as_slice) {
+            [first, second, ..] if self.replaces => Err(Error::data(format!(
+                "cannot replace a partition that is stored in both {first} and {second}"
+            ))
+            .with_code(ErrorCode::DuplicateFile)
+            .at(Place::file(parent.display().to_string()))
+            .hint("move the files of one directory into the other, and delete the empty one")),
+            names => Ok(names.first().cloned()),
+        }
+    }
+}
+
+/// The directories of a key in `parent`, by canonical value.
+fn list(parent: &Path, key: &Field) -> HashMap<String, Vec<String>> {
+    let mut found: HashMap<String, Vec<String>> = HashMap::new();
+    for entry in std::fs::read_dir(parent).into_iter().flatten().flatten() {
+        let Ok(name) = entry.file_name().into_string() else { continue };
+        if let Some((found_key, Some(value))) = key_and_value(&name)
+            && found_key.eq_ignore_ascii_case(key.name())
+            && let Some(value) = canonical_value(&value, value_type(key))
+        {
+            found.entry(value).or_default().push(name);
+        }
+    }
+    found.values_mut().for_each(|names| names.sort());
+    found
+}
+
+/// One string for all spellings of a value; `None` if only identical names are known to match.
+fn canonical_value(value: &str, data_type: &DataType) -> Option<String> {
+    match data_type {
+        DataType::Boolean => Some(value.to_ascii_lowercase()),
+        DataType::Time32(_) | DataType::Time64(_) => {
+            string_to_time_nanoseconds(value).ok().map(|nanos| nanos.to_string())
+        }
+        DataType::Timestamp(..) => canonical_timestamp(value),
+        _ if data_type.is_floating() || data_type.is_decimal() => {
+            let has_fraction = value.contains('.') && !value.contains(['e', 'E']);
+            let trimmed = value.trim_end_matches('0').trim_end_matches('.');
+            Some(if has_fraction { trimmed } else { value }.to_string())
+        }
+        _ => None,
+    }
+}
+
+fn canonical_timestamp(value: &str) -> Option<String> {
+    const MINUTES_END: usize = "2024-01-01 10:00".len();
+    // Arrow requires the seconds.
+    let value = match value.split_at_checked(MINUTES_END) {
+        Some((minutes, rest)) if !rest.starts_with(':') => format!("{minutes}:00{rest}"),
+        _ => value.to_string(),
+    };
+    let instant = string_to_datetime(&Utc, &value).ok()?;
+    Some(format!("{}.{}", instant.timestamp(), instant.timestamp_subsec_nanos()))
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::datatypes::TimeUnit;
+
+    use super::*;
+
+    #[test]
+    fn spellings_of_one_value() {
+        let check = |data_type: &DataType, a: &str, b: &str, is_same: bool| {
+            let (a, b) = (canonical_value(a, data_type), canonical_value(b, data_type));
+            assert_eq!(a.is_some() && a == b, is_same, "{a:?} and {b:?}");
+        };
+        let timestamp = DataType::Timestamp(TimeUnit::Second, None);
+        check(&timestamp, "2024-03-09T06:00:00", "2024-03-09 06:00", true);
+        check(&timestamp, "2024-03-09T05:00:00Z", "2024-03-09T06:00:00+01:00", true);
+        check(&timestamp, "2024-03-09T06:00:00", "2024-03-09T06:00:00.5", false);
+        check(&DataType::Boolean, "true", "True", true);
+        check(&DataType::Float64, "20.0", "20", true);
+        check(&DataType::Float64, "20.0", "2", false);
+        check(&DataType::Float64, "1.5e20", "1.5e2", false);
+        check(&DataType::Utf8, "1.1", "1.10", false);
+    }
+}
