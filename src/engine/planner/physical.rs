@@ -73,6 +73,9 @@ impl Session {
         let state = attempt.remote.planning(reconfigured(state, config)).await?;
         drop(paused);
         let mut state = attempt.clock.watch(state);
+        // As in PostgreSQL and DuckDB, `now()` has microseconds, which every Parquet reader accepts.
+        let start = &mut state.execution_props_mut().query_execution_start_time;
+        *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));
         let mut logical = state.optimize(logical).map_err(not_decorrelated)?;
         let are_bounds = aggregate_dynamic_filter::are_bounds(&logical)?;
         let joins_doubles = normalize_zero::joins_doubles(&logical)?;
