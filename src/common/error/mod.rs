@@ -135,6 +135,8 @@ pub(crate) enum Detail {
     ExpectedExpression,
     /// The parser expected a statement.
     ExpectedStatement,
+    /// A cast failed on this string, given without surrounding spaces.
+    InvalidValue(String),
 }
 
 /// Around an error in a word.
@@ -187,6 +189,7 @@ impl Error {
         Error::data(format!("cannot cast '{value}' to {sql_type}"))
             .with_code(ErrorCode::InvalidTextRepresentation)
             .with_detail(Detail::CastTarget(sql_type.to_string()))
+            .with_detail(Detail::InvalidValue(value.trim().to_string()))
     }
 
     pub(crate) fn scalar_subquery_rows() -> Self {
@@ -335,6 +338,20 @@ impl Error {
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.0.hints.push(hint.into());
+        self
+    }
+
+    /// Removes the hints, where a known cause calls for better ones.
+    #[must_use]
+    pub(crate) fn without_hints(mut self) -> Self {
+        self.0.hints.clear();
+        self
+    }
+
+    /// Appends the cause to the message.
+    #[must_use]
+    pub(crate) fn because(mut self, cause: &str) -> Self {
+        self.0.message = format!("{}: {cause}", self.0.message);
         self
     }
 

@@ -4,9 +4,9 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
+use super::cast_hints::{hint_cast, timestamp_hint, try_cast_hint};
 use super::type_names::in_sql;
 use super::{Detail, Error, ErrorCode, ErrorKind, Translation, between, lower_first};
-use crate::common::units::NULL_WORDS;
 
 const TRANSLATIONS: &[Translation] = &[
     division_by_zero,
@@ -43,43 +43,12 @@ fn division_by_zero(text: &str) -> Option<Error> {
     })
 }
 
-fn try_cast_hint(target: &str) -> String {
-    format!("to get NULL for such values: TRY_CAST(x AS {target})")
-}
-
 fn invalid_cast(text: &str) -> Option<Error> {
     let value = between(text, "annot cast string '", "' to value of ")
         .or_else(|| between(text, "annot cast value '", "' to value of "))?
         .trim_end();
     let target = in_sql(between(text, "' to value of ", " type")?);
-    let mut error = Error::invalid_cast(value, &target);
-    if let Some(cleaned) = number_cleanup(value) {
-        // The cleaned number may have a fraction.
-        let integers = ["BIGINT", "INTEGER", "SMALLINT", "TINYINT", "HUGEINT"];
-        let target = if integers.contains(&&*target) { "DOUBLE" } else { &target };
-        error = error.hint(format!("to remove the formatting: {cleaned}::{target}"));
-    } else if NULL_WORDS.contains(&value) {
-        error = error.hint(
-            "in files this value is read as NULL unless nullstr is set; test it with x IS NOT NULL",
-        );
-    }
-    Some(error.hint(try_cast_hint(&target)))
-}
-
-/// An expression over `x` that removes the formatting of `$1,234.50`, `12 %` or `1.234,50`.
-fn number_cleanup(value: &str) -> Option<&'static str> {
-    let plain: String = value.chars().filter(|part| !"$€£¥% ".contains(*part)).collect();
-    let (digits, fraction) = plain.rsplit_once(',').unwrap_or((&plain, ""));
-    let is_decimal_comma = plain.matches(',').count() == 1
-        && !fraction.contains('.')
-        && (fraction.len() != 3 || digits.contains('.'));
-    let (number, cleaned) = if is_decimal_comma {
-        let cleaned = "replace(regexp_replace(x, '[^0-9,-]', '', 'g'), ',', '.')";
-        (format!("{}.{fraction}", digits.replace('.', "")), cleaned)
-    } else {
-        (plain.replace(',', ""), "regexp_replace(x, '[^0-9.-]', '', 'g')")
-    };
-    (number != value && number.parse::<f64>().is_ok()).then_some(cleaned)
+    Some(hint_cast(Error::invalid_cast(value, &target), value, &target))
 }
 
 fn cast_overflow(text: &str) -> Option<Error> {
@@ -152,44 +121,19 @@ fn scalar_subquery_rows(text: &str) -> Option<Error> {
 fn invalid_timestamp(text: &str) -> Option<Error> {
     let value = between(text, "rror parsing timestamp from '", "'")?;
     let message = format!("cannot parse '{value}' as a timestamp; expected YYYY-MM-DD HH:MM:SS");
-    let hint = match guess_date_format(value) {
-        Some(format) => format!(
-            "use strptime(x, '{format}'), or for a column of a file: dateformat => '{format}'"
-        ),
-        None => "to parse another format: strptime(x, '%d %B %Y')".to_string(),
-    };
-    Some(Error::data(message).with_code(ErrorCode::InvalidDatetimeFormat).hint(hint))
-}
-
-/// The most likely format in which a string is a valid date.
-fn guess_date_format(value: &str) -> Option<&'static str> {
-    const FORMATS: [&str; 12] = [
-        "%d/%m/%Y",
-        "%m/%d/%Y",
-        "%d.%m.%Y",
-        "%d-%m-%Y",
-        "%m-%d-%Y",
-        "%Y/%m/%d",
-        "%d/%m/%y",
-        "%m/%d/%y",
-        "%d %b %Y",
-        "%d-%b-%Y",
-        "%b %d, %Y",
-        "%b %d %Y",
-    ];
-    // The parser also accepts a two-digit year for %Y.
-    let is_short = value.rsplit(['/', '-', '.']).next().is_some_and(|last| last.len() == 2);
-    FORMATS
-        .into_iter()
-        .filter(|format| !is_short || !format.ends_with("%Y"))
-        .find(|format| chrono::NaiveDate::parse_from_str(value.trim(), format).is_ok())
+    let error = Error::data(message).with_code(ErrorCode::InvalidDatetimeFormat);
+    Some(error.with_detail(Detail::InvalidValue(value.trim().into())).hint(timestamp_hint(value)))
 }
 
 fn nanosecond_overflow(text: &str) -> Option<Error> {
     let value = between(text, "verflow converting ", " to Nanosecond").or_else(|| {
         between(text, "annot cast ", " to Timestamp(ns)").filter(|_| text.contains("representable"))
     })?;
-    let message = format!("{value} is out of range for TIMESTAMP_NS (years 1677 to 2262)");
+    let message =
+        format!("{value} is out of range for TIMESTAMP_NS and TIMESTAMPTZ (years 1677 to 2262)");
     let error = Error::data(message).with_code(ErrorCode::DatetimeOverflow);
-    Some(error.hint("TIMESTAMP has microsecond precision and reaches the year 9999: x::TIMESTAMP"))
+    Some(error.hint(
+        "TIMESTAMP reaches the year 9999 but has no time zone; x::TIMESTAMP keeps the local time \
+         and drops any offset",
+    ))
 }

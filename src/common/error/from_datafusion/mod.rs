@@ -3,6 +3,7 @@
 //! Most DataFusion errors carry only a string, so this module matches on DataFusion's wording. It
 //! turns what it recognizes into a code and details; no other code needs to read the message.
 
+mod cast_hints;
 mod execution;
 mod memory;
 mod planning;
@@ -36,6 +37,11 @@ impl From<DataFusionError> for Error {
             DataFusionError::Internal(_) if text.contains("evaluated before the subquery was") => {
                 Error::unsupported("a subquery inside VALUES")
                     .hint("write the rows as queries: SELECT 1, (SELECT ...) UNION ALL ...")
+            }
+            DataFusionError::Internal(_) if text.contains("unnest on struct can only be") => {
+                Error::sql("unnest of a struct must be a whole item of the select list")
+                    .with_code(ErrorCode::FeatureNotSupported)
+                    .hint("to get one field, use s.name")
             }
             // DataFusion reports mismatched types in BETWEEN as an internal error.
             DataFusionError::Internal(_) if !text.contains("in BETWEEN expression") => {

@@ -288,8 +288,8 @@ fn argument_type(text: &str) -> Option<Error> {
     })
 }
 
-const CAST_TO_NUMBER: &str =
-    "add a cast: x::DOUBLE, or TRY_CAST(x AS DOUBLE) to get NULL for values that are not numbers";
+/// TRY_CAST would silently drop numbers such as `1,200`; a cast that fails gives its own hints.
+const CAST_TO_NUMBER: &str = "add a cast: x::DOUBLE";
 
 /// The text after `before`, up to the parenthesis that closes the one that `before` opens.
 fn in_parentheses<'a>(text: &'a str, before: &str) -> Option<&'a str> {
