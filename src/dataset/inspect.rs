@@ -71,8 +71,8 @@ impl Dataset {
         options.name_types(&readable[0].1.columns)?;
         options.report_ignored(&readable.iter().map(|(_, layout)| layout.format).collect(), notes);
         report_sampling(&seen, notes);
-        for note in readable.iter().flat_map(|(_, layout)| &layout.notes) {
-            notes.add_file_note(note);
+        for (name, layout) in &readable {
+            layout.notes.iter().for_each(|note| notes.of_file(name).add_file_note(note));
         }
         // The sample is the same for every statement, so the types are too.
         let was_varchar = |key: &str| {

@@ -20,6 +20,7 @@ pub(crate) mod provider;
 pub(crate) mod pruning;
 pub(crate) mod schema_merge;
 mod snapshot;
+pub(crate) mod stray_value;
 pub(crate) mod table_functions;
 
 use std::collections::{HashMap, HashSet};

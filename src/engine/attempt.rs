@@ -12,6 +12,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::answer::{Handle, Message};
 use super::cancel::Cancellation;
+use super::planner::column_use::{Inputs, InsertColumns, TypeOverrides};
 use super::planning_timeout::{self, PlanningTimer};
 use super::remote::Remote;
 use super::{EngineBuilder, Inner};
@@ -55,6 +56,12 @@ pub(crate) struct Attempt {
     pub(super) remote: Remote,
     /// What may refuse a value while rows are computed.
     pub(super) casts: StatementCasts,
+    /// The column types that earlier attempts chose. None if there will be no other attempt.
+    pub(super) overrides: Option<TypeOverrides>,
+    /// The open tables, if it matters how the statement uses their columns.
+    pub(super) inputs: Option<Arc<Inputs>>,
+    /// Empty unless the statement is an INSERT into files.
+    pub(super) insert_columns: InsertColumns,
 }
 
 impl Default for Attempt {
@@ -73,6 +80,9 @@ impl Default for Attempt {
             clock: PlanningTimer::new(planning_timeout::LIMIT_DEFAULT, Handle::default()),
             remote: Remote::default(),
             casts: StatementCasts::default(),
+            overrides: None,
+            inputs: None,
+            insert_columns: InsertColumns::default(),
         }
     }
 }
@@ -84,12 +94,18 @@ impl Attempt {
         self.stop.gate.pass()
     }
 
-    /// Gives an error of a cast or of spilling its place, and one of a decoder, which comes without a name, the file that it came from.
+    /// Adds what the failing code could not know: the position and the cause of a failed cast, the
+    /// spill directory, or the file that a decoder was reading.
     pub(super) async fn locate_error(&self, error: Error, engine: &Inner) -> Error {
         if error.code() == ErrorCode::DiskFull && !self.remote.is_set() {
             return error.at(Place::file(engine.spill_directory.path().to_string_lossy()));
         }
         let error = self.casts.locate(error);
+        if let Some(inputs) = self.inputs.clone().filter(|inputs| inputs.may_explain(&error)) {
+            let own = error.clone();
+            let explained = tokio::task::spawn_blocking(move || inputs.explain_cast_error(own));
+            return explained.await.unwrap_or(error);
+        }
         if !error.is_nameless() {
             return error;
         }

@@ -89,8 +89,13 @@ impl Session {
         let planned = tokio::task::block_in_place(|| {
             // Some statements run queries while they are planned.
             let stop = attempt.stop.clone();
-            tokio::runtime::Handle::current()
-                .block_on(stop.bounded(Box::pin(self.plan(statement, params, attempt))))
+            let planning = async {
+                match self.plan(statement, params, attempt).await {
+                    Ok(planned) => Ok(planned),
+                    Err(error) => Err(self.reconsider_types(error, attempt).await),
+                }
+            };
+            tokio::runtime::Handle::current().block_on(stop.bounded(Box::pin(planning)))
         })?;
         if !attempt.stop.gate.is_passed() {
             attempt.clock.check()?;

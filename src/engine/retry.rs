@@ -2,12 +2,13 @@
 //!
 //! A statement runs again when a value does not fit the inferred type of its column (the type is
 //! widened), when it runs out of memory (with a plan that spills), when a file changes under it,
-//! and when a sample of its files is not enough.
+//! when a sample of its files is not enough, and when it needs other types than the inferred ones.
 
 use super::answer::AnswerStream;
 use super::attempt::{Attempt, catch_panic};
 use super::cancel::Cancellation;
 use super::params::Params;
+use super::planner::column_use::TypeOverrides;
 use super::planner::open::reads_stdin;
 use super::planning_timeout;
 use super::planning_timeout::PlanningTimer;
@@ -65,6 +66,7 @@ impl Session {
         let mut uses_merge_joins = uses_spill_plan;
         let mut change_count = 0;
         let seen = FileSelection::default();
+        let overrides = TypeOverrides::default();
         loop {
             let notes = Notes::default();
             for note in &widened {
@@ -82,6 +84,7 @@ impl Session {
                 ties: if repeatable { Ties::All } else { Ties::OfFirstGroups },
                 clock,
                 remote,
+                overrides: Some(overrides.clone()),
                 ..Attempt::default()
             };
             let work = catch_panic(self.attempt(&statement, params, &mut attempt));
@@ -93,7 +96,7 @@ impl Session {
             if attempt.has_emitted_rows {
                 return Err(attempt.locate_error(error, &self.shared.engine).await);
             }
-            if seen.sees_more_after(&error) {
+            if overrides.take_changed() || seen.sees_more_after(&error) {
                 continue;
             }
             // Retry with a plan that spills. Hash joins stay unless one of them ran out of memory.
@@ -191,7 +194,10 @@ impl Session {
 
 /// Adds to an error about a VARCHAR operand the notes that say why columns were read as VARCHAR.
 fn with_string_column_hints(error: Error, notes: &Notes) -> Error {
-    let has_string = error.kind() == ErrorKind::Sql && error.has_detail(&Detail::StringOperand);
+    // An error that points into a file already names its cause.
+    let has_string = error.kind() == ErrorKind::Sql
+        && error.has_detail(&Detail::StringOperand)
+        && !matches!(error.place(), Some(Place::File { .. }));
     let readings = if has_string { notes.tagged(&NoteTag::ReadAsString) } else { Vec::new() };
     readings.into_iter().take(2).fold(error, |error, note| error.hint(note.message))
 }

@@ -57,6 +57,10 @@ pub(crate) enum Property {
     ChoosesArgument,
     /// Coerces its arguments to one type and passes their values on unchanged.
     UnifiesArguments,
+    /// Its result depends on the sort order of its arguments.
+    ComparesArguments,
+    /// Its signature accepts any type, but it reads its first argument as a string.
+    ReadsString,
     /// Generates a series of numbers or timestamps.
     Series,
     /// Returns a string that is a JSON document.

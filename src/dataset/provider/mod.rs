@@ -338,6 +338,7 @@ impl TableProvider for DatasetTable {
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let files = self.prune_partitions(state, filters)?;
+        self.dataset.notes.use_files(files.iter().map(|file| file.source.name.as_str()));
         let counts = self.dataset.notes.counts();
         if self.dataset.partitions.count > 0 {
             let distinct: HashSet<&[ScalarValue]> =

@@ -12,22 +12,24 @@ use datafusion::arrow::datatypes::Schema;
 use datafusion::arrow::error::ArrowError;
 
 use super::files::{numbers, texts};
-use crate::common::error::{Error, ErrorCode};
-use crate::common::notes::NoteKind;
-use crate::common::notes::NoteTag;
+use crate::common::error::{Error, ErrorCode, Place};
+use crate::common::notes::{NoteKind, NoteTag, ScopedNote};
+use crate::common::sql_type::sql_type_name;
 use crate::dataset::duplicates::{fingerprint, same_content};
 use crate::dataset::{Dataset, DatasetFile, provider};
 use crate::formats::compression::Compression;
+use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::csv::reject::{Reject, Rejects};
 use crate::formats::{ReadRequest, Wanted};
 
 const BATCH_ROWS: usize = 8192;
+
 /// Reads all files and returns what could not be read, in the order of files and lines.
 ///
 /// The dataset must have been opened with `on_error => 'reject'`.
 pub(crate) fn pass(dataset: &Dataset, thread_count: usize) -> Vec<Reject> {
     let rejects = Arc::new(Rejects::listed());
-    let request = Arc::new(ReadRequest {
+    let request = ReadRequest {
         dataset: dataset.id,
         schema: Arc::new(Schema::new(provider::file_fields(&dataset.columns))),
         columns: dataset.columns.iter().cloned().map(Wanted::Column).collect(),
@@ -36,9 +38,11 @@ pub(crate) fn pass(dataset: &Dataset, thread_count: usize) -> Vec<Reject> {
         checked: Vec::new(),
         rejects: Arc::clone(&rejects),
         notes: dataset.notes.clone(),
-    });
+    };
     crate::dataset::in_parallel(dataset.files.len(), thread_count, |idx| {
         let file = &dataset.files[idx];
+        let notes = dataset.notes.of_file(&file.source.name);
+        let request = Arc::new(ReadRequest { notes, ..request.clone() });
         if let Some(error) = read_through(file, &request) {
             rejects.push(Reject::of(&file.source.name, &error));
         }
@@ -78,29 +82,36 @@ pub(crate) fn rejects_table(rejects: &[Reject]) -> Result<RecordBatch, ArrowErro
     ])
 }
 
-/// What is wrong with a dataset: first what is about files and columns, then each bad row.
+/// Validates a dataset. The findings about files and columns come first, then each invalid row.
 ///
 /// # Errors
 /// None that a user can cause.
 pub(crate) fn findings_table(
     dataset: &Dataset,
-    rejects: &[Reject],
+    thread_count: usize,
 ) -> Result<RecordBatch, ArrowError> {
-    let routine = dataset.notes.tagged(&NoteTag::Routine);
-    let mut findings: Vec<(&str, Reject)> = dataset
-        .notes
-        .list()
-        .into_iter()
-        .filter(|note| match note.kind {
-            // Rejects follow one by one; NULL words are as they should be.
-            NoteKind::Rejected | NoteKind::NullWord => false,
-            _ => !routine.contains(note),
-        })
-        .map(|note| (note.kind.name(), of_its_file(dataset, note.message)))
-        .collect();
+    // Before the pass, which consumes a stream.
+    let strays: Vec<Reject> =
+        dataset.columns.iter().filter_map(|column| find_stray(dataset, column)).collect();
+    let rejects = pass(dataset, thread_count);
+    let has_stray = |name: &String| {
+        strays.iter().flat_map(|stray| &stray.column).any(|column| column.to_lowercase() == *name)
+    };
+    let is_finding = |ScopedNote { note, tags, columns, .. }: &ScopedNote| {
+        let repeats_strays = tags.contains(&NoteTag::ReadAsString)
+            && !columns.is_empty()
+            && columns.iter().all(has_stray);
+        // Rejected rows are listed one by one, and NULL words are not a problem.
+        !matches!(note.kind, NoteKind::Rejected | NoteKind::NullWord)
+            && !tags.contains(&NoteTag::Routine)
+            && !repeats_strays
+    };
+    let notes = dataset.notes.scoped().into_iter().filter(is_finding);
+    let mut findings: Vec<(&str, Reject)> =
+        notes.map(|scoped| (scoped.note.kind.name(), as_finding(scoped))).collect();
     let twins = twins_across_partitions(dataset);
     findings.extend(twins.into_iter().map(|twin| (NoteKind::Duplicate.name(), twin)));
-    findings.extend(rejects.iter().map(|reject| {
+    findings.extend(strays.iter().chain(&rejects).map(|reject| {
         let kind = match (&reject.column, reject.line) {
             (Some(_), _) => "value",
             (None, Some(_)) => "row",
@@ -119,17 +130,25 @@ pub(crate) fn findings_table(
     ])
 }
 
-/// A note as a finding: about the file whose name it begins with, if there is one.
-fn of_its_file(dataset: &Dataset, message: String) -> Reject {
-    let about = dataset.files.iter().find_map(|file| {
-        let reason = message.strip_prefix(&file.source.name)?.strip_prefix(": ")?;
-        Some(Reject {
-            file: file.source.name.clone(),
-            reason: reason.to_string(),
-            ..Reject::default()
-        })
-    });
-    about.unwrap_or_else(|| Reject { reason: message, ..Reject::default() })
+fn as_finding(ScopedNote { note, file, .. }: ScopedNote) -> Reject {
+    let file = file.as_deref().unwrap_or_default().to_string();
+    // The file has a column of its own in the result.
+    let reason = note.message.strip_prefix(&format!("{file}: ")).unwrap_or(&note.message);
+    Reject { reason: reason.to_string(), file, ..Reject::default() }
+}
+
+/// The first of the few values that made a column VARCHAR.
+fn find_stray(dataset: &Dataset, column: &ColumnSpec) -> Option<Reject> {
+    let majority = sql_type_name(&column.majority.as_ref()?.data_type);
+    let stray = dataset.find_stray_value(column)?;
+    let reason = format!(
+        "`{}` is read as VARCHAR instead of {majority} because of the value {}",
+        column.name,
+        stray.quoted()
+    );
+    let Place::File { path: file, line, column: position } = stray.place else { return None };
+    let column = Some(column.name.clone());
+    Some(Reject { file, line, position, column, reason, ..Reject::default() })
 }
 
 /// Whether a file is known to hold no more than a header.

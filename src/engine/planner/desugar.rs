@@ -16,11 +16,13 @@ use crate::sql::desugar::Lookups;
 
 impl Session {
     /// Desugars a statement. Returns whether its result depends on the order of rows in files.
+    ///
+    /// Without an attempt, the queries whose values it needs are only planned, and give NULL.
     pub(super) fn desugar(
         &self,
         parsed: &mut DfStatement,
         is_described: bool,
-        attempt: &Attempt,
+        attempt: Option<&Attempt>,
     ) -> Result<bool> {
         let Some(sql) = identifiers::sql_of_mut(parsed) else { return Ok(false) };
         let state = self.shared.context.state();
@@ -59,10 +61,11 @@ impl Session {
     }
 
     /// Runs a query over the open tables, and returns its first column as literals.
-    async fn literals(&self, query: Query, attempt: &Attempt) -> Result<Vec<Expr>> {
+    async fn literals(&self, query: Query, attempt: Option<&Attempt>) -> Result<Vec<Expr>> {
         let query = build::statement(query);
         let state = self.shared.context.state();
         let logical = state.statement_to_plan(query).await?;
+        let Some(attempt) = attempt else { return Ok(vec![build::null()]) };
         let mut values = Vec::new();
         for batch in self.rows(state, &logical, attempt).await? {
             for row in 0..batch.num_rows() {

@@ -25,7 +25,10 @@ impl Session {
         attempt.clock.check()?;
         unsupported::check_plan(&plan)?;
         check_sample(&plan, attempt)?;
-        Ok(plan)
+        match &attempt.inputs {
+            Some(inputs) => inputs.review(plan, attempt),
+            None => Ok(plan),
+        }
     }
 }
 
@@ -50,7 +53,10 @@ fn check_sample(plan: &LogicalPlan, attempt: &Attempt) -> Result<()> {
 
 /// Plans a statement. It is rewritten and planned again if it has duplicate column names, an
 /// integer as a condition, or an outer table with the name of an inner column.
-async fn plan_with_retries(state: &SessionState, mut parsed: DfStatement) -> Result<LogicalPlan> {
+pub(super) async fn plan_with_retries(
+    state: &SessionState,
+    mut parsed: DfStatement,
+) -> Result<LogicalPlan> {
     let rewrite = match state.statement_to_plan(parsed.clone()).await {
         Ok(plan) if unsupported::misses_fields(&plan)? => desugar::name_outer,
         Ok(plan) => return ambiguous_columns::check(state, parsed, &plan).await.map(|()| plan),

@@ -4,13 +4,16 @@
 //! resolve   macros, parameters, views; locations become tables
 //! open      datasets are listed and inspected; identifiers get the case of their columns
 //! desugar   syntax that DataFusion lacks is rewritten
-//! logical   DataFusion's SQL planner
+//! logical   DataFusion's SQL planner; then `lineage` finds how columns are used, and
+//!           `column_use` acts on that
 //! physical  the optimizer and the physical planner
 //! ```
 //!
 //! [`Session::bind_statement`] runs the first three steps.
 
+pub(super) mod column_use;
 mod desugar;
+mod lineage;
 pub(super) mod logical;
 pub(super) mod open;
 pub(super) mod physical;
@@ -24,6 +27,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 
+use self::column_use::Inputs;
 use self::open::Registered;
 use super::answer::AnswerKind;
 use super::attempt::Attempt;
@@ -115,7 +119,9 @@ impl Session {
         let headers = headers(&statement);
         self.resolve(&mut statement, request, attempt).await?;
         let tables = self.open(&mut statement, attempt).await?;
-        let keeps_order = self.desugar(&mut statement, request.statement.summarize, attempt)?;
+        let is_summary = request.statement.summarize;
+        attempt.inputs = Inputs::new(&statement, is_summary, &tables, attempt);
+        let keeps_order = self.desugar(&mut statement, is_summary, Some(attempt))?;
         Ok(Bound { statement, headers, keeps_order, tables, timer })
     }
 }

@@ -5,9 +5,10 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
+use datafusion::datasource::empty::EmptyTable;
 use datafusion::error::DataFusionError;
 use datafusion::prelude::SessionContext;
 use datafusion::sql::parser::Statement as DfStatement;
@@ -43,6 +44,10 @@ impl OpenTable {
     pub(in crate::engine) fn as_dataset(&self) -> Option<&DatasetTable> {
         self.provider.downcast_ref()
     }
+
+    pub(super) fn name_and_schema(&self) -> (String, SchemaRef) {
+        (self.name.clone(), self.provider.schema())
+    }
 }
 
 /// The tables of one statement. Dropping it removes them from the catalog.
@@ -62,6 +67,24 @@ impl<'a> Registered<'a> {
             registered.tables.push(table);
         }
         Ok(registered)
+    }
+
+    /// Registers tables without rows.
+    pub(super) fn empty(
+        context: &'a SessionContext,
+        tables: Vec<(String, SchemaRef)>,
+    ) -> Result<Self> {
+        let tables = tables.into_iter().map(|(name, schema)| OpenTable {
+            name,
+            provider: Arc::new(EmptyTable::new(schema)),
+            hidden: Vec::new(),
+        });
+        Registered::new(context, tables.collect())
+    }
+
+    /// The tables, in the order of the statement's sources.
+    pub(super) fn iter(&self) -> impl Iterator<Item = &OpenTable> {
+        self.tables.iter()
     }
 
     pub(in crate::engine) fn datasets(&self) -> impl Iterator<Item = &DatasetTable> {
@@ -95,10 +118,15 @@ impl Session {
             columns.map(|column| (column.to_lowercase(), column)).collect();
         let mentioned = identifiers::mentioned(statement);
         let mut tables = Vec::with_capacity(attempt.sources.len());
-        for source in &attempt.sources {
+        for (idx, mut source) in attempt.sources.iter().cloned().enumerate() {
+            // First, because a later `rejects()` must not get the types of this statement.
+            self.remember_reject_options(&source);
+            if let Some(overrides) = &attempt.overrides {
+                overrides.apply(idx, &mut source.options);
+            }
             let table = match source.purpose {
-                Purpose::Answer => self.open_nested_statement(source, attempt).await?,
-                _ => self.open_source(&mentioned, source, &spelling, attempt).await?,
+                Purpose::Answer => self.open_nested_statement(&source, attempt).await?,
+                _ => self.open_source(&mentioned, &source, &spelling, attempt).await?,
             };
             for field in table.provider.schema().fields() {
                 spelling.entry(field.name().to_lowercase()).or_insert_with(|| field.name().clone());
@@ -136,7 +164,9 @@ impl Session {
         attempt: &Attempt,
     ) -> Result<OpenTable> {
         let mut source = source.clone();
-        self.apply_reject_options(&mut source);
+        if matches!(source.purpose, Purpose::Rejects | Purpose::Check) {
+            source.options.format.csv.on_error = OnError::Reject;
+        }
         let mut hidden = add_virtual_columns(&mut source.options, mentioned);
         let name = source.table.clone();
         let (session, mentioned, spelling, owned) =
@@ -164,17 +194,11 @@ impl Session {
     }
 
     /// Remembers the options of a read that may skip rows, so that a later `rejects()` uses them.
-    fn apply_reject_options(&self, source: &mut Source) {
-        let csv = &mut source.options.format.csv;
-        match source.purpose {
-            Purpose::Read if csv.on_error != OnError::Error || csv.ragged == Ragged::Reject => {
-                self.shared
-                    .rejecting
-                    .lock()
-                    .insert(source.locations.clone(), source.options.clone());
-            }
-            Purpose::Rejects | Purpose::Check => csv.on_error = OnError::Reject,
-            _ => {}
+    fn remember_reject_options(&self, source: &Source) {
+        let csv = &source.options.format.csv;
+        let may_skip = csv.on_error != OnError::Error || csv.ragged == Ragged::Reject;
+        if source.purpose == Purpose::Read && may_skip {
+            self.shared.rejecting.lock().insert(source.locations.clone(), source.options.clone());
         }
     }
 
@@ -189,7 +213,7 @@ impl Session {
         let engine = &self.shared.engine;
         // For a function that describes files, the findings are the result and not notes.
         let notes = match source.purpose {
-            Purpose::Read | Purpose::Rejects => attempt.notes.clone(),
+            Purpose::Read | Purpose::Rejects => attempt.notes.of_dataset(source.id),
             _ => Notes::default(),
         };
         // Such a function is about all files, so none are pruned by the columns it mentions.
@@ -327,7 +351,7 @@ fn describe_files(
         Purpose::Read | Purpose::Answer => return Ok(None),
         Purpose::Sniff => sniff::sniff_table(dataset)?,
         Purpose::Rejects => check::rejects_table(&check::pass(dataset, thread_count))?,
-        Purpose::Check => check::findings_table(dataset, &check::pass(dataset, thread_count))?,
+        Purpose::Check => check::findings_table(dataset, thread_count)?,
         Purpose::Files => files::files_table(dataset)?,
         Purpose::Partitions => files::partitions_table(dataset)?,
         Purpose::Parquet => files::parquet_table(dataset)?,

@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 
+use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{
     Insert, Query, SetExpr, Statement as SqlStatement, TableFactor, TableObject,
@@ -12,10 +13,14 @@ use super::copy::Target;
 use crate::common::error::{Error, Result};
 use crate::dataset::listing;
 use crate::engine::attempt::Attempt;
+use crate::engine::planner::column_use::InsertColumns;
+use crate::engine::planner::open::OpenTable;
 use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers::{view_key, written_name};
+use crate::sql::binder::tables::Source;
+use crate::sql::parser::token_rewrite::BY_NAME;
 use crate::storage::table_format::check_outside_table;
 
 impl Session {
@@ -50,7 +55,7 @@ impl Session {
                 check_outside_table(path.as_ref(), &places.objects, &places.roots)?;
             }
         }
-        let opened = self.open_source(&HashSet::new(), source, &HashMap::new(), attempt).await?;
+        let opened = self.open_target(source, attempt).await?;
         let table = opened.as_dataset().ok_or_else(internal)?;
         let [location] = &source.locations[..] else {
             return Err(
@@ -61,8 +66,37 @@ impl Session {
         self.places().roots.check(&path)?;
         let target = Target::from_dataset(path, table.dataset(), self.places())?;
         let columns: Vec<String> = insert.columns.iter().map(written_name).collect();
+        attempt.insert_columns = insert_columns(&table.dataset().schema, &columns);
         self.plan_write(query, target, &columns, request, attempt).await
     }
+
+    /// Opens the target with its converted columns as VARCHAR. Writers cannot produce notations
+    /// such as `$1,200`, so strings are added as they are given.
+    async fn open_target(&self, source: &Source, attempt: &Attempt) -> Result<OpenTable> {
+        let (mentioned, spelling) = (HashSet::new(), HashMap::new());
+        let opened = self.open_source(&mentioned, source, &spelling, attempt).await?;
+        let dataset = opened.as_dataset().ok_or_else(internal)?.dataset();
+        let (converted, others): (Vec<_>, Vec<_>) =
+            dataset.columns.iter().partition(|column| column.is_converted);
+        if converted.is_empty() {
+            return Ok(opened);
+        }
+        dataset.notes.use_columns(others.iter().map(|column| column.name.as_str()));
+        let mut source = source.clone();
+        let types = converted.iter().map(|column| (column.name.to_lowercase(), DataType::Utf8View));
+        source.options.types.extend(types);
+        self.open_source(&mentioned, &source, &spelling, attempt).await
+    }
+}
+
+/// The columns of the target that a statement lists, or else all of them.
+fn insert_columns(schema: &Schema, listed: &[String]) -> InsertColumns {
+    let all = || schema.fields().iter().map(|field| field.as_ref().clone());
+    let are_listed = listed.first().is_some_and(|first| first != BY_NAME);
+    let named = |name: &String| all().find(|field| field.name().eq_ignore_ascii_case(name));
+    let fields: Vec<Field> =
+        if are_listed { listed.iter().map_while(named).collect() } else { all().collect() };
+    InsertColumns { fields, are_listed }
 }
 
 fn internal() -> Error {

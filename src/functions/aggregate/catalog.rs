@@ -1,7 +1,8 @@
 //! Registry entries for the aggregate functions, in alphabetical order.
 
 use crate::functions::registry::Property::{
-    CollectsValues, IgnoresNanBits, KeepsCanonicalNan, OrderInsensitive, OrderSensitive, Quantile,
+    CollectsValues, ComparesArguments, IgnoresNanBits, KeepsCanonicalNan, OrderInsensitive,
+    OrderSensitive, Quantile,
 };
 use crate::functions::registry::{Entry, function};
 
@@ -161,7 +162,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         ]),
     function("max(x [, n])", "Returns the largest value, or a list of the n largest.",
         "SELECT max(x), max(x, 2) FROM range(1, 5) t(x)")
-        .properties(&[OrderInsensitive, KeepsCanonicalNan])
+        .properties(&[ComparesArguments, OrderInsensitive, KeepsCanonicalNan])
         .macros(&[
             "max(x, n) AS array_slice(array_agg(x ORDER BY x DESC) FILTER (WHERE x IS NOT NULL), \
              1, n)",
@@ -170,7 +171,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT median(x) FROM range(1, 5) t(x)"),
     function("min(x [, n])", "Returns the smallest value, or a list of the n smallest.",
         "SELECT min(x), min(x, 2) FROM range(1, 5) t(x)")
-        .properties(&[OrderInsensitive, KeepsCanonicalNan])
+        .properties(&[ComparesArguments, OrderInsensitive, KeepsCanonicalNan])
         .macros(&[
             "min(x, n) AS array_slice(array_agg(x ORDER BY x) FILTER (WHERE x IS NOT NULL), 1, n)",
         ]),

@@ -1,6 +1,6 @@
 //! Registry entries for the conditional functions, in alphabetical order.
 
-use crate::functions::registry::Property::{ChoosesArgument, UnifiesArguments};
+use crate::functions::registry::Property::{ChoosesArgument, ComparesArguments, UnifiesArguments};
 use crate::functions::registry::{Entry, function};
 
 #[rustfmt::skip]
@@ -10,7 +10,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[ChoosesArgument, UnifiesArguments]),
     function("greatest(value, ...)", "Returns the largest argument, skipping NULLs.",
         "SELECT greatest(1, NULL, 3)")
-        .properties(&[ChoosesArgument, UnifiesArguments]),
+        .properties(&[ComparesArguments, ChoosesArgument, UnifiesArguments]),
     function("if(condition, a, b)", "Returns a if the condition is true, and otherwise b.",
         "SELECT if(2 > 1, 'yes', 'no')")
         .aliases(&["iff"])
@@ -20,7 +20,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         ]),
     function("least(value, ...)", "Returns the smallest argument, skipping NULLs.",
         "SELECT least(1, NULL, 3)")
-        .properties(&[ChoosesArgument, UnifiesArguments]),
+        .properties(&[ComparesArguments, ChoosesArgument, UnifiesArguments]),
     function("nullif(a, b)", "Returns NULL if a equals b, and otherwise a.",
         "SELECT nullif('n/a', 'n/a')")
         .properties(&[ChoosesArgument, UnifiesArguments]),

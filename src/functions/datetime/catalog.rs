@@ -1,6 +1,8 @@
 //! Registry entries for the date and time functions, in alphabetical order.
 
-use crate::functions::registry::Property::{Expensive, HiddenInExplain, TakesDatePart};
+use crate::functions::registry::Property::{
+    Expensive, HiddenInExplain, ReadsString, TakesDatePart,
+};
 use crate::functions::registry::{Entry, function, unlisted};
 
 #[rustfmt::skip]
@@ -197,7 +199,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         ]),
     function("strptime(string, format)",
         "Parses a timestamp with a % format, or with the first that matches in a list of formats.",
-        "SELECT strptime('15/03/2024', '%d/%m/%Y')"),
+        "SELECT strptime('15/03/2024', '%d/%m/%Y')")
+        .properties(&[ReadsString]),
     function("time_bucket(width, timestamp [, origin])",
         "Rounds down to a multiple of an interval; by default, weeks start on Monday and months \
          count from January 2000.",
@@ -214,7 +217,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("to_date(value [, format, ...])",
         "Converts a value to a date, trying each format in turn.",
         "SELECT to_date('15.03.2024', '%d.%m.%Y')")
-        .properties(&[Expensive]),
+        .properties(&[Expensive, ReadsString]),
     function("to_days(n)", "Returns an interval of n days.", "SELECT to_days(3)")
         .macros(&["to_days(n) AS INTERVAL '1 day' * n"]),
     function("to_hours(n)", "Returns an interval of n hours.", "SELECT to_hours(3)")
@@ -233,38 +236,40 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&["to_seconds(n) AS INTERVAL '1 second' * n"]),
     function("to_time(value [, format, ...])",
         "Converts a value to a time of day, trying each format in turn.",
-        "SELECT to_time('10h47', '%Hh%M')"),
+        "SELECT to_time('10h47', '%Hh%M')")
+        .properties(&[ReadsString]),
     function("to_timestamp(value [, format, ...])",
         "Converts a string, or seconds since 1970-01-01, to a timestamp.",
         "SELECT to_timestamp(1700000000)")
-        .properties(&[Expensive]),
+        .properties(&[Expensive, ReadsString]),
     function("to_timestamp_micros(value [, format, ...])",
         "Converts a string, or microseconds since 1970-01-01, to a timestamp in microseconds.",
         "SELECT to_timestamp_micros(1500000)")
-        .properties(&[Expensive]),
+        .properties(&[Expensive, ReadsString]),
     function("to_timestamp_millis(value [, format, ...])",
         "Converts a string, or milliseconds since 1970-01-01, to a timestamp in milliseconds.",
         "SELECT to_timestamp_millis(1500)")
-        .properties(&[Expensive]),
+        .properties(&[Expensive, ReadsString]),
     function("to_timestamp_nanos(value [, format, ...])",
         "Converts a string, or nanoseconds since 1970-01-01, to a timestamp in nanoseconds.",
         "SELECT to_timestamp_nanos(1500000000)")
-        .properties(&[Expensive]),
+        .properties(&[Expensive, ReadsString]),
     function("to_timestamp_seconds(value [, format, ...])",
         "Converts a string, or seconds since 1970-01-01, to a timestamp in seconds.",
         "SELECT to_timestamp_seconds(90)")
-        .properties(&[Expensive]),
+        .properties(&[Expensive, ReadsString]),
     function("to_unixtime(value [, format, ...])",
         "Converts a timestamp or string to seconds since 1970-01-01, as an integer.",
         "SELECT to_unixtime(TIMESTAMP '2024-03-15 10:47:30')")
-        .properties(&[Expensive]),
+        .properties(&[Expensive, ReadsString]),
     function("to_weeks(n)", "Returns an interval of n weeks.", "SELECT to_weeks(2)")
         .macros(&["to_weeks(n) AS INTERVAL '7 days' * n"]),
     function("to_years(n)", "Returns an interval of n years.", "SELECT to_years(2)")
         .macros(&["to_years(n) AS INTERVAL '1 year' * n"]),
     function("try_strptime(string, format)",
         "Parses a timestamp as strptime does, but returns NULL if no format matches.",
-        "SELECT try_strptime('n/a', ['%d/%m/%Y', '%Y-%m-%d'])"),
+        "SELECT try_strptime('n/a', ['%d/%m/%Y', '%Y-%m-%d'])")
+        .properties(&[ReadsString]),
     function("week(date)", "Returns the ISO week number, from 1 to 53.",
         "SELECT week(DATE '2024-03-15')")
         .aliases(&["weekofyear"])

@@ -1,6 +1,6 @@
 //! Registry entries for the string functions, in alphabetical order.
 
-use crate::functions::registry::Property::{Expensive, RejectsLists};
+use crate::functions::registry::Property::{Expensive, ReadsString, RejectsLists};
 use crate::functions::registry::{Entry, function};
 
 #[rustfmt::skip]
@@ -86,7 +86,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[RejectsLists]),
     function("length(value)", "Counts the characters of a string or the elements of a list.",
         "SELECT length('café'), length([1, 2])")
-        .aliases(&["len"]),
+        .aliases(&["len"])
+        .properties(&[ReadsString]),
     function("levenshtein(a, b)",
         "Counts the insertions, deletions and substitutions that turn a into b.",
         "SELECT levenshtein('lamp', 'clamps')")
@@ -183,7 +184,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["substring_index"]),
     function("text_slice(string, first, last)",
         "Returns string[first:last]; positions start at 1, and negative ones count from the end.",
-        "SELECT text_slice('swath', 2, -2)"),
+        "SELECT text_slice('swath', 2, -2)")
+        .properties(&[ReadsString]),
     function("to_base64(value)", "Encodes a string or BLOB as padded base64.",
         "SELECT to_base64('hi')")
         .aliases(&["base64"])

@@ -2,9 +2,12 @@
 //! line.
 //!
 //! Every layer writes into the one `Notes` of a statement, and the engine returns it with the
-//! result.
+//! result. A note about particular columns or about one file is listed only if the statement uses
+//! them.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod relevance;
+
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,6 +15,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+
+pub(crate) use self::relevance::ScopedNote;
+use self::relevance::{NoteList, Subject};
 
 /// What a note is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -169,15 +175,17 @@ pub struct Counts {
 
 /// Collects the notes of one statement; cheap to clone, safe to share between tasks.
 #[derive(Debug, Clone, Default)]
-pub struct Notes(Arc<Shared>);
+pub struct Notes {
+    shared: Arc<Shared>,
+    /// The dataset and the file that the notes added through this handle are about.
+    dataset: Option<u64>,
+    file: Option<Arc<str>>,
+}
 
 #[derive(Debug, Default)]
 struct Shared {
     counts: Counts,
-    notes: Mutex<Vec<Note>>,
-    tags: Mutex<Vec<(NoteTag, Note)>>,
-    /// The lower-case names of the columns that a note is about, for notes that have any.
-    columns: Mutex<BTreeMap<Note, BTreeSet<String>>>,
+    notes: Mutex<NoteList>,
     tallies: Mutex<BTreeMap<(NoteKind, String), Tally>>,
 }
 
@@ -185,6 +193,8 @@ struct Shared {
 struct Tally {
     count: u64,
     first: String,
+    /// The file in which it was first seen, if that is known.
+    file: Option<Arc<str>>,
 }
 
 /// What a part of a statement that ran elsewhere has to say; goes with a number.
@@ -226,66 +236,78 @@ impl Quantity {
 }
 
 impl Notes {
+    /// A handle to the same notes, whose additions are about one dataset.
+    pub(crate) fn of_dataset(&self, dataset: u64) -> Self {
+        Notes { dataset: Some(dataset), ..self.clone() }
+    }
+
+    /// A handle to the same notes, whose additions are about one file of the dataset.
+    pub(crate) fn of_file(&self, name: &str) -> Self {
+        Notes { file: Some(name.into()), ..self.clone() }
+    }
+
+    /// Hides the notes of this handle's dataset that are only about other columns than these.
+    pub(crate) fn use_columns<'a>(&self, names: impl IntoIterator<Item = &'a str>) {
+        if let Some(dataset) = self.dataset {
+            self.shared.notes.lock().use_columns(dataset, names);
+        }
+    }
+
+    /// Hides the notes of this handle's dataset that are about files which no call has named.
+    pub(crate) fn use_files<'a>(&self, names: impl IntoIterator<Item = &'a str>) {
+        if let Some(dataset) = self.dataset {
+            self.shared.notes.lock().use_files(dataset, names);
+        }
+    }
+
+    /// Whether some note is about particular columns.
+    pub(crate) fn has_column_notes(&self) -> bool {
+        self.shared.notes.lock().has_subject(|subject| !subject.columns.is_empty())
+    }
+
     /// Adds a note once.
     pub fn add(&self, kind: NoteKind, message: impl Into<String>) {
-        let note = Note { kind, message: message.into() };
-        let mut notes = self.0.notes.lock();
-        if !notes.contains(&note) {
-            notes.push(note);
-        }
+        self.add_file_note(&FileNote::new(kind, message.into()));
     }
 
     /// Adds a note once, with a tag by which [`Notes::tagged`] finds it.
     pub(crate) fn add_tagged(&self, kind: NoteKind, tag: NoteTag, message: impl Into<String>) {
-        let tagged = (tag, Note { kind, message: message.into() });
-        self.add(kind, tagged.1.message.clone());
-        let mut tags = self.0.tags.lock();
-        if !tags.contains(&tagged) {
-            tags.push(tagged);
-        }
+        self.add_file_note(&FileNote::tagged(kind, tag, message.into()));
     }
 
     pub(crate) fn add_file_note(&self, note: &FileNote) {
-        match &note.tag {
-            Some(tag) => self.add_tagged(note.kind, tag.clone(), &note.message),
-            None => self.add(note.kind, &note.message),
-        }
-        if !note.columns.is_empty() {
-            let key = Note { kind: note.kind, message: note.message.clone() };
-            self.0.columns.lock().entry(key).or_default().extend(note.columns.iter().cloned());
-        }
+        let FileNote { kind, message, tag, columns } = note.clone();
+        let subject = Subject { dataset: self.dataset, file: self.file.clone(), columns };
+        self.shared.notes.lock().add(Note { kind, message }, tag, subject);
     }
 
     /// The notes with this tag, in the order in which they were added.
     pub(crate) fn tagged(&self, tag: &NoteTag) -> Vec<Note> {
-        let tags = self.0.tags.lock();
-        tags.iter().filter(|(known, _)| known == tag).map(|(_, note)| note.clone()).collect()
+        let notes = self.shared.notes.lock().relevant().into_iter();
+        notes.filter(|scoped| scoped.tags.contains(tag)).map(|scoped| scoped.note).collect()
     }
 
     /// Counts something that happens per row. `subject` says what; `first` gives its first
     /// position.
     pub fn tally(&self, kind: NoteKind, subject: &str, count: u64, first: impl FnOnce() -> String) {
-        let mut tallies = self.0.tallies.lock();
+        let mut tallies = self.shared.tallies.lock();
         tallies
             .entry((kind, subject.to_string()))
             .and_modify(|tally| tally.count += count)
-            .or_insert_with(|| Tally { count, first: first() });
+            .or_insert_with(|| Tally { count, first: first(), file: self.file.clone() });
     }
 
     /// Whether there are no notes. Counts are ignored.
     pub fn is_empty(&self) -> bool {
-        self.0.notes.lock().is_empty() && self.0.tallies.lock().is_empty()
+        self.shared.notes.lock().is_empty() && self.shared.tallies.lock().is_empty()
     }
 
     /// Moves the notes and counts of a part of the statement into these.
     pub fn absorb(&self, part: &Notes) {
-        for note in part.0.notes.lock().drain(..) {
-            self.add(note.kind, note.message);
-        }
-        let tags = std::mem::take(&mut *part.0.tags.lock());
-        self.0.tags.lock().extend(tags);
-        let tallies = std::mem::take(&mut *part.0.tallies.lock());
-        for ((kind, subject), Tally { count, first }) in tallies {
+        let notes = std::mem::take(&mut *part.shared.notes.lock());
+        self.shared.notes.lock().absorb(notes);
+        let tallies = std::mem::take(&mut *part.shared.tallies.lock());
+        for ((kind, subject), Tally { count, first, .. }) in tallies {
             self.tally(kind, &subject, count, || first);
         }
         for quantity in Quantity::ALL {
@@ -296,9 +318,9 @@ impl Notes {
 
     /// All notes and counts in a form that [`Notes::take_over`] accepts in another process.
     pub fn records(&self) -> Vec<(Record, u64)> {
-        let notes = self.0.notes.lock().clone();
-        let tallies = self.0.tallies.lock().clone();
-        let notes = notes.into_iter().map(|note| (Record::Note(note.kind, note.message), 1));
+        let notes = self.shared.notes.lock().relevant().into_iter().map(|scoped| scoped.note);
+        let tallies = self.shared.tallies.lock().clone();
+        let notes = notes.map(|note| (Record::Note(note.kind, note.message), 1));
         let tallies = tallies.into_iter().map(|((kind, subject), tally)| {
             (Record::Tally(kind, subject, tally.first), tally.count)
         });
@@ -320,25 +342,28 @@ impl Notes {
     /// Whether two are clones of one.
     #[cfg(feature = "cluster")]
     pub(crate) fn is_same(&self, other: &Notes) -> bool {
-        Arc::ptr_eq(&self.0, &other.0)
+        Arc::ptr_eq(&self.shared, &other.shared)
     }
 
     /// The running counts.
     pub fn counts(&self) -> &Counts {
-        &self.0.counts
+        &self.shared.counts
     }
 
     /// All notes so far, in the order in which they arose.
     pub fn list(&self) -> Vec<Note> {
-        let mut list = self.0.notes.lock().clone();
-        let tallies = self.0.tallies.lock();
-        list.extend(tallies.iter().map(|((kind, subject), tally)| Note {
-            kind: *kind,
-            message: format!(
-                "{subject} ({}, first at {})",
-                crate::common::units::format_counted(tally.count, "time"),
-                tally.first
-            ),
+        self.scoped().into_iter().map(|scoped| scoped.note).collect()
+    }
+
+    /// The notes of [`Notes::list`], each with what it is about.
+    pub(crate) fn scoped(&self) -> Vec<ScopedNote> {
+        let mut list = self.shared.notes.lock().relevant();
+        let tallies = self.shared.tallies.lock();
+        list.extend(tallies.iter().map(|((kind, subject), tally)| {
+            let times = crate::common::units::format_counted(tally.count, "time");
+            let message = format!("{subject} ({times}, first at {})", tally.first);
+            let (note, file) = (Note { kind: *kind, message }, tally.file.clone());
+            ScopedNote { note, tags: Vec::new(), file, columns: Vec::new() }
         }));
         list
     }
@@ -396,5 +421,28 @@ mod tests {
         let list = notes.list();
         assert_eq!(list.len(), 1);
         assert_eq!(list[0].message, "`NA` read as NULL in `x` (3 times, first at a.csv:3)");
+    }
+
+    #[test]
+    fn notes_about_unused_columns_and_pruned_files_are_hidden() {
+        let notes = Notes::default();
+        let (one, other) = (notes.of_dataset(1), notes.of_dataset(2));
+        let about = |message: &str, column| {
+            FileNote::new(NoteKind::Widened, message.to_string()).about([column])
+        };
+        one.add_file_note(&about("x", "X"));
+        one.add_file_note(&about("y", "y"));
+        other.add_file_note(&about("y of the other", "y"));
+        one.of_file("a").add(NoteKind::Dialect, "a");
+        one.of_file("b").add(NoteKind::Dialect, "b");
+        one.of_file("b").add_file_note(&about("x in b", "x"));
+        one.add(NoteKind::Layout, "all");
+        let listed = || notes.list().iter().map(Note::to_string).collect::<Vec<_>>().join(", ");
+        assert_eq!(listed(), "x, y, y of the other, a, b, x in b, all");
+        one.use_columns(["x"]);
+        one.use_files(["a"]);
+        assert_eq!(listed(), "x, y of the other, a, all");
+        one.use_files(["b"]);
+        assert_eq!(listed(), "x, y of the other, a, b, x in b, all");
     }
 }

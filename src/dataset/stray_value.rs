@@ -1,0 +1,133 @@
+//! Stray values: finds the first of the few values that made a column VARCHAR.
+//!
+//! Inference keeps no positions, so the column is read again with the type of its other values
+//! until the reader reports a mismatch. This happens only when a message needs the position.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::Schema;
+
+use super::{Dataset, DatasetFile, provider};
+use crate::common::error::Place;
+use crate::common::notes::Notes;
+use crate::common::units::quote_literal;
+use crate::formats::compression::Compression;
+use crate::formats::csv::decode::ColumnSpec;
+use crate::formats::csv::reject::{OnError, Rejects};
+use crate::formats::source_file::SourceFile;
+use crate::formats::{FileLayout, FilePart, FormatDetails, Found, ReadRequest, Wanted};
+
+const BATCH_ROWS: usize = 8192;
+
+/// How much of a stream is searched. It grows in steps, because reading waits for the writer.
+const STREAM_HEAD_LENS_BYTES: [usize; 5] = [16 << 10, 64 << 10, 1 << 20, 4 << 20, 16 << 20];
+
+/// A value that does not have the type of the other values of its column.
+#[derive(Debug, Clone)]
+pub(crate) struct StrayValue {
+    pub(crate) text: String,
+    pub(crate) place: Place,
+}
+
+impl StrayValue {
+    /// The value in single quotes, shortened if it is long.
+    pub(crate) fn quoted(&self) -> String {
+        const SHOWN_LEN_MAX: usize = 60;
+        let shown: String = self.text.chars().take(SHOWN_LEN_MAX).collect();
+        let more = if shown.len() < self.text.len() { "..." } else { "" };
+        quote_literal(&format!("{shown}{more}"))
+    }
+
+    /// Its file and line.
+    pub(crate) fn line(&self) -> Place {
+        match self.place.clone() {
+            Place::File { path, line, .. } => Place::File { path, line, column: None },
+            other => other,
+        }
+    }
+}
+
+impl Dataset {
+    /// The first value of a column that does not fit its [`ColumnSpec::majority`]. Blocks on I/O.
+    ///
+    /// A stream is not consumed, but nothing is found in one that has been.
+    pub(crate) fn find_stray_value(&self, column: &ColumnSpec) -> Option<StrayValue> {
+        let majority = column.majority.as_deref()?.clone();
+        // Only a mismatch with an inferred type carries its value.
+        let majority = ColumnSpec { name: column.name.clone(), guessed: true, ..majority };
+        // Files in whose samples the value was seen come first, so that the others are not read.
+        let (sampled, others): (Vec<_>, Vec<_>) =
+            self.files.iter().partition(|file| is_sampled_as_string(file, &column.name));
+        sampled.into_iter().chain(others).find_map(|file| {
+            let layout = file.layout.as_ref().ok()?;
+            match file.source.is_stream() {
+                true => search_stream(&file.source, layout, &majority),
+                false => search_file(&file.source, layout, &majority),
+            }
+        })
+    }
+}
+
+fn is_sampled_as_string(file: &DatasetFile, column: &str) -> bool {
+    let Ok(layout) = &file.layout else { return false };
+    layout.position_of(column).is_some_and(|idx| match &layout.columns[idx].found {
+        Found::Sniffed(evidence) => !evidence.is_empty() && evidence.decide().data_type.is_string(),
+        Found::Typed(_) => false,
+    })
+}
+
+fn search_stream(
+    stream: &Arc<SourceFile>,
+    layout: &FileLayout,
+    majority: &ColumnSpec,
+) -> Option<StrayValue> {
+    STREAM_HEAD_LENS_BYTES.into_iter().find_map(|len| {
+        let mut head = stream.head(len).ok()?;
+        // A value that is cut off could be taken for the stray one.
+        if head.len() == len && layout.compression == Compression::None {
+            head.truncate(head.iter().rposition(|byte| *byte == b'\n')? + 1);
+        }
+        search_file(&SourceFile::from_bytes(stream.name.clone(), head.into()), layout, majority)
+    })
+}
+
+fn search_file(
+    file: &Arc<SourceFile>,
+    layout: &FileLayout,
+    majority: &ColumnSpec,
+) -> Option<StrayValue> {
+    layout.position_of(&majority.name)?;
+    let mut layout = layout.clone();
+    if let FormatDetails::Csv(csv) = &mut layout.details
+        && csv.on_error == OnError::Null
+    {
+        // Values that are read as NULL are only counted.
+        csv.on_error = OnError::Reject;
+    }
+    let rejects = Arc::new(Rejects::listed());
+    let request = Arc::new(ReadRequest {
+        dataset: 0,
+        schema: Arc::new(Schema::new(provider::file_fields(std::slice::from_ref(majority)))),
+        columns: vec![Wanted::Column(majority.clone())],
+        batch_rows: BATCH_ROWS,
+        predicate: None,
+        checked: Vec::new(),
+        rejects: Arc::clone(&rejects),
+        notes: Notes::default(),
+    });
+    let rejected = || {
+        let reject = rejects.sorted().into_iter().find(|reject| reject.column.is_some())?;
+        let place = Place::File { path: reject.file, line: reject.line, column: reject.position };
+        Some(StrayValue { text: reject.text?, place })
+    };
+    for batch in layout.format.reader().open(file, &layout, FilePart::default(), &request).ok()? {
+        if let Some(found) = rejected() {
+            return Some(found);
+        }
+        if let Err(error) = batch {
+            let text = error.type_mismatch()?.text.clone();
+            return Some(StrayValue { text, place: error.place()?.clone() });
+        }
+    }
+    rejected()
+}

@@ -1,0 +1,160 @@
+//! The notes and errors that say why a column has the type that it has in a statement.
+
+use datafusion::arrow::datatypes::DataType;
+
+use super::{Inference, InferredColumn, Inputs};
+use crate::common::error::{Detail, Error, ErrorCode, Place};
+use crate::common::notes::NoteKind;
+use crate::common::sql_type::sql_type_name;
+use crate::common::units::quote_literal;
+use crate::dataset::stray_value::StrayValue;
+use crate::engine::planner::lineage::{Usage, Use};
+use crate::formats::FORMATS;
+use crate::storage::object_store::shown;
+
+impl InferredColumn {
+    /// Reads files the first time.
+    fn stray_value(&self) -> Option<&StrayValue> {
+        self.stray_value.get_or_init(|| self.dataset.find_stray_value(self.spec()?)).as_ref()
+    }
+
+    fn describe_cause(&self) -> String {
+        let cause = match self.stray_value() {
+            Some(stray) => format!("the value {} at {}", stray.quoted(), stray.line()),
+            None => "a few of its values".to_string(),
+        };
+        format!("`{}` was read as VARCHAR because of {cause}", self.name())
+    }
+
+    /// A call that reads the column with this type, with more options after it.
+    fn read_call(&self, data_type: &DataType, more: &str) -> String {
+        let layout = self.dataset.files.iter().find_map(|file| file.layout.as_ref().ok());
+        let entry = FORMATS.iter().find(|entry| layout.is_some_and(|it| it.format == entry.0));
+        let function = entry.map_or("read_csv", |(_, function, _)| *function);
+        let locations: Vec<_> = self.locations.iter().map(|it| quote_literal(&shown(it))).collect();
+        let locations = match &locations[..] {
+            [only] => only.clone(),
+            all => format!("[{}]", all.join(", ")),
+        };
+        let (name, data_type) = (quote_literal(self.name()), sql_type_name(data_type));
+        format!("{function}({locations}, types => {{{name}: '{data_type}'}}{more})")
+    }
+
+    fn hint_stray_values(&self, majority: &DataType) -> String {
+        format!("to read such values as NULL: {}", self.read_call(majority, ", on_error => 'null'"))
+    }
+
+    fn hint_both_ways(&self, inferred: &DataType) -> String {
+        format!(
+            "a statement reads `{}` either as {} or as the strings in the files, not both; to get \
+             the strings and convert them yourself: {}",
+            self.name(),
+            sql_type_name(inferred),
+            self.read_call(&DataType::Utf8View, "")
+        )
+    }
+}
+
+/// Says that string operations see converted values.
+pub(super) fn report_both_ways(column: &InferredColumn) {
+    let (name, inferred) = (column.name(), sql_type_name(column.field().data_type()));
+    let effect = match column.is_padded_key() {
+        true => "it has no leading zeros",
+        false => "it is in standard format, not as written",
+    };
+    let message = format!(
+        "`{name}` is used both as {inferred} and as a string; as a string, {effect}; to read it \
+         as written: {}",
+        column.read_call(&DataType::Utf8View, "")
+    );
+    column.dataset.notes.add(NoteKind::Widened, message);
+}
+
+/// Says that a column of numbers or dates is sorted or compared as strings.
+pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
+    let has = |how: Use| usage.has(column.origin, &how);
+    let cause = match &column.inference {
+        Inference::MostlyTyped(majority) if has(Use::Ordered) => {
+            format!("{}; {}", column.describe_cause(), column.hint_stray_values(majority))
+        }
+        Inference::MostlyTyped(_) if has(Use::Typed) || has(Use::Cast) => {
+            // A cast may fail later, when a stream can no longer be searched.
+            if column.dataset.files.iter().any(|file| file.source.is_stream()) {
+                column.stray_value();
+            }
+            return;
+        }
+        Inference::AsWritten { inferred, sorts_differently: true } if has(Use::Ordered) => format!(
+            "`{}` was read as VARCHAR instead of {} because the statement uses it as a string",
+            column.name(),
+            sql_type_name(inferred)
+        ),
+        _ => return,
+    };
+    let message = format!("values are compared alphabetically: {cause}");
+    column.dataset.notes.add(NoteKind::Widened, message);
+}
+
+/// Adds to an error that the type of this column causes why it has that type.
+pub(super) fn explain_type_error(error: Error, column: &InferredColumn) -> Error {
+    match &column.inference {
+        Inference::MostlyTyped(majority) => {
+            let error = error.because(&column.describe_cause()).without_hints();
+            let error = error.hint(column.hint_stray_values(majority));
+            match column.stray_value() {
+                Some(stray) => error.at(stray.place.clone()),
+                None => error,
+            }
+        }
+        Inference::AsWritten { inferred, .. } => {
+            error.without_hints().hint(column.hint_both_ways(inferred))
+        }
+        Inference::Converted { is_final }
+            if *is_final || error.has_detail(&Detail::StringOperand) =>
+        {
+            error.without_hints().hint(column.hint_both_ways(column.field().data_type()))
+        }
+        Inference::Converted { .. } | Inference::NoValues => error,
+    }
+}
+
+impl Inputs {
+    /// Whether [`Inputs::explain_cast_error`] may have something to add.
+    pub(in crate::engine) fn may_explain(&self, error: &Error) -> bool {
+        let codes = [ErrorCode::InvalidTextRepresentation, ErrorCode::InvalidDatetimeFormat];
+        codes.contains(&error.code())
+            && !matches!(error.place(), Some(Place::File { .. }))
+            && self.usage.get().is_some()
+    }
+
+    /// Adds to a failed cast of a string why a column is VARCHAR. Blocks on I/O.
+    pub(in crate::engine) fn explain_cast_error(&self, error: Error) -> Error {
+        let Some(usage) = self.usage.get() else { return error };
+        let is_cast = |column: &&InferredColumn| {
+            usage.has(column.origin, &Use::Typed) || usage.has(column.origin, &Use::Cast)
+        };
+        let has_failed = |text: &str| error.has_detail(&Detail::InvalidValue(text.trim().into()));
+        let cause = self.columns.iter().find(|column| match column.inference {
+            Inference::MostlyTyped(_) if is_cast(column) => {
+                column.stray_value().is_some_and(|stray| has_failed(&stray.text))
+            }
+            Inference::Converted { is_final: true } => {
+                let mut uses = usage.uses(column.origin);
+                uses.any(|how| matches!(how, Use::Literal(text) if has_failed(text)))
+            }
+            _ => false,
+        });
+        if let Some(column) = cause {
+            return explain_type_error(error, column);
+        }
+        // The value that failed may be in another column, so these are only hints.
+        let hint = self.columns.iter().filter(is_cast).find_map(|column| match &column.inference {
+            Inference::MostlyTyped(majority) => {
+                Some(format!("{}; {}", column.describe_cause(), column.hint_stray_values(majority)))
+            }
+            Inference::AsWritten { inferred, .. } => Some(column.hint_both_ways(inferred)),
+            _ => None,
+        });
+        hint.into_iter().fold(error, Error::hint)
+    }
+}

@@ -1,0 +1,260 @@
+//! What follows from the way a statement uses its columns: their types, and the notes about them.
+//!
+//! Inference converts values such as `$1,200` and `15 Jan 2024`, but a statement that treats such
+//! a column as a string must see it as written.
+//!
+//! ```text
+//! plan with the inferred types -> lineage finds a string use -> open as VARCHAR, plan again
+//!                              -> planning fails             -> `probe` finds types that work
+//! ```
+//!
+//! A column has one type in a statement. If only the inferred type works, it stays, with a note.
+
+mod explain;
+mod literals;
+mod overrides;
+mod padded_keys;
+mod probe;
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
+
+use datafusion::arrow::datatypes::{DataType, Field, SchemaRef};
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::sql::parser::Statement as DfStatement;
+
+use self::overrides::Override;
+pub(in crate::engine) use self::overrides::TypeOverrides;
+use super::lineage::{Origin, Usage, Use};
+use super::open::Registered;
+use crate::common::error::{Error, Result};
+use crate::dataset::Dataset;
+use crate::dataset::stray_value::StrayValue;
+use crate::engine::attempt::Attempt;
+use crate::formats::csv::decode::ColumnSpec;
+use crate::formats::text::parse::DateOrder;
+
+/// The open tables of one attempt, and those of their columns whose use matters.
+#[derive(Debug)]
+pub(in crate::engine) struct Inputs {
+    /// The statement before desugaring.
+    statement: DfStatement,
+    is_summary: bool,
+    /// The name and the schema of each source.
+    tables: Vec<(String, SchemaRef)>,
+    datasets: Vec<Arc<Dataset>>,
+    columns: Vec<InferredColumn>,
+    overrides: TypeOverrides,
+    /// Set once there is a logical plan.
+    usage: OnceLock<Usage>,
+}
+
+/// A column whose type is open to question.
+#[derive(Debug)]
+struct InferredColumn {
+    /// The position of its source in the statement.
+    source: usize,
+    locations: Vec<String>,
+    dataset: Arc<Dataset>,
+    origin: Origin,
+    inference: Inference,
+    stray_value: OnceLock<Option<StrayValue>>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+enum Inference {
+    /// Its values are converted from their notation. If it `is_final`, the statement does not
+    /// work with the strings.
+    Converted { is_final: bool },
+    /// It is read as VARCHAR because of the statement, instead of the `inferred` type.
+    AsWritten { inferred: DataType, sorts_differently: bool },
+    /// A few values made it VARCHAR; the others have this type.
+    MostlyTyped(DataType),
+    /// It is VARCHAR because it has no values.
+    NoValues,
+}
+
+/// The columns of the files that an INSERT adds rows to.
+#[derive(Debug, Clone, Default)]
+pub(in crate::engine) struct InsertColumns {
+    /// In the order in which the query supplies them.
+    pub(in crate::engine) fields: Vec<Field>,
+    /// Whether the statement lists them, so that the names in the query do not matter.
+    pub(in crate::engine) are_listed: bool,
+}
+
+impl InsertColumns {
+    /// Records which columns of a query are written to VARCHAR columns.
+    fn record_uses(&self, plan: &LogicalPlan, usage: &mut Usage) {
+        let named = |name: &str| self.fields.iter().find(|f| f.name().eq_ignore_ascii_case(name));
+        let by_name: Option<Vec<&Field>> =
+            plan.schema().fields().iter().map(|field| named(field.name())).collect();
+        let targets = by_name.filter(|_| !self.are_listed);
+        let targets = targets.unwrap_or_else(|| self.fields.iter().collect());
+        for (origins, target) in usage.outputs.clone().iter().zip(targets) {
+            if target.data_type().is_string() {
+                usage.record(origins, &Use::MergedWithString);
+            }
+        }
+    }
+}
+
+impl InferredColumn {
+    fn field(&self) -> &Field {
+        self.dataset.schema.field(self.origin.column)
+    }
+
+    fn name(&self) -> &str {
+        self.field().name()
+    }
+
+    /// None for a partition key.
+    fn spec(&self) -> Option<&ColumnSpec> {
+        self.dataset.columns.get(self.origin.column)
+    }
+
+    /// Whether it is a partition key such as `month=01`, which has always been a number.
+    fn is_padded_key(&self) -> bool {
+        self.spec().is_none() && self.field().data_type().is_integer()
+    }
+
+    /// Whether its strings neither sort like its values nor can be cast to them.
+    fn needs_conversion(&self) -> bool {
+        self.spec().is_some_and(|spec| spec.data_type.is_numeric() || spec.order != DateOrder::Iso)
+    }
+
+    /// Whether a use is only meaningful with the strings as they are written.
+    fn is_string_use(&self, how: &Use) -> bool {
+        match how {
+            Use::String | Use::MergedWithString => true,
+            // Next to a padded key, strings are cast to numbers, so both '1' and '01' match.
+            Use::ComparedWithString => !self.is_padded_key(),
+            Use::Literal(text) => {
+                !self.is_padded_key()
+                    && !literals::is_standard(text, self.field().data_type(), self.spec())
+            }
+            Use::Typed | Use::Cast | Use::Ordered => false,
+        }
+    }
+
+    /// The override that makes the next attempt read the strings.
+    fn as_written(&self) -> Override {
+        let inferred = self.field().data_type().clone();
+        Override::AsWritten { inferred, sorts_differently: self.needs_conversion() }
+    }
+}
+
+impl Inputs {
+    /// None if the use of no column matters, so that such a statement is not analyzed.
+    pub(super) fn new(
+        statement: &DfStatement,
+        is_summary: bool,
+        tables: &Registered<'_>,
+        attempt: &Attempt,
+    ) -> Option<Arc<Self>> {
+        let overrides = attempt.overrides.clone()?;
+        let (mut datasets, mut columns) = (Vec::new(), Vec::new());
+        for (source, table) in tables.iter().enumerate() {
+            let Some(dataset) = table.as_dataset().map(|table| table.dataset()) else { continue };
+            let count = dataset.columns.len() + dataset.partitions.fields.len();
+            columns.extend((0..count).filter_map(|column| {
+                let known = overrides.get(source, dataset.schema.field(column).name());
+                Some(InferredColumn {
+                    inference: inference_of(dataset, column, known)?,
+                    source,
+                    locations: attempt.sources.get(source)?.locations.clone(),
+                    dataset: Arc::clone(dataset),
+                    origin: Origin { dataset: dataset.id, column },
+                    stray_value: OnceLock::new(),
+                })
+            }));
+            datasets.push(Arc::clone(dataset));
+        }
+        (!columns.is_empty() || attempt.notes.has_column_notes()).then(|| {
+            Arc::new(Inputs {
+                statement: statement.clone(),
+                is_summary,
+                tables: tables.iter().map(|table| table.name_and_schema()).collect(),
+                datasets,
+                columns,
+                overrides,
+                usage: OnceLock::new(),
+            })
+        })
+    }
+
+    /// Analyzes the plan of the statement, adds and hides notes, and returns the plan to run.
+    ///
+    /// # Errors
+    /// When the statement must be planned again with other types.
+    pub(super) fn review(&self, plan: LogicalPlan, attempt: &Attempt) -> Result<LogicalPlan> {
+        // DESCRIBE is about all columns, and its plan does not contain the query.
+        if matches!(plan, LogicalPlan::DescribeTable(_)) {
+            return Ok(plan);
+        }
+        let traced = self.columns.iter().filter(|column| column.inference != Inference::NoValues);
+        let traced: BTreeSet<Origin> = traced.map(|column| column.origin).collect();
+        // SUMMARIZE itself casts the minimum and the maximum of each column to VARCHAR.
+        let mut usage = Usage::of(&plan, &traced, self.is_summary);
+        attempt.insert_columns.record_uses(&plan, &mut usage);
+        let respelled = padded_keys::restore_padding(&plan, &self.columns, &usage)?;
+        for column in &self.columns {
+            self.check_string_uses(column, &usage, respelled.is_some());
+        }
+        if self.overrides.has_changed() {
+            return Err(Error::internal(
+                "the statement needs columns that were not read as VARCHAR",
+            ));
+        }
+        for dataset in &self.datasets {
+            let used = usage.used.iter().filter(|origin| origin.dataset == dataset.id);
+            let fields = used.map(|origin| dataset.schema.field(origin.column));
+            dataset.notes.use_columns(fields.map(|field| field.name().as_str()));
+        }
+        // Finding a stray value reads files.
+        let _paused = attempt.clock.pause();
+        self.columns.iter().for_each(|column| explain::report_order(column, &usage));
+        self.usage.get_or_init(|| usage);
+        Ok(respelled.unwrap_or(plan))
+    }
+
+    /// Asks for the strings of a converted column if the statement needs them, or says why not.
+    fn check_string_uses(&self, column: &InferredColumn, usage: &Usage, is_padded: bool) {
+        let Inference::Converted { is_final } = column.inference else { return };
+        let is_served = |how: &Use| *how == Use::String && is_padded && column.is_padded_key();
+        let uses = usage.uses(column.origin);
+        let uses: Vec<&Use> =
+            uses.filter(|how| column.is_string_use(how) && !is_served(how)).collect();
+        if uses.is_empty() {
+            return;
+        }
+        // With strings, `price > 5` would be planned but then fail on the first value.
+        let needs_values = column.needs_conversion()
+            && usage.has(column.origin, &Use::Typed)
+            && uses.iter().all(|how| **how == Use::String);
+        match is_final || needs_values {
+            true => explain::report_both_ways(column),
+            false => self.overrides.set(column.source, column.name(), column.as_written()),
+        }
+    }
+}
+
+fn inference_of(dataset: &Dataset, column: usize, known: Option<Override>) -> Option<Inference> {
+    let converted = |is_final| Some(Inference::Converted { is_final });
+    match (known, dataset.columns.get(column)) {
+        (Some(Override::AsWritten { inferred, sorts_differently }), _) => {
+            Some(Inference::AsWritten { inferred, sorts_differently })
+        }
+        (Some(Override::Converted), _) => converted(true),
+        (Some(Override::Assumed(_)), _) => None,
+        (None, Some(spec)) if spec.is_converted => converted(false),
+        (None, Some(spec)) if spec.has_no_values => Some(Inference::NoValues),
+        (None, Some(spec)) => {
+            Some(Inference::MostlyTyped(spec.majority.as_ref()?.data_type.clone()))
+        }
+        (None, None) if dataset.partitions.is_converted(dataset.schema.field(column).name()) => {
+            converted(false)
+        }
+        (None, None) => None,
+    }
+}

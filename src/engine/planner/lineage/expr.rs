@@ -1,0 +1,418 @@
+//! Lineage of expressions: which operands an expression reads as strings, compares, sorts or
+//! returns unchanged.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
+use datafusion::common::ScalarValue;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::logical_expr::expr::{Cast, TryCast};
+use datafusion::logical_expr::type_coercion::functions::{UDFCoercionExt, fields_with_udf};
+use datafusion::logical_expr::{
+    Case, Expr, ExprSchemable, Operator, SortExpr, Subquery, WindowFunctionDefinition, lit,
+};
+
+use super::template::prints_as_string;
+use super::{Flow, Origin, Scope, StringOperand, Tracer, Use};
+use crate::functions::registry::{Property, has_property};
+
+/// How several operands come to need one type.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Meeting {
+    /// The first is tested for equality with the others.
+    Equality,
+    /// The first is compared with the others by sort order.
+    Range,
+    /// A function such as `coalesce` returns one of them. A string becomes a number next to one.
+    Choice,
+    /// CASE or UNION returns one of them. A number becomes a string next to one.
+    Merge,
+}
+
+/// A flow with the type of its values; for a list, that of the items.
+#[derive(Debug)]
+pub(super) struct Operand {
+    pub(super) flow: Flow,
+    data_type: DataType,
+}
+
+impl Operand {
+    pub(super) fn new(flow: Flow, data_type: &DataType) -> Self {
+        Operand { flow, data_type: item_type(data_type).clone() }
+    }
+}
+
+fn item_type(data_type: &DataType) -> &DataType {
+    match data_type {
+        DataType::List(item) | DataType::LargeList(item) => item_type(item.data_type()),
+        other => other,
+    }
+}
+
+/// An expression whose children have been traced.
+struct Node<'a> {
+    expr: &'a Expr,
+    children: Vec<(&'a Expr, Flow)>,
+    scope: &'a Scope,
+}
+
+impl Node<'_> {
+    fn type_of(&self, expr: &Expr) -> DataType {
+        expr.get_type(&self.scope.schema).unwrap_or(DataType::Null)
+    }
+
+    fn operand(&self, child: &Expr) -> Operand {
+        let found = self.children.iter().find(|(known, _)| std::ptr::eq(*known, child));
+        Operand::new(found.map(|(_, flow)| flow.clone()).unwrap_or_default(), &self.type_of(child))
+    }
+
+    fn operands(&self) -> Vec<Operand> {
+        let children = self.children.iter();
+        children.map(|(child, flow)| Operand::new(flow.clone(), &self.type_of(child))).collect()
+    }
+
+    /// Whether the call would return strings if its argument were one, as `max` and `lag` do.
+    fn returns_argument(&self, argument: &Expr) -> bool {
+        let string = lit(ScalarValue::Utf8View(None));
+        let replaced = self.expr.clone().map_children(|child| {
+            Ok(if child == *argument {
+                Transformed::yes(string.clone())
+            } else {
+                Transformed::no(child)
+            })
+        });
+        item_type(&self.type_of(self.expr)) == item_type(&self.type_of(argument))
+            && replaced.data().is_ok_and(|call| item_type(&self.type_of(&call)).is_string())
+    }
+}
+
+impl Tracer<'_> {
+    pub(super) fn trace_expr(&mut self, expr: &Expr, scope: &Rc<Scope>) -> Flow {
+        match expr {
+            Expr::Column(column) => scope.find(column).cloned().unwrap_or_default(),
+            Expr::OuterReferenceColumn(_, column) => {
+                let found = self.outer.iter().rev().find_map(|outer| outer.find(column));
+                found.cloned().unwrap_or_default()
+            }
+            Expr::Literal(value, _) => {
+                let text = value.try_as_str().flatten().map(str::to_string);
+                let literals = (text.is_some() || value.is_null()).then(|| Vec::from_iter(text));
+                Flow { literals, ..Flow::default() }
+            }
+            Expr::Alias(alias) => self.trace_expr(&alias.expr, scope),
+            Expr::ScalarSubquery(subquery) => self.trace_result(subquery, scope).flow,
+            Expr::Exists(exists) => {
+                self.trace_subquery(&exists.subquery.subquery, scope);
+                Flow::default()
+            }
+            Expr::InSubquery(test) => {
+                self.trace_membership(&test.expr, &test.subquery, Meeting::Equality, scope)
+            }
+            Expr::SetComparison(test) => {
+                let meeting = comparison_of(test.op).unwrap_or(Meeting::Equality);
+                self.trace_membership(&test.expr, &test.subquery, meeting, scope)
+            }
+            _ => self.trace_operation(expr, scope),
+        }
+    }
+
+    pub(super) fn trace_operand(&mut self, expr: &Expr, scope: &Rc<Scope>) -> Operand {
+        let data_type = expr.get_type(&scope.schema).unwrap_or(DataType::Null);
+        Operand::new(self.trace_expr(expr, scope), &data_type)
+    }
+
+    /// The first column of a subquery.
+    fn trace_result(&mut self, subquery: &Subquery, scope: &Rc<Scope>) -> Operand {
+        let flow = self.trace_subquery(&subquery.subquery, scope).into_iter().next();
+        let field = subquery.subquery.schema().fields().first();
+        let data_type = field.map_or(DataType::Null, |field| field.data_type().clone());
+        Operand::new(flow.unwrap_or_default(), &data_type)
+    }
+
+    fn trace_membership(
+        &mut self,
+        value: &Expr,
+        subquery: &Subquery,
+        meeting: Meeting,
+        scope: &Rc<Scope>,
+    ) -> Flow {
+        let operands = [self.trace_operand(value, scope), self.trace_result(subquery, scope)];
+        Flow { inputs: self.meet(&operands, meeting).inputs, ..Flow::default() }
+    }
+
+    fn trace_operation(&mut self, expr: &Expr, scope: &Rc<Scope>) -> Flow {
+        let mut children = Vec::new();
+        let _ = expr.apply_children(|child| {
+            children.push((child, self.trace_expr(child, scope)));
+            Ok(TreeNodeRecursion::Continue)
+        });
+        let all = Flow::union(children.iter().map(|(_, flow)| flow));
+        let keeps_literals = match expr {
+            Expr::Cast(cast) => cast.field.data_type().is_string(),
+            Expr::ScalarFunction(call) => has_property(call.name(), Property::UnifiesArguments),
+            _ => false,
+        };
+        let values = match all.values.is_empty() {
+            true => all.values,
+            false => self.classify(&Node { expr, children, scope: scope.as_ref() }),
+        };
+        Flow { inputs: all.inputs, values, literals: all.literals.filter(|_| keeps_literals) }
+    }
+
+    /// Records the uses of traced operands, and returns the columns whose values are passed on.
+    fn classify(&mut self, node: &Node<'_>) -> BTreeSet<Origin> {
+        match node.expr {
+            Expr::BinaryExpr(binary) => match comparison_of(binary.op) {
+                Some(meeting) => drop(self.meet(&node.operands(), meeting)),
+                None if reads_strings(binary.op) => self.read_all_as_strings(node),
+                None => self.record_all(node, &Use::Typed),
+            },
+            Expr::Like(_) | Expr::SimilarTo(_) => self.read_all_as_strings(node),
+            Expr::InList(_) => drop(self.meet(&node.operands(), Meeting::Equality)),
+            Expr::Between(_) => drop(self.meet(&node.operands(), Meeting::Range)),
+            Expr::Not(_)
+            | Expr::Negative(_)
+            | Expr::IsTrue(_)
+            | Expr::IsFalse(_)
+            | Expr::IsNotTrue(_)
+            | Expr::IsNotFalse(_) => self.record_all(node, &Use::Typed),
+            Expr::Case(case) => return self.classify_case(node, case),
+            Expr::Cast(Cast { expr, field }) | Expr::TryCast(TryCast { expr, field }) => {
+                let (operand, target) = (node.operand(expr), item_type(field.data_type()));
+                if target.is_string() && operand.data_type.is_string() {
+                    return operand.flow.values;
+                } else if target.is_string() || target.is_binary() {
+                    self.read_as_string(node, expr);
+                } else {
+                    self.usage.record(&operand.flow.values, &Use::Cast);
+                }
+            }
+            Expr::ScalarFunction(call) => {
+                self.classify_order(node, call.name(), &[]);
+                return self.classify_scalar(node, call.func.as_ref(), &call.args);
+            }
+            Expr::AggregateFunction(call) => {
+                self.classify_order(node, call.func.name(), &call.params.order_by);
+                let values = self.classify_aggregate(node, call.func.as_ref(), &call.params.args);
+                return if self.stops_at_aggregates { BTreeSet::new() } else { values };
+            }
+            Expr::WindowFunction(call) => {
+                self.classify_order(node, call.fun.name(), &call.params.order_by);
+                return match &call.fun {
+                    WindowFunctionDefinition::AggregateUDF(function) => {
+                        self.classify_aggregate(node, function.as_ref(), &call.params.args)
+                    }
+                    WindowFunctionDefinition::WindowUDF(function) => {
+                        self.classify_aggregate(node, function.as_ref(), &call.params.args)
+                    }
+                };
+            }
+            _ => {}
+        }
+        BTreeSet::new()
+    }
+
+    fn classify_case(&mut self, node: &Node<'_>, case: &Case) -> BTreeSet<Origin> {
+        let tests = case.expr.iter().chain(case.when_then_expr.iter().map(|(when, _)| when));
+        let tests: Vec<Operand> = tests.map(|test| node.operand(test)).collect();
+        if case.expr.is_some() {
+            self.meet(&tests, Meeting::Equality);
+        } else {
+            tests.iter().for_each(|test| self.usage.record(&test.flow.values, &Use::Typed));
+        }
+        let results = case.when_then_expr.iter().map(|(_, then)| then).chain(&case.else_expr);
+        let results: Vec<Operand> = results.map(|result| node.operand(result)).collect();
+        self.meet(&results, Meeting::Merge).values
+    }
+
+    fn classify_order(&mut self, node: &Node<'_>, function: &str, order_by: &[SortExpr]) {
+        for key in order_by {
+            self.usage.record(&node.operand(&key.expr).flow.values, &Use::Ordered);
+        }
+        if has_property(function, Property::ComparesArguments) {
+            // The children of an aggregate also include its filter and its partition keys.
+            let is_scalar = matches!(node.expr, Expr::ScalarFunction(_));
+            for (_, flow) in node.children.iter().take(if is_scalar { usize::MAX } else { 1 }) {
+                self.usage.record(&flow.values, &Use::Ordered);
+            }
+        }
+    }
+
+    fn classify_scalar(
+        &mut self,
+        node: &Node<'_>,
+        function: &impl UDFCoercionExt,
+        args: &[Expr],
+    ) -> BTreeSet<Origin> {
+        let name = function.name();
+        if has_property(name, Property::UnifiesArguments) {
+            // The first argument of nvl2 is only tested for NULL.
+            let operands = node.operands();
+            let start = usize::from(name == "nvl2").min(operands.len());
+            return self.meet(&operands[start..], Meeting::Choice).values;
+        }
+        if has_property(name, Property::SearchesList) {
+            let operands = node.operands();
+            self.meet(&operands[..operands.len().min(2)], Meeting::Equality);
+            return BTreeSet::new();
+        }
+        let template = node.children.first().and_then(|(_, flow)| flow.literals.as_ref()?.first());
+        let result = node.type_of(node.expr);
+        let mut values = BTreeSet::new();
+        for (idx, (arg, flow)) in node.children.iter().enumerate() {
+            if flow.values.is_empty() {
+                continue;
+            }
+            let given = node.type_of(arg);
+            if given.is_nested() {
+                // A list function returns items of the list, or joins them into a string.
+                if item_type(&result) == item_type(&given) {
+                    values.extend(&flow.values);
+                } else if result.is_string() {
+                    self.usage.record(&flow.values, &Use::MergedWithString);
+                }
+                continue;
+            }
+            let is_string = match idx.checked_sub(1) {
+                // Without a format, `to_date(x)` and its like convert any value.
+                None => {
+                    has_property(name, Property::ReadsString)
+                        && (args.len() > 1 || !(result.is_temporal() || name == "to_unixtime"))
+                }
+                Some(position) => {
+                    template.is_some_and(|template| prints_as_string(name, template, position))
+                }
+            };
+            match is_string {
+                true => self.read_as_string(node, arg),
+                false => self.classify_argument(node, function, args, idx),
+            }
+        }
+        values
+    }
+
+    fn classify_aggregate(
+        &mut self,
+        node: &Node<'_>,
+        function: &impl UDFCoercionExt,
+        args: &[Expr],
+    ) -> BTreeSet<Origin> {
+        let mut values = BTreeSet::new();
+        for (idx, arg) in args.iter().enumerate() {
+            let origins = node.operand(arg).flow.values;
+            if origins.is_empty() {
+                continue;
+            }
+            match node.returns_argument(arg) {
+                true => values.extend(origins),
+                false => self.classify_argument(node, function, args, idx),
+            }
+        }
+        values
+    }
+
+    /// Asks the signature of a function whether it takes one argument as a string.
+    fn classify_argument(
+        &mut self,
+        node: &Node<'_>,
+        function: &impl UDFCoercionExt,
+        args: &[Expr],
+        idx: usize,
+    ) {
+        let field = |data_type: DataType| Arc::new(Field::new("", data_type, true));
+        let mut fields: Vec<FieldRef> = args.iter().map(|arg| field(node.type_of(arg))).collect();
+        let is_coerced_to_string = |fields: &[FieldRef]| {
+            Some(fields_with_udf(fields, function).ok()?.get(idx)?.data_type().is_string())
+        };
+        let as_given = is_coerced_to_string(&fields);
+        fields[idx] = field(DataType::Utf8View);
+        match (as_given, is_coerced_to_string(&fields)) {
+            (Some(true) | None, Some(true)) => self.read_as_string(node, &args[idx]),
+            (_, Some(true)) => {}
+            _ => self.usage.record(&node.operand(&args[idx]).flow.values, &Use::Typed),
+        }
+    }
+
+    /// Records what operands that need one type mean for each other, and returns their union.
+    pub(super) fn meet(&mut self, operands: &[Operand], meeting: Meeting) -> Flow {
+        let is_comparison = matches!(meeting, Meeting::Equality | Meeting::Range);
+        for (idx, own) in operands.iter().enumerate() {
+            if own.flow.values.is_empty() {
+                continue;
+            }
+            let partner_count = if is_comparison && idx > 0 { 1 } else { operands.len() };
+            let partners = operands.iter().enumerate().take(partner_count);
+            for (_, other) in
+                partners.filter(|(at, other)| *at != idx && !other.data_type.is_null())
+            {
+                for how in uses_next_to(own, other, meeting) {
+                    self.usage.record(&own.flow.values, &how);
+                }
+            }
+        }
+        Flow::union(operands.iter().map(|operand| &operand.flow))
+    }
+
+    fn record_all(&mut self, node: &Node<'_>, how: &Use) {
+        node.children.iter().for_each(|(_, flow)| self.usage.record(&flow.values, how));
+    }
+
+    fn read_all_as_strings(&mut self, node: &Node<'_>) {
+        node.children.iter().for_each(|(child, _)| self.read_as_string(node, child));
+    }
+
+    fn read_as_string(&mut self, node: &Node<'_>, child: &Expr) {
+        let Operand { flow: Flow { values: origins, .. }, data_type } = node.operand(child);
+        if origins.is_empty() || data_type.is_string() {
+            return;
+        }
+        if node.type_of(child).is_nested() {
+            return self.usage.record(&origins, &Use::MergedWithString);
+        }
+        self.usage.record(&origins, &Use::String);
+        let (operation, operand) = (node.expr.clone(), child.clone());
+        self.usage.string_operands.push(StringOperand { operation, operand, origins });
+    }
+}
+
+/// What it means for the values of one operand that they meet those of another.
+fn uses_next_to(own: &Operand, other: &Operand, meeting: Meeting) -> Vec<Use> {
+    match (own.data_type.is_string(), other.data_type.is_string(), &other.flow.literals) {
+        (true, true, _) if meeting == Meeting::Range => vec![Use::Ordered],
+        (true, true, _) => Vec::new(),
+        (_, false, _) if meeting == Meeting::Merge => Vec::new(),
+        // Two converted columns can both be read as strings.
+        (false, false, _) if !other.flow.values.is_empty() => Vec::new(),
+        (_, false, _) => vec![Use::Typed],
+        (false, true, _) if meeting == Meeting::Merge && !own.data_type.is_temporal() => {
+            vec![Use::MergedWithString]
+        }
+        (false, true, Some(literals)) => literals.iter().cloned().map(Use::Literal).collect(),
+        (false, true, None) if meeting == Meeting::Merge => vec![Use::MergedWithString],
+        (false, true, None) => vec![Use::ComparedWithString],
+    }
+}
+
+fn comparison_of(op: Operator) -> Option<Meeting> {
+    match op {
+        Operator::Lt | Operator::LtEq | Operator::Gt | Operator::GtEq => Some(Meeting::Range),
+        op => crate::optimizer::compares(op).then_some(Meeting::Equality),
+    }
+}
+
+fn reads_strings(op: Operator) -> bool {
+    matches!(
+        op,
+        Operator::StringConcat
+            | Operator::LikeMatch
+            | Operator::ILikeMatch
+            | Operator::NotLikeMatch
+            | Operator::NotILikeMatch
+            | Operator::RegexMatch
+            | Operator::RegexIMatch
+            | Operator::RegexNotMatch
+            | Operator::RegexNotIMatch
+    )
+}

@@ -1,0 +1,326 @@
+//! Column lineage: follows the columns of datasets through a logical plan, and records how the
+//! statement uses them.
+//!
+//! It runs before the analyzer, so the only casts in the plan are those of the statement and of
+//! desugaring. This file handles plan nodes; `expr` decides what an expression does with a value.
+
+mod expr;
+mod template;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::{Column, DFSchema, DFSchemaRef};
+use datafusion::datasource::source_as_provider;
+use datafusion::logical_expr::utils::{grouping_set_to_exprlist, merge_schema};
+use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, SortExpr, TableScan};
+
+use self::expr::{Meeting, Operand};
+use crate::dataset::provider::DatasetTable;
+
+/// A column of a dataset.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Origin {
+    pub(super) dataset: u64,
+    /// The position in the schema of the dataset.
+    pub(super) column: usize,
+}
+
+/// One way in which a statement uses the values of a column.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Use {
+    /// A string operation reads them: `x || 'a'`, `x LIKE 'a%'`, `x::VARCHAR`.
+    String,
+    /// They end up in one column with strings: `x UNION name`, `CASE ... THEN x ELSE name END`.
+    MergedWithString,
+    /// They are compared with strings that are not literals.
+    ComparedWithString,
+    /// They meet a string literal, which SQL converts to their type.
+    Literal(String),
+    /// An operation needs a number, a date or a BOOLEAN: `x + 1`, `x > 5`, `WHERE x`.
+    Typed,
+    /// They are cast explicitly to a type that is not a string.
+    Cast,
+    /// The result depends on their sort order: ORDER BY, `max(x)`, `x < y`.
+    Ordered,
+}
+
+/// One occurrence of [`Use::String`].
+#[derive(Debug, Clone)]
+pub(super) struct StringOperand {
+    pub(super) operation: Expr,
+    /// A child of `operation`.
+    pub(super) operand: Expr,
+    pub(super) origins: BTreeSet<Origin>,
+}
+
+/// How a statement uses the columns of its datasets.
+#[derive(Debug, Default)]
+pub(super) struct Usage {
+    /// The columns that the result depends on.
+    pub(super) used: BTreeSet<Origin>,
+    pub(super) string_operands: Vec<StringOperand>,
+    /// For each column of the result, the traced columns whose values it returns unchanged.
+    pub(super) outputs: Vec<BTreeSet<Origin>>,
+    uses: BTreeMap<Origin, BTreeSet<Use>>,
+}
+
+impl Usage {
+    /// Analyzes a plan. Uses are recorded only for the `traced` columns. If `stops_at_aggregates`
+    /// is set, the result of `max(x)` does not count as a value of `x`.
+    pub(super) fn of(
+        plan: &LogicalPlan,
+        traced: &BTreeSet<Origin>,
+        stops_at_aggregates: bool,
+    ) -> Self {
+        let (outer, work_tables, usage) = (Vec::new(), Vec::new(), Usage::default());
+        let mut tracer = Tracer { traced, stops_at_aggregates, outer, work_tables, usage };
+        let flows = tracer.trace_plan(plan);
+        flows.iter().for_each(|flow| tracer.require(flow));
+        Usage { outputs: flows.into_iter().map(|flow| flow.values).collect(), ..tracer.usage }
+    }
+
+    pub(super) fn uses(&self, origin: Origin) -> impl Iterator<Item = &Use> {
+        self.uses.get(&origin).into_iter().flatten()
+    }
+
+    pub(super) fn has(&self, origin: Origin, how: &Use) -> bool {
+        self.uses(origin).any(|known| known == how)
+    }
+
+    pub(super) fn record(&mut self, origins: &BTreeSet<Origin>, how: &Use) {
+        for origin in origins {
+            self.uses.entry(*origin).or_default().insert(how.clone());
+        }
+    }
+}
+
+/// Where the values of an expression or of a column of a plan come from.
+#[derive(Debug, Clone, Default)]
+struct Flow {
+    /// All columns that they are computed from.
+    inputs: BTreeSet<Origin>,
+    /// The traced columns whose values they are, unchanged, or as the items of a list.
+    values: BTreeSet<Origin>,
+    /// All of them, if they are string literals.
+    literals: Option<Vec<String>>,
+}
+
+impl Flow {
+    /// The flow of a value that is any one of several.
+    fn union<'a>(flows: impl IntoIterator<Item = &'a Flow>) -> Self {
+        let mut all = Flow { literals: Some(Vec::new()), ..Flow::default() };
+        for flow in flows {
+            all.inputs.extend(&flow.inputs);
+            all.values.extend(&flow.values);
+            match (&mut all.literals, &flow.literals) {
+                (Some(literals), Some(more)) => literals.extend(more.iter().cloned()),
+                (literals, _) => *literals = None,
+            }
+        }
+        all
+    }
+}
+
+/// The columns that the expressions of one plan node can refer to.
+#[derive(Debug)]
+struct Scope {
+    inputs: Vec<(DFSchemaRef, Vec<Flow>)>,
+    schema: DFSchema,
+}
+
+impl Scope {
+    fn new(plans: &[&LogicalPlan], flows: Vec<Vec<Flow>>) -> Rc<Self> {
+        let inputs = plans.iter().map(|plan| plan.schema().clone()).zip(flows).collect();
+        Rc::new(Scope { inputs, schema: merge_schema(plans) })
+    }
+
+    fn find(&self, column: &Column) -> Option<&Flow> {
+        let mut inputs = self.inputs.iter();
+        inputs.find_map(|(schema, flows)| flows.get(schema.maybe_index_of_column(column)?))
+    }
+
+    fn flows(&self) -> impl Iterator<Item = &Flow> {
+        self.inputs.iter().flat_map(|(_, flows)| flows)
+    }
+}
+
+struct Tracer<'a> {
+    traced: &'a BTreeSet<Origin>,
+    stops_at_aggregates: bool,
+    /// The scopes of the enclosing queries, the innermost last.
+    outer: Vec<Rc<Scope>>,
+    /// The recursive CTEs that are being traced, with the flows of their first terms.
+    work_tables: Vec<(String, Vec<Flow>)>,
+    usage: Usage,
+}
+
+impl Tracer<'_> {
+    /// Returns one flow for each column of the plan.
+    fn trace_plan(&mut self, plan: &LogicalPlan) -> Vec<Flow> {
+        let scope = self.trace_inputs(plan);
+        let column_count = plan.schema().fields().len();
+        let inherited = || scope.flows().cloned().collect::<Vec<_>>();
+        let mut flows = match plan {
+            LogicalPlan::TableScan(scan) => self.trace_scan(scan),
+            LogicalPlan::Projection(projection) => self.trace_all(&projection.expr, &scope),
+            LogicalPlan::Filter(filter) => {
+                self.trace_condition(&filter.predicate, &scope);
+                inherited()
+            }
+            LogicalPlan::Sort(sort) => {
+                self.trace_order(&sort.expr, &scope);
+                inherited()
+            }
+            LogicalPlan::Window(window) => {
+                [inherited(), self.trace_all(&window.window_expr, &scope)].concat()
+            }
+            LogicalPlan::Aggregate(aggregate) => {
+                let keys = grouping_set_to_exprlist(&aggregate.group_expr).unwrap_or_default();
+                let mut flows = self.trace_all(keys, &scope);
+                flows.iter().for_each(|flow| self.require(flow));
+                // Grouping sets add a column after the keys.
+                let key_count = column_count.saturating_sub(aggregate.aggr_expr.len());
+                flows.resize(key_count, Flow::default());
+                [flows, self.trace_all(&aggregate.aggr_expr, &scope)].concat()
+            }
+            LogicalPlan::Join(join) => {
+                for (left, right) in &join.on {
+                    let keys = [left, right].map(|key| self.trace_operand(key, &scope));
+                    keys.iter().for_each(|key| self.require(&key.flow));
+                    self.meet(&keys, Meeting::Equality);
+                }
+                join.filter.iter().for_each(|filter| self.trace_condition(filter, &scope));
+                let flow = |column: &Column| scope.find(column).cloned().unwrap_or_default();
+                join.schema.columns().iter().map(flow).collect()
+            }
+            LogicalPlan::Union(_) => self.trace_union(&scope, column_count),
+            LogicalPlan::RecursiveQuery(_) => {
+                // The recursive term can move values between columns, so all of them count.
+                scope.flows().for_each(|flow| self.require(flow));
+                self.trace_union(&scope, column_count)
+            }
+            LogicalPlan::Distinct(Distinct::All(_)) => {
+                scope.flows().for_each(|flow| self.require(flow));
+                inherited()
+            }
+            LogicalPlan::Distinct(Distinct::On(distinct)) => {
+                let keys = self.trace_all(&distinct.on_expr, &scope);
+                keys.iter().for_each(|key| self.require(key));
+                self.trace_order(distinct.sort_expr.as_deref().unwrap_or_default(), &scope);
+                self.trace_all(&distinct.select_expr, &scope)
+            }
+            LogicalPlan::Unnest(unnest) => {
+                // The lists decide how many rows there are.
+                let lists = unnest.exec_columns.iter().filter_map(|column| scope.find(column));
+                lists.for_each(|flow| self.require(flow));
+                let inputs = inherited();
+                let flow = |idx: &usize| inputs.get(*idx).cloned().unwrap_or_default();
+                unnest.dependency_indices.iter().map(flow).collect()
+            }
+            LogicalPlan::Values(values) => {
+                let rows: Vec<_> =
+                    values.values.iter().map(|row| self.trace_all(row, &scope)).collect();
+                let column = |idx: usize| Flow::union(rows.iter().filter_map(|row| row.get(idx)));
+                (0..column_count).map(column).collect()
+            }
+            LogicalPlan::SubqueryAlias(_) | LogicalPlan::Subquery(_) | LogicalPlan::Limit(_) => {
+                inherited()
+            }
+            // Statements such as INSERT and EXPLAIN consume all columns of their query.
+            _ => {
+                scope.flows().for_each(|flow| self.require(flow));
+                Vec::new()
+            }
+        };
+        flows.resize(column_count, Flow::default());
+        flows
+    }
+
+    fn trace_inputs(&mut self, plan: &LogicalPlan) -> Rc<Scope> {
+        let flows = match plan {
+            LogicalPlan::Join(join) => {
+                let left = self.trace_plan(&join.left);
+                // The right side of a lateral join refers to the left one.
+                let scope = Scope::new(&[join.left.as_ref()], vec![left.clone()]);
+                vec![left, self.trace_subquery(&join.right, &scope)]
+            }
+            LogicalPlan::RecursiveQuery(query) => {
+                let first = self.trace_plan(&query.static_term);
+                self.work_tables.push((query.name.clone(), first.clone()));
+                let rest = self.trace_plan(&query.recursive_term);
+                self.work_tables.pop();
+                vec![first, rest]
+            }
+            _ => plan.inputs().into_iter().map(|input| self.trace_plan(input)).collect(),
+        };
+        Scope::new(&plan.inputs(), flows)
+    }
+
+    fn trace_subquery(&mut self, plan: &LogicalPlan, scope: &Rc<Scope>) -> Vec<Flow> {
+        self.outer.push(Rc::clone(scope));
+        let flows = self.trace_plan(plan);
+        self.outer.pop();
+        flows
+    }
+
+    fn trace_scan(&self, scan: &TableScan) -> Vec<Flow> {
+        let provider = source_as_provider(&scan.source).ok();
+        let table = provider.as_ref().and_then(|provider| provider.downcast_ref::<DatasetTable>());
+        let Some(dataset) = table.map(DatasetTable::dataset) else {
+            let mut work_tables = self.work_tables.iter().rev();
+            let found = work_tables.find(|(name, _)| name == scan.table_name.table());
+            // Later iterations compute other values than the literals of the first.
+            let flows = found.into_iter().flat_map(|(_, flows)| flows);
+            return flows.map(|flow| Flow { literals: None, ..flow.clone() }).collect();
+        };
+        let flow = |column| {
+            let inputs = BTreeSet::from([Origin { dataset: dataset.id, column }]);
+            let values = inputs.intersection(self.traced).copied().collect();
+            Flow { inputs, values, literals: None }
+        };
+        match &scan.projection {
+            Some(projection) => projection.iter().copied().map(flow).collect(),
+            None => (0..dataset.schema.fields().len()).map(flow).collect(),
+        }
+    }
+
+    fn trace_union(&mut self, scope: &Scope, column_count: usize) -> Vec<Flow> {
+        let mut flows = Vec::with_capacity(column_count);
+        for idx in 0..column_count {
+            let operands = scope.inputs.iter().filter_map(|(schema, flows)| {
+                let data_type: &DataType = schema.fields().get(idx)?.data_type();
+                Some(Operand::new(flows.get(idx)?.clone(), data_type))
+            });
+            flows.push(self.meet(&operands.collect::<Vec<_>>(), Meeting::Merge));
+        }
+        flows
+    }
+
+    fn trace_all<'e>(
+        &mut self,
+        exprs: impl IntoIterator<Item = &'e Expr>,
+        scope: &Rc<Scope>,
+    ) -> Vec<Flow> {
+        exprs.into_iter().map(|expr| self.trace_expr(expr, scope)).collect()
+    }
+
+    fn trace_condition(&mut self, condition: &Expr, scope: &Rc<Scope>) {
+        let flow = self.trace_expr(condition, scope);
+        self.require(&flow);
+        self.usage.record(&flow.values, &Use::Typed);
+    }
+
+    fn trace_order(&mut self, keys: &[SortExpr], scope: &Rc<Scope>) {
+        for flow in self.trace_all(keys.iter().map(|key| &key.expr), scope) {
+            self.require(&flow);
+            self.usage.record(&flow.values, &Use::Ordered);
+        }
+    }
+
+    /// Records that the result depends on a flow.
+    fn require(&mut self, flow: &Flow) {
+        self.usage.used.extend(&flow.inputs);
+    }
+}
