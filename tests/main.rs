@@ -1,5 +1,7 @@
 //! All integration tests, in one binary.
 
+/// ZIP archives: damage, limits and where they can be read from.
+mod archives;
 /// The metadata cache, across processes.
 mod cache;
 /// The command line: what it prints, where, and with which exit code.
@@ -35,7 +37,7 @@ mod shell;
 /// The sqllogictest files, under several settings.
 mod slt;
 mod spreadsheets;
-/// Plain writes into Delta Lake, Iceberg and Hudi tables are refused.
+/// Plain reads and writes of Delta Lake, Iceberg and Hudi tables are refused.
 mod table_formats;
 /// Files that change, break or are truncated while they are read.
 mod trust;

@@ -621,3 +621,20 @@ fn a_write_into_a_table_in_a_bucket_is_refused() {
     }
     copy("plain", "metadata/notes.json").expect("not a table");
 }
+
+#[test]
+fn a_read_checks_few_parents_and_tolerates_a_store_that_refuses() {
+    let listings = Arc::new(AtomicU64::new(0));
+    let counted = Arc::clone(&listings);
+    let (engine, root) = intercepted(move |request, _| {
+        let is_listing = request.contains("list-type");
+        counted.fetch_add(is_listing.into(), Ordering::Relaxed);
+        is_listing.then_some(403)
+    });
+    let key = "test/a/data/c/d/e/f/g/h/i";
+    copy_folder(Path::new("testdata/directories/lake/delta/k=1"), &root.path().join(key));
+    engine.query(&format!("FROM 's3://{key}/notes.csv'")).expect("read");
+    assert_eq!(listings.load(Ordering::Relaxed), 0);
+    engine.query(&format!("FROM 's3://{key}/a.parquet'")).expect("read");
+    assert_eq!(listings.load(Ordering::Relaxed), 12);
+}

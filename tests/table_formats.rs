@@ -120,3 +120,24 @@ fn detection_stays_inside_the_sandbox() {
     check(dir.path(), &["--allow-dir", "lake/t", &sql], Some("is part of the Delta Lake table"));
     check(dir.path(), &["--allow-dir", "lake/t/k=1", &sql], None);
 }
+
+#[test]
+fn the_hint_of_a_refused_read_works_and_keeps_a_note() {
+    let engine = swath::Engine::open().expect("an engine");
+    let error = engine.query("FROM 'testdata/directories/lake/iceberg'").expect_err("a table");
+    let (_, call) = error.hints()[1].split_once(": ").expect("a call");
+    let answer = engine.query(&format!("FROM {call}")).expect("overridden");
+    let notes: Vec<String> = answer.notes().iter().map(ToString::to_string).collect();
+    assert!(matches!(&notes[..], [note] if note.contains("deleted and outdated")), "{notes:?}");
+}
+
+#[cfg(unix)]
+#[test]
+fn a_read_through_a_symbolic_link_into_a_table_is_refused() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let partition = fs::canonicalize("testdata/directories/lake/delta/k=2").expect("it exists");
+    std::os::unix::fs::symlink(partition, dir.path().join("part")).expect("linked");
+    for sql in ["FROM '.'", "FROM 'part'", "FROM '*/a.parquet'"] {
+        check(dir.path(), &[sql], Some("cannot read the Delta Lake table"));
+    }
+}

@@ -134,6 +134,7 @@ impl Dataset {
         Ok(Dataset {
             id: request.id,
             files,
+            skipped: snapshot.skipped,
             columns,
             partitions,
             schema,

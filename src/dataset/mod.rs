@@ -62,6 +62,8 @@ pub(crate) struct Dataset {
     pub id: u64,
     /// The files, in path order.
     pub files: Vec<DatasetFile>,
+    /// The skipped entries that may hold data.
+    pub skipped: Vec<listing::Skipped>,
     /// The columns that come from the files.
     pub columns: Vec<ColumnSpec>,
     /// The columns that come from the paths.

@@ -4,16 +4,17 @@
 //! a table format such as Delta Lake would build one from its log, and everything after that is
 //! shared.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::hive_partitions::Partitions;
-use super::listing::{Listing, SkipReason};
+use super::listing::{Listing, SkipReason, Skipped};
 use super::{OpenRequest, file_selection, hive_partitions, listing};
-use crate::common::error::Result;
+use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{NoteKind, NoteTag, Notes};
-use crate::common::units::format_counted;
+use crate::common::units::quote_literal;
 use crate::formats::source_file::SourceFile;
+use crate::storage::object_store::shown;
+use crate::storage::table_format::Table;
 
 /// The files of a table at one moment.
 #[derive(Debug)]
@@ -22,17 +23,31 @@ pub(super) struct Snapshot {
     pub files: Vec<Arc<SourceFile>>,
     /// The partition columns, and their values for each of `files`.
     pub partitions: Partitions,
-    /// How many entries were skipped, by reason.
-    pub skipped: BTreeMap<SkipReason, u64>,
+    /// The skipped entries that may hold data.
+    pub skipped: Vec<Skipped>,
 }
 
 impl Snapshot {
     /// Lists the locations and derives Hive partitions from the paths.
     ///
     /// # Errors
-    /// When a location matches no file or cannot be listed.
+    /// When a location matches no file, cannot be listed, or is part of a table with a log.
     pub(super) fn from_listing(request: &OpenRequest<'_>) -> Result<Self> {
-        let Listing { mut files, skipped, .. } = listing::list(request.locations, request.places)?;
+        let mut listing = listing::list(request.locations, request.places)?;
+        if let Some(table) = listing.find_table(request.locations, request.places)? {
+            if !request.options.ignore_table_log {
+                return Err(table_error(&table, request.locations));
+            }
+            let Table { format, root } = table;
+            let message = format!(
+                "the log of the {format} table {root} is ignored: results include deleted and outdated rows"
+            );
+            request.notes.add(NoteKind::Layout, message);
+            listing.remove_table_logs();
+        }
+        let Listing { mut files, mut skipped, notes, .. } = listing;
+        notes.into_iter().for_each(|(kind, message)| request.notes.add(kind, message));
+        skipped.retain(|entry| entry.reason != SkipReason::NotData);
         if request.seen.is_glance() {
             files = file_selection::sample_files(&files);
         }
@@ -52,23 +67,34 @@ impl Snapshot {
     }
 
     fn report_skipped(&self, notes: &Notes) {
-        for (reason, count) in &self.skipped {
-            let message =
-                format!("skipped {}: {}", format_counted(*count, "file"), reason.describe());
+        for (reason, mut message) in Skipped::describe(&self.skipped) {
+            if reason.is_overridden_by_name() {
+                message.push_str(" (to read such a file, name it)");
+            }
             match reason {
-                SkipReason::DeltaLog => notes.add(
-                    NoteKind::Layout,
-                    "Delta Lake log ignored: results include deleted and outdated rows",
-                ),
-                // These may change the result in a way that the user does not expect.
-                SkipReason::Repeated | SkipReason::Underscored => {
-                    notes.add(NoteKind::Layout, message)
-                }
-                SkipReason::Hidden | SkipReason::NotData => {
+                // Exports are expected to have these, so `check` does not fail on them.
+                SkipReason::SideFile => {
                     notes.add_tagged(NoteKind::Skipped, NoteTag::Routine, message)
                 }
                 _ => notes.add(NoteKind::Skipped, message),
             }
         }
     }
+}
+
+fn table_error(Table { format, root }: &Table, locations: &[String]) -> Error {
+    let quoted: Vec<String> = locations.iter().map(|text| quote_literal(&shown(text))).collect();
+    let argument = match &quoted[..] {
+        [one] => one.clone(),
+        all => format!("[{}]", all.join(", ")),
+    };
+    Error::data(format!(
+        "cannot read the {format} table {root} as plain files: they include deleted and outdated rows"
+    ))
+    .with_code(ErrorCode::FeatureNotSupported)
+    .at(Place::file(root))
+    .hint(format!("export the current rows to Parquet with a tool that supports {format}"))
+    .hint(format!(
+        "to read all files, including deleted rows: read_parquet({argument}, ignore_table_log => true)"
+    ))
 }

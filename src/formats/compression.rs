@@ -5,6 +5,11 @@ use std::io::{self, Read};
 
 use serde::{Deserialize, Serialize};
 
+use super::source_file::SourceFile;
+
+/// A larger text file in an archive is not decompressed into a temporary file.
+const SEEKABLE_MEMBER_MAX_BYTES: u64 = 32 << 20;
+
 /// How a file is compressed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum Compression {
@@ -19,6 +24,9 @@ pub enum Compression {
     Bzip2,
     /// xz.
     Xz,
+    /// A large text file in a ZIP archive. The file decompresses itself, but like the others, it
+    /// is read only from front to back.
+    Zip,
 }
 
 impl Compression {
@@ -34,8 +42,15 @@ impl Compression {
         }
     }
 
+    /// The compression with which a text file is read, if this one was detected from its bytes.
+    pub(super) fn of_text(self, file: &SourceFile) -> Self {
+        let is_large =
+            file.archive_entry().is_some_and(|entry| entry.len > SEEKABLE_MEMBER_MAX_BYTES);
+        if self == Compression::None && is_large { Compression::Zip } else { self }
+    }
+
     /// A file name without its compression extension, if it has one.
-    pub(super) fn strip_extension(name: &str) -> &str {
+    pub(crate) fn strip_extension(name: &str) -> &str {
         [".gz", ".zst", ".bz2", ".xz"].iter().find_map(|end| name.strip_suffix(end)).unwrap_or(name)
     }
 
@@ -45,7 +60,7 @@ impl Compression {
     /// When the decoder cannot be set up.
     pub fn decode(self, reader: Box<dyn Read + Send>) -> io::Result<Box<dyn Read + Send>> {
         Ok(match self {
-            Compression::None => reader,
+            Compression::None | Compression::Zip => reader,
             Compression::Gzip => Box::new(flate2::read::MultiGzDecoder::new(reader)),
             Compression::Zstd => Box::new(zstd::Decoder::new(reader)?),
             Compression::Bzip2 => Box::new(bzip2::read::MultiBzDecoder::new(reader)),

@@ -5,6 +5,7 @@
 //! Invariant: a format sees one file and knows nothing of datasets, partitions or sessions. It
 //! reports what it found in a [`FileLayout`], and a [`ReadRequest`] tells it what to produce.
 
+pub(crate) mod archive;
 pub(crate) mod arrow_ipc;
 pub(crate) mod canonical_nan;
 pub(crate) mod column_cache;

@@ -1,10 +1,12 @@
-//! File access with change detection, for local files, remote objects and streams.
+//! File access with change detection, for local files, remote objects, members of archives and
+//! streams.
 //!
 //! Invariant: a file is read in the state it had when it was listed. If it has changed since, the
 //! result is an error that names it, never a mix of old and new bytes or a wait for bytes that no
 //! longer exist.
 
 use std::fs::{File, Metadata};
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{self, Read};
 use std::num::NonZeroU64;
 use std::ops::Range;
@@ -16,6 +18,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use parking_lot::Mutex;
 use parquet::file::reader::{ChunkReader, Length};
 
+use super::archive::{Entry, Member};
 use crate::common::error::{Error, Place, Result};
 use crate::storage::object_store::{Object, ObjectReader};
 use crate::storage::sandbox::Sandbox;
@@ -40,6 +43,10 @@ const WINDOW_LEN_BYTES: u64 = 256 * 1024;
 const AHEAD_LEN_BYTES: usize = 1024 * 1024;
 /// All small files together are not longer than this.
 const SMALL_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// A longer copy of a stream or of a member of an archive is written to a temporary file.
+pub(super) const SPOOL_MEMORY_MAX_BYTES: u64 = 1 << 20;
+/// The length of the magic bytes that identify a container format.
+const SIGNATURE_LEN_BYTES: usize = 4;
 
 /// The bytes of small files that are held now.
 static SMALL_BYTES: AtomicUsize = AtomicUsize::new(0);
@@ -111,7 +118,27 @@ enum Bytes {
     Local(PathBuf, Sandbox),
     Object(Arc<Object>),
     Stream(Arc<StreamSource>),
+    Private(Private),
+    Member(Box<Member>),
+}
+
+/// Bytes that only this process has, so that they cannot change.
+#[derive(Debug, Clone)]
+enum Private {
     Memory(bytes::Bytes),
+    Temporary(Arc<File>),
+}
+
+impl Private {
+    fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        match self {
+            Private::Memory(bytes) => {
+                let rest = usize::try_from(offset).ok().and_then(|start| bytes.get(start..));
+                rest.unwrap_or_default().read_exact(buffer)
+            }
+            Private::Temporary(file) => read_exact_at(file, buffer, offset),
+        }
+    }
 }
 
 impl SourceFile {
@@ -164,13 +191,94 @@ impl SourceFile {
 
     /// A file in memory. It can be read at any offset, but has no address and is never cached.
     pub fn from_bytes(name: String, bytes: bytes::Bytes) -> Arc<Self> {
+        SourceFile::private(name, bytes.len() as u64, Private::Memory(bytes))
+    }
+
+    /// Copies all bytes of a reader into memory or, if they are many, into a temporary file.
+    ///
+    /// # Errors
+    /// When the reader fails or the temporary file cannot be written.
+    pub(super) fn spool(name: &str, mut reader: impl Read) -> Result<Arc<Self>> {
+        let fail = |error: io::Error| Error::io("create a temporary copy", name, &error);
+        let mut head = Vec::new();
+        reader.by_ref().take(SPOOL_MEMORY_MAX_BYTES + 1).read_to_end(&mut head).map_err(fail)?;
+        if head.len() as u64 <= SPOOL_MEMORY_MAX_BYTES {
+            head.shrink_to_fit();
+            return Ok(SourceFile::from_bytes(name.to_string(), head.into()));
+        }
+        let file = tempfile::tempfile().map_err(fail)?;
+        let mut writer = io::BufWriter::with_capacity(AHEAD_LEN_BYTES, file);
+        let len = io::copy(&mut head.as_slice().chain(reader), &mut writer).map_err(fail)?;
+        let file = writer.into_inner().map_err(|error| fail(error.into_error()))?;
+        Ok(SourceFile::private(name.to_string(), len, Private::Temporary(Arc::new(file))))
+    }
+
+    fn private(name: String, len: u64, bytes: Private) -> Arc<Self> {
         Arc::new(SourceFile {
             name,
-            identity: Identity { len: bytes.len() as u64, ..Identity::default() },
-            bytes: Bytes::Memory(bytes),
+            identity: Identity { len, ..Identity::default() },
+            bytes: Bytes::Private(bytes),
             changed_ns: 0,
             small: OnceLock::new(),
         })
+    }
+
+    /// A member of a ZIP archive. Its identity changes whenever that of the archive does.
+    pub(crate) fn member(archive: Arc<SourceFile>, name: String, entry: Entry) -> Self {
+        let mut hasher = DefaultHasher::new();
+        (archive.identity, entry).hash(&mut hasher);
+        let inode = (hasher.finish(), u64::from(entry.crc32));
+        SourceFile {
+            name,
+            identity: Identity { len: entry.len, inode, ..archive.identity },
+            changed_ns: archive.changed_ns,
+            bytes: Bytes::Member(Box::new(Member::new(archive, entry))),
+            small: OnceLock::new(),
+        }
+    }
+
+    /// Its position in an archive, if it is a member of one.
+    pub(crate) fn archive_entry(&self) -> Option<Entry> {
+        match &self.bytes {
+            Bytes::Member(member) => Some(member.entry),
+            _ => None,
+        }
+    }
+
+    /// The entries that lead from [`SourceFile::outermost`] to this file, outermost first.
+    #[cfg(feature = "cluster")]
+    pub(crate) fn archive_entries(&self) -> Vec<Entry> {
+        let Bytes::Member(member) = &self.bytes else { return Vec::new() };
+        let mut entries = member.archive.archive_entries();
+        entries.push(member.entry);
+        entries
+    }
+
+    /// The file or object in which its bytes are stored: the outermost archive, or else itself.
+    pub(crate) fn outermost(&self) -> &SourceFile {
+        match &self.bytes {
+            Bytes::Member(member) => member.archive.outermost(),
+            _ => self,
+        }
+    }
+
+    /// This file, if its first bytes pass a test. A stream is copied, so that it becomes seekable.
+    ///
+    /// # Errors
+    /// When the stream cannot be copied. Other errors are left to the reader of the file.
+    pub(crate) fn seekable_if(
+        self: &Arc<Self>,
+        test: fn(&[u8]) -> bool,
+    ) -> Result<Option<Arc<Self>>> {
+        let passes =
+            |file: &Arc<Self>| file.head(SIGNATURE_LEN_BYTES).is_ok_and(|head| test(&head));
+        let Bytes::Stream(stream) = &self.bytes else {
+            return Ok(passes(self).then(|| Arc::clone(self)));
+        };
+        if stream.copy.get().is_none() && passes(self) {
+            let _ = stream.copy.set(SourceFile::spool(&self.name, self.read_all()?)?);
+        }
+        Ok(stream.copy.get().filter(|copy| passes(copy)).cloned())
     }
 
     /// Whether the bytes can be read only once, from the front.
@@ -182,7 +290,7 @@ impl SourceFile {
     pub fn path(&self) -> Option<&Path> {
         match &self.bytes {
             Bytes::Local(path, _) => Some(path),
-            Bytes::Object(_) | Bytes::Stream(_) | Bytes::Memory(_) => None,
+            _ => None,
         }
     }
 
@@ -190,26 +298,27 @@ impl SourceFile {
     pub fn as_object(&self) -> Option<&Arc<Object>> {
         match &self.bytes {
             Bytes::Object(object) => Some(object),
-            Bytes::Local(..) | Bytes::Stream(_) | Bytes::Memory(_) => None,
+            _ => None,
         }
     }
 
-    /// What any process finds the file by: an absolute path, or a URL; None for a stream, for an
-    /// address that may be secret, and for an object whose states cannot be told apart.
+    /// What any process finds the file by: an absolute path, or a URL; None for a stream, for a
+    /// member of an archive, for an address that may be secret, and for an object whose versions
+    /// cannot be distinguished.
     pub fn address(&self) -> Option<String> {
         match &self.bytes {
             Bytes::Local(path, _) => Some(std::path::absolute(path).ok()?.to_str()?.to_string()),
             Bytes::Object(object) => {
                 Some(object.url.clone()).filter(|url| object.has_state() && *url == object.name)
             }
-            Bytes::Stream(_) | Bytes::Memory(_) => None,
+            Bytes::Stream(_) | Bytes::Private(_) | Bytes::Member(_) => None,
         }
     }
 
     /// Names this state of a file, for what is kept of it; None for a stream.
     pub fn state_key(&self) -> Option<String> {
         let Identity { len, modified_ns, inode: (device, inode) } = self.identity;
-        let (address, changed_ns) = (self.address()?, self.changed_ns);
+        let (address, changed_ns) = (self.outermost().address()?, self.changed_ns);
         Some(format!("{address}\n{len} {modified_ns} {changed_ns} {device} {inode}"))
     }
 
@@ -218,7 +327,8 @@ impl SourceFile {
         match &self.bytes {
             Bytes::Local(path, _) => path.to_str().is_some(),
             Bytes::Object(_) => self.address().is_some(),
-            Bytes::Stream(_) | Bytes::Memory(_) => false,
+            Bytes::Member(member) => member.archive.has_state(),
+            Bytes::Stream(_) | Bytes::Private(_) => false,
         }
     }
 
@@ -229,7 +339,7 @@ impl SourceFile {
 
     /// Whether the file was left alone long enough for a change to show in its time of modification.
     pub fn is_settled(&self) -> bool {
-        let settled_ns = match self.as_object() {
+        let settled_ns = match self.outermost().as_object() {
             Some(object) if object.has_tag() => return true,
             Some(_) => SETTLED_OBJECT_NS,
             None => SETTLED_NS,
@@ -257,7 +367,8 @@ impl SourceFile {
                 roots.open(path).map_err(|error| Error::io("open file", &self.name, &error))?,
             ),
             Bytes::Object(object) => OpenBytes::Object(Arc::clone(object), Mutex::default()),
-            Bytes::Memory(bytes) => OpenBytes::Memory(bytes.clone()),
+            Bytes::Private(bytes) => OpenBytes::Private(bytes.clone()),
+            Bytes::Member(member) => return member.decompressed(&self.name)?.open(),
             Bytes::Stream(_) => {
                 let message =
                     format!("{} is a stream and can only be read sequentially", self.name);
@@ -276,7 +387,13 @@ impl SourceFile {
             Bytes::Stream(stream) => {
                 stream.head(len_max).map_err(|error| Error::io("read", &self.name, &error))
             }
-            Bytes::Local(..) | Bytes::Object(_) | Bytes::Memory(_) => {
+            Bytes::Member(member) => {
+                let (len, mut head) = (len_max as u64, Vec::new());
+                let read = member.read_from(&self.name, 0, len)?.take(len).read_to_end(&mut head);
+                read.map_err(|error| Error::io("read", &self.name, &error))?;
+                Ok(head)
+            }
+            Bytes::Local(..) | Bytes::Object(_) | Bytes::Private(_) => {
                 let len = len_max.min(usize::try_from(self.identity.len).unwrap_or(len_max));
                 let mut head = vec![0; len];
                 self.read_at(&mut head, 0)?;
@@ -309,7 +426,7 @@ impl SourceFile {
         let len = match &self.bytes {
             _ if self.is_small() => self.identity.len as usize,
             Bytes::Object(_) => OBJECT_HEAD_LEN_BYTES,
-            Bytes::Local(..) | Bytes::Stream(_) | Bytes::Memory(_) => return Ok(None),
+            _ => return Ok(None),
         };
         if !Small::fits(len) {
             return Ok(None);
@@ -326,7 +443,7 @@ impl SourceFile {
         match &self.bytes {
             Bytes::Local(..) => self.identity.len <= SMALL_LEN_MAX_BYTES,
             Bytes::Object(_) => self.identity.len <= SMALL_OBJECT_LEN_MAX_BYTES,
-            Bytes::Stream(_) | Bytes::Memory(_) => false,
+            Bytes::Stream(_) | Bytes::Private(_) | Bytes::Member(_) => false,
         }
     }
 
@@ -362,7 +479,11 @@ impl SourceFile {
                 let object = Arc::clone(object);
                 Ok(Box::new(ObjectReader::new(object, start, likely_end, end)))
             }
-            Bytes::Local(..) | Bytes::Memory(_) => {
+            Bytes::Member(member) => {
+                let reader = member.read_from(&self.name, start, likely_end)?;
+                Ok(Box::new(reader.take(end.saturating_sub(start))))
+            }
+            Bytes::Local(..) | Bytes::Private(_) => {
                 let file = self.open()?;
                 Ok(Box::new(RangeReader { file, position: start, end }))
             }
@@ -390,7 +511,7 @@ enum OpenBytes {
     Local(File),
     /// With what was read last, if only a little of it was wanted.
     Object(Arc<Object>, Mutex<Window>),
-    Memory(bytes::Bytes),
+    Private(Private),
 }
 
 /// Bytes of an object and where they begin.
@@ -434,10 +555,8 @@ impl OpenFile {
                 let mut window = window.lock();
                 return window.read(object, buffer, offset);
             }
-            OpenBytes::Memory(bytes) => {
-                let rest = usize::try_from(offset).ok().and_then(|start| bytes.get(start..));
-                let mut rest = rest.unwrap_or_default();
-                let read = rest.read_exact(buffer);
+            OpenBytes::Private(bytes) => {
+                let read = bytes.read_exact_at(buffer, offset);
                 return read.map_err(|error| Error::io("read", &self.source.name, &error));
             }
         };
@@ -596,7 +715,11 @@ impl Read for RangeReader {
 }
 
 /// Bytes that come once: the head is kept for sniffing and replayed to the one reader.
-pub struct StreamSource(Mutex<StreamState>);
+pub struct StreamSource {
+    state: Mutex<StreamState>,
+    /// All bytes, if they had to be copied. A statement may list the stream more than once.
+    copy: OnceLock<Arc<SourceFile>>,
+}
 
 struct StreamState {
     head: Vec<u8>,
@@ -612,11 +735,12 @@ impl std::fmt::Debug for StreamSource {
 impl StreamSource {
     /// Wraps a reader.
     pub fn new(reader: Box<dyn Read + Send>) -> Self {
-        StreamSource(Mutex::new(StreamState { head: Vec::new(), rest: Some(reader) }))
+        let state = Mutex::new(StreamState { head: Vec::new(), rest: Some(reader) });
+        StreamSource { state, copy: OnceLock::new() }
     }
 
     fn head(&self, len_max: usize) -> io::Result<Vec<u8>> {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let missing = len_max.saturating_sub(state.head.len()) as u64;
         let StreamState { head, rest } = &mut *state;
         let Some(rest) = rest else {
@@ -627,7 +751,7 @@ impl StreamSource {
     }
 
     fn take(&self) -> Option<Box<dyn Read + Send>> {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let rest = state.rest.take()?;
         Some(Box::new(io::Cursor::new(std::mem::take(&mut state.head)).chain(rest)))
     }

@@ -1,29 +1,33 @@
 //! Table format detection: finds the Delta Lake, Iceberg or Hudi table that a location belongs to.
 //!
 //! In these tables a log, not the directory, says which files count. Readers ignore a plain file
-//! that is added, and fail if one is replaced or deleted, so plain writes are refused.
+//! that is added, and fail if one is replaced or deleted, so plain writes are refused. Files with
+//! deleted rows stay in the directory, so plain reads are refused too.
 //!
-//! Invariant: detection needs no more access than the write does. A directory that cannot be read,
-//! or that is outside the sandbox, is not a table.
+//! Invariant: detection needs no more access than the statement does. A directory that cannot be
+//! read, or that is outside the sandbox, is not a table.
 
 use std::collections::HashSet;
 use std::fmt;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
+use super::archive::check_outside_archive;
 use super::object_store::{self, Objects};
 use super::sandbox::Sandbox;
 use crate::common::error::{Error, ErrorCode, Result};
 
 /// How many prefixes above an object are checked. Each costs one request per format.
 const PREFIXES_MAX: usize = 8;
+/// The same for a read, which is more frequent and less harmful. Partitions do not count.
+const READ_PREFIXES_MAX: usize = 4;
 /// The keys on one page of a listing.
 const KEYS_MAX: usize = 1000;
 /// Ends a loop of symbolic links.
 const LINKS_MAX: usize = 40;
 
 /// A format in which a log lists the files of a table.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TableFormat {
     Delta,
     Iceberg,
@@ -31,15 +35,43 @@ pub(crate) enum TableFormat {
 }
 
 impl TableFormat {
-    const ALL: [Self; 3] = [Self::Delta, Self::Iceberg, Self::Hudi];
+    pub(crate) const ALL: [Self; 3] = [Self::Delta, Self::Iceberg, Self::Hudi];
 
     /// The directory in the root of a table that holds its log.
-    fn log_directory(self) -> &'static str {
+    pub(crate) fn log_directory(self) -> &'static str {
         match self {
             Self::Delta => "_delta_log",
             Self::Iceberg => "metadata",
             Self::Hudi => ".hoodie",
         }
+    }
+
+    /// The format of the table whose root is a local directory.
+    pub(crate) fn of_root(directory: &Path, roots: &Sandbox) -> Option<Self> {
+        Self::ALL.into_iter().find(|format| format.is_root(directory, roots))
+    }
+
+    /// The format of the table whose log contains a file, and the start of the path up to the log.
+    pub(crate) fn of_log_file(path: &str) -> Option<(&str, Self)> {
+        let mut rest = path;
+        while let Some((directory, below)) = rest.split_once('/') {
+            let is_log = |format: &Self| {
+                directory == format.log_directory()
+                    && (*format != Self::Iceberg || is_iceberg_metadata(below))
+            };
+            if let Some(format) = Self::ALL.into_iter().find(is_log) {
+                return Some((&path[..path.len() - rest.len()], format));
+            }
+            rest = below;
+        }
+        None
+    }
+
+    /// Whether a path or a pattern is the log directory of this format or is in it.
+    pub(crate) fn is_in_log(self, path: &str) -> bool {
+        // Other directories may be named `metadata`, but the log of Iceberg has no subdirectories.
+        let depth = if self == Self::Iceberg { 2 } else { usize::MAX };
+        path.trim_end_matches('/').rsplit('/').take(depth).any(|name| name == self.log_directory())
     }
 
     /// Whether a local directory is the root of a table of this format.
@@ -89,37 +121,48 @@ impl Table {
         Table { format, root: root.display().to_string() }
     }
 
-    /// Finds the table that a local path is in or is the root of. The path need not exist.
-    pub(crate) fn enclosing_path(path: &Path, roots: &Sandbox) -> Option<Self> {
-        let mut seen = HashSet::new();
-        // A partition may be a link to another disk, so the directory that holds a link counts as
-        // well as the one that it leads to.
-        for written in std::path::absolute(path).ok()?.ancestors() {
-            let resolved = resolve(written);
-            for directory in resolved.ancestors().take_while(|&up| seen.insert(up.to_path_buf())) {
-                let mut formats = TableFormat::ALL.into_iter();
-                if let Some(format) = formats.find(|format| format.is_root(directory, roots)) {
-                    return Some(Table::local(format, directory));
-                }
-            }
-            if written.ends_with("..") {
-                break;
-            }
-        }
-        None
-    }
-
     /// Finds the table that an object is in. The object need not exist.
     ///
     /// # Errors
     /// When the store fails. A listing that it refuses is not an error.
-    pub(crate) fn enclosing_object(url: &str, objects: &Objects) -> Result<Option<Self>> {
-        let (bucket, key) = object_store::bucket_and_key(url)?;
-        let parents = key.rmatch_indices('/').map(|(at, _)| &key[..=at]).chain([""]);
-        let candidates: Vec<(&str, TableFormat)> = parents
+    fn enclosing_object(url: &str, objects: &Objects) -> Result<Option<Self>> {
+        let (_, key) = object_store::bucket_and_key(url)?;
+        let candidates = parents(key)
             .take(PREFIXES_MAX)
-            .flat_map(|parent| TableFormat::ALL.map(|format| (parent, format)))
+            .flat_map(|parent| TableFormat::ALL.map(|format| (parent, format)));
+        Table::probe(url, candidates.collect(), objects)
+    }
+
+    /// Finds the table that an object or a prefix is in, with at most 12 concurrent listings of the
+    /// prefixes where its root is likely to be.
+    ///
+    /// # Errors
+    /// As [`Table::enclosing_object`].
+    pub(crate) fn near_object(url: &str, objects: &Objects) -> Result<Option<Self>> {
+        let (_, key) = object_store::bucket_and_key(url)?;
+        let is_partition =
+            |parent: &&str| parent.rsplit('/').nth(1).is_some_and(|up| up.contains('='));
+        let nearest = parents(key).take(1);
+        let others = parents(key).skip(1).filter(|up| !is_partition(up)).take(READ_PREFIXES_MAX);
+        let mut candidates: Vec<(&str, TableFormat)> = nearest
+            .clone()
+            .chain(others)
+            .flat_map(|parent| [(parent, TableFormat::Delta), (parent, TableFormat::Hudi)])
             .collect();
+        // Iceberg keeps its files under `data`, at any depth.
+        let is_above_data = |parent: &&str| key[parent.len()..].split('/').next() == Some("data");
+        let above_data = parents(key).skip(1).find(is_above_data);
+        candidates.extend(nearest.chain(above_data).map(|parent| (parent, TableFormat::Iceberg)));
+        Table::probe(url, candidates, objects)
+    }
+
+    /// Finds the first candidate whose log exists in the bucket of `url`.
+    fn probe(
+        url: &str,
+        candidates: Vec<(&str, TableFormat)>,
+        objects: &Objects,
+    ) -> Result<Option<Self>> {
+        let (bucket, _) = object_store::bucket_and_key(url)?;
         let logs: Vec<String> = candidates
             .iter()
             .map(|(parent, format)| format!("{parent}{}", format.log_directory()))
@@ -165,15 +208,51 @@ impl Table {
     }
 }
 
-/// Refuses a write to a path or URL in a table.
+/// The prefixes above a key, nearest first. Each ends with `/`, except for that of the bucket.
+fn parents(key: &str) -> impl Iterator<Item = &str> + Clone {
+    key.rmatch_indices('/').map(|(at, _)| &key[..=at]).chain([""])
+}
+
+/// A search for the tables above local paths, which checks each directory once.
+#[derive(Debug, Default)]
+pub(crate) struct LocalSearch {
+    written: HashSet<PathBuf>,
+    resolved: HashSet<PathBuf>,
+}
+
+impl LocalSearch {
+    /// Finds the table that a path is in or is the root of, unless an earlier call found it. The
+    /// path need not exist.
+    pub(crate) fn enclosing(&mut self, path: &Path, roots: &Sandbox) -> Option<Table> {
+        // A partition may be a link to another disk, so the directory that holds a link counts as
+        // well as the one that it leads to.
+        let path = std::path::absolute(path).ok()?;
+        for written in path.ancestors().take_while(|up| self.written.insert(up.to_path_buf())) {
+            let resolved = resolve(written);
+            let is_new = |up: &&Path| self.resolved.insert(up.to_path_buf());
+            for directory in resolved.ancestors().take_while(is_new) {
+                if let Some(format) = TableFormat::of_root(directory, roots) {
+                    return Some(Table::local(format, directory));
+                }
+            }
+            if written.ends_with("..") {
+                break;
+            }
+        }
+        None
+    }
+}
+
+/// Refuses a write to a path or URL in a table, or in an archive.
 ///
 /// # Errors
-/// When the target is in a table, or its object store fails.
+/// When the target is in a table or an archive, or its object store fails.
 pub(crate) fn check_outside_table(target: &Path, objects: &Objects, roots: &Sandbox) -> Result<()> {
     let name = target.to_string_lossy();
+    check_outside_archive(&name, objects, roots)?;
     let table = match object_store::is_url(&name) {
         true => Table::enclosing_object(&name, objects)?,
-        false => Table::enclosing_path(target, roots),
+        false => LocalSearch::default().enclosing(target, roots),
     };
     table.map_or(Ok(()), |table| Err(refusal(target, "it is part of", &table)))
 }

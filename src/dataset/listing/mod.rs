@@ -1,36 +1,46 @@
 //! File listing: expands the locations after FROM into files.
 //!
 //! ```text
-//! location -> brace expansion -> literal and glob components -> directory walk -> files in path order
+//! location -> brace expansion -> literal and glob components -> directory walk -> skip rules
+//!          -> members of archives -> files in path order
 //! ```
 //!
-//! Invariant: every skipped entry (hidden, empty, not a data file) is counted, and a location that
-//! matches nothing is an error that suggests the closest existing path. If swath writes into a
-//! directory during the listing, the result is the state before or after that commit.
+//! Invariant: every skipped entry is recorded with a reason, and a location that matches nothing
+//! is an error that suggests the closest existing path. If swath writes into a directory during the
+//! listing, the result is the state before or after that commit.
 
+mod archive;
 mod braces;
+mod pattern;
 mod remote;
+mod select;
 mod skip;
 mod suggest;
+mod tables;
 mod walk;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use globset::{GlobBuilder, GlobMatcher};
 
+use self::archive::PendingArchive;
 use self::braces::expand_braces;
+use self::pattern::Named;
 pub(crate) use self::skip::{SkipReason, is_hidden};
 use self::suggest::no_match_error;
 pub(crate) use self::suggest::with_nearest;
 use self::walk::walk_pattern;
 use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::notes::NoteKind;
+use crate::common::units::show_count;
 use crate::formats::source_file::{Identity, SourceFile, StreamSource};
 use crate::output::commit::State;
 use crate::storage::object_store::{self, Objects};
 use crate::storage::sandbox::Sandbox;
+use crate::storage::table_format::TableFormat;
 
 /// More files than this in one location are most likely a mistake.
 pub(crate) const FILES_MAX: usize = 2_000_000;
@@ -38,13 +48,49 @@ pub(crate) const FILES_MAX: usize = 2_000_000;
 /// How often a folder is listed again because it changed meanwhile.
 const LISTINGS_MAX: usize = 100;
 
-/// The files of one location, in path order, and what was left out.
+/// How many skipped entries a message names.
+const NAMES_MAX: usize = 3;
+
+/// An entry that is not read.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Skipped {
+    pub reason: SkipReason,
+    /// The path, as the user would write it.
+    pub name: String,
+}
+
+impl Skipped {
+    /// Describes sorted entries with one sentence for each reason.
+    pub(super) fn describe(all: &[Skipped]) -> impl Iterator<Item = (SkipReason, String)> {
+        all.chunk_by(|a, b| a.reason == b.reason).map(|group| {
+            let names: Vec<_> = group.iter().take(NAMES_MAX).map(|one| one.name.as_str()).collect();
+            let more = match group.len() - names.len() {
+                0 => String::new(),
+                count => format!(" and {} more", show_count(count as u64)),
+            };
+            let reason = group[0].reason;
+            (reason, format!("skipped {}{more}: {}", names.join(", "), reason.describe()))
+        })
+    }
+}
+
+/// The files of one or more locations, in path order, and what was skipped.
 #[derive(Debug, Default)]
 pub struct Listing {
     /// The files.
     pub files: Vec<Arc<SourceFile>>,
-    /// How many entries were left out, by reason.
-    pub skipped: BTreeMap<SkipReason, u64>,
+    /// The skipped entries, by reason and then by name.
+    pub(crate) skipped: Vec<Skipped>,
+    /// Findings about whole directories and archives.
+    pub(crate) notes: BTreeSet<(NoteKind, String)>,
+    /// Archives of the current location that are not yet expanded.
+    archives: Vec<PendingArchive>,
+    /// Files of the current location that may have to be skipped, with the reason for that.
+    undecided: Vec<(Arc<SourceFile>, SkipReason)>,
+    /// The tables that the walk met, each with the prefix of the names of its files.
+    tables: BTreeSet<(String, TableFormat)>,
+    /// The paths whose parents the walk did not see: where it started, and symbolic links.
+    starts: BTreeSet<String>,
     folders: DirectoryStates,
     roots: Sandbox,
     /// Compiled patterns: those of braces share theirs.
@@ -52,19 +98,19 @@ pub struct Listing {
 }
 
 impl Listing {
-    fn add(&mut self, file: SourceFile) -> Result<()> {
+    fn add(&mut self, file: Arc<SourceFile>) -> Result<()> {
         if self.files.len() >= FILES_MAX {
             return Err(Error::new(
                 crate::common::error::ErrorKind::Limit,
                 format!("the location contains more than {FILES_MAX} files"),
             ));
         }
-        self.files.push(Arc::new(file));
+        self.files.push(file);
         Ok(())
     }
 
-    fn skip(&mut self, reason: SkipReason) {
-        *self.skipped.entry(reason).or_default() += 1;
+    fn skip(&mut self, name: String, reason: SkipReason) {
+        self.skipped.push(Skipped { reason, name });
     }
 
     fn glob(&mut self, component: &str) -> Result<GlobMatcher, globset::Error> {
@@ -174,7 +220,7 @@ pub fn list(locations: &[String], places: &StorageContext) -> Result<Listing> {
             });
         }
         if let ([], [first, ..]) = (&listing.files[..], locations) {
-            return Err(no_match_error(first, places, 0));
+            return Err(no_match_error(first, places, Vec::new()));
         }
         return Ok(listing);
     }
@@ -190,28 +236,35 @@ fn list_once(locations: &[String], places: &StorageContext, listing: &mut Listin
             return Err(Error::sql("cannot read stdin: no input is piped")
                 .hint("to pipe a file: cat data.csv | swath \"SELECT count(*) FROM stdin\""));
         }
+        let (start, skipped_start) = (listing.files.len(), listing.skipped.len());
         if matches!(location.as_str(), "stdin" | "-" | "/dev/stdin")
             && let Some(stdin) = &places.stdin
         {
-            listing.files.push(Arc::new(SourceFile::stream("stdin", Arc::clone(stdin))));
-            continue;
+            listing.select(SourceFile::stream("stdin", Arc::clone(stdin)), Named::Explicitly)?;
+        } else {
+            for pattern in expand_braces(location)? {
+                walk_pattern(&pattern, places, listing)?;
+            }
         }
-        let before = (listing.files.len(), listing.skipped.values().sum::<u64>());
-        for pattern in expand_braces(location)? {
-            walk_pattern(&pattern, places, listing)?;
-        }
-        if listing.files.len() == before.0 {
-            let skipped = listing.skipped.values().sum::<u64>() - before.1;
+        archive::expand_pending(listing, start)?;
+        listing.resolve_undecided(start)?;
+        if listing.files.len() == start {
+            let skipped = listing.skipped.split_off(skipped_start);
             return Err(no_match_error(location, places, skipped));
         }
     }
-    listing.files.sort_by(|a, b| a.name.cmp(&b.name));
-    let count = listing.files.len();
-    listing.files.dedup_by(|a, b| a.name == b.name);
-    let again_count = count - listing.files.len();
-    if again_count > 0 && locations.len() > 1 {
-        *listing.skipped.entry(SkipReason::Repeated).or_default() += again_count as u64;
-    }
+    let Listing { files, skipped, .. } = listing;
+    files.sort_by(|a, b| a.name.cmp(&b.name));
+    // One part of a pattern may skip a file that another selects.
+    skipped.retain(|one| files.binary_search_by(|file| file.name.cmp(&one.name)).is_err());
+    files.dedup_by(|a, b| {
+        if a.name == b.name && locations.len() > 1 {
+            skipped.push(Skipped { reason: SkipReason::Repeated, name: a.name.clone() });
+        }
+        a.name == b.name
+    });
+    skipped.sort();
+    skipped.dedup();
     Ok(())
 }
 

@@ -3,29 +3,23 @@
 //! A store has keys but no directories, so all keys under the prefix without globs are listed and
 //! then matched against the pattern. The skip rules are the same as on a local disk.
 
-use super::skip::{SkipReason, is_data_name, is_hidden, why_hidden};
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use super::archive::PendingArchive;
+use super::pattern::{Named, compile, has_glob};
 use super::suggest::suggest_entry;
-use super::walk::{Named, Step, has_glob, steps};
 use super::{FILES_MAX, Listing, StorageContext};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::formats::source_file::SourceFile;
+use crate::storage::archive::archive_prefixes;
 use crate::storage::object_store::{Object, bucket_and_key, is_web, shown};
 
-/// Adds the objects that a URL stands for.
+/// Adds the objects that a URL matches.
 pub(super) fn walk(pattern: &str, places: &StorageContext, listing: &mut Listing) -> Result<()> {
     bucket_and_key(pattern)?;
     if is_web(pattern) {
-        let path = pattern.split_once('?').map_or(pattern, |(path, _)| path);
-        if has_glob(path) {
-            return Err(Error::sql(
-                "globs are not supported in HTTP URLs, because a web server cannot list its files",
-            )
-            .with_code(ErrorCode::FeatureNotSupported)
-            .at(Place::file(shown(pattern)))
-            .hint("list each file, or use a range: https://host/{01..12}.parquet"));
-        }
-        let found = places.objects.find(pattern)?;
-        return found.map_or(Ok(()), |object| add(object, Named::ByUser, listing));
+        return walk_web(pattern, places, listing);
     }
     let parts: Vec<&str> = pattern.split('/').filter(|part| !part.is_empty()).collect();
     // The scheme and the bucket.
@@ -35,77 +29,72 @@ pub(super) fn walk(pattern: &str, places: &StorageContext, listing: &mut Listing
     // A key may really be called `a[1].csv`.
     let may_be_key = !pattern.contains(['*', '?']) && !pattern.ends_with('/');
     if may_be_key && let Some(object) = places.objects.find(&url(parts))? {
-        return add(object, Named::ByUser, listing);
+        listing.starts.insert(object.name.clone());
+        return listing.select(SourceFile::object(object), Named::Explicitly);
+    }
+    if enter_archive(pattern, places, listing)? {
+        return Ok(());
     }
     let (plain, patterns) = parts.split_at(plain_count);
-    let steps = steps(patterns, pattern, listing)?;
+    let steps = compile(&patterns.join("/"), pattern, listing)?;
     let folder = url(plain);
-    for object in places.objects.list(&folder, FILES_MAX)? {
+    for object in without_directories(places.objects.list(&folder, FILES_MAX)?) {
         let below = object.url.strip_prefix(&folder).and_then(|key| key.strip_prefix('/'));
-        let Some(below) = below else { continue };
-        let key: Vec<&str> = below.split('/').collect();
-        match follow(&key, &steps) {
-            Found::Meant(named) => add(object, named, listing)?,
-            Found::Hidden => listing.skip(why_hidden(key.last().unwrap_or(&""))),
-            Found::Other => {}
-        }
+        let Some(below) = below.map(str::to_string) else { continue };
+        listing.select_path(SourceFile::object(object), &below, &steps)?;
+    }
+    // The whole bucket has no parents.
+    if !plain.is_empty() {
+        listing.starts.insert(folder);
     }
     Ok(())
 }
 
-/// What an object is to a pattern.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Found {
-    Meant(Named),
-    /// It would be meant, if it were not hidden.
-    Hidden,
-    Other,
+fn walk_web(pattern: &str, places: &StorageContext, listing: &mut Listing) -> Result<()> {
+    let path = pattern.split_once('?').map_or(pattern, |(path, _)| path);
+    if !has_glob(path)
+        && let Some(object) = places.objects.find(pattern)?
+    {
+        return listing.select(SourceFile::object(object), Named::Explicitly);
+    }
+    if path == pattern && enter_archive(pattern, places, listing)? || !has_glob(path) {
+        return Ok(());
+    }
+    Err(Error::sql(
+        "globs are not supported in HTTP URLs, because a web server cannot list its files",
+    )
+    .with_code(ErrorCode::FeatureNotSupported)
+    .at(Place::file(shown(pattern)))
+    .hint("list each file, or use a range: https://host/{01..12}.parquet"))
 }
 
-/// What the parts of a key are to the steps of a pattern, just as if folders were walked.
-fn follow(key: &[&str], steps: &[Step]) -> Found {
-    let Some((step, rest)) = steps.split_first() else {
-        let hides = |part: &&str| is_hidden(part) || part.ends_with(".crc");
-        return match key {
-            [] => Found::Meant(Named::ByUser),
-            _ if key.iter().any(hides) => Found::Hidden,
-            _ => Found::Meant(Named::ByDirectory),
-        };
-    };
-    let Some((&part, below)) = key.split_first() else { return Found::Other };
-    let is_folder = !below.is_empty();
-    match step {
-        Step::Literal(name) if name == part => follow(below, rest),
-        Step::Literal(_) => Found::Other,
-        Step::Glob(glob, hidden_too) => {
-            let is_last = rest.is_empty();
-            match glob.is_match(part) {
-                true if is_hidden(part) && !hidden_too && is_last => Found::Hidden,
-                true if (!is_hidden(part) || *hidden_too) && (is_last || is_folder) => {
-                    follow(below, rest)
-                }
-                _ => Found::Other,
-            }
+/// Whether a pattern continues inside an archive, which is then queued for expansion.
+fn enter_archive(pattern: &str, places: &StorageContext, listing: &mut Listing) -> Result<bool> {
+    for prefix in archive_prefixes(pattern).filter(|up| !has_glob(up) && *up != pattern) {
+        // A prefix of keys may have such a name too, and need not be readable as an object.
+        if let Ok(Some(object)) = places.objects.find(prefix)
+            && object.len_bytes() > 0
+        {
+            let steps = compile(&pattern[prefix.len()..], pattern, listing)?;
+            let file = Arc::new(SourceFile::object(object));
+            listing.archives.push(PendingArchive { file, steps, is_named: false });
+            return Ok(true);
         }
-        Step::AnyDepth if rest.is_empty() => follow(key, rest),
-        Step::AnyDepth => match follow(key, rest) {
-            Found::Meant(named) => Found::Meant(named),
-            Found::Hidden | Found::Other if is_folder && !is_hidden(part) => follow(below, steps),
-            found => found,
-        },
     }
+    Ok(false)
 }
 
-fn add(object: Object, named: Named, listing: &mut Listing) -> Result<()> {
-    if object.len_bytes() == 0 {
-        listing.skip(SkipReason::Empty);
-        return Ok(());
+/// Removes the empty objects with which some tools and stores represent directories.
+fn without_directories(mut objects: Vec<Object>) -> Vec<Object> {
+    if objects.iter().any(|object| object.len_bytes() == 0) {
+        let ancestors = objects
+            .iter()
+            .flat_map(|object| object.url.match_indices('/').map(|(end, _)| &object.url[..end]));
+        let distinct: HashSet<&str> = ancestors.collect();
+        let directories: HashSet<String> = distinct.into_iter().map(str::to_string).collect();
+        objects.retain(|object| object.len_bytes() > 0 || !directories.contains(&object.url));
     }
-    if named == Named::ByDirectory && !is_data_name(&object.url) {
-        listing.skip(SkipReason::NotData);
-        return Ok(());
-    }
-    listing.add(SourceFile::object(object))
+    objects
 }
 
 /// An error for a URL that stands for nothing, with the nearest thing that exists.

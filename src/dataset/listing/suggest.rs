@@ -2,38 +2,62 @@
 //!
 //! Inside a sandbox nothing is suggested, so that an error does not reveal which paths exist.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use super::skip::is_hidden;
-use super::walk::{entries, has_glob};
-use super::{Listing, StorageContext, remote, resolve};
+use super::pattern::has_glob;
+use super::skip::{SkipReason, is_hidden};
+use super::walk::entries;
+use super::{Listing, Skipped, StorageContext, remote, resolve};
 use crate::common::error::{Error, ErrorCode, Place, nearest};
+use crate::common::units::quote_literal;
+use crate::storage::archive::archive_prefixes;
 use crate::storage::object_store;
 
 /// The error for a location without files, with the nearest thing that exists.
-pub(super) fn no_match_error(location: &str, places: &StorageContext, skipped: u64) -> Error {
+pub(super) fn no_match_error(
+    location: &str,
+    places: &StorageContext,
+    mut skipped: Vec<Skipped>,
+) -> Error {
     let name = object_store::shown(location);
     let place = Place::file(&name);
-    let is_empty = |path: String| {
-        std::fs::metadata(path).is_ok_and(|metadata| metadata.is_file() && metadata.len() == 0)
-    };
-    if skipped > 0 && resolve(location, places).is_ok_and(is_empty) {
+    if let [Skipped { reason: SkipReason::Empty, name: path }] = &skipped[..]
+        && (*path == name || resolve(location, places).is_ok_and(|resolved| resolved == *path))
+    {
         return Error::data("the file is empty")
             .with_code(ErrorCode::BadFileFormat)
             .at(place)
             .hint("empty files are skipped when they are part of a directory or glob");
     }
-    if skipped > 0 {
-        return Error::data(format!(
-            "no data files in {name:?}: skipped {} (hidden, empty or not data)",
-            crate::common::units::format_counted(skipped, "entry").replace("entrys", "entries")
-        ))
-        .with_code(ErrorCode::UndefinedFile)
-        .at(place);
+    if !skipped.is_empty() {
+        skipped.sort();
+        skipped.dedup();
+        let reasons: Vec<String> = Skipped::describe(&skipped).map(|(_, text)| text).collect();
+        let error = Error::data(format!("no data files in {name:?}: {}", reasons.join("; ")))
+            .with_code(ErrorCode::UndefinedFile)
+            .at(place);
+        return match skipped.iter().find(|one| one.reason.is_overridden_by_name()) {
+            Some(one) => error.hint(format!(
+                "a file is always read when it is named: FROM {}",
+                quote_literal(&one.name)
+            )),
+            None => error,
+        };
     }
     let error = Error::data(format!("no file matches {name:?}"))
         .with_code(ErrorCode::UndefinedFile)
         .at(place);
+    if let Some(archive) = archive_prefixes(&name).find(|prefix| !has_glob(prefix))
+        && !places.roots.is_confined()
+        && (object_store::is_url(archive) && archive != name || Path::new(archive).is_file())
+    {
+        return match archive == name.trim_end_matches('/') {
+            true => error.hint("the archive is empty"),
+            false => {
+                error.hint(format!("to list the archive: FROM files({})", quote_literal(archive)))
+            }
+        };
+    }
     if object_store::is_url(location) {
         return remote::with_nearest(error, location, places);
     }

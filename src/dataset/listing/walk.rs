@@ -8,28 +8,22 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use globset::GlobMatcher;
-
-use super::skip::{SkipReason, is_data_name, is_hidden, why_hidden};
-use super::{Listing, StorageContext, remote, resolve};
+use super::archive::PendingArchive;
+use super::pattern::{Named, Step, compile, has_glob, match_path};
+use super::skip::{
+    SkipReason, Verdict, classify, is_hidden, is_marker, is_skipped_directory, why_hidden,
+};
+use super::{Listing, StorageContext, remote, resolve, tables};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::dataset::in_parallel;
 use crate::formats::source_file::{Identity, SourceFile, StreamSource};
+use crate::storage::archive::{archive_prefixes, is_archive_name};
 use crate::storage::object_store;
 
 /// From so many files of a folder on, all threads look at them, so many at a time.
 const PARALLEL_STAT_MIN: usize = 512;
-
-/// A path component to follow.
-pub(super) enum Step {
-    Literal(String),
-    Glob(GlobMatcher, bool),
-    AnyDepth,
-}
-
-pub(super) fn has_glob(text: &str) -> bool {
-    text.contains(['*', '?', '['])
-}
+/// How many entries of a hidden directory are searched for data files to report.
+const HIDDEN_ENTRIES_MAX: usize = 1000;
 
 pub(super) fn walk_pattern(
     pattern: &str,
@@ -48,40 +42,29 @@ pub(super) fn walk_pattern(
     listing.folders.look_above(&start, &places.roots).map_err(|error| {
         Error::io("read the commit journal of a parent directory", pattern, &error)
     })?;
+    let archive = archive_prefixes(&path).find(|up| is_archive(Path::new(up), listing));
+    if let Some(archive) = archive.filter(|archive| *archive != path) {
+        let steps = compile(&path[archive.len()..], pattern, listing)?;
+        return enter_archive(Path::new(archive), &steps, listing);
+    }
     // A file may really be called `a[1].csv`.
     if patterns.is_empty()
         || fs::symlink_metadata(&path).is_ok() && places.roots.holds(Path::new(&path))
     {
-        return walk_entry(Path::new(&path), Named::ByUser, &mut Vec::new(), listing);
+        listing.starts.insert(path.clone());
+        return walk_entry(Path::new(&path), Named::Explicitly, &mut Vec::new(), listing);
     }
-    let steps = steps(patterns, pattern, listing)?;
+    let steps = compile(&patterns.join("/"), pattern, listing)?;
     listing.roots.check(or_here(&start))?;
+    listing.starts.insert(name_of(&start));
     if fs::metadata(or_here(&start)).is_ok() {
         follow(&start, &steps, &mut Vec::new(), listing)?;
     }
     Ok(())
 }
 
-/// The steps that components of a pattern are.
-pub(super) fn steps(
-    components: &[&str],
-    pattern: &str,
-    listing: &mut Listing,
-) -> Result<Vec<Step>> {
-    let step = |&component: &&str| {
-        if component == "**" {
-            return Ok(Step::AnyDepth);
-        }
-        if !has_glob(component) {
-            return Ok(Step::Literal(component.to_string()));
-        }
-        let glob = listing.glob(component);
-        let bad =
-            |error: globset::Error| format!("invalid glob pattern {pattern:?}: {}", error.kind());
-        let glob = glob.map_err(|error| Error::sql(bad(error)))?;
-        Ok(Step::Glob(glob, component.starts_with(['.', '_'])))
-    };
-    components.iter().map(step).collect()
+fn name_of(path: &Path) -> String {
+    path.display().to_string()
 }
 
 /// The folder that a path means; an empty one is where the process works.
@@ -89,13 +72,22 @@ fn or_here(path: &Path) -> &Path {
     if path.as_os_str().is_empty() { Path::new(".") } else { path }
 }
 
-/// How an entry came to be looked at.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Named {
-    /// The user wrote its name, or a pattern for it.
-    ByUser,
-    /// It was found inside a folder.
-    ByDirectory,
+fn is_archive(at: &Path, listing: &Listing) -> bool {
+    is_archive_name(&at.to_string_lossy()) && listing.roots.holds(at) && at.is_file()
+}
+
+/// Queues an archive in which the remaining steps select members.
+fn enter_archive(at: &Path, steps: &[Step], listing: &mut Listing) -> Result<()> {
+    let name = name_of(at);
+    let metadata =
+        fs::metadata(at).map_err(|error| Error::io("read file metadata", &name, &error))?;
+    if metadata.len() == 0 {
+        listing.skip(name, SkipReason::Empty);
+        return Ok(());
+    }
+    let file = Arc::new(SourceFile::within(listing.roots.clone(), name, at.into(), &metadata));
+    listing.archives.push(PendingArchive { file, steps: steps.to_vec(), is_named: false });
+    Ok(())
 }
 
 fn follow(
@@ -105,46 +97,59 @@ fn follow(
     listing: &mut Listing,
 ) -> Result<()> {
     let Some((step, rest)) = steps.split_first() else {
-        return walk_entry(at, Named::ByUser, ancestors, listing);
+        return walk_entry(at, Named::Explicitly, ancestors, listing);
     };
+    if is_archive(at, listing) {
+        return enter_archive(at, steps, listing);
+    }
+    let has_entries =
+        |path: &Path| path.is_dir() || is_archive_name(&path.to_string_lossy()) && path.is_file();
     match step {
         Step::Literal(name) => {
             let next = at.join(name);
-            if listing.roots.holds(&next) && fs::metadata(&next).is_ok() {
-                follow(&next, rest, ancestors, listing)?;
+            if listing.roots.holds(&next)
+                && let Ok(metadata) = fs::symlink_metadata(&next)
+            {
+                tables::detect_in_directory(at, None, listing);
+                if metadata.is_symlink() {
+                    listing.starts.insert(name_of(&next));
+                }
+                if rest.is_empty() || has_entries(&next) {
+                    follow(&next, rest, ancestors, listing)?;
+                }
             }
             Ok(())
         }
-        Step::Glob(glob, hidden_too) => {
+        Step::Glob(glob) => {
             let mut found = Vec::new();
             for name in entries(at, listing)? {
-                let hidden = is_hidden(&name) && !hidden_too;
                 let next = at.join(&name);
-                if !glob.is_match(&name) || (rest.is_empty() && hidden) {
-                    if hidden && glob.is_match(&name) {
-                        listing.skip(why_hidden(&name));
+                if !glob.matches(&name) {
+                    if rest.is_empty() && !is_hidden(&name) && glob.matches_other_case(&name) {
+                        listing.skip(name_of(&next), SkipReason::OtherCase);
                     }
-                    continue;
+                } else if glob.skips(&name, || next.is_dir()) {
+                    skip_hidden(&next, &name, rest, listing);
+                } else if (rest.is_empty() || has_entries(&next)) && !leads_out(&next, listing) {
+                    found.push(name);
                 }
-                if hidden || (!rest.is_empty() && !next.is_dir()) || leads_out(&next, listing) {
-                    continue;
-                }
-                found.push(name);
             }
             if rest.is_empty() {
-                return walk_all(at, found, Named::ByUser, ancestors, listing);
+                return walk_all(at, found, Named::ByGlob(&glob.text), ancestors, listing);
             }
             found.iter().try_for_each(|name| follow(&at.join(name), rest, ancestors, listing))
         }
         Step::AnyDepth => {
             if rest.is_empty() {
-                return walk_entry(at, Named::ByUser, ancestors, listing);
+                return walk_entry(at, Named::Explicitly, ancestors, listing);
             }
             let Some(()) = enter(at, ancestors, listing)? else { return Ok(()) };
             follow(at, rest, ancestors, listing)?;
             for name in entries(at, listing)? {
                 let next = at.join(&name);
-                if !is_hidden(&name) && next.is_dir() && !leads_out(&next, listing) {
+                if is_skipped_directory(&name) {
+                    skip_hidden(&next, &name, steps, listing);
+                } else if has_entries(&next) && !leads_out(&next, listing) {
                     follow(&next, steps, ancestors, listing)?;
                 }
             }
@@ -154,11 +159,45 @@ fn follow(
     }
 }
 
-/// Whether an entry that was found leads out of the roots; it is left out then, and counted.
+/// Records a hidden file, or the files in a hidden directory that the remaining steps match.
+fn skip_hidden(at: &Path, name: &str, steps: &[Step], listing: &mut Listing) {
+    if is_marker(name) || !listing.roots.holds(at) || !at.is_dir() {
+        if steps.is_empty() || is_archive_name(name) {
+            listing.skip(name_of(at), why_hidden(name));
+        }
+        return;
+    }
+    let (mut pending, mut entry_count) = (vec![String::new()], 0);
+    while let Some(directory) = pending.pop() {
+        for entry in fs::read_dir(at.join(&directory)).into_iter().flatten().flatten() {
+            entry_count += 1;
+            if entry_count > HIDDEN_ENTRIES_MAX {
+                return listing.skip(name_of(at), SkipReason::Hidden);
+            }
+            let path = format!("{directory}{}", entry.file_name().to_string_lossy());
+            if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+                if !path.split('/').any(is_marker) {
+                    pending.push(format!("{path}/"));
+                }
+            } else if match_path(&path, steps).iter().any(|found| found.rest.is_empty()) {
+                listing.skip(name_of(&at.join(&path)), why_hidden(&format!("{name}/{path}")));
+            }
+        }
+    }
+}
+
+/// Records an entry that cannot be read. That is reported unless its name shows that it is not data.
+fn skip_unreadable(at: &Path, reason: SkipReason, listing: &mut Listing) {
+    let name = at.file_name().unwrap_or_default().to_string_lossy();
+    let is_data = classify(&name) != Verdict::Skip(SkipReason::NotData);
+    listing.skip(name_of(at), if is_data { reason } else { SkipReason::NotData });
+}
+
+/// Whether an entry that was found leads out of the sandbox, in which case it is skipped.
 fn leads_out(at: &Path, listing: &mut Listing) -> bool {
     let leads_out = !listing.roots.holds(at);
     if leads_out {
-        listing.skip(SkipReason::OutsideSandbox);
+        skip_unreadable(at, SkipReason::OutsideSandbox, listing);
     }
     leads_out
 }
@@ -170,7 +209,7 @@ fn enter(at: &Path, ancestors: &mut Vec<Identity>, listing: &mut Listing) -> Res
         .map_err(|error| Error::io("read directory", &at.display().to_string(), &error))?;
     let identity = Identity::of(&metadata);
     if identity.inode != (0, 0) && ancestors.iter().any(|known| known.inode == identity.inode) {
-        listing.skip(SkipReason::LinkLoop);
+        listing.skip(name_of(at), SkipReason::LinkLoop);
         return Ok(None);
     }
     ancestors.push(identity);
@@ -185,12 +224,19 @@ pub(super) fn entries(at: &Path, listing: &mut Listing) -> Result<Vec<String>> {
     let mut names = Vec::new();
     listing.folders.look(path).map_err(fail)?;
     for entry in fs::read_dir(path).map_err(fail)? {
-        match entry.map_err(fail)?.file_name().into_string() {
-            Ok(name) => names.push(name),
-            Err(_) => listing.skip(SkipReason::InvalidName),
+        let entry = entry.map_err(fail)?;
+        match entry.file_name().into_string() {
+            Ok(name) => {
+                if entry.file_type().is_ok_and(|kind| kind.is_symlink()) {
+                    listing.starts.insert(name_of(&at.join(&name)));
+                }
+                names.push(name);
+            }
+            Err(name) => skip_unreadable(&at.join(name), SkipReason::InvalidName, listing),
         }
     }
     names.sort();
+    tables::detect_in_directory(at, Some(&names), listing);
     Ok(names)
 }
 
@@ -198,7 +244,7 @@ pub(super) fn entries(at: &Path, listing: &mut Listing) -> Result<Vec<String>> {
 fn walk_all(
     folder: &Path,
     names: Vec<String>,
-    named: Named,
+    named: Named<'_>,
     ancestors: &mut Vec<Identity>,
     listing: &mut Listing,
 ) -> Result<()> {
@@ -230,11 +276,11 @@ fn walk_all(
 
 fn walk_entry(
     at: &Path,
-    named: Named,
+    named: Named<'_>,
     ancestors: &mut Vec<Identity>,
     listing: &mut Listing,
 ) -> Result<()> {
-    if named == Named::ByUser {
+    if named == Named::Explicitly {
         listing.roots.check(at)?;
     } else if leads_out(at, listing) {
         return Ok(());
@@ -245,59 +291,50 @@ fn walk_entry(
 fn walk_looked_at(
     at: &Path,
     metadata: std::io::Result<fs::Metadata>,
-    named: Named,
+    named: Named<'_>,
     ancestors: &mut Vec<Identity>,
     listing: &mut Listing,
 ) -> Result<()> {
     let name = at.display().to_string();
     let metadata = match metadata {
         Ok(metadata) => metadata,
-        Err(error)
-            if named == Named::ByDirectory && error.kind() == std::io::ErrorKind::NotFound =>
-        {
-            listing.skip(SkipReason::BrokenLink);
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+            if at.is_symlink() {
+                skip_unreadable(at, SkipReason::BrokenLink, listing);
+            }
             return Ok(());
         }
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(Error::io("read file metadata", &name, &error)),
     };
     if metadata.is_dir() {
         let Some(()) = enter(at, ancestors, listing)? else { return Ok(()) };
         let mut names = entries(at, listing)?;
         names.retain(|name| {
-            let is_shown = !is_hidden(name) && !name.ends_with(".crc");
-            if !is_shown {
-                listing.skip(why_hidden(name));
+            let is_skipped =
+                is_hidden(name) || is_skipped_directory(name) && at.join(name).is_dir();
+            if is_skipped {
+                skip_hidden(&at.join(name), name, &[], listing);
             }
-            is_shown
+            !is_skipped
         });
         walk_all(at, names, Named::ByDirectory, ancestors, listing)?;
         ancestors.pop();
         return Ok(());
     }
-    if metadata.is_file() && metadata.len() == 0 {
-        listing.skip(SkipReason::Empty);
-        return Ok(());
-    }
     if !metadata.is_file() {
         return special_file(at, name, named, listing);
     }
-    if named == Named::ByDirectory && !is_data_name(&name) {
-        listing.skip(SkipReason::NotData);
-        return Ok(());
-    }
     let roots = listing.roots.clone();
-    listing.add(SourceFile::within(roots, name, at.to_path_buf(), &metadata))
+    listing.select(SourceFile::within(roots, name, at.to_path_buf(), &metadata), named)
 }
 
 /// A pipe or a device that the user named is read as a stream.
-fn special_file(at: &Path, name: String, named: Named, listing: &mut Listing) -> Result<()> {
+fn special_file(at: &Path, name: String, named: Named<'_>, listing: &mut Listing) -> Result<()> {
     if named == Named::ByDirectory {
-        listing.skip(SkipReason::SpecialFile);
+        listing.skip(name, SkipReason::SpecialFile);
         return Ok(());
     }
     let file = listing.roots.open(at).map_err(|error| Error::io("open", &name, &error))?;
     let stream = Arc::new(StreamSource::new(Box::new(file)));
-    listing.files.push(Arc::new(SourceFile::stream(name, stream)));
-    Ok(())
+    listing.select(SourceFile::stream(name, stream), Named::Explicitly)
 }

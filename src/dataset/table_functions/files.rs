@@ -15,37 +15,54 @@ use datafusion::scalar::ScalarValue;
 use parquet::file::statistics::Statistics;
 
 use crate::common::error::{Error, Result};
-use crate::dataset::{Dataset, DatasetFile};
+use crate::dataset::listing::SkipReason;
+use crate::dataset::{Dataset, DatasetFile, hive_partitions};
 use crate::formats::parquet::ParquetLayout;
 
-/// One row for each file.
+/// A row of `files()`.
+struct FileRow<'a> {
+    name: &'a str,
+    /// `None` if the file was skipped.
+    file: Option<&'a DatasetFile>,
+    problem: Option<String>,
+}
+
+/// One row for each file, including the skipped files that may hold data.
 ///
 /// # Errors
 /// None that a user can cause.
 pub(crate) fn files_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
-    let files = &dataset.files;
-    let layout = |file: &DatasetFile| file.layout.clone().ok();
-    let modified = files
+    let listed = dataset.files.iter().map(|file| FileRow {
+        name: &file.source.name,
+        file: Some(file),
+        problem: file.layout.as_ref().err().map(|error| error.message().to_string()),
+    });
+    let skipped = dataset.skipped.iter().filter(|entry| entry.reason != SkipReason::Repeated);
+    let skipped = skipped.map(|entry| FileRow {
+        name: &entry.name,
+        file: None,
+        problem: Some(format!("skipped: {}", entry.reason.describe())),
+    });
+    let mut rows: Vec<FileRow<'_>> = listed.chain(skipped).collect();
+    rows.sort_by_key(|row| row.name);
+    let layout = |row: &FileRow<'_>| row.file?.layout.clone().ok();
+    let modified = rows
         .iter()
-        .map(|file| i64::try_from(file.source.identity.modified_ns / 1_000_000_000).ok());
+        .map(|row| i64::try_from(row.file?.source.identity.modified_ns / 1_000_000_000).ok());
     RecordBatch::try_from_iter_with_nullable([
-        ("file", texts(files, |file| Some(file.source.name.clone())), false),
-        ("bytes", numbers(files, |file| Some(file.source.identity.len)), true),
-        ("rows", numbers(files, known_rows), true),
-        ("format", texts(files, |file| Some(layout(file)?.format.to_string())), true),
+        ("file", texts(&rows, |row| Some(row.name.to_string())), false),
+        ("bytes", numbers(&rows, |row| Some(row.file?.source.identity.len)), true),
+        ("rows", numbers(&rows, |row| known_rows(row.file?)), true),
+        ("format", texts(&rows, |row| Some(layout(row)?.format.to_string())), true),
         ("modified", Arc::new(modified.collect::<TimestampSecondArray>()), true),
         (
             "compression",
-            texts(files, |file| Some(format!("{:?}", layout(file)?.compression).to_lowercase())),
+            texts(&rows, |row| Some(format!("{:?}", layout(row)?.compression).to_lowercase())),
             true,
         ),
-        ("columns", numbers(files, |file| Some(layout(file)?.columns.len() as u64)), true),
-        ("partition", texts(files, |file| partition_of(dataset, file)), true),
-        (
-            "problem",
-            texts(files, |file| Some(file.layout.as_ref().err()?.message().to_string())),
-            true,
-        ),
+        ("columns", numbers(&rows, |row| Some(layout(row)?.columns.len() as u64)), true),
+        ("partition", texts(&rows, |row| partition_of(dataset, row.file?)), true),
+        ("problem", texts(&rows, |row| row.problem.clone()), true),
     ])
 }
 
@@ -60,7 +77,7 @@ fn partition_of(dataset: &Dataset, file: &DatasetFile) -> Option<String> {
     let fields = dataset.partitions.fields.iter();
     let pairs: Vec<String> = fields
         .zip(&file.partition_values)
-        .map(|(field, value)| format!("{}={value}", field.name()))
+        .map(|(field, value)| format!("{}={}", field.name(), hive_partitions::format_value(value)))
         .collect();
     (!pairs.is_empty()).then(|| pairs.join("/"))
 }

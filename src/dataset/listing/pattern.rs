@@ -1,0 +1,133 @@
+//! Glob patterns, and matching them against whole paths.
+//!
+//! Object stores and archives have a flat list of paths instead of directories. Matching such a
+//! path gives the same result as walking directories would.
+
+use globset::GlobMatcher;
+
+use super::Listing;
+use super::skip::{SkipReason, is_hidden, is_skipped_directory};
+use crate::common::error::{Error, Result};
+
+/// One component of a pattern.
+#[derive(Debug, Clone)]
+pub(super) enum Step {
+    Literal(String),
+    Glob(Glob),
+    AnyDepth,
+}
+
+/// A component with wildcards.
+#[derive(Debug, Clone)]
+pub(super) struct Glob {
+    pub text: String,
+    matcher: GlobMatcher,
+}
+
+impl Glob {
+    pub(super) fn matches(&self, name: &str) -> bool {
+        // A file may really be called `a[1].csv`.
+        self.matcher.is_match(name) || name == self.text
+    }
+
+    /// Whether a name would match if its extension were in another case, as `A.CSV` with `*.csv`.
+    pub(super) fn matches_other_case(&self, name: &str) -> bool {
+        let extensions = (name.rsplit_once('.'), self.text.rsplit_once('.'));
+        let (Some((stem, extension)), Some((_, wanted))) = extensions else { return false };
+        extension != wanted
+            && extension.eq_ignore_ascii_case(wanted)
+            && self.matches(&format!("{stem}.{wanted}"))
+    }
+
+    /// Whether a matching name is skipped. `_*.csv` asks for hidden names, but `*.csv` does not.
+    pub(super) fn skips(&self, name: &str, is_directory: impl FnOnce() -> bool) -> bool {
+        match is_hidden(name) {
+            true => !self.text.starts_with(['.', '_']),
+            false => {
+                is_skipped_directory(name) && !is_skipped_directory(&self.text) && is_directory()
+            }
+        }
+    }
+}
+
+/// How the name of an entry was selected. The skip rules depend on it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Named<'a> {
+    /// The user wrote the name.
+    Explicitly,
+    /// It matches this component of a pattern.
+    ByGlob(&'a str),
+    /// It was found in a directory.
+    ByDirectory,
+}
+
+pub(super) fn has_glob(text: &str) -> bool {
+    text.contains(['*', '?', '['])
+}
+
+/// Compiles a part of `pattern` that consists of whole components.
+pub(super) fn compile(part: &str, pattern: &str, listing: &mut Listing) -> Result<Vec<Step>> {
+    let step = |component: &str| {
+        if component == "**" {
+            return Ok(Step::AnyDepth);
+        }
+        if !has_glob(component) {
+            return Ok(Step::Literal(component.to_string()));
+        }
+        let matcher = listing.glob(component).map_err(|error| {
+            Error::sql(format!("invalid glob pattern {pattern:?}: {}", error.kind()))
+        })?;
+        Ok(Step::Glob(Glob { text: component.to_string(), matcher }))
+    };
+    part.split('/').filter(|component| !component.is_empty()).map(step).collect()
+}
+
+/// One way in which a path matches the start of a pattern.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Match<'a> {
+    /// The steps that remain. Only the members of an archive can match them.
+    pub rest: &'a [Step],
+    pub named: Named<'a>,
+    /// Why the path is not selected although it is close to the pattern.
+    pub skip: Option<SkipReason>,
+}
+
+/// All ways in which the relative path of a file matches the start of a pattern.
+pub(super) fn match_path<'a>(path: &str, steps: &'a [Step]) -> Vec<Match<'a>> {
+    let mut matches = vec![Match { rest: steps, named: Named::Explicitly, skip: None }];
+    let mut names = path.split('/').peekable();
+    while let Some(name) = names.next() {
+        let is_file = names.peek().is_none();
+        for before in std::mem::take(&mut matches) {
+            advance(before, name, is_file, &mut matches);
+        }
+    }
+    matches
+}
+
+/// Adds the matches that follow from one more component of the path.
+fn advance<'a>(before: Match<'a>, name: &str, is_file: bool, matches: &mut Vec<Match<'a>>) {
+    let is_skipped = if is_file { is_hidden(name) } else { is_skipped_directory(name) };
+    let hidden = before.skip.or(is_skipped.then_some(SkipReason::Hidden));
+    let (rest, named, skip): (&[Step], _, _) = match before.rest {
+        [] | [Step::AnyDepth] => (&[], Named::ByDirectory, hidden),
+        [Step::AnyDepth, rest @ ..] => {
+            advance(Match { rest, ..before }, name, is_file, matches);
+            (before.rest, Named::ByDirectory, hidden)
+        }
+        [Step::Literal(literal), rest @ ..] if literal == name => {
+            (rest, Named::Explicitly, before.skip)
+        }
+        [Step::Glob(glob), rest @ ..] if glob.matches(name) => {
+            let is_skipped = glob.skips(name, || !is_file);
+            (rest, Named::ByGlob(&glob.text), if is_skipped { hidden } else { before.skip })
+        }
+        [Step::Glob(glob)] if is_file && glob.matches_other_case(name) => {
+            (&[], Named::ByGlob(&glob.text), hidden.or(Some(SkipReason::OtherCase)))
+        }
+        _ => return,
+    };
+    if !matches.iter().any(|known| known.rest.len() == rest.len() && known.skip == skip) {
+        matches.push(Match { rest, named, skip });
+    }
+}

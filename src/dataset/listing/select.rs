@@ -1,0 +1,125 @@
+//! File selection: decides whether a file that a pattern found is read, expanded or skipped.
+//!
+//! Local directories, object stores and archives all pass their files through here, so the same
+//! names give the same table wherever they are.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use super::archive::PendingArchive;
+use super::pattern::{Named, Step, match_path};
+use super::skip::{
+    SkipReason, Verdict, classify, classify_match, extension, file_name, has_data_extension,
+    why_hidden,
+};
+use super::{Listing, tables};
+use crate::common::error::Result;
+use crate::dataset::{REQUESTS_MAX, in_parallel};
+use crate::formats::InputFormat;
+use crate::formats::source_file::SourceFile;
+use crate::storage::archive::is_archive_name;
+
+impl Listing {
+    /// Applies the skip rules to a file whose path is not hidden.
+    pub(super) fn select(&mut self, file: SourceFile, named: Named<'_>) -> Result<()> {
+        let name = file_name(&file.name);
+        let verdict = match named {
+            Named::Explicitly => Verdict::Read,
+            Named::ByGlob(glob) => classify_match(name, glob),
+            Named::ByDirectory => classify(name),
+        };
+        match verdict {
+            // Markers often have no extension, and some stores list directories as empty objects.
+            _ if file.identity.len == 0 && !file.is_stream() => {
+                let is_data = named == Named::Explicitly
+                    || verdict != Verdict::Skip(SkipReason::NotData) && has_data_extension(name);
+                self.skip(file.name, if is_data { SkipReason::Empty } else { SkipReason::NotData });
+            }
+            Verdict::Skip(SkipReason::Log) if named != Named::ByDirectory => {
+                self.undecided.push((Arc::new(file), SkipReason::Log));
+            }
+            Verdict::Skip(reason) => self.skip(file.name, reason),
+            Verdict::Ambiguous => self.undecided.push((Arc::new(file), SkipReason::SideFile)),
+            Verdict::Read
+                if is_archive_name(name) || named == Named::Explicitly && is_opaque(&file) =>
+            {
+                let (file, is_named) = (Arc::new(file), named == Named::Explicitly);
+                self.archives.push(PendingArchive { file, steps: Vec::new(), is_named });
+            }
+            Verdict::Read => self.add(Arc::new(file))?,
+        }
+        Ok(())
+    }
+
+    /// Selects a file from a flat list of paths, if its relative path matches the steps.
+    pub(super) fn select_path(
+        &mut self,
+        file: SourceFile,
+        path: &str,
+        steps: &[Step],
+    ) -> Result<()> {
+        tables::detect_in_path(&file.name, path, self);
+        let mut matches = match_path(path, steps);
+        let is_archive = is_archive_name(path) && file.identity.len > 0;
+        matches.retain(|found| is_archive || found.rest.is_empty());
+        matches.sort_by_key(|found| (found.skip, found.rest.len()));
+        let Some(best) = matches.first() else { return Ok(()) };
+        match best.skip {
+            Some(SkipReason::Hidden) => self.skip(file.name, why_hidden(path)),
+            Some(reason) => self.skip(file.name, reason),
+            None if best.rest.is_empty() => self.select(file, best.named)?,
+            None => {
+                let file = Arc::new(file);
+                for found in matches.iter().filter(|found| found.skip.is_none()) {
+                    let (file, steps) = (Arc::clone(&file), found.rest.to_vec());
+                    self.archives.push(PendingArchive { file, steps, is_named: false });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Decides on the files with ambiguous names, by the other files of their location, which are
+    /// those from `start` on.
+    pub(super) fn resolve_undecided(&mut self, start: usize) -> Result<()> {
+        let undecided = std::mem::take(&mut self.undecided);
+        if undecided.is_empty() {
+            return Ok(());
+        }
+        let mut samples: HashMap<String, &Arc<SourceFile>> = HashMap::new();
+        for file in &self.files[start..] {
+            samples.entry(extension(&file.name)).or_insert(file);
+        }
+        let has_tables = samples.keys().any(|known| InputFormat::is_known_extension(known));
+        let is_alone =
+            samples.is_empty() && undecided.iter().all(|(_, reason)| *reason != SkipReason::Log);
+        let is_data = |idx: usize| match &undecided[idx] {
+            (_, SkipReason::Log) => !has_tables,
+            _ if is_alone => true,
+            (file, _) => samples.get(&extension(&file.name)).is_some_and(|sample| {
+                first_name(file).is_some_and(|name| Some(name) == first_name(sample))
+            }),
+        };
+        let decisions = in_parallel(undecided.len(), REQUESTS_MAX, is_data);
+        for ((file, reason), is_data) in undecided.into_iter().zip(decisions) {
+            match is_data {
+                Some(true) => self.add(file)?,
+                _ => self.skip(file.name.clone(), reason),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether the name of a file says nothing about its format, as with stdin and download links.
+fn is_opaque(file: &SourceFile) -> bool {
+    file.archive_entry().is_none() && !InputFormat::is_known_extension(&extension(&file.name))
+}
+
+/// The first column name or key of a text file. Files that share it are parts of one table.
+fn first_name(file: &Arc<SourceFile>) -> Option<String> {
+    let head = file.head(256).ok()?;
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    let text = String::from_utf8_lossy(&head).to_lowercase();
+    text.split(|c| !is_word(c)).find(|word| !word.is_empty()).map(str::to_string)
+}

@@ -1,0 +1,128 @@
+//! Finds the Delta Lake, Iceberg or Hudi table that listed files belong to.
+//!
+//! Such a table keeps the files of deleted and updated rows, so reading them as plain files gives
+//! wrong results. A table in the listed directories is found by the listing itself. Parent
+//! directories are checked afterwards, and only for Parquet files, so that other formats pay nothing.
+
+use std::collections::HashSet;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::skip::extension;
+use super::{Listing, StorageContext};
+use crate::common::error::Result;
+use crate::common::notes::NoteKind;
+use crate::formats::InputFormat;
+use crate::formats::source_file::SourceFile;
+use crate::storage::object_store;
+use crate::storage::table_format::{LocalSearch, Table, TableFormat};
+
+/// For how many directories of one list of objects the parents are checked.
+const REMOTE_DIRECTORIES_MAX: usize = 8;
+/// The log of a Spark streaming job. Only a failed batch leaves files that it does not list.
+const STREAMING_LOG: &str = "_spark_metadata";
+
+/// Records a local directory if it is the root of a table. Its `names`, if known, save the lookups.
+pub(super) fn detect_in_directory(at: &Path, names: Option<&[String]>, listing: &mut Listing) {
+    let has = |wanted: &str| names.is_some_and(|names| names.iter().any(|name| name == wanted));
+    let root = || at.join("").display().to_string();
+    if has(STREAMING_LOG) {
+        report_streaming_log(&root(), listing);
+    }
+    if (names.is_none() || TableFormat::ALL.iter().any(|format| has(format.log_directory())))
+        && let Some(format) = TableFormat::of_root(at, &listing.roots)
+    {
+        listing.tables.insert((root(), format));
+    }
+}
+
+/// Records the table whose log contains an object or a member. `name` ends with `path`.
+pub(super) fn detect_in_path(name: &str, path: &str, listing: &mut Listing) {
+    let Some(base) = name.strip_suffix(path) else { return };
+    if let Some((root, format)) = TableFormat::of_log_file(path) {
+        listing.tables.insert((format!("{base}{root}"), format));
+    } else if let Some((root, _)) = path.split_once(STREAMING_LOG) {
+        report_streaming_log(&format!("{base}{root}"), listing);
+    }
+}
+
+fn report_streaming_log(root: &str, listing: &mut Listing) {
+    let message = format!("{root}{STREAMING_LOG} is ignored: uncommitted files are read too");
+    listing.notes.insert((NoteKind::Layout, message));
+}
+
+impl Listing {
+    /// Finds a table whose data files are among the listed files.
+    ///
+    /// # Errors
+    /// When an object store fails. A request that it refuses is not an error.
+    pub(in crate::dataset) fn find_table(
+        &self,
+        locations: &[String],
+        places: &StorageContext,
+    ) -> Result<Option<Table>> {
+        // Someone who asks for `*.csv` does not mean the data files of a table.
+        let wants_others = locations.iter().all(|location| !may_be_table_data(location));
+        for (root, format) in &self.tables {
+            let wants_log = locations.iter().any(|text| format.is_in_log(text));
+            let is_data = |file: &Arc<SourceFile>| {
+                !(wants_log && format.is_in_log(&file.name[root.len()..]))
+                    && (!wants_others || may_be_table_data(&file.name))
+            };
+            if self.files_from(root).iter().any(is_data) {
+                let root = root.strip_suffix('/').unwrap_or(".").to_string();
+                return Ok(Some(Table { format: *format, root }));
+            }
+        }
+        let (mut search, mut remote) = (LocalSearch::default(), HashSet::new());
+        for start in &self.starts {
+            let is_data = |file: &&Arc<SourceFile>| {
+                let rest = &file.name[start.len()..];
+                (start.is_empty()
+                    || start.ends_with('/')
+                    || rest.is_empty()
+                    || rest.starts_with('/'))
+                    && file.archive_entry().is_none()
+                    && may_be_table_data(&file.name)
+            };
+            let Some(file) = self.files_from(start).iter().find(is_data) else { continue };
+            let table = if object_store::is_url(start) {
+                let directory = start.rsplit_once('/').map_or("", |(directory, _)| directory);
+                if remote.len() == REMOTE_DIRECTORIES_MAX || !remote.insert(directory) {
+                    continue;
+                }
+                Table::near_object(start, &places.objects)?
+            } else {
+                search.enclosing(&Path::new(".").join(start), &places.roots)
+            };
+            if let Some(table) = table.filter(|table| !table.format.is_in_log(&file.name)) {
+                return Ok(Some(table));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Removes the log files of the tables. The log of Iceberg is not in a hidden directory.
+    pub(in crate::dataset) fn remove_table_logs(&mut self) {
+        for (root, format) in &self.tables {
+            let log = format!("{root}{}/", format.log_directory());
+            if self.files.iter().any(|file| !file.name.starts_with(&log)) {
+                self.files.retain(|file| !file.name.starts_with(&log));
+                self.skipped.retain(|skipped| !skipped.name.starts_with(&log));
+            }
+        }
+    }
+
+    /// The files whose names start with a prefix.
+    fn files_from(&self, prefix: &str) -> &[Arc<SourceFile>] {
+        let rest = &self.files[self.files.partition_point(|file| file.name.as_str() < prefix)..];
+        &rest[..rest.partition_point(|file| file.name.starts_with(prefix))]
+    }
+}
+
+/// Whether a name is that of a Parquet file or has no extension of another supported format.
+fn may_be_table_data(name: &str) -> bool {
+    let extension = extension(name);
+    InputFormat::Parquet.reader().extensions().contains(&extension.as_str())
+        || !InputFormat::is_known_extension(&extension) && extension != "txt"
+}

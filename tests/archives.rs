@@ -1,0 +1,164 @@
+use std::fs;
+use std::io::{Cursor, Write};
+use std::path::Path;
+
+use swath::{Engine, EngineBuilder, ErrorCode, NoteKind};
+use zip::write::SimpleFileOptions;
+use zip::{CompressionMethod, ZipWriter};
+
+/// Offsets of fields in the local header and in the directory entry of a member.
+const FLAGS: (usize, usize) = (6, 8);
+const METHOD: (usize, usize) = (8, 10);
+const CRC: (usize, usize) = (14, 16);
+const LENGTH: (usize, usize) = (22, 24);
+
+pub(crate) fn zip(members: &[(&str, &[u8])]) -> Vec<u8> {
+    zip_with(CompressionMethod::DEFLATE, members)
+}
+
+fn zip_with(method: CompressionMethod, members: &[(&str, &[u8])]) -> Vec<u8> {
+    let mut writer = ZipWriter::new(Cursor::new(Vec::new()));
+    for (name, bytes) in members {
+        let options = SimpleFileOptions::default().compression_method(method);
+        writer.start_file(*name, options).expect("a new name");
+        writer.write_all(bytes).expect("written");
+    }
+    writer.finish().expect("finished").into_inner()
+}
+
+/// Overwrites a field of the only member of an archive.
+fn patched(mut archive: Vec<u8>, (local, central): (usize, usize), value: &[u8]) -> Vec<u8> {
+    let entry = archive.windows(4).rposition(|bytes| bytes == b"PK\x01\x02").expect("an entry");
+    for start in [local, entry + central] {
+        archive[start..start + value.len()].copy_from_slice(value);
+    }
+    archive
+}
+
+/// An archive with a CSV file of the numbers below `count`, with about 100 bytes in each row.
+fn numbers(count: u64) -> Vec<u8> {
+    let padding = "x".repeat(90);
+    let rows: String = (0..count).map(|n| format!("{n},{padding}\n")).collect();
+    zip_with(CompressionMethod::STORE, &[("a.csv", format!("n,s\n{rows}").as_bytes())])
+}
+
+fn sum(engine: &Engine, location: &Path) -> swath::Result<String> {
+    let answer = engine.query(&format!("SELECT sum(n) FROM '{}'", location.display()))?;
+    Ok(super::slt::rows(&answer).remove(0).remove(0))
+}
+
+/// Sums the column `n` of an archive. The result or the error must contain `expected`.
+fn check(builder: EngineBuilder, archive: &[u8], expected: &str) -> Option<ErrorCode> {
+    let dir = tempfile::tempdir().expect("a directory");
+    fs::write(dir.path().join("t.zip"), archive).expect("written");
+    let result = sum(&builder.build().expect("an engine"), dir.path());
+    let found = result.clone().unwrap_or_else(|error| error.to_string());
+    assert!(found.contains(expected), "expected {expected}, found {found}");
+    result.err().map(|error| error.code())
+}
+
+#[test]
+fn members_are_read_from_memory_from_a_temporary_file_and_as_a_stream() {
+    for count in [10, 100_000, 360_000] {
+        let total = count * (count - 1) / 2;
+        let archive = numbers(count);
+        assert_eq!(check(Engine::builder().threads(4), &archive, &total.to_string()), None);
+        let code = check(Engine::builder(), &patched(archive, CRC, &[0; 4]), "checksum");
+        assert_eq!(code, Some(ErrorCode::BadFileFormat));
+    }
+}
+
+#[test]
+fn damaged_and_unsupported_archives_are_errors() {
+    let good = || zip(&[("a.csv", b"n\n1\n2\n")]);
+    for (archive, expected) in [
+        (good()[..60].to_vec(), "truncated or invalid ZIP archive"),
+        (patched(good(), LENGTH, &4_u32.to_le_bytes()), "longer than the archive declares"),
+        (patched(good(), LENGTH, &9_u32.to_le_bytes()), "shorter than the archive declares"),
+        (patched(good(), FLAGS, &[1]), "encrypted ZIP archives are not supported"),
+        (patched(good(), METHOD, &[9]), "method 9 (Deflate64) is not supported"),
+    ] {
+        check(Engine::builder(), &archive, expected);
+    }
+}
+
+#[test]
+fn limits_are_checked_before_decompression() {
+    let small = zip(&[("a.csv", b"n\n7\n")]);
+    let nest = |inner: &[u8]| zip(&[("inner.zip", inner)]);
+    assert_eq!(check(Engine::builder(), &nest(&nest(&small)), "7"), None);
+    let large = patched(small.clone(), LENGTH, &1_000_000_000_u32.to_le_bytes());
+    for (archive, expected) in [
+        (nest(&nest(&nest(&small))), "nested more than 3 levels deep"),
+        (nest(&large), "expands to more than 200 times its size"),
+        (large, "expands to more than 200 times its size"),
+    ] {
+        assert_eq!(check(Engine::builder(), &archive, expected), Some(ErrorCode::LimitExceeded));
+    }
+}
+
+#[test]
+fn an_archive_is_read_from_stdin() {
+    let archive = zip(&[("k=1/a.csv", b"n\n1\n"), ("k=2/a.csv", b"n\n2\n")]);
+    let engine = Engine::builder().stdin(Cursor::new(archive)).build().expect("an engine");
+    let answer = engine.query("SELECT k, n FROM stdin ORDER BY k").expect("read");
+    assert_eq!(super::slt::rows(&answer), [["1", "1"], ["2", "2"]]);
+}
+
+#[test]
+fn executors_read_the_members_themselves() {
+    let builder = Engine::builder().cluster(super::cluster::address()).expect("an address");
+    let engine = builder.build().expect("an engine");
+    let answer = engine.query("SELECT sum(n) FROM 'testdata/archives/formats.zip'").expect("read");
+    assert!(!answer.notes().iter().any(|note| note.kind == NoteKind::RanHere));
+    assert_eq!(super::slt::rows(&answer), [["31"]]);
+}
+
+#[test]
+fn a_replaced_archive_is_read_again() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let engine = Engine::builder().cache_dir(dir.path().join("cache")).build().expect("an engine");
+    let path = dir.path().join("t.zip");
+    for (text, expected) in [(b"n,m\n1,2\n", "1"), (b"m,n\n1,2\n", "2")] {
+        fs::write(&path, zip(&[("a.csv", text)])).expect("written");
+        assert_eq!(sum(&engine, &path).expect("read"), expected);
+    }
+}
+
+#[test]
+fn writes_into_an_archive_are_refused() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (path, archive) = (dir.path().join("t.zip"), zip(&[("a.csv", b"n\n1\n")]));
+    fs::write(&path, &archive).expect("written");
+    let engine = Engine::open().expect("an engine");
+    for sql in [
+        "COPY (SELECT 2 AS n) TO '{}' (FORMAT csv)",
+        "COPY (SELECT 2 AS n) TO '{}' (FORMAT csv, APPEND)",
+        "COPY (SELECT 2 AS n) TO '{}/b.csv'",
+        "INSERT INTO '{}' VALUES (2)",
+    ] {
+        let error = engine.query(&sql.replace("{}", &path.to_string_lossy())).expect_err(sql);
+        assert!(error.message().contains("ZIP archives are read-only"), "{sql}: {error}");
+        assert_eq!(fs::read(&path).expect("read"), archive);
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn an_archive_outside_the_sandbox_is_not_read() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (inside, archive) = (dir.path().join("in"), zip(&[("a.csv", b"n\n1\n")]));
+    fs::create_dir(&inside).expect("created");
+    fs::write(inside.join("t.zip"), &archive).expect("written");
+    fs::write(dir.path().join("out.zip"), &archive).expect("written");
+    std::os::unix::fs::symlink("../out.zip", inside.join("link.zip")).expect("linked");
+    let builder = Engine::builder().roots(std::slice::from_ref(&inside)).expect("a root");
+    let engine = builder.build().expect("an engine");
+    for location in ["", "t.zip/a.csv", "*.zip/*.csv", "**/*.csv"] {
+        assert_eq!(sum(&engine, &inside.join(location)).expect(location), "1");
+    }
+    for location in ["link.zip", "link.zip/a.csv", "../out.zip/*.csv"] {
+        let error = sum(&engine, &inside.join(location)).expect_err(location);
+        assert_eq!(error.code(), ErrorCode::InsufficientPrivilege, "{location}: {error}");
+    }
+}
