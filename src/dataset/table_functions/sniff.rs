@@ -14,6 +14,8 @@ use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::dataset::Dataset;
 use crate::formats::csv::CsvLayout;
+use crate::formats::csv::dialect::{CsvOptions, Ragged};
+use crate::formats::csv::reject::OnError;
 use crate::formats::{FileLayout, Found};
 
 /// The table: one row for each file, in path order; what does not apply to a format is NULL.
@@ -53,7 +55,7 @@ pub(crate) fn sniff_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> 
         ("format", text(&|layout| Some(layout.format.to_string()))),
         ("compression", text(&|layout| Some(format!("{:?}", layout.compression).to_lowercase()))),
         ("encoding", csv(&|csv| Some(csv.dialect.encoding.name().to_lowercase()))),
-        ("delim", csv(&|csv| byte(csv.dialect.delimiter))),
+        ("delim", csv(&|csv| csv.dialect.delimiter_text())),
         ("quote", csv(&|csv| byte(csv.dialect.quote))),
         ("escape", csv(&|csv| byte(csv.dialect.escape))),
         ("comment", csv(&|csv| byte(csv.dialect.comment))),
@@ -142,7 +144,25 @@ fn columns_of(layout: &FileLayout) -> String {
     columns.collect::<Vec<_>>().join(", ")
 }
 
-/// The call that reads the file as it was detected, with the types of the whole dataset where they are sure.
+fn list_literal<'a>(items: impl Iterator<Item = &'a String>) -> String {
+    format!("[{}]", items.map(|item| quote_literal(item)).collect::<Vec<_>>().join(", "))
+}
+
+/// The options that the user gave to accept rows and values that would otherwise be errors.
+fn leniency_options(given: &CsvOptions) -> impl Iterator<Item = &'static str> {
+    let options = [
+        (given.all_varchar, "all_varchar => true"),
+        (given.lenient, "strict => false"),
+        (given.ragged == Ragged::Pad, "ragged => 'pad'"),
+        (given.ragged == Ragged::Reject, "ragged => 'reject'"),
+        (given.on_error == OnError::Null, "on_error => 'null'"),
+        (given.on_error == OnError::Reject, "on_error => 'reject'"),
+    ];
+    options.into_iter().filter_map(|(is_given, option)| is_given.then_some(option))
+}
+
+/// The call that reads the file as it was detected, with the dataset's types where they are
+/// certain.
 fn call(name: &str, layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> String {
     let dialect = &csv.dialect;
     let mut options = Vec::new();
@@ -151,11 +171,8 @@ fn call(name: &str, layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> 
         Some(byte) => quote_literal(&char::from(byte).to_string()),
         None => quote_literal(""),
     };
-    if dialect.blank_after_delimiter {
-        let delimiter = char::from(dialect.delimiter.unwrap_or(b','));
-        options.push(format!("delim => {}", quote_literal(&format!("{delimiter} "))));
-    } else if dialect.delimiter.is_some() {
-        options.push(format!("delim => {}", byte(dialect.delimiter)));
+    if let Some(delimiter) = dialect.delimiter_option() {
+        options.push(format!("delim => {}", quote_literal(&delimiter)));
     }
     options.push(format!("quote => {}", byte(dialect.quote)));
     if dialect.escape.is_some() {
@@ -168,11 +185,24 @@ fn call(name: &str, layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> 
     if dialect.skip_lines > 0 {
         options.push(format!("skip => {}", dialect.skip_lines));
     }
+    let given = &dataset.options.format.csv;
+    let footer_lines = csv.shape.footer.line_count().filter(|count| *count > 0);
+    if let Some(count) = given.skip_footer.or(footer_lines) {
+        options.push(format!("skip_footer => {count}"));
+    }
+    if csv.has_derived_names || given.names.is_some() || given.names_without_header.is_some() {
+        let names = layout.columns.iter().map(|column| &column.name);
+        options.push(format!("names => {}", list_literal(names)));
+    }
+    if let Some(words) = &given.null_words {
+        options.push(format!("nullstr => {}", list_literal(words.iter())));
+    }
+    options.extend(leniency_options(given).map(String::from));
     if dialect.encoding != encoding_rs::UTF_8 {
         let encoding = dialect.encoding.name().to_lowercase();
         options.push(format!("encoding => {}", quote_literal(&encoding)));
     }
-    let notation = &dataset.options.format.csv.notation;
+    let notation = &given.notation;
     if notation.decimal != b'.' {
         options.push(format!("decimal => {}", byte(Some(notation.decimal))));
     }
@@ -180,8 +210,7 @@ fn call(name: &str, layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> 
         options.push(format!("thousands => {}", byte(notation.thousands)));
     }
     if !notation.units.is_empty() {
-        let units: Vec<_> = notation.units.iter().map(|unit| quote_literal(unit)).collect();
-        options.push(format!("units => [{}]", units.join(", ")));
+        options.push(format!("units => {}", list_literal(notation.units.iter())));
     }
     for (option, format) in
         [("dateformat", &notation.date_format), ("timestampformat", &notation.timestamp_format)]
@@ -195,7 +224,9 @@ fn call(name: &str, layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> 
         .iter()
         .filter(|spec| layout.position_of(&spec.name).is_some())
         .filter(|spec| {
-            csv.all_seen || dataset.options.types.contains_key(&spec.name.to_lowercase())
+            csv.all_seen
+                || spec.is_converted
+                || dataset.options.types.contains_key(&spec.name.to_lowercase())
         })
         .map(|spec| format!("{}: '{}'", quote_literal(&spec.name), sql_type_name(&spec.data_type)))
         .collect();

@@ -172,11 +172,14 @@ pub(crate) fn check_types(folder: &Path, given: &Schema, roots: &Sandbox) -> Res
 /// Refuses CSV files that are read in another way than new ones are written.
 pub(crate) fn check_notation(path: &Path, dataset: &Dataset) -> Result<()> {
     let (said, shown) = (&dataset.options.format.csv, path.display());
+    let mut layouts = dataset.files.iter().filter_map(|file| file.layout.as_ref().ok()?.csv());
     let options = [
+        ("delim", layouts.any(|csv| !csv.dialect.is_writable())),
         ("decimal", said.notation.decimal != Notation::default().decimal),
         ("dateformat", said.notation.date_format.is_some()),
         ("timestampformat", said.notation.timestamp_format.is_some()),
         ("skip", said.skip_lines.is_some_and(|count| count > 0)),
+        ("skip_footer", said.skip_footer.is_some_and(|count| count > 0)),
         ("comment", said.comment.flatten().is_some()),
         ("quote", said.quote.is_some_and(|quote| quote != Some(b'"'))),
         ("escape", said.escape.flatten().is_some_and(|escape| escape != b'"')),

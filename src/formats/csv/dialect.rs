@@ -9,13 +9,18 @@ use super::reject::OnError;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::formats::text::parse::Notation;
 
+/// The value of `delim` for columns that are aligned with spaces, as in pandas.
+const SPACE_RUNS: &str = r"\s+";
+
 /// The writing of one CSV file, found by sniffing or given by the user.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Dialect {
-    /// Byte between two fields; `None` reads each line as one field.
+    /// The first byte of the delimiter; `None` reads each line as one field.
     pub delimiter: Option<u8>,
-    /// Whether fields begin behind the blanks that follow a delimiter.
-    pub blank_after_delimiter: bool,
+    /// The remaining bytes of a delimiter such as `::` or `§`.
+    pub delimiter_rest: Vec<u8>,
+    /// Which spaces next to a delimiter belong to no field.
+    pub padding: Padding,
     /// Byte around a field that holds delimiters or newlines.
     pub quote: Option<u8>,
     /// Byte before a quote inside a quoted field, where quotes are not doubled.
@@ -34,11 +39,26 @@ pub struct Dialect {
     pub encoding: &'static Encoding,
 }
 
+/// The spaces next to a delimiter that belong to no field.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub enum Padding {
+    /// Spaces are data.
+    #[default]
+    None,
+    /// Those after it, as in `a, b`.
+    After,
+    /// Those on both sides, as in `a | b`. If the delimiter is a space, a run of spaces is one.
+    Around,
+    /// Those on both sides, and each line also starts and ends with a delimiter: `| a | b |`.
+    Bordered,
+}
+
 impl Default for Dialect {
     fn default() -> Self {
         Dialect {
             delimiter: Some(b','),
-            blank_after_delimiter: false,
+            delimiter_rest: Vec::new(),
+            padding: Padding::None,
             quote: Some(b'"'),
             escape: None,
             comment: None,
@@ -59,18 +79,61 @@ impl Dialect {
     pub fn is_splittable(&self) -> bool {
         self.comment.is_none()
             && self.strict
-            && !self.blank_after_delimiter
+            && self.has_plain_delimiter()
             && self.encoding == encoding_rs::UTF_8
+    }
+
+    /// Whether fields are separated by one byte and nothing else.
+    pub(crate) fn has_plain_delimiter(&self) -> bool {
+        self.delimiter_rest.is_empty() && self.padding == Padding::None
+    }
+
+    /// Whether the CSV writer, which takes a single byte, can write files with this delimiter.
+    pub(crate) fn is_writable(&self) -> bool {
+        self.has_plain_delimiter() || self.delimiter_rest.is_empty() && self.delimiter != Some(b' ')
+    }
+
+    pub(crate) fn delimiter_bytes(&self) -> Vec<u8> {
+        self.delimiter.iter().chain(&self.delimiter_rest).copied().collect()
+    }
+
+    /// The delimiter without its padding.
+    pub(crate) fn delimiter_text(&self) -> Option<String> {
+        self.delimiter.map(|_| String::from_utf8_lossy(&self.delimiter_bytes()).into_owned())
+    }
+
+    /// The value of `delim` that selects this delimiter and padding.
+    pub(crate) fn delimiter_option(&self) -> Option<String> {
+        let escape = |c: char| match c {
+            '\t' => r"\t".to_string(),
+            c if c.is_ascii_control() => format!(r"\x{:02x}", u32::from(c)),
+            c => c.to_string(),
+        };
+        let text: String = self.delimiter_text()?.chars().map(escape).collect();
+        Some(match self.padding {
+            Padding::None => text,
+            _ if text == " " => SPACE_RUNS.to_string(),
+            _ if text.trim().is_empty() => text,
+            Padding::After => format!("{text} "),
+            Padding::Around | Padding::Bordered => format!(" {text} "),
+        })
+    }
+
+    pub(super) fn with_delimiter(&self, bytes: &[u8], padding: Padding) -> Self {
+        let delimiter_rest = bytes.get(1..).unwrap_or_default().to_vec();
+        Dialect { delimiter: bytes.first().copied(), delimiter_rest, padding, ..self.clone() }
     }
 }
 
 /// What the user said about a CSV file; what is `None` is sniffed.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct CsvOptions {
-    /// `delim`, `sep`, `delimiter`.
+    /// The first byte of `delim`.
     pub delimiter: Option<u8>,
-    /// Whether `delim` is followed by a blank.
-    pub blank_after_delimiter: bool,
+    /// The remaining bytes of `delim`.
+    pub delimiter_rest: Vec<u8>,
+    /// The spaces that `delim` starts or ends with.
+    pub padding: Padding,
     /// `quote`; the inner `None` switches quoting off.
     pub quote: Option<Option<u8>>,
     /// `escape`.
@@ -112,14 +175,24 @@ pub struct CsvOptions {
 impl CsvOptions {
     /// Sets the delimiter from the value of the option called `option`.
     pub(crate) fn set_delimiter(&mut self, option: &str, written: &str) -> Result<()> {
-        // As in `a, "b, c"`: spaces after the delimiter belong to no field.
-        let bare = written.strip_suffix(' ').filter(|bare| !bare.is_empty());
-        self.blank_after_delimiter = bare.is_some();
-        let empty = || {
-            Error::sql(format!("option `{option}` must be one character, found \"\""))
-                .with_code(ErrorCode::InvalidParameterValue)
+        let text = unescape(written);
+        let (bare, padding) = match text.trim_matches(' ') {
+            SPACE_RUNS => (" ", Padding::Around),
+            "" if text.len() > 1 => (text.as_str(), Padding::Around),
+            "" => (text.as_str(), Padding::None),
+            bare if text.starts_with(' ') => (bare, Padding::Around),
+            bare if text.ends_with(' ') => (bare, Padding::After),
+            bare => (bare, Padding::None),
         };
-        self.delimiter = Some(one_byte(option, bare.unwrap_or(written))?.ok_or_else(empty)?);
+        let is_valid = |(_, rest): &(&u8, &[u8])| rest.is_empty() || !bare.contains(['\n', '\r']);
+        let Some((first, rest)) = bare.as_bytes().split_first().filter(is_valid) else {
+            return Err(Error::sql(format!(
+                "option `{option}` must be one or more characters within a line, found {written:?}"
+            ))
+            .with_code(ErrorCode::InvalidParameterValue));
+        };
+        (self.delimiter, self.delimiter_rest, self.padding) =
+            (Some(*first), rest.to_vec(), padding);
         Ok(())
     }
 
@@ -141,6 +214,28 @@ pub enum Ragged {
     Fit,
     /// Leave them out, counted.
     Reject,
+}
+
+/// Replaces the escape sequences `\t`, `\x01`, `\u0001` and `\001`. Any other backslash stays.
+fn unescape(written: &str) -> String {
+    let decode = |escape: &str| {
+        let (digits, radix) = match escape.as_bytes().first()? {
+            b't' => return Some(('\t', 1)),
+            b'x' => (1..3, 16),
+            b'u' => (1..5, 16),
+            _ => (0..3, 8),
+        };
+        let code = u32::from_str_radix(escape.get(digits.clone())?, radix).ok()?;
+        Some((char::from_u32(code)?, digits.end))
+    };
+    let (mut text, mut rest) = (String::new(), written);
+    while let Some((before, escape)) = rest.split_once('\\') {
+        let (c, len) = decode(escape).unwrap_or(('\\', 0));
+        text.push_str(before);
+        text.push(c);
+        rest = &escape[len..];
+    }
+    text + rest
 }
 
 /// Reads an option that must be one ASCII character; empty text means "none".

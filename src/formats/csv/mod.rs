@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! sniff (dialect, header, types)  ->  layout of one file
+//! shape (totals, footers, units)  ->  the lines that are not rows
 //! split (record boundaries)       ->  byte ranges for tasks
 //! reader (tokenize, decode)       ->  batches
 //! ```
@@ -12,9 +13,11 @@ pub mod dialect;
 pub(super) mod filter_pushdown;
 pub mod reader;
 pub mod reject;
+pub(crate) mod shape;
 pub(crate) mod simd;
 pub mod sniff;
 pub mod split;
+mod tail;
 #[cfg(any(test, fuzzing))]
 pub mod test_support;
 mod tokenizer;
@@ -26,6 +29,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use self::dialect::{CsvOptions, Dialect};
+use self::shape::Shape;
 use self::split::Splits;
 use super::compression::Compression;
 use super::source_file::SourceFile;
@@ -35,7 +39,7 @@ use super::{
     FormatOptions, Found, InputFormat, ReadRequest, Rows, rows_of,
 };
 use crate::common::error::{Error, Place, Result};
-use zone_map::ZoneMapBuilder;
+use zone_map::{RANGE_LEN_BYTES, ZoneMapBuilder};
 
 /// Bytes of one sample.
 const SAMPLE_LEN_BYTES: usize = 64 * 1024;
@@ -111,6 +115,10 @@ pub struct CsvLayout {
     pub dialect: Dialect,
     /// Offset of the first record in the decoded file.
     pub data_start: u64,
+    /// The lines from there on that are not rows.
+    pub(crate) shape: Shape,
+    /// Whether the names come from a `#Fields:` line or from two header rows.
+    pub has_derived_names: bool,
     /// What the user said about ragged rows.
     pub ragged: dialect::Ragged,
     /// What the user said about values that do not fit.
@@ -161,7 +169,14 @@ pub fn inspect(
     };
     let is_plain = is_utf8 && compression == Compression::None && !file.is_stream();
     let mut all_seen = !cut;
-    if is_plain && cut && options.sample_rows == Some(usize::MAX) {
+    let reads_all = options.sample_rows == Some(usize::MAX);
+    // The end of an object costs a request, so the reader finds the footer of a small one. It cannot
+    // do so for a file that is split between tasks.
+    let is_small_object = file.as_object().is_some() && file.identity.len <= RANGE_LEN_BYTES;
+    if is_plain && (!is_small_object || reads_all || depth == Depth::Deep) {
+        tail::resolve_footer(file, &mut sniffed)?;
+    }
+    if is_plain && cut && reads_all {
         look_through(file, &mut sniffed, options)?;
         all_seen = true;
     } else if is_plain && cut && depth == Depth::Deep {
@@ -180,6 +195,8 @@ pub fn inspect(
         details: FormatDetails::Csv(CsvLayout {
             dialect: sniffed.dialect,
             data_start: sniffed.data_start,
+            shape: sniffed.shape,
+            has_derived_names: sniffed.has_derived_names,
             ragged: match options.ragged {
                 dialect::Ragged::Error if options.lenient => dialect::Ragged::Fit,
                 ragged => ragged,
@@ -261,13 +278,15 @@ fn look_through(
 ) -> Result<()> {
     let open = file.open()?;
     let (mut start, mut len) = (sniffed.data_start, LOOK_LEN_BYTES);
-    while start < file.identity.len {
-        let end = (start + len).min(file.identity.len);
+    let data_end = sniffed.shape.footer.offset().unwrap_or(file.identity.len);
+    while start < data_end {
+        let end = (start + len).min(data_end);
         let mut text = vec![0; usize::try_from(end - start).unwrap_or(SAMPLE_LEN_BYTES)];
         open.read_exact_at(&mut text, start)?;
-        let cut = end < file.identity.len;
-        let width = sniffed.names.len();
-        let (piece, used) = sniff::sniff_records(&sniffed.dialect, &text, cut, width, options);
+        let cut = end < data_end;
+        let (width, filter) = (sniffed.names.len(), &sniffed.shape.filter);
+        let (piece, used) =
+            sniff::sniff_records(&sniffed.dialect, &text, cut, width, filter, options);
         for (column, more) in sniffed.evidence.iter_mut().zip(&piece) {
             column.merge(more);
         }
@@ -288,17 +307,17 @@ fn deepen(
     options: &CsvOptions,
 ) -> Result<()> {
     let open = file.open()?;
-    let len = file.identity.len;
+    let len = sniffed.shape.footer.offset().unwrap_or(file.identity.len);
     let sample = SAMPLE_LEN_BYTES as u64;
-    let width = sniffed.names.len();
+    let (width, filter) = (sniffed.names.len(), &sniffed.shape.filter);
     let splits = Splits::new(Arc::clone(file), sniffed.dialect.clone(), sniffed.data_start, 1, 1);
     let starts = [len / 4, len / 2, len / 4 * 3, len.saturating_sub(sample)];
     for start in starts.into_iter().filter(|&start| start >= sample) {
-        let start = splits.record_behind(&open, start)?;
+        let start = splits.record_behind(&open, start)?.min(len);
         let end = (start + sample).min(len);
         let mut text = vec![0; usize::try_from(end - start).unwrap_or(SAMPLE_LEN_BYTES)];
         open.read_exact_at(&mut text, start)?;
-        let piece = sniff::sniff_piece(&sniffed.dialect, &text, end < len, width, options);
+        let piece = sniff::sniff_piece(&sniffed.dialect, &text, end < len, width, filter, options);
         for (column, more) in sniffed.evidence.iter_mut().zip(&piece) {
             column.merge(more);
         }
@@ -358,6 +377,10 @@ pub fn open(
         let (bytes, lines) = skip(bytes, start, newline, &file.name)?;
         (bytes, Some(lines))
     };
+    let bytes: Box<dyn Read + Send> = match csv.shape.footer.offset() {
+        Some(data_end) => Box::new(bytes.take(data_end.saturating_sub(start))),
+        None => bytes,
+    };
     let counted = Arc::clone(file);
     let lines_before: Box<dyn FnOnce() -> u64 + Send> = match skipped_lines {
         Some(lines) => Box::new(move || lines),
@@ -370,6 +393,7 @@ pub fn open(
         len_max: (plain && !file.is_stream()).then(|| file.identity.len.saturating_sub(start)),
         dialect: csv.dialect.clone(),
         width: layout.columns.len(),
+        shape: csv.shape.clone(),
         ragged: csv.ragged,
         on_error: csv.on_error,
         record_len_max_bytes: csv.record_len_max_bytes,

@@ -13,6 +13,7 @@ use super::decode::ColumnSpec;
 use super::dialect::{Dialect, Ragged};
 use super::reader::{CsvReader, Input, LinesBefore, RECORD_LEN_MAX_BYTES};
 use super::reject::{OnError, Rejects};
+use super::shape::Shape;
 use super::split::Splits;
 use crate::formats::source_file::SourceFile;
 use crate::formats::{ReadRequest, Rows, Wanted, rows_of};
@@ -84,6 +85,7 @@ fn batches(text: &[u8], step: usize, end: u64, how: How) -> (Rows, Arc<Rejects>)
         len_max: Some(text.len() as u64),
         dialect: Dialect { strict: how.ragged != Ragged::Fit, ..Dialect::default() },
         width: 3,
+        shape: Shape::default(),
         ragged: how.ragged,
         on_error: how.on_error,
         record_len_max_bytes: RECORD_LEN_MAX_BYTES,

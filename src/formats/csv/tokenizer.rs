@@ -7,7 +7,7 @@
 
 use std::borrow::Cow;
 
-use super::dialect::Dialect;
+use super::dialect::{Dialect, Padding};
 
 /// One field: a range of bytes without its quotes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,12 +51,12 @@ const STRAY_LEN_MAX_BYTES: usize = 64 << 10;
 #[derive(Debug, Clone)]
 pub(crate) struct Tokenizer {
     delimiter: Option<u8>,
+    delimiter_rest: Vec<u8>,
     quote: Option<u8>,
     escape: Option<u8>,
     newline: u8,
     strict: bool,
-    /// Whether blanks at the front of a field are no part of it.
-    trims: bool,
+    padding: Padding,
     /// How many fields a record should have, to tell what a stray quote means.
     width: usize,
 }
@@ -65,11 +65,12 @@ impl Tokenizer {
     pub(crate) fn new(dialect: &Dialect) -> Self {
         Tokenizer {
             delimiter: dialect.delimiter,
+            delimiter_rest: dialect.delimiter_rest.clone(),
             quote: dialect.quote,
             escape: dialect.escape.filter(|escape| Some(*escape) != dialect.quote),
             newline: dialect.newline,
             strict: dialect.strict,
-            trims: dialect.blank_after_delimiter,
+            padding: dialect.padding,
             width: 0,
         }
     }
@@ -142,6 +143,53 @@ impl Tokenizer {
         stray: Stray,
         fields: &mut Vec<Field>,
     ) -> Result<Option<usize>, Malformed> {
+        let used = self.split_fields(bytes, at_end, stray, fields)?;
+        if used.is_some() && matches!(self.padding, Padding::Around | Padding::Bordered) {
+            self.trim_ends(bytes, fields);
+        }
+        Ok(used)
+    }
+
+    /// Removes the spaces before each delimiter, and the empty fields outside the borders.
+    fn trim_ends(&self, bytes: &[u8], fields: &mut Vec<Field>) {
+        for field in fields.iter_mut().filter(|field| !field.quoted) {
+            let text = &bytes[field.start..field.end];
+            field.end -= text.iter().rev().take_while(|byte| **byte == b' ').count();
+        }
+        let is_empty = |field: &Field| field.start == field.end && !field.quoted;
+        let [first, .., last] = &fields[..] else { return };
+        let has_borders = self.padding == Padding::Bordered && fields.len() > 2 && is_empty(first);
+        if is_empty(last) && (has_borders || self.delimiter == Some(b' ')) {
+            fields.pop();
+            if has_borders {
+                fields.remove(0);
+            }
+        }
+    }
+
+    /// The position of the next delimiter or newline from `start` on.
+    #[inline]
+    fn find_field_end(&self, bytes: &[u8], mut start: usize, delimiter: u8) -> Option<usize> {
+        loop {
+            let end = find_either(bytes, start, delimiter, self.newline)?;
+            if self.delimiter_rest.is_empty()
+                || bytes[end] == self.newline
+                || bytes[end + 1..].starts_with(&self.delimiter_rest)
+            {
+                return Some(end);
+            }
+            start = end + 1;
+        }
+    }
+
+    #[inline]
+    fn split_fields(
+        &self,
+        bytes: &[u8],
+        at_end: bool,
+        stray: Stray,
+        fields: &mut Vec<Field>,
+    ) -> Result<Option<usize>, Malformed> {
         fields.clear();
         // A delimiter that cannot occur on its own makes the loop below free of a branch.
         let delimiter = self.delimiter.unwrap_or(self.newline);
@@ -152,7 +200,7 @@ impl Tokenizer {
             if fields.len() == FIELDS_MAX {
                 return Err(Malformed::TooWide);
             }
-            if self.trims {
+            if self.padding != Padding::None {
                 position += bytes[position..].iter().take_while(|byte| **byte == b' ').count();
             }
             if self.quote.is_some() && bytes.get(position).copied() == self.quote {
@@ -163,7 +211,7 @@ impl Tokenizer {
                         match bytes.get(after) {
                             None => return Ok(Some(after)),
                             Some(&byte) if byte == self.newline => return Ok(Some(after + 1)),
-                            Some(_) => position = after + 1,
+                            Some(_) => position = after + 1 + self.delimiter_rest.len(),
                         }
                         continue;
                     }
@@ -173,10 +221,10 @@ impl Tokenizer {
                 }
             }
             let start = position;
-            match find_either(bytes, start, delimiter, self.newline) {
+            match self.find_field_end(bytes, start, delimiter) {
                 Some(end) if bytes[end] != self.newline => {
                     fields.push(Field { start, end, quoted: false, escaped: false });
-                    position = end + 1;
+                    position = end + 1 + self.delimiter_rest.len();
                 }
                 Some(end) => {
                     let stop = trim_return(bytes, start, end, self.newline);
@@ -252,8 +300,17 @@ impl Tokenizer {
             match bytes.get(after) {
                 None if at_end => return Ok(Some(after)),
                 None => return Ok(None),
-                Some(&byte) if byte == self.newline || Some(byte) == self.delimiter => {
-                    return Ok(Some(after));
+                Some(&byte) if byte == self.newline => return Ok(Some(after)),
+                Some(&byte) if Some(byte) == self.delimiter => {
+                    let rest = &bytes[after + 1..];
+                    if self.delimiter_rest.is_empty() || rest.starts_with(&self.delimiter_rest) {
+                        return Ok(Some(after));
+                    } else if !at_end && self.delimiter_rest.starts_with(rest) {
+                        return Ok(None);
+                    } else if byte != b' ' {
+                        return Err(Malformed::TextAfterQuote(after));
+                    }
+                    after += 1;
                 }
                 Some(b' ' | b'\t' | b'\r') => after += 1,
                 Some(_) => return Err(Malformed::TextAfterQuote(after)),
@@ -296,11 +353,24 @@ impl Tokenizer {
         Cow::Owned(value)
     }
 
+    /// The value of a field as a string; empty if the record does not have the field.
+    pub(crate) fn text_at(&self, bytes: &[u8], fields: &[Field], idx: usize) -> String {
+        let value = fields.get(idx).map(|field| self.value(bytes, *field)).unwrap_or_default();
+        String::from_utf8_lossy(&value).into_owned()
+    }
+
     /// The quote of the dialect.
     #[inline]
     pub(crate) fn quote(&self) -> Option<u8> {
         self.quote
     }
+}
+
+/// Whether a record is a line that has nothing but spaces and tabs.
+#[inline]
+pub(crate) fn is_blank_line(bytes: &[u8], fields: &[Field]) -> bool {
+    let [field] = fields else { return false };
+    !field.quoted && bytes[field.start..field.end].iter().all(|byte| matches!(byte, b' ' | b'\t'))
 }
 
 /// The first position from `start` on that holds `a` or `b`, eight bytes at a time.
@@ -368,8 +438,19 @@ mod tests {
 
     #[test]
     fn blanks_after_delimiters() {
-        let dialect = Dialect { blank_after_delimiter: true, ..Dialect::default() };
+        let dialect = Dialect { padding: Padding::After, ..Dialect::default() };
         check("a, \"b, c\",  d\n 1,2 , \n", &dialect, &[&["a", "b, c", "d"], &["1", "2 ", ""]]);
+    }
+
+    #[test]
+    fn long_and_padded_delimiters() {
+        let with =
+            |text: &str, padding| Dialect::default().with_delimiter(text.as_bytes(), padding);
+        check("a:b::\"c::\"::\n", &with("::", Padding::None), &[&["a:b", "c::", ""]]);
+        check("©§b", &with("§", Padding::None), &[&["©", "b"]]);
+        check("  a   \"b c\" d \r\n", &with(" ", Padding::Around), &[&["a", "b c", "d"]]);
+        check("a b   c\n", &with("  ", Padding::Around), &[&["a b", "c"]]);
+        check("| a  |   |\n", &with("|", Padding::Bordered), &[&["a", ""]]);
     }
 
     #[test]

@@ -90,13 +90,18 @@ impl CsvReader {
         } else if found < width {
             format!("to pad short rows with NULL: read_csv('{name}', ragged => 'pad')")
         } else {
-            let delimiter = self.input.dialect.delimiter.map_or(' ', char::from);
+            let delimiter = self.input.dialect.delimiter_text().unwrap_or_default();
             format!(
                 "values that contain '{delimiter}' must be quoted; to skip such rows: \
                  read_csv('{name}', ragged => 'reject')"
             )
         };
-        error.hint(hint)
+        match self.count_footer_lines() {
+            Some(count) => error
+                .hint(format!("if this is a footer: read_csv('{name}', skip_footer => {count})"))
+                .hint(hint),
+            None => error.hint(hint),
+        }
     }
 
     pub(super) fn malformed_error(&self, malformed: Malformed) -> Error {
@@ -142,7 +147,7 @@ pub(crate) fn too_wide(file_name: &str) -> Error {
         .hint(format!("if the file uses another delimiter: read_csv('{file_name}', delim => ';')"))
 }
 
-pub(super) fn shorten(text: &str) -> String {
+pub(crate) fn shorten(text: &str) -> String {
     const SHOWN_CHARS_MAX: usize = 60;
     if text.chars().count() <= SHOWN_CHARS_MAX {
         return text.to_string();

@@ -12,6 +12,7 @@
 
 mod errors;
 mod rejects;
+mod skipped;
 
 use std::cell::LazyCell;
 use std::io::Read;
@@ -26,14 +27,16 @@ use datafusion::arrow::compute::{concat, filter_record_batch};
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
 
-pub(crate) use self::errors::{too_long, too_wide};
+pub(crate) use self::errors::{shorten, too_long, too_wide};
 use super::decode::{ColumnBuilder, Misread};
 use super::dialect::{Dialect, Ragged};
 use super::filter_pushdown::{self, Prefilter};
 use super::reject::OnError;
+use super::shape::Shape;
+use super::shape::row_filter::QuickFilter;
 use super::simd::fields::ColumnFields;
 use super::simd::{Scanner, Structure};
-use super::tokenizer::{Field, Tokenizer};
+use super::tokenizer::{Field, Tokenizer, is_blank_line};
 use super::zone_map::{RangeWalk, ZoneMapBuilder};
 use crate::common::error::{Error, Place, Result};
 use crate::common::notes::Counts;
@@ -62,6 +65,8 @@ pub struct Input {
     pub dialect: Dialect,
     /// How many fields a record has.
     pub width: usize,
+    /// The lines that are not rows. `bytes` ends before a footer whose offset is known.
+    pub(crate) shape: Shape,
     /// What to do with records of another width.
     pub ragged: Ragged,
     /// What to do with what cannot be read.
@@ -84,6 +89,7 @@ pub struct CsvReader {
     /// None where each record needs the tokenizer.
     scanner: Option<Scanner>,
     scanned: Scanned,
+    quick_filter: QuickFilter,
     prefilter: Option<Prefilter>,
     ranges: Option<RangeWalk>,
     columns: Vec<Column>,
@@ -92,6 +98,8 @@ pub struct CsvReader {
     /// The unread bytes are `buffer[position..filled]`.
     position: usize,
     filled: usize,
+    /// This many bytes after `filled` are held back, because a pending footer may start in them.
+    held_len: usize,
     at_end: bool,
     /// Offset of `buffer[0]` in the decoded file.
     buffer_start: u64,
@@ -152,8 +160,11 @@ impl CsvReader {
         CsvReader {
             tokenizer: Tokenizer::for_width(&input.dialect, input.width),
             // Blank lines are rows or not in a file of one column: the tokenizer's business.
-            scanner: (input.width > 1).then(|| Scanner::new(&input.dialect)).flatten(),
+            scanner: (input.width > 1 && !input.shape.filter.needs_fields())
+                .then(|| Scanner::new(&input.dialect))
+                .flatten(),
             scanned: Scanned::default(),
+            quick_filter: QuickFilter::new(&input.shape.filter),
             prefilter: Prefilter::new(&request),
             ranges,
             columns,
@@ -161,6 +172,7 @@ impl CsvReader {
             buffer: Vec::new(),
             position: 0,
             filled: 0,
+            held_len: 0,
             at_end: false,
             buffer_start: input.start,
             lines_dropped: 0,
@@ -201,9 +213,9 @@ impl CsvReader {
                 is_over = true;
                 break;
             };
-            self.tally_stray_quotes(record_len);
-            if self.take_record(row_count)? {
-                row_count += 1;
+            if !self.skip_by_filter(record_len) {
+                self.tally_stray_quotes(record_len);
+                row_count += usize::from(self.take_record(row_count)?);
             }
             self.position += record_len;
         }
@@ -396,12 +408,14 @@ impl CsvReader {
         let own_len = end.saturating_sub(self.buffer_start + self.scanned.start as u64);
         let mut before = self.scanned.before(first);
         let len_max_bytes = self.input.record_len_max_bytes;
+        let (text, quick_filter) = (&self.buffer[self.scanned.start..], &self.quick_filter);
         let run_len = records[first..records.len().min(first.saturating_add(len_max))]
             .iter()
             .take_while(|record| {
                 let is_good = record.0.wrapping_sub(before.0) == width
                     && u64::from(before.1) < own_len
-                    && record.1.wrapping_sub(before.1) as usize <= len_max_bytes;
+                    && record.1.wrapping_sub(before.1) as usize <= len_max_bytes
+                    && !quick_filter.skips(text, before.1, record.1);
                 before = **record;
                 is_good
             })
@@ -422,6 +436,7 @@ impl CsvReader {
             if !rest.is_empty() && self.input.dialect.comment == Some(rest[0]) {
                 match memchr::memchr(self.input.dialect.newline, rest) {
                     Some(at) => {
+                        self.check_field_list(&rest[..at])?;
                         self.position += at + 1;
                         continue;
                     }
@@ -478,7 +493,8 @@ impl CsvReader {
 
     /// Whether the buffer may not grow for the record that fills it.
     fn is_too_full(&self) -> bool {
-        self.filled == self.buffer.len() && self.filled >= self.input.record_len_max_bytes
+        self.filled + self.held_len == self.buffer.len()
+            && self.filled >= self.input.record_len_max_bytes
     }
 
     /// Moves the unread bytes to the front and reads more behind them.
@@ -489,12 +505,13 @@ impl CsvReader {
         if self.position > 0 {
             self.lines_dropped += self.newlines_before(self.position);
             self.counted = (0, 0);
-            self.buffer.copy_within(self.position..self.filled, 0);
+            self.buffer.copy_within(self.position..self.filled + self.held_len, 0);
             self.buffer_start += self.position as u64;
             self.filled -= self.position;
             self.position = 0;
         }
-        if self.filled == self.buffer.len() {
+        let read_len = self.filled + self.held_len;
+        if read_len == self.buffer.len() {
             if self.is_too_full() {
                 return Err(self.too_long_error());
             }
@@ -506,14 +523,18 @@ impl CsvReader {
             self.buffer.resize(len, 0);
         }
         let read = loop {
-            match self.input.bytes.read(&mut self.buffer[self.filled..]) {
+            match self.input.bytes.read(&mut self.buffer[read_len..]) {
                 Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
                 result => break result,
             }
         };
         let count = read.map_err(|error| Error::io("read", &self.input.name, &error))?;
         self.at_end = count == 0;
-        self.filled += count;
+        self.held_len = (self.held_len + count).min(self.input.shape.footer.tail_len());
+        self.filled = read_len + count - self.held_len;
+        if self.at_end && self.held_len > 0 {
+            self.release_tail()?;
+        }
         Ok(())
     }
 
@@ -523,8 +544,11 @@ impl CsvReader {
         if self.fields.len() != self.input.width && !self.handle_ragged_row()? {
             return Ok(false);
         }
-        if self.input.width == 1 && self.is_blank() && self.rest_is_blank()? {
-            return Ok(false);
+        if self.input.width == 1 && self.is_blank() {
+            if self.rest_is_blank()? {
+                return Ok(false);
+            }
+            self.fields[0].end = self.fields[0].start;
         }
         let row_number = self.row_number;
         self.row_number += 1;
@@ -554,15 +578,15 @@ impl CsvReader {
     }
 
     fn is_blank(&self) -> bool {
-        matches!(self.fields[..], [field] if field.start == field.end && !field.quoted)
+        is_blank_line(&self.buffer[self.position..], &self.fields)
     }
 
-    /// Whether nothing but newlines follows: blank lines at the end of a file are no rows.
+    /// Whether only blank lines follow, which are not rows at the end of a file.
     fn rest_is_blank(&mut self) -> Result<bool> {
         self.blank_end = self.blank_end.max(self.offset());
         loop {
             let rest = &self.buffer[(self.blank_end - self.buffer_start) as usize..self.filled];
-            let other = rest.iter().position(|byte| !matches!(byte, b'\n' | b'\r'));
+            let other = rest.iter().position(|byte| !matches!(byte, b'\n' | b'\r' | b' '));
             self.blank_end += other.unwrap_or(rest.len()) as u64;
             if other.is_some() || self.at_end {
                 return Ok(other.is_none());

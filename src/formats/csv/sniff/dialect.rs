@@ -4,41 +4,29 @@
 //! of fields. Options that the user specified are fixed in every candidate. When two delimiters
 //! score about the same, a note says so.
 
+use super::delimiter::{Usual, detect_padding};
+use super::directives::Directives;
 use super::header::begins_with_names;
-use super::sample::{Record, evidence_for, is_text, read_records, skip_lines, walk_records};
+use super::header_rows::{PREAMBLE_RECORDS_MAX, count_title_rows, is_followed_by_blank_line};
+use super::sample::{evidence_for, is_text, read_records, skip_lines, walk_records};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units;
-use crate::formats::csv::dialect::{CsvOptions, Dialect};
+use crate::formats::csv::dialect::{CsvOptions, Dialect, Padding};
+use crate::formats::csv::shape::footer::strip_likely_footer;
+use crate::formats::csv::tokenizer::Field;
 
 /// The last is what Hive writes.
-const DELIMITERS: [u8; 6] = [b',', b'\t', b';', b'|', b'^', 1];
+pub(super) const DELIMITERS: [u8; 6] = [b',', b'\t', b';', b'|', b'^', 1];
 /// How many records a dialect is scored on.
 const SCORED_RECORDS_MAX: usize = 1000;
-/// Preambles longer than this are not looked for.
-const PREAMBLE_RECORDS_MAX: usize = 50;
-/// So many records say whether names stand behind a title.
-const TITLED_RECORDS_MAX: usize = 10;
-
-/// What the first line says that spreadsheets write for each other: `sep=;`.
-pub(super) fn declared_delimiter(body: &[u8], options: &CsvOptions) -> Option<CsvOptions> {
-    let line = body.split(|byte| *byte == b'\n').next()?;
-    let line = line.strip_suffix(b"\r").unwrap_or(line);
-    let [delimiter] = line.strip_prefix(b"sep=")? else { return None };
-    let is_open = options.delimiter.is_none() && options.skip_lines.is_none();
-    is_open.then(|| CsvOptions {
-        delimiter: Some(*delimiter),
-        skip_lines: Some(1),
-        ..options.clone()
-    })
-}
 
 /// How well a dialect cuts the sample.
 #[derive(Debug, Clone, Copy, PartialEq, PartialOrd)]
-struct Score {
+pub(super) struct Score {
     /// Share of the records behind the preamble that have the usual width.
-    even: f64,
-    width: usize,
-    preamble: usize,
+    pub(super) even: f64,
+    pub(super) width: usize,
+    pub(super) preamble: usize,
     /// Whether the quote is ever used.
     quoted: bool,
 }
@@ -46,23 +34,27 @@ struct Score {
 pub(super) fn sniff_dialect(
     body: &[u8],
     cut: bool,
-    options: &CsvOptions,
+    directives: &Directives,
     notes: &mut Vec<FileNote>,
     file_name: &str,
 ) -> Dialect {
+    let options = &directives.options;
     let newline = sniff_newline(body);
+    let body = if cut { body } else { strip_likely_footer(body, newline, options.skip_footer) };
     let (comment, comment_lines) = match options.comment {
         Some(comment) => (comment, 0),
-        None => sniff_comment(body, newline),
+        None => sniff_comment(&body[skip_lines(body, directives.line_count, newline)..], newline),
     };
     let usual = Dialect::default();
     let base = Dialect {
         newline,
         comment,
         delimiter: options.delimiter.or(usual.delimiter),
+        delimiter_rest: options.delimiter_rest.clone(),
+        padding: options.padding,
         quote: options.quote.unwrap_or(usual.quote),
         escape: options.escape.unwrap_or(usual.escape),
-        skip_lines: options.skip_lines.unwrap_or(comment_lines),
+        skip_lines: options.skip_lines.unwrap_or(directives.line_count + comment_lines),
         strict: !options.lenient,
         ..usual
     };
@@ -74,18 +66,35 @@ pub(super) fn sniff_dialect(
         ));
         return Dialect { delimiter: None, quote: options.quote.flatten(), ..base };
     }
-    let Some(Choice { mut dialect, score, rival }) =
-        choose_dialect(body, start, cut, &base, options)
-    else {
-        return base;
+    let choice = choose_dialect(body, start, cut, &base, options);
+    let usual = Usual {
+        dialect: choice.as_ref().map_or(&base, |choice| &choice.dialect),
+        score: choice.as_ref().map(|choice| choice.score),
+        body: &body[start..],
+        cut,
     };
-    report_dialect(&dialect, rival.as_ref(), options, notes, file_name);
-    if score.width == 1 && options.delimiter.is_none() {
+    let unusual = match options.delimiter {
+        None => usual.find_rare_delimiter().or_else(|| usual.find_space_delimiter(file_name)),
+        Some(_) => usual.find_space_runs(),
+    };
+    let is_unusual = unusual.is_some();
+    let unusual = unusual.and_then(|dialect| {
+        Some(Choice { score: score(&dialect, &body[start..], cut, false)?, dialect, rival: None })
+    });
+    let Some(Choice { mut dialect, score, rival }) = unusual.or(choice) else { return base };
+    if score.width > 1 {
+        dialect.padding = choose_padding(&dialect, &body[start..], cut, directives);
+    }
+    if is_unusual && options.delimiter.is_none() {
+        notes.push(report_unusual_delimiter(&dialect, file_name));
+    }
+    report_dialect(&dialect, rival.as_ref(), directives, notes, file_name);
+    if score.width == 1 && options.delimiter.is_none() && !is_unusual {
         single_column(&mut dialect, &body[start..], cut, notes, file_name);
     }
     let preamble_len = match score.preamble {
         _ if options.skip_lines.is_some() => 0,
-        0 => title_rows(&dialect, &body[start..], cut),
+        0 => count_title_rows(&dialect, &body[start..], cut),
         found => found,
     };
     if preamble_len > 0 {
@@ -102,6 +111,29 @@ pub(super) fn sniff_dialect(
         ));
     }
     dialect
+}
+
+/// Spaces next to a delimiter that the user specified are data, unless the option includes them.
+fn choose_padding(dialect: &Dialect, body: &[u8], cut: bool, directives: &Directives) -> Padding {
+    let detect =
+        || detect_padding(&Dialect { padding: Padding::None, ..dialect.clone() }, body, cut);
+    match dialect.padding {
+        _ if dialect.delimiter == Some(b' ') => dialect.padding,
+        Padding::None if !directives.is_delimiter_specified => detect(),
+        Padding::Around if detect() == Padding::Bordered => Padding::Bordered,
+        padding => padding,
+    }
+}
+
+fn report_unusual_delimiter(dialect: &Dialect, file_name: &str) -> FileNote {
+    let message = match dialect.delimiter_option() {
+        Some(option) => format!(
+            "detected the delimiter {}; to read each line as one value: delim => '\\t'",
+            units::quote_literal(&option)
+        ),
+        None => "detected a log file; read as one column; to split it: delim => ' '".to_string(),
+    };
+    FileNote::new(NoteKind::Dialect, format!("{file_name}: {message}"))
 }
 
 /// The candidate with the best score.
@@ -170,15 +202,24 @@ fn choose_dialect(
 fn report_dialect(
     dialect: &Dialect,
     rival: Option<&Dialect>,
-    options: &CsvOptions,
+    directives: &Directives,
     notes: &mut Vec<FileNote>,
     file_name: &str,
 ) {
-    if dialect.blank_after_delimiter && options.delimiter.is_none() {
-        let delimiter = show_byte(dialect.delimiter);
+    let options = &directives.options;
+    let unpadded = Dialect { padding: Padding::None, ..dialect.clone() };
+    if dialect.padding != Padding::None
+        && dialect.delimiter != Some(b' ')
+        && !directives.is_delimiter_specified
+        && let Some(option) = unpadded.delimiter_option()
+    {
+        let side = if dialect.padding == Padding::After { "after" } else { "around" };
         notes.push(FileNote::new(
             NoteKind::Dialect,
-            format!("{file_name}: ignored spaces after the delimiter {delimiter}"),
+            format!(
+                "{file_name}: ignored spaces {side} each delimiter; to keep them: delim => {}",
+                units::quote_literal(&option)
+            ),
         ));
     }
     if dialect.quote == Some(b'\'') && options.quote.is_none() {
@@ -269,26 +310,27 @@ fn candidates(body: &[u8], base: &Dialect, options: &CsvOptions) -> Vec<(f64, Di
         for &escape in &escapes {
             for &delimiter in &delimiters {
                 let rank = DELIMITERS.iter().position(|known| *known == delimiter).unwrap_or(0);
-                let blanks: &[bool] = match options.delimiter {
-                    Some(_) if options.blank_after_delimiter => &[true],
+                let paddings: &[Padding] = match options.delimiter {
                     // Only where it decides what a quote means.
-                    None if has_blank_before_quote(body, delimiter, quote) => &[false, true],
-                    _ => &[false],
+                    None if has_space_before_quote(body, delimiter, quote) => {
+                        &[Padding::None, Padding::After]
+                    }
+                    _ => std::slice::from_ref(&options.padding),
                 };
                 let handicap = 0.001 * rank as f64
                     // A quote that opens fields and pairs everywhere is no accident.
                     + if quote == Some(b'"') { 0.0 } else { -0.02 }
                     + if escape.is_none() { 0.0 } else { 0.001 };
-                for &blank_after_delimiter in blanks {
+                for &padding in paddings {
                     let dialect = Dialect {
                         delimiter: Some(delimiter),
-                        blank_after_delimiter,
+                        padding,
                         quote,
                         escape,
                         ..base.clone()
                     };
-                    let blank_handicap = if blank_after_delimiter { 0.001 } else { 0.0 };
-                    dialects.push((handicap + blank_handicap, dialect));
+                    let padding_handicap = if padding == Padding::None { 0.0 } else { 0.001 };
+                    dialects.push((handicap + padding_handicap, dialect));
                 }
             }
         }
@@ -296,29 +338,9 @@ fn candidates(body: &[u8], base: &Dialect, options: &CsvOptions) -> Vec<(f64, Di
     dialects
 }
 
-/// Whether a delimiter, a blank and a quote follow each other, as in `a, "b, c"`.
-fn has_blank_before_quote(body: &[u8], delimiter: u8, quote: Option<u8>) -> bool {
+/// Whether a delimiter, a space and a quote follow each other, as in `a, "b, c"`.
+fn has_space_before_quote(body: &[u8], delimiter: u8, quote: Option<u8>) -> bool {
     quote.is_some_and(|quote| memchr::memmem::find(body, &[delimiter, b' ', quote]).is_some())
-}
-
-/// How many records before the header hold a title or nothing, as spreadsheets write them: `Sales,,,`.
-fn title_rows(dialect: &Dialect, body: &[u8], cut: bool) -> usize {
-    let filled = |record: &Record| record.values.iter().filter(|value| !value.is_empty()).count();
-    // Nearly every file: its first record is no title.
-    if read_records(dialect, body, cut, 1).first().is_none_or(|record| filled(record) > 1) {
-        // `Sales, 2024`, a blank line, and the names behind it.
-        let is_title = is_apart(dialect, body, 1)
-            && read_records(dialect, body, cut, TITLED_RECORDS_MAX)
-                .get(1..)
-                .is_some_and(begins_with_names);
-        return usize::from(is_title);
-    }
-    let records = read_records(dialect, body, cut, PREAMBLE_RECORDS_MAX + 1);
-    let width = records.first().map_or(0, |record| record.values.len());
-    let count = records.iter().take_while(|record| filled(record) <= 1).count();
-    let is_header = |record: &Record| record.values.len() == width && filled(record) == width;
-    // Two columns say too little: `name,` over `a,1` may well be a header.
-    if width > 2 && records.get(count).is_some_and(is_header) { count } else { 0 }
 }
 
 /// `\r` alone ends records where it is much more frequent than `\n` (old Macintosh files): outside
@@ -368,15 +390,14 @@ fn single_column(
     }
 }
 
-/// Whether a blank line stands behind the first records.
-fn is_apart(dialect: &Dialect, body: &[u8], count: usize) -> bool {
-    let end = read_records(dialect, body, true, count).last().map_or(0, |record| record.end);
-    matches!(body.get(end..), Some([b'\r', b'\n', ..] | [b'\n', ..]))
-}
-
 /// How well a dialect cuts a sample; `None` if its quote is a guess that cannot be.
-fn score(dialect: &Dialect, body: &[u8], cut: bool, guesses_quote: bool) -> Option<Score> {
-    let (mut widths, mut empties, mut quoted) = (Vec::new(), Vec::new(), false);
+pub(super) fn score(
+    dialect: &Dialect,
+    body: &[u8],
+    cut: bool,
+    guesses_quote: bool,
+) -> Option<Score> {
+    let (mut widths, mut empties, mut quoted) = (Vec::<usize>::new(), Vec::new(), false);
     // For each column: texts with quotes, and without.
     let mut texts: Vec<(usize, usize)> = Vec::new();
     let is_apostrophe = guesses_quote && dialect.quote == Some(b'\'');
@@ -393,7 +414,14 @@ fn score(dialect: &Dialect, body: &[u8], cut: bool, guesses_quote: bool) -> Opti
                 counts.1 += usize::from(!field.quoted && field.end > field.start && is_word);
             }
         }
-        widths.push(fields.len());
+        // The rule that psql draws below the header does not contain the delimiter.
+        let is_rule = |field: &Field| {
+            let text = &bytes[field.start..field.end];
+            text.len() > 2 && text.iter().all(|byte| matches!(byte, b'-' | b'+' | b'='))
+        };
+        let rule_width =
+            widths.last().copied().filter(|_| fields.len() == 1 && is_rule(&fields[0]));
+        widths.push(rule_width.unwrap_or(fields.len()));
         empties.push(fields.iter().all(|field| field.start == field.end));
         quoted |= fields.iter().any(|field| field.quoted);
     });
@@ -428,7 +456,10 @@ fn score(dialect: &Dialect, body: &[u8], cut: bool, guesses_quote: bool) -> Opti
     let is_preamble = width > 1
         && preamble * 2 < widths.len()
         && widths[..preamble].iter().all(|&found| {
-            found < width && (found == 1 || found * 2 <= width || is_apart(dialect, body, preamble))
+            found < width
+                && (found == 1
+                    || found * 2 <= width
+                    || is_followed_by_blank_line(dialect, body, preamble))
         });
     let preamble = if is_preamble { preamble } else { 0 };
     let body = &widths[preamble..];
@@ -454,7 +485,7 @@ fn find_separated_preamble(
         && start <= PREAMBLE_RECORDS_MAX
         && widths.len() - start >= 2
         && widths[..start].iter().all(|found| *found < width);
-    if !is_table || !(empties[start - 1] || is_apart(dialect, body, start)) {
+    if !is_table || !(empties[start - 1] || is_followed_by_blank_line(dialect, body, start)) {
         return None;
     }
     // Not a few lines about the table, but another one, with more rows.

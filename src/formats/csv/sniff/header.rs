@@ -4,9 +4,10 @@
 use datafusion::arrow::datatypes::DataType;
 
 use super::sample::{Record, evidence_for, gather_evidence, is_text, values_of};
-use crate::common::notes::{FileNote, NoteKind};
+use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units;
 use crate::formats::csv::dialect::CsvOptions;
+use crate::formats::csv::reader::shorten;
 use crate::formats::text::parse::{DateOrder, parse_date};
 use crate::formats::text::type_inference::Evidence;
 
@@ -36,11 +37,27 @@ pub(super) fn has_header(records: &[Record]) -> bool {
     let first_kinds: Vec<Evidence> = first.values.iter().map(|value| evidence_for(value)).collect();
     let text_count = first_kinds.iter().filter(|evidence| is_text(evidence)).count();
     let has_names = first.values.iter().any(|value| !value.trim().is_empty());
+    let is_rule = |cell: &str| cell.len() > 1 && cell.bytes().all(|byte| b"-=+:".contains(&byte));
+    let is_underlined = records
+        .get(1)
+        .is_some_and(|row| !row.is_empty() && row.filled().all(|(_, it)| is_rule(it)));
+    if has_names && is_underlined && text_count > 0 {
+        return true;
+    }
+    if is_line_of_data(records) {
+        return false;
+    }
     if !has_names || first.values.iter().any(|value| is_no_name(value)) || is_alike(records) {
         return false;
     }
     if records.len() == 1 {
-        return text_count == first.values.len();
+        let years: Vec<u32> = first.values.iter().filter_map(|it| it.trim().parse().ok()).collect();
+        let are_years = years.len() > 1
+            && text_count + years.len() == first.values.len()
+            && years
+                .windows(2)
+                .all(|pair| (1500..2200).contains(&pair[0]) && pair[0] + 1 == pair[1]);
+        return text_count == first.values.len() || are_years;
     }
     let below = gather_evidence(&records[1..], first.values.len(), &CsvOptions::default());
     let contrast = first_kinds.iter().zip(&below).any(is_over_values);
@@ -118,6 +135,70 @@ pub(super) fn has_header(records: &[Record]) -> bool {
         && (text_count > 0 || years.len() > 1 && years.windows(2).all(is_row))
 }
 
+/// Whether the first line of a one-column file is like the lines below it, as in a log or a list of
+/// identifiers, paths or sentences.
+fn is_line_of_data(records: &[Record]) -> bool {
+    const ID_LEN_MIN_BYTES: usize = 8;
+    const SENTENCE_WORDS_MIN: usize = 5;
+    let [first, below @ ..] = records else { return false };
+    let [line] = &first.values[..] else { return false };
+    let most = |test: &dyn Fn(&str) -> bool| {
+        below.iter().filter(|row| test(row.cell(0))).count() * 2 > below.len()
+    };
+    let has_digit = |text: &str| text.bytes().any(|byte| byte.is_ascii_digit());
+    let has_time = |text: &str| {
+        let mut windows = text.as_bytes().windows(4);
+        windows.any(|it| matches!(it, [b'0'..=b'9', b':', b'0'..=b'9', b'0'..=b'9']))
+    };
+    let has_words = |text: &str, count: usize| text.split_whitespace().nth(count - 1).is_some();
+    let is_path = |text: &str| text.starts_with('/') || text.starts_with("./");
+    let is_id =
+        |text: &str| text.len() == line.len() && text.len() >= ID_LEN_MIN_BYTES && has_digit(text);
+    let is_message = |text: &str| has_digit(text) && has_words(text, 3);
+    let is_sentence = |text: &str| has_words(text, SENTENCE_WORDS_MIN);
+    let kinds: [&dyn Fn(&str) -> bool; 5] =
+        [&has_time, &is_path, &is_id, &is_message, &is_sentence];
+    // A survey question can be a name.
+    !line.ends_with(['?', ':'])
+        && kinds.into_iter().any(|kind| kind(line) && most(kind))
+        && most(&|text| is_text(&evidence_for(text)))
+}
+
+/// Reports a header that nothing confirms: one without rows, or the first of a list of strings.
+pub(super) fn report_unconfirmed_header(
+    header: &Record,
+    rows: &[Record],
+    evidence: &[Evidence],
+    line_number: u64,
+    file_name: &str,
+) -> Option<FileNote> {
+    const USUAL_NAMES: &str = "name id key code word text line value label title item type tag \
+        category status city country email url path file description comment note message column";
+    let message = match (&header.values[..], evidence) {
+        _ if rows.is_empty() => {
+            format!(
+                "found a header but no rows, so the column types are unknown; if line {line_number} is data"
+            )
+        }
+        ([name], [column]) if is_text(column) => {
+            let lower = name.to_lowercase();
+            let stem = lower.trim_end_matches(|c: char| c == 's' || c.is_ascii_digit());
+            let style = |text: &str| (text.starts_with(char::is_lowercase), text.contains('_'));
+            let is_name = name.len() <= 2
+                || USUAL_NAMES.split(' ').any(|it| stem.ends_with(it) || lower.ends_with(it))
+                || values_of(rows, 0).all(|value| style(value) != style(name));
+            if is_name {
+                return None;
+            }
+            let name = units::quote_literal(&shorten(name));
+            format!("treated line {line_number} ({name}) as the header; if it is data")
+        }
+        _ => return None,
+    };
+    let message = format!("{file_name}: {message}: header => false");
+    Some(FileNote::tagged(NoteKind::Dialect, NoteTag::Routine, message))
+}
+
 /// Whether all records are written alike, digits among their letters: `line 1` over `line 2` is no name.
 fn is_alike(records: &[Record]) -> bool {
     const RECORDS_MIN: usize = 4;
@@ -145,7 +226,7 @@ fn is_alike(records: &[Record]) -> bool {
 }
 
 /// Whether a text is a value wherever it stands: an address, or a line that begins with a time.
-fn is_no_name(text: &str) -> bool {
+pub(super) fn is_no_name(text: &str) -> bool {
     let text = text.trim_start_matches(['[', ' ']);
     let first = text.split(' ').next().unwrap_or_default();
     let begins_with_date = text.get(..10).is_some_and(|date| {

@@ -1,31 +1,39 @@
 //! CSV sniffer: detects the encoding, dialect, header and column types of a file from a sample.
 //!
 //! ```text
-//! start of the file -> encoding -> dialect (newline, comment, delimiter, quote, preamble)
-//!                   -> header -> type evidence for each column -> notes about suspicious values
+//! start of the file -> encoding -> directives -> dialect (newline, delimiter, quote, titles)
+//!                   -> header -> shape (units, totals, footer) -> type evidence for each column
+//!                   -> notes about suspicious values
 //! ```
 //!
 //! Invariant: an option that the user specified is never overridden.
 
+mod delimiter;
 mod dialect;
+pub(super) mod directives;
 mod header;
+mod header_rows;
 mod notes;
-mod sample;
+pub(super) mod sample;
 
 use datafusion::arrow::datatypes::DataType;
 
-use self::dialect::{declared_delimiter, sniff_dialect};
-use self::header::{begins_with_names, has_header, unique_names};
+use self::dialect::sniff_dialect;
+use self::directives::read_directives;
+use self::header::{begins_with_names, has_header, report_unconfirmed_header, unique_names};
+use self::header_rows::{may_have_two_rows, merge_header_rows};
 use self::notes::{
     report_offsets, report_prose, report_repeated_header, report_short_years, share_number_hints,
 };
-use self::sample::{gather_evidence, read_records, skip_lines, walk_records};
+use self::sample::{Record, gather_evidence, read_records, skip_lines, walk_records};
 pub(crate) use self::sample::{sniff_piece, sniff_records};
-use super::dialect::{CsvOptions, Dialect};
+use super::dialect::{CsvOptions, Dialect, Padding};
 use super::reader::too_wide;
+use super::shape::body::{Body, Sample};
+use super::shape::{Excerpt, Shape};
 use super::tokenizer::Malformed;
 use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{FileNote, NoteKind};
+use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::formats::text::encoding::{self, Detected};
 use crate::formats::text::type_inference::Evidence;
 
@@ -42,6 +50,10 @@ pub struct Sniffed {
     pub record_count: usize,
     /// Where the first data record begins, in decoded bytes (a byte order mark counts).
     pub data_start: u64,
+    /// Whether the names come from a `#Fields:` line or from two header rows.
+    pub has_derived_names: bool,
+    /// The lines from `data_start` on that are not rows.
+    pub(crate) shape: Shape,
     /// What was guessed.
     pub notes: Vec<FileNote>,
 }
@@ -77,71 +89,62 @@ pub fn sniff(
     let body =
         &text[if encoding.encoding == encoding_rs::UTF_8 { encoding.mark_len_bytes } else { 0 }..];
     let mark_len_bytes = text.len() - body.len();
-    let declared = declared_delimiter(body, options);
-    let options = declared.as_ref().unwrap_or(options);
-    let mut dialect = sniff_dialect(body, cut, options, &mut notes, file_name);
+    let directives = read_directives(body, cut, options);
+    let has_specified_names = options.names.is_some();
+    let options = &directives.options;
+    let mut dialect = sniff_dialect(body, cut, &directives, &mut notes, file_name);
     dialect.encoding = encoding.encoding;
     let skipped = skip_lines(body, dialect.skip_lines, dialect.newline);
-    let records = read_records(&dialect, &body[skipped..], cut, usize::MAX);
-    let first = records.first();
-    if first.is_none() {
+    let excerpt = Excerpt {
+        file_name,
+        text: &body[skipped..],
+        newline: dialect.newline,
+        first_line: Some(dialect.skip_lines as u64 + 1),
+    };
+    let mut header = read_records(&dialect, excerpt.text, cut, usize::MAX);
+    let record_count = header.len();
+    if header.is_empty() {
         check_first_record(file_name, &dialect, body, skipped, cut)?;
     }
-    dialect.header = options.header.unwrap_or_else(|| has_header(&records));
-    let width = first.map_or(0, |record| record.values.len());
-    let names_nothing = |names: &[String]| {
-        let is_own = |own: &String| names.iter().any(|name| own.trim().eq_ignore_ascii_case(name));
-        first.is_some_and(|record| !record.values.iter().any(is_own))
-    };
-    if let Some(names) = &options.names_without_header
-        && options.header.is_none()
-        && names.len() == width
-        && names_nothing(names)
-        && !begins_with_names(&records)
-    {
-        // Texts over texts that are named otherwise are a row.
-        dialect.header = false;
-    }
-    let data_start = match first {
-        Some(record) if dialect.header => skipped + record.end,
-        _ => skipped,
-    };
-    let names = match &options.names_without_header {
-        // Other names than those of the header replace them, where they are as many.
-        Some(names)
-            if options.names.is_none()
-                && (!dialect.header || names.len() == width && names_nothing(names)) =>
-        {
-            &Some(names.clone())
-        }
-        _ => &options.names,
-    };
-    let raw_names: Vec<String> = match (names, first) {
-        (Some(names), _) if width == 0 || names.len() == width || options.takes_any_width() => {
-            names.clone()
-        }
-        (Some(names), _) => {
-            return Err(Error::sql(format!(
-                "the number of column names ({}) does not match the number of columns in the file \
-                 ({width})",
-                names.len()
-            ))
-            .with_code(ErrorCode::InvalidParameterValue)
-            .at(Place::file(file_name))
-            .hint("to rename only some columns, use AS or SELECT * RENAME (a AS b)"));
-        }
-        (None, Some(record)) if dialect.header => {
-            record.values.iter().map(|value| value.trim().to_string()).collect()
-        }
-        _ => vec![String::new(); width],
-    };
+    let merged_names = read_header(&header, &mut dialect, options, &excerpt, &mut notes);
+    let width = header.first().map_or(0, |record| record.values.len());
+    let header_len = usize::from(dialect.header) + usize::from(merged_names.is_some());
+    let records = header.split_off(header_len.min(record_count));
+    let first = header.last();
+    let has_derived_names = directives.fields_line.is_some()
+        || merged_names.as_ref().zip(first).is_some_and(|(names, row)| *names != row.values);
+    let own_names = merged_names.or_else(|| {
+        first.map(|record| record.values.iter().map(|value| value.trim().to_string()).collect())
+    });
+    let raw_names = choose_names(own_names, width, options, file_name)?;
     let names = unique_names(raw_names, dialect.header, file_name, &mut notes);
-    let data = if dialect.header { records.get(1..).unwrap_or_default() } else { &records[..] };
+    let file_offset = (mark_len_bytes + skipped) as u64;
+    let sample =
+        Sample { excerpt: &excerpt, cut, dialect: &dialect, header: &header, names: &names };
+    let Body { rows, start, mut shape } =
+        sample.find_body(records, file_offset, options, &mut notes);
+    let data = &rows[..];
     let mut evidence = gather_evidence(data, names.len(), options);
+    if let Some((line_number, list)) = &directives.fields_line {
+        shape.field_list = Some(list.clone());
+        if !has_specified_names {
+            let message = format!(
+                "{file_name}: took the column names from line {line_number}; to ignore it: header \
+                 => false"
+            );
+            notes.push(FileNote::tagged(NoteKind::Dialect, NoteTag::Routine, message));
+        }
+    }
+    if let (None, None, Some(first)) = (options.header, &options.names, first)
+        && (!cut || !data.is_empty())
+    {
+        let line_number = excerpt.line_number(first.start).unwrap_or(1);
+        notes.extend(report_unconfirmed_header(first, data, &evidence, line_number, file_name));
+    }
     if let (Some(given), Some(header)) = (&options.names, first)
         && dialect.header
         && options.header.is_none()
-        && names_nothing(given)
+        && shares_no_name(&header.values, given)
         && evidence.iter().all(|column| column.decide().data_type == DataType::Utf8View)
     {
         notes.push(FileNote::new(
@@ -153,7 +156,10 @@ pub fn sniff(
         ));
     }
     share_number_hints(&mut evidence, dialect.delimiter, &mut notes);
-    if options.delimiter.is_none() && dialect.delimiter == Some(b',') {
+    if options.delimiter.is_none() && dialect.delimiter == Some(b',') && width == 2 {
+        const LINES_MAX: usize = 100;
+        let as_written = Dialect { padding: Padding::None, ..dialect.clone() };
+        let records = read_records(&as_written, excerpt.text, cut, LINES_MAX);
         report_prose(&records, &evidence, file_name, &mut notes);
     }
     report_offsets(data, &names, &evidence, file_name, &mut notes);
@@ -172,10 +178,84 @@ pub fn sniff(
         dialect,
         names,
         evidence,
-        record_count: records.len(),
-        data_start: (mark_len_bytes + data_start) as u64,
+        record_count,
+        data_start: file_offset + start as u64,
+        has_derived_names,
+        shape,
         notes,
     })
+}
+
+/// Decides whether the records start with a header, and returns the names if it has two rows.
+fn read_header(
+    records: &[Record],
+    dialect: &mut Dialect,
+    options: &CsvOptions,
+    excerpt: &Excerpt<'_>,
+    notes: &mut Vec<FileNote>,
+) -> Option<Vec<String>> {
+    let is_open = options.skip_lines.is_none() && options.header != Some(false);
+    if is_open && let Some(names) = merge_header_rows(records) {
+        notes.push(excerpt.note(&format!(
+            "treated {} as group labels above the header; to use it as the header: skip => {}",
+            excerpt.describe_line(records[0].start),
+            dialect.skip_lines
+        )));
+        let labels = &excerpt.text[..records[1].start];
+        dialect.skip_lines += memchr::memchr_iter(dialect.newline, labels).count();
+        dialect.header = true;
+        return Some(names);
+    }
+    // Strings over strings are a row if `columns` names them differently.
+    let is_renamed = |names: &Vec<String>| {
+        let is_other = |first: &Record| {
+            first.values.len() == names.len() && shares_no_name(&first.values, names)
+        };
+        records.first().is_some_and(is_other) && !begins_with_names(records)
+    };
+    dialect.header = options.header.unwrap_or_else(|| {
+        has_header(records) && !options.names_without_header.as_ref().is_some_and(is_renamed)
+    });
+    if is_open && dialect.header && may_have_two_rows(records) {
+        notes.push(excerpt.note(&format!(
+            "{} may be a second header row, but was read as data; to use it as the header: skip \
+             => {}",
+            excerpt.describe_line(records[1].start),
+            excerpt.line_number(records[1].start).unwrap_or(1) - 1
+        )));
+    }
+    None
+}
+
+fn shares_no_name(own: &[String], names: &[String]) -> bool {
+    !own.iter().any(|own| names.iter().any(|name| own.trim().eq_ignore_ascii_case(name)))
+}
+
+/// Chooses between the names in the header, if there is one, and those that the user specified.
+fn choose_names(
+    own: Option<Vec<String>>,
+    width: usize,
+    options: &CsvOptions,
+    file_name: &str,
+) -> Result<Vec<String>> {
+    // The names of `columns` replace a header only if they are as many and all different from it.
+    let replaces_header = |names: &&Vec<String>| {
+        own.as_ref().is_none_or(|own| names.len() == width && shares_no_name(own, names))
+    };
+    match options.names.as_ref().or(options.names_without_header.as_ref().filter(replaces_header)) {
+        Some(names) if width == 0 || names.len() == width || options.takes_any_width() => {
+            Ok(names.clone())
+        }
+        Some(names) => Err(Error::sql(format!(
+            "the number of column names ({}) does not match the number of columns in the file \
+             ({width})",
+            names.len()
+        ))
+        .with_code(ErrorCode::InvalidParameterValue)
+        .at(Place::file(file_name))
+        .hint("to rename only some columns, use AS or SELECT * RENAME (a AS b)")),
+        None => Ok(own.unwrap_or_else(|| vec![String::new(); width])),
+    }
 }
 
 /// Nothing can be known of a file whose first record cannot be read.

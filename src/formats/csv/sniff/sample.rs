@@ -5,7 +5,8 @@
 //! the expected number of fields.
 
 use crate::formats::csv::dialect::{CsvOptions, Dialect};
-use crate::formats::csv::tokenizer::{Field, Malformed, Tokenizer};
+use crate::formats::csv::shape::row_filter::RowFilter;
+use crate::formats::csv::tokenizer::{Field, Malformed, Tokenizer, is_blank_line};
 use crate::formats::text::parse::Notation;
 use crate::formats::text::type_inference::Evidence;
 
@@ -17,9 +18,10 @@ pub(crate) fn sniff_piece(
     text: &[u8],
     cut: bool,
     width: usize,
+    filter: &RowFilter,
     options: &CsvOptions,
 ) -> Vec<Evidence> {
-    let piece = sample_piece(dialect, text, cut, width, options);
+    let piece = sample_piece(dialect, text, cut, width, filter, options);
     // Inside quotes the fields are nonsense: take the piece only if it looks like the file.
     if piece.fitting_count * 10 < piece.record_count * 9 {
         return vec![Evidence::default(); width];
@@ -33,9 +35,10 @@ pub(crate) fn sniff_records(
     text: &[u8],
     cut: bool,
     width: usize,
+    filter: &RowFilter,
     options: &CsvOptions,
 ) -> (Vec<Evidence>, usize) {
-    let piece = sample_piece(dialect, text, cut, width, options);
+    let piece = sample_piece(dialect, text, cut, width, filter, options);
     (piece.evidence, if cut { piece.end } else { text.len() })
 }
 
@@ -55,6 +58,7 @@ fn sample_piece(
     text: &[u8],
     cut: bool,
     width: usize,
+    filter: &RowFilter,
     options: &CsvOptions,
 ) -> Piece {
     let tokenizer = Tokenizer::new(dialect);
@@ -65,6 +69,10 @@ fn sample_piece(
             return;
         }
         piece.fitting_count += 1;
+        let record = &bytes[..end - (text.len() - bytes.len())];
+        if filter.classify(record, |idx| tokenizer.text_at(bytes, fields, idx)).is_some() {
+            return;
+        }
         for (column, field) in piece.evidence.iter_mut().zip(fields) {
             observe(column, &String::from_utf8_lossy(&tokenizer.value(bytes, *field)), options);
         }
@@ -72,14 +80,33 @@ fn sample_piece(
     piece
 }
 
-pub(super) struct Record {
-    pub(super) values: Vec<String>,
-    /// Offset after the record.
-    pub(super) end: usize,
+pub(crate) struct Record {
+    pub(crate) values: Vec<String>,
+    /// The offset of the record in the sample.
+    pub(crate) start: usize,
+    /// The offset after the record.
+    pub(crate) end: usize,
+}
+
+impl Record {
+    /// A value without surrounding spaces; empty if the record is too short to have it.
+    pub(crate) fn cell(&self, idx: usize) -> &str {
+        self.values.get(idx).map_or("", |value| value.trim_ascii())
+    }
+
+    /// The cells that are not empty, with their positions.
+    pub(crate) fn filled(&self) -> impl Iterator<Item = (usize, &str)> {
+        let cells = self.values.iter().map(|value| value.trim_ascii()).enumerate();
+        cells.filter(|(_, cell)| !cell.is_empty())
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.filled().next().is_none()
+    }
 }
 
 /// Reads the complete records of a sample, without blank and comment lines.
-pub(super) fn read_records(
+pub(crate) fn read_records(
     dialect: &Dialect,
     text: &[u8],
     cut: bool,
@@ -92,7 +119,7 @@ pub(super) fn read_records(
             .iter()
             .map(|&field| String::from_utf8_lossy(&tokenizer.value(bytes, field)).into_owned())
             .collect();
-        records.push(Record { values, end });
+        records.push(Record { values, start: text.len() - bytes.len(), end });
     });
     records
 }
@@ -123,9 +150,7 @@ pub(super) fn walk_records(
             Err(malformed) => return Some(malformed),
         };
         position += used;
-        let is_blank =
-            matches!(fields[..], [Field { start, end, quoted: false, .. }] if start == end);
-        if !is_blank {
+        if !is_blank_line(rest, &fields) {
             if count == 0 {
                 tokenizer = Tokenizer::for_width(dialect, fields.len());
             }
@@ -185,12 +210,12 @@ pub(super) fn skip_lines(body: &[u8], count: usize, newline: u8) -> usize {
 }
 
 /// What one value alone allows.
-pub(super) fn evidence_for(value: &str) -> Evidence {
+pub(crate) fn evidence_for(value: &str) -> Evidence {
     let mut evidence = Evidence::default();
     evidence.observe(value, &Notation::default());
     evidence
 }
 
-pub(super) fn is_text(evidence: &Evidence) -> bool {
+pub(crate) fn is_text(evidence: &Evidence) -> bool {
     evidence.is_text()
 }

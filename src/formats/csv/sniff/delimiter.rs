@@ -1,0 +1,196 @@
+//! Unusual delimiters: spaces, strings of several bytes, and spaces around a delimiter.
+//!
+//! These also occur inside ordinary values, so they do not compete with the usual delimiters by
+//! score. One is chosen only if it splits the sample into something that is clearly a table.
+
+use super::dialect::{DELIMITERS, Score, score};
+use super::header::{begins_with_names, is_no_name};
+use super::sample::{Record, evidence_for, is_text, read_records, walk_records};
+use crate::formats::csv::dialect::{Dialect, Padding};
+use crate::formats::csv::shape::is_mostly_typed;
+use crate::formats::csv::tokenizer::Field;
+
+/// A candidate comes before those that it contains.
+const RARE_DELIMITERS: [&str; 17] = [
+    "|~|", "~|~", "|^|", "^|^", "|*|", "|#|", "||", "::", ";;", "@@", "~~", "~", "§", "¦", "þ",
+    "；", "\x1f",
+];
+/// The number of records that are examined.
+const RECORDS_MAX: usize = 200;
+
+/// The best of the usual delimiters, which an unusual one has to beat.
+pub(super) struct Usual<'a> {
+    pub(super) dialect: &'a Dialect,
+    /// `None` if it cannot read the first record.
+    pub(super) score: Option<Score>,
+    /// The sample, from the first record on.
+    pub(super) body: &'a [u8],
+    pub(super) cut: bool,
+}
+
+impl Usual<'_> {
+    fn fits_well(&self) -> bool {
+        self.score.is_some_and(|it| it.width > 1 && it.even > 0.99 && it.preamble == 0)
+    }
+
+    fn records(&self, dialect: &Dialect) -> Vec<Record> {
+        read_records(dialect, self.body, self.cut, RECORDS_MAX)
+    }
+
+    /// A delimiter such as `::`, `||` or `§`.
+    pub(super) fn find_rare_delimiter(&self) -> Option<Dialect> {
+        let start = &self.body[..self.body.len().min(4096)];
+        let usual = self.dialect.delimiter?;
+        RARE_DELIMITERS.iter().map(|text| text.as_bytes()).find_map(|bytes| {
+            if self.fits_well() && !bytes.contains(&usual) {
+                return None;
+            }
+            memchr::memmem::find(start, bytes)?;
+            let dialect = self.dialect.with_delimiter(bytes, Padding::None);
+            let found = score(&dialect, self.body, self.cut, false)?;
+            let records = self.records(&dialect);
+            let table = records.get(found.preamble..).filter(|table| table.len() > 1)?;
+            // In `a||c|d`, the bars enclose an empty field.
+            let is_partial = bytes.contains(&usual)
+                && table[0].values.iter().any(|value| value.as_bytes().contains(&usual));
+            let is_table = begins_with_names(table) || found.width > 2 && found.preamble == 0;
+            let is_even = found.even > if self.fits_well() { 0.99 } else { 0.9 };
+            (found.width > 1 && is_even && is_table && !is_partial).then_some(dialect)
+        })
+    }
+
+    /// One space or a run of spaces as the delimiter; no delimiter if the lines are a log that the
+    /// usual delimiter would split inside quotes.
+    pub(super) fn find_space_delimiter(&self, file_name: &str) -> Option<Dialect> {
+        let candidates: [(&[u8], Padding); 3] =
+            [(b" ", Padding::Around), (b" ", Padding::None), (b"  ", Padding::Around)];
+        candidates.into_iter().find_map(|(bytes, padding)| {
+            let dialect = self.dialect.with_delimiter(bytes, padding);
+            let mut is_possible = false;
+            walk_records(&dialect, self.body, self.cut, 1, |fields, _, bytes| {
+                let is_split = |field: &Field| {
+                    let text = &bytes[field.start..field.end];
+                    !field.quoted && text.iter().any(|byte| DELIMITERS.contains(byte))
+                };
+                is_possible = fields.len() > 1 && !fields.iter().any(is_split);
+            });
+            if !is_possible {
+                return None;
+            }
+            let records = self.records(&dialect);
+            let width = records.first()?.values.len();
+            if records.len() < 2 || records.iter().any(|row| row.values.len() != width) {
+                return None;
+            }
+            self.judge_spaces(dialect, &records, file_name)
+        })
+    }
+
+    /// Runs of spaces, if the user specified a space and only runs give an even table.
+    pub(super) fn find_space_runs(&self) -> Option<Dialect> {
+        if self.dialect.delimiter != Some(b' ') || !self.dialect.has_plain_delimiter() {
+            return None;
+        }
+        let runs = self.dialect.with_delimiter(b" ", Padding::Around);
+        let has_unnamed = || {
+            self.records(self.dialect).first().is_some_and(|header| {
+                header.filled().count() < header.values.len()
+                    && header.filled().all(|(_, name)| is_text(&evidence_for(name)))
+            })
+        };
+        let is_even = score(&runs, self.body, self.cut, false).is_some_and(|it| it.even > 0.99);
+        (is_even && (!self.fits_well() || has_unnamed())).then_some(runs)
+    }
+
+    /// Names, addresses and timestamps contain spaces too, so an even split is not enough.
+    fn judge_spaces(&self, dialect: Dialect, records: &[Record], file: &str) -> Option<Dialect> {
+        let (first, below) = records.split_first()?;
+        let width = first.values.len();
+        let line = |row: &Record| String::from_utf8_lossy(&self.body[row.start..row.end]);
+        if !is_text(&evidence_for(line(&below[0]).trim())) {
+            return None;
+        }
+        let typed_count = (0..width).filter(|idx| is_mostly_typed(below, *idx)).count();
+        let has_runs = records.iter().any(|row| line(row).trim().contains("  "));
+        let has_names = first.filled().all(|(_, cell)| is_text(&evidence_for(cell)));
+        let is_table = match has_names {
+            _ if typed_count == width => true,
+            true if typed_count == 0 => has_runs && width > 2 && records.len() > 2,
+            true => width > 2 || has_runs || !file.to_lowercase().contains(".csv"),
+            false if is_no_name(&line(first)) && !has_runs => {
+                let is_split = self.score.is_none_or(|it| it.width > 1);
+                return is_split.then_some(Dialect { delimiter: None, ..self.dialect.clone() });
+            }
+            false => typed_count >= 2 || typed_count == 1 && has_runs,
+        };
+        // Single spaces keep the SIMD scanner, and two in a row enclose an empty field.
+        let is_plain = |row: &Record| {
+            let line = line(row);
+            !line.contains("  ") && line.trim_end_matches(['\r', '\n']) == line.trim()
+        };
+        let padding = if records.iter().all(is_plain) { Padding::None } else { dialect.padding };
+        is_table.then_some(Dialect { padding, ..dialect })
+    }
+}
+
+/// Detects spaces that belong to the delimiter, as in `a, b` or in the output of psql.
+///
+/// Numbers and dates are parsed with spaces around them anyway, so a file in which only these are
+/// padded is left to the SIMD scanner.
+pub(super) fn detect_padding(dialect: &Dialect, body: &[u8], cut: bool) -> Padding {
+    let (mut leading, mut trailing) = (Share::default(), Share::default());
+    let (mut pads_strings, mut is_aligned, mut has_borders) = (false, true, true);
+    let mut header: Option<Vec<usize>> = None;
+    walk_records(dialect, body, cut, RECORDS_MAX, |fields, _, bytes| {
+        let text = |field: &Field| &bytes[field.start..field.end];
+        let is_rule = |field: &Field| text(field).iter().all(|byte| b"-=+:".contains(byte));
+        let [first, .., last] = fields else { return };
+        if fields.iter().all(is_rule) {
+            return;
+        }
+        has_borders &= text(first).is_empty() && text(last).trim_ascii().is_empty();
+        let char_count = |field| text(field).iter().filter(|byte| **byte & 0xc0 != 0x80).count();
+        let lengths = fields[..fields.len() - 1].iter().map(char_count);
+        match &header {
+            Some(header) => is_aligned = is_aligned && lengths.eq(header.iter().copied()),
+            None => {
+                header = Some(lengths.collect());
+                return;
+            }
+        }
+        for (idx, field) in fields.iter().enumerate().filter(|(_, it)| it.start < it.end) {
+            let value = if field.quoted { &[] } else { text(field) };
+            let (starts, ends) = (value.starts_with(b" "), value.ends_with(b" "));
+            leading.add(idx > 0, starts);
+            trailing.add(idx + 1 < fields.len(), ends);
+            pads_strings = pads_strings
+                || (starts || ends)
+                    && is_text(&evidence_for(String::from_utf8_lossy(value).trim()));
+        }
+    });
+    match leading.is_most() {
+        true if trailing.is_most() && has_borders => Padding::Bordered,
+        _ if !pads_strings => Padding::None,
+        _ if trailing.is_most() || is_aligned && trailing.hits > 0 => Padding::Around,
+        true => Padding::After,
+        false => Padding::None,
+    }
+}
+
+#[derive(Default)]
+struct Share {
+    hits: usize,
+    total: usize,
+}
+
+impl Share {
+    fn add(&mut self, counts: bool, is_hit: bool) {
+        self.total += usize::from(counts);
+        self.hits += usize::from(counts && is_hit);
+    }
+
+    /// Files that were typed by hand miss a space now and then.
+    fn is_most(&self) -> bool {
+        self.hits > 0 && self.hits * 4 >= self.total * 3
+    }
+}
