@@ -14,8 +14,8 @@ use std::ops::ControlFlow;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    Array, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, Ident, ObjectName, ObjectNamePart,
-    Query, TableFactor, UnaryOperator, Value, VisitorMut,
+    Array, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
+    ObjectName, ObjectNamePart, Query, TableFactor, UnaryOperator, Value, VisitorMut,
 };
 
 use crate::common::error::{Error, ErrorCode, Result};
@@ -407,6 +407,20 @@ fn value(expr: &Expr) -> Result<OptionValue> {
                 Ok((entry.key.value.clone(), text_of(&entry.value).ok_or_else(fail)?))
             });
             OptionValue::Map(pairs.collect::<Result<_>>()?)
+        }
+        // Control characters are hard to type: `delim => chr(1)`.
+        Expr::Function(call) if call.name.to_string().eq_ignore_ascii_case("chr") => {
+            let FunctionArguments::List(list) = &call.args else { return Err(fail()) };
+            let [FunctionArg::Unnamed(FunctionArgExpr::Expr(code))] = &list.args[..] else {
+                return Err(fail());
+            };
+            let OptionValue::Number(code) = value(code)? else { return Err(fail()) };
+            let character = u32::try_from(code).ok().and_then(char::from_u32).ok_or_else(fail)?;
+            OptionValue::Text(character.to_string())
+        }
+        Expr::BinaryOp { left, op: BinaryOperator::StringConcat, right } => {
+            let (left, right) = text_of(left).zip(text_of(right)).ok_or_else(fail)?;
+            OptionValue::Text(format!("{left}{right}"))
         }
         _ => return Err(fail()),
     })
