@@ -53,23 +53,23 @@ impl TokenRewriter<'_> {
         }
     }
 
-    /// Whether a query began with FROM, has come to its WHERE, and has no SELECT.
+    /// Whether the clause at this token directly follows the tables of a FROM that begins a query.
     fn lacks_select(&self, at: usize, start: usize) -> bool {
-        let begin = self.statement_start(at, start);
-        let begin = match self.is(begin, "explain") {
-            true => self.find(begin, at, |own, at| {
-                own.is_any(at, &["from", "select", "with", "delete", "update"])
-            }),
-            false => begin,
+        let is_from = |at: usize| self.is(at, "from") && !(at > 0 && self.is(at - 1, "distinct"));
+        // `* EXCEPT (a)` is no set operation.
+        let precedes_query = |at: usize| {
+            self.is_any(at, &["union", "intersect", "except"]) && !self.is_open(at + 1)
+                || self.token(at) == Some(&Token::SemiColon)
         };
-        let is_part = |own: &Self, at: usize| {
-            own.token(at) == Some(&Token::VerticalBarRightAngleBracket)
-                || own.is_any(
-                    at,
-                    &["select", "where", "group", "having", "union", "intersect", "except"],
-                )
+        let is_clause = |at: usize| {
+            is_from(at)
+                || precedes_query(at)
+                || self.is_any(at, &CLAUSES)
+                || self.is_any(at, &["select", "delete", "update", "copy", "show"])
+                || self.token(at) == Some(&Token::VerticalBarRightAngleBracket)
         };
-        self.is(begin, "from") && self.find(begin, at, is_part) == at
+        let from = self.find_back(at, start, is_clause).filter(|from| is_from(*from));
+        from.is_some_and(|from| self.find_back(from, start, is_clause).is_none_or(precedes_query))
     }
 
     /// Drops the materialization hint of a CTE.

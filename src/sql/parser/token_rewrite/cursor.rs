@@ -114,6 +114,21 @@ impl TokenRewriter<'_> {
         end
     }
 
+    /// The last token from `start` up to `at`, outside of brackets, that is wanted.
+    pub(super) fn find_back(
+        &self,
+        at: usize,
+        start: usize,
+        is_wanted: impl Fn(usize) -> bool,
+    ) -> Option<usize> {
+        let mut depth = 0_usize;
+        (start..at).rev().find(|at| {
+            depth += usize::from(self.is_close(*at));
+            depth = depth.saturating_sub(usize::from(self.is_open(*at)));
+            depth == 0 && is_wanted(*at)
+        })
+    }
+
     /// Where an item of a list ends.
     pub(super) fn item_end(&self, at: usize, end: usize) -> usize {
         self.find(at, end, |own, at| {

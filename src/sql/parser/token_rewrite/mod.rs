@@ -233,7 +233,7 @@ impl TokenRewriter<'_> {
     fn rewrite_construct(&mut self, at: usize, start: usize, end: usize) -> Option<usize> {
         if self.begins_filter(at) {
             self.add(" WHERE ");
-            return None;
+            return self.rewrite_token(at).or_else(|| self.rewrite_comprehension(at, end));
         }
         let next = self
             .rewrite_token(at)
