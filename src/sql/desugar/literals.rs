@@ -2,6 +2,7 @@
 //! rewritten: variables, PIVOT keys and subqueries in LIMIT.
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use datafusion::arrow::util::display::array_value_to_string;
 use datafusion::common::ScalarValue;
 use datafusion::sql::sqlparser::ast::{DataType as SqlType, Expr, TimezoneInfo};
 
@@ -16,7 +17,15 @@ use crate::sql::ast::build;
 /// When its type has no literals.
 pub(crate) fn literal(value: &ScalarValue) -> Result<Expr> {
     let data_type = value.data_type();
-    let text = value.to_string();
+    let text = match data_type {
+        // A scalar would print these as numbers.
+        DataType::Timestamp(..) | DataType::Time64(_) => {
+            array_value_to_string(&value.to_array()?, 0)
+                .map_err(|error| Error::internal(error.to_string()))?
+                .replacen('T', " ", 1)
+        }
+        _ => value.to_string(),
+    };
     let no_literal = || {
         let name = sql_type_name(&data_type);
         Error::sql(format!("cannot convert a value of type {name} to a literal"))
@@ -28,6 +37,9 @@ pub(crate) fn literal(value: &ScalarValue) -> Result<Expr> {
         DataType::Date32 => build::typed_string(SqlType::Date, text),
         DataType::Timestamp(TimeUnit::Nanosecond, None) => {
             build::cast(build::text(text), build::timestamp_ns_type())
+        }
+        DataType::Timestamp(_, Some(_)) => {
+            build::typed_string(SqlType::Timestamp(None, TimezoneInfo::Tz), text)
         }
         DataType::Timestamp(..) => {
             build::typed_string(SqlType::Timestamp(None, TimezoneInfo::None), text)
