@@ -14,10 +14,10 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::Rewriter;
 use super::aliases::names_in;
 use super::limit::first_rows;
-use super::syntax::{both, is_aggregate, named, only_arg, parse_with, text_in};
+use super::syntax::{both, expr_of, is_aggregate, named, only_arg, parse_with, text_in};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
-use crate::sql::ast::visit::visit_expressions_mut;
+use crate::sql::ast::visit::{has_own, visit_expressions_mut};
 use crate::sql::parser::token_rewrite::{GROUP_BY, PIVOT_VALUE, UNPIVOTED};
 
 /// More columns than this are no table that anyone reads.
@@ -190,8 +190,34 @@ impl Rewriter<'_> {
             let items = parser.parse_projection()?;
             parser.expect_token(&Token::EOF).map(|_| items)
         })?;
+        let is_aliased = items.iter().any(|item| matches!(item, SelectItem::ExprWithAlias { .. }));
         let mut listed = build::select(items, [table.clone()]);
         self.rewrite_select(&mut listed)?;
+        // An expression, such as `COLUMNS(*)::VARCHAR`, has the name of its first column.
+        let computed = |item: &SelectItem| {
+            let expr = expr_of(item)?;
+            let mut alias = match item {
+                SelectItem::ExprWithAlias { alias, .. } if is_aliased => Some(alias.clone()),
+                _ => None,
+            };
+            has_own(expr, |part| {
+                if let (None, Expr::Identifier(column)) = (&alias, part) {
+                    alias = Some(column.clone());
+                }
+                alias.is_some()
+            });
+            Some(ExprWithAlias { expr: expr.clone(), alias })
+        };
+        let is_computed = |item: &SelectItem| {
+            expr_of(item).is_some_and(|expr| {
+                !matches!(expr, Expr::Identifier(_) | Expr::CompoundIdentifier(_))
+            })
+        };
+        if listed.projection.iter().any(is_computed)
+            && let Some(columns) = listed.projection.iter().map(computed).collect()
+        {
+            return Ok(columns);
+        }
         let columns = self.columns_of_query(build::select_query(listed))?;
         Ok(columns.iter().map(|name| ExprWithAlias { expr: named(name), alias: None }).collect())
     }
