@@ -37,6 +37,7 @@ macro_rules! as_inner {
 }
 
 pub(crate) mod aggregate;
+pub(crate) mod annotation;
 pub(crate) mod cast;
 pub(crate) mod conditional;
 pub(crate) mod datetime;
@@ -116,6 +117,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         nested_to_string::json_of(),
         nested_to_string::to_json(),
         single_row_check::function(),
+        annotation::function(),
         regexp::extract_all(),
         regexp::replace(),
         regexp::split(),

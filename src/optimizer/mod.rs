@@ -29,7 +29,7 @@ use crate::exec::hash_aggregate;
 use analyzer::{
     checked_arithmetic, checked_casts, clamp_timestamps, coercion, decorrelate, interval_extract,
     literal_precision, nested_comparison, normalize_intervals, normalize_nan, normalize_zero,
-    string_casts, time_zones,
+    string_casts, time_zones, volatile_calls,
 };
 use logical::{distinct_to_group_by, eliminate_group_keys, join_reorder};
 use physical::{
@@ -59,6 +59,8 @@ pub(crate) use tree::{any_expr, any_node, compares, schema_within};
 pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
     let mut rules = Analyzer::new().rules;
     rules.insert(0, Arc::new(functional_dependencies::DropDeclaredKeys));
+    rules.insert(0, Arc::new(decorrelate::BindOuterAggregates));
+    rules.insert(1, Arc::new(volatile_calls::VolatileCalls));
     let position = rules.iter().position(|rule| rule.name() == "type_coercion").unwrap_or(0);
     rules.insert(position, Arc::new(time_zones::SessionZone));
     rules.insert(position + 1, Arc::new(normalize_intervals::NormalizeIntervals));

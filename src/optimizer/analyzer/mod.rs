@@ -15,6 +15,7 @@
 //! | `normalize_zero` | -0.0 and 0.0 are one value |
 //! | `string_casts` | Casts between strings and timestamps use the SQL format |
 //! | `time_zones` | TIMESTAMPTZ uses the session time zone, and casts apply its offset |
+//! | `volatile_calls` | Each written `random()` is evaluated once per row |
 
 pub(crate) mod checked_arithmetic;
 pub(crate) mod checked_casts;
@@ -29,3 +30,4 @@ pub(crate) mod normalize_nan;
 pub(crate) mod normalize_zero;
 pub(crate) mod string_casts;
 pub(crate) mod time_zones;
+pub(crate) mod volatile_calls;

@@ -3,8 +3,8 @@
 //!
 //! DataFusion folds unquoted identifiers to lower case and then requires an exact match. Once the
 //! columns of all tables are known, each unquoted identifier that differs from a column only in
-//! case is replaced by the quoted name of that column. Aliases keep the spelling that the user gave
-//! them.
+//! case is replaced by the quoted name of that column. That includes aliases; `result_names.rs`
+//! restores their spelling in the result.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::ControlFlow;
@@ -162,6 +162,7 @@ pub(crate) fn spell<'a>(
     }
     // A name that some table has in lower case as well is left to the user's quotes.
     spelling.retain(|lower, _| !lower_case.contains(lower));
+    super::result_names::record_aliases(statement, &spelling);
     let mut resolver = CaseResolver { spelling, tables: aliases.tables, hidden };
     let _ = walk_mut(statement, &mut resolver);
 }

@@ -2,4 +2,5 @@
 
 pub(crate) mod ambiguous_columns;
 pub(crate) mod identifiers;
+pub(crate) mod result_names;
 pub(crate) mod tables;

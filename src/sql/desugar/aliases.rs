@@ -12,7 +12,9 @@ use datafusion::sql::sqlparser::ast::{
     TableFactor, VisitMut, VisitorMut,
 };
 
-use super::syntax::{aliased, each_side, expr_of, factors, is_aggregate, named, position};
+use super::syntax::{
+    aliased, each_side, expr_of, factors, is_aggregate, is_called, named, position,
+};
 use super::{Rewriter, joins, wildcard};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
@@ -90,41 +92,38 @@ impl Rewriter<'_> {
         *known = Some(columns);
     }
 
-    /// Puts what aliases stand for in their place in HAVING, where columns may have these names too: a column that is
-    /// not grouped by cannot be meant.
+    /// Replaces aliases in HAVING. A column of the same name takes precedence only where it is
+    /// valid: inside an aggregate, or if it is a grouping key.
     pub(crate) fn inline_aliases_in_having(&self, select: &mut Select) {
-        let Select { having: Some(having), projection, group_by, .. } = select else { return };
-        let mut keys = Vec::new();
-        if let GroupByExpr::Expressions(groups, _) = group_by {
-            let mut single = Vec::new();
-            groups.iter().for_each(|group| each_key(group, &mut single));
-            for group in single {
-                // `GROUP BY 1` and `GROUP BY alias` are the columns of that item.
-                let item = match group {
-                    Expr::Identifier(name) => aliased(projection, &name.value),
-                    key => position(key).and_then(|at| expr_of(projection.get(at)?)),
-                };
-                let exprs = [Some(group), item].into_iter().flatten();
-                keys.extend(exprs.filter_map(column_name));
+        let Some(mut having) = select.having.take() else { return };
+        let keys = grouping_columns(select);
+        self.replace_outside_aggregates(&mut having, &|name| {
+            let value = aliased(&select.projection, name)?;
+            (!keys.contains(&name.to_lowercase()) && self.lookups.is_repeatable(value))
+                .then(|| build::nested(value.clone()))
+        });
+        select.having = Some(having);
+    }
+
+    /// Replaces names, except those inside aggregates and subqueries.
+    pub(super) fn replace_outside_aggregates(
+        &self,
+        expr: &mut Expr,
+        value_of: &dyn Fn(&str) -> Option<Expr>,
+    ) {
+        // Aggregates are set aside meanwhile, and numbered placeholders take their places.
+        let prefix = format!("{}aggregate", joins::HIDDEN);
+        let mut aggregates = Vec::new();
+        let _ = change_own(expr, |part| {
+            if is_aggregate(part, self.lookups.is_aggregate) {
+                let placeholder = build::identifier(format!("{prefix}{}", aggregates.len()));
+                let mut aggregate = std::mem::replace(part, placeholder);
+                put(&mut aggregate, &|name| set_aside(name, &prefix, &aggregates));
+                aggregates.push(aggregate);
             }
-        }
-        let known = self.lookups.is_aggregate;
-        let within = |alias: &String| {
-            has_own(having, |part| is_aggregate(part, known) && names_in(part).contains(alias))
-        };
-        let aliases: Vec<(String, Expr)> = projection
-            .iter()
-            .filter_map(|item| match item {
-                SelectItem::ExprWithAlias { expr, alias } => {
-                    Some((alias.value.to_lowercase(), expr.clone()))
-                }
-                _ => None,
-            })
-            .filter(|(alias, expr)| {
-                !keys.contains(alias) && !within(alias) && !self.lookups.has_volatile_call(expr)
-            })
-            .collect();
-        put_aliases(having, &aliases);
+            Ok::<(), ()>(())
+        });
+        put(expr, &|name| set_aside(name, &prefix, &aggregates).or_else(|| value_of(name)));
     }
 
     /// Puts what aliases stand for in their place, in WHERE and in the items behind them.
@@ -162,9 +161,15 @@ impl Rewriter<'_> {
         if aliases.is_empty() {
             return Ok(());
         }
-        if let Some((alias, _)) =
-            aliases.iter().find(|(_, expr)| self.lookups.has_volatile_call(expr))
-        {
+        // Groups and `unnest` make new rows, which cannot share a value with those before them.
+        let is_unnest =
+            |expr: &Expr| matches!(expr, Expr::Function(call) if is_called(call, "unnest"));
+        let has_new_rows = self.is_of_groups(select) || has_own(&select.projection, is_unnest);
+        let would_differ = |expr: &Expr| {
+            self.lookups.has_volatile_call(expr)
+                && (has_new_rows || !self.lookups.is_repeatable(expr))
+        };
+        if let Some((alias, _)) = aliases.iter().find(|(_, expr)| would_differ(expr)) {
             return Err(Error::sql(format!(
                 "alias `{alias}` is volatile and would be evaluated again for each reference"
             ))
@@ -492,6 +497,26 @@ pub(crate) fn names_in(expr: &Expr) -> Vec<String> {
         false
     });
     names
+}
+
+/// The aggregate that a placeholder stands for.
+fn set_aside(name: &str, prefix: &str, aggregates: &[Expr]) -> Option<Expr> {
+    aggregates.get(name.strip_prefix(prefix)?.parse::<usize>().ok()?).cloned()
+}
+
+/// The lower-case names that are grouping keys, directly or as the item that a key refers to.
+pub(super) fn grouping_columns(select: &Select) -> Vec<String> {
+    let GroupByExpr::Expressions(groups, _) = &select.group_by else { return Vec::new() };
+    let mut keys = Vec::new();
+    groups.iter().for_each(|group| each_key(group, &mut keys));
+    let with_item = keys.into_iter().flat_map(|key| {
+        let item = match key {
+            Expr::Identifier(name) => aliased(&select.projection, &name.value),
+            key => position(key).and_then(|at| expr_of(select.projection.get(at)?)),
+        };
+        [Some(key), item]
+    });
+    with_item.flatten().filter_map(column_name).collect()
 }
 
 /// The keys of a GROUP BY one by one: those in brackets, and those of ROLLUP and its kin.

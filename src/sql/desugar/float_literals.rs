@@ -1,65 +1,80 @@
-//! Floating-point literals: a number with an exponent is a DOUBLE, and so are decimal literals in a
-//! column of VALUES that contains doubles.
+//! Floating-point literals: a number with an exponent is a DOUBLE, and so are the decimals in a
+//! column of VALUES that contains doubles. DataFusion would make that column a DECIMAL(30, 15),
+//! which holds neither 1e-20 nor 1e30.
 
 use std::collections::HashSet;
 
 use datafusion::sql::sqlparser::ast::{
-    DataType as SqlType, ExactNumberInfo, Expr, SelectItem, Value, Values,
+    ArrayElemTypeDef, BinaryOperator, DataType as SqlType, ExactNumberInfo, Expr, SelectItem,
+    Value, Values,
 };
 
+use super::syntax::text_in;
 use super::{Rewriter, has};
-use crate::common::error::Result;
 use crate::sql::ast::build;
 
 impl Rewriter<'_> {
-    /// Decimal literals of VALUES in columns in which a call gives a double: asks what the calls give.
-    pub(crate) fn coerce_values_beside_calls(&self, values: &mut Values) {
+    /// Converts the decimals in each column of VALUES that also has doubles, or lists of them.
+    pub(crate) fn coerce_values(&self, values: &mut Values) {
         let width = values.rows.first().map_or(0, |row| row.content.len());
+        if values.rows.len() < 2 {
+            return;
+        }
         for column in 0..width {
             let mut cells: Vec<&mut Expr> =
                 values.rows.iter_mut().filter_map(|row| row.content.get_mut(column)).collect();
-            if !cells.iter().any(|cell| is_decimal(cell)) {
+            if !cells.iter().any(|cell| has(&**cell, is_decimal)) {
                 continue;
             }
-            let calls: HashSet<Expr> =
-                cells.iter().filter(|cell| has_call(cell)).map(|cell| (**cell).clone()).collect();
-            let is_double = |call: &Expr| -> Result<bool> {
-                let item = SelectItem::UnnamedExpr(build::call("typeof", [call.clone()]));
-                let asked = build::select_query(build::select([item], []));
-                let given = (self.lookups.values)(self.in_context(asked))?;
-                let given = given.first().map(ToString::to_string).unwrap_or_default();
-                Ok(["'DOUBLE'", "'REAL'"].contains(&given.as_str()))
+            // Cells that differ only in their digits are asked about once.
+            let mut shapes = HashSet::new();
+            let candidates = cells.iter().filter(|cell| {
+                has(&***cell, may_be_double)
+                    && shapes.insert(cell.to_string().replace(|c: char| c.is_ascii_digit(), ""))
+            });
+            let candidates: Vec<Expr> = candidates.map(|cell| (**cell).clone()).collect();
+            let Some(target) = candidates.iter().find_map(|cell| self.double_type_of(cell)) else {
+                continue;
             };
-            // A call that cannot stand alone is left to the planner.
-            if calls.iter().any(|call| is_double(call).unwrap_or(false)) {
-                cells.iter_mut().for_each(|cell| make_double(cell));
+            for cell in cells.iter_mut().filter(|cell| has(&***cell, is_decimal)) {
+                if !make_double(cell) {
+                    **cell = build::cast((**cell).clone(), target.clone());
+                }
             }
         }
     }
-}
 
-/// Decimal literals among the doubles of a column of VALUES are doubles as well: DataFusion makes all of
-/// them a DECIMAL(30, 15), which holds no 1e-20 and no 1e30.
-pub(crate) fn coerce_values(values: &mut Values) {
-    let width = values.rows.first().map_or(0, |row| row.content.len());
-    for column in 0..width {
-        let mut cells: Vec<&mut Expr> =
-            values.rows.iter_mut().filter_map(|row| row.content.get_mut(column)).collect();
-        if cells.iter().any(|cell| is_double(cell)) {
-            cells.iter_mut().for_each(|cell| make_double(cell));
+    /// DOUBLE for a floating-point value, and a list of DOUBLE for a list of them.
+    fn double_type_of(&self, value: &Expr) -> Option<SqlType> {
+        let mut data_type = SqlType::Double(ExactNumberInfo::None);
+        if is_double(value) {
+            return Some(data_type);
         }
+        let item = SelectItem::UnnamedExpr(build::call("typeof", [value.clone()]));
+        let query = build::select_query(build::select([item], []));
+        // A value that cannot stand alone is left to the planner.
+        let names = (self.lookups.values)(self.in_context(query)).ok()?;
+        let mut name = text_in(names.first()?)?;
+        while let Some(element) = name.strip_suffix("[]") {
+            name = element;
+            data_type = SqlType::Array(ArrayElemTypeDef::SquareBracket(Box::new(data_type), None));
+        }
+        ["DOUBLE", "REAL"].contains(&name).then_some(data_type)
     }
 }
 
-fn has_call(expr: &Expr) -> bool {
-    has(expr, |expr| matches!(expr, Expr::Function(_)))
+fn may_be_double(expr: &Expr) -> bool {
+    matches!(expr, Expr::Function(_) | Expr::BinaryOp { op: BinaryOperator::Divide, .. })
+        || is_double(expr)
 }
 
-/// Whether an expression is a literal with a point.
+/// Whether an expression is a literal with a decimal point, or a cast to DECIMAL.
 fn is_decimal(expr: &Expr) -> bool {
     match expr {
-        Expr::Nested(expr) | Expr::UnaryOp { expr, .. } => is_decimal(expr),
         Expr::Value(value) => matches!(&value.value, Value::Number(text, _) if text.contains('.')),
+        Expr::Cast { data_type, .. } => {
+            matches!(data_type, SqlType::Decimal(_) | SqlType::Dec(_) | SqlType::Numeric(_))
+        }
         _ => false,
     }
 }
@@ -82,16 +97,16 @@ fn is_double(expr: &Expr) -> bool {
     }
 }
 
-/// Makes a double of a decimal literal.
-fn make_double(expr: &mut Expr) {
+/// Turns a decimal literal into the nearest double; returns false for other expressions.
+fn make_double(expr: &mut Expr) -> bool {
     match expr {
         Expr::Nested(expr) | Expr::UnaryOp { expr, .. } => make_double(expr),
         Expr::Value(value) => {
-            if let Value::Number(text, _) = &value.value {
-                *expr = double(text);
-            }
+            let Value::Number(text, _) = &value.value else { return false };
+            *expr = double(text);
+            true
         }
-        _ => {}
+        _ => false,
     }
 }
 

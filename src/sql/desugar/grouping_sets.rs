@@ -2,12 +2,12 @@
 //! into ordinals where DataFusion would resolve it incorrectly.
 
 use datafusion::sql::sqlparser::ast::{
-    DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr, Ident,
-    Select, SelectItem, Value,
+    DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr, Select,
+    SelectItem, Value,
 };
 
 use super::Rewriter;
-use super::syntax::{expr_of, is_aggregate, is_window, position};
+use super::syntax::{aliased, expr_of, is_aggregate, is_window, position, unparenthesized};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::has_own;
 
@@ -38,30 +38,35 @@ impl Rewriter<'_> {
         }
         select.group_by = GroupByExpr::Expressions(places, Vec::new());
     }
+
+    /// Replaces a GROUP BY key that is the alias of a number by a constant, because the planner
+    /// would take the number for a position. A column of that name takes precedence.
+    pub(super) fn resolve_constant_keys(&self, select: &mut Select) {
+        let GroupByExpr::Expressions(keys, _) = &select.group_by else { return };
+        let is_number = |mut value: &Expr| {
+            while let Expr::Nested(inner) | Expr::UnaryOp { expr: inner, .. } = value {
+                value = inner;
+            }
+            matches!(value, Expr::Value(value) if matches!(value.value, Value::Number(..)))
+        };
+        let is_constant: Vec<bool> = keys
+            .iter()
+            .map(|key| {
+                matches!(unparenthesized(key), Expr::Identifier(name)
+                    if aliased(&select.projection, &name.value).is_some_and(is_number)
+                        && !self.is_column(&name.value, select))
+            })
+            .collect();
+        let GroupByExpr::Expressions(keys, _) = &mut select.group_by else { return };
+        for (key, _) in keys.iter_mut().zip(is_constant).filter(|(_, is_constant)| *is_constant) {
+            *key = build::cast(build::number(0), DataType::BigInt(None));
+        }
+    }
 }
 
 /// Spells out the sets that the planner does not know.
 pub(crate) fn expand_grouping_sets(select: &mut Select) {
     let GroupByExpr::Expressions(keys, _) = &mut select.group_by else { return };
-    // `2024 AS year ... GROUP BY year` is no group by the 2024th item.
-    let is_number = |name: &Ident| {
-        select.projection.iter().any(|item| {
-            let SelectItem::ExprWithAlias { expr, alias } = item else { return false };
-            let number = match expr {
-                Expr::UnaryOp { expr, .. } => expr.as_ref(),
-                other => other,
-            };
-            alias.value.eq_ignore_ascii_case(&name.value)
-                && matches!(number, Expr::Value(value) if matches!(value.value, Value::Number(..)))
-        })
-    };
-    for key in keys.iter_mut() {
-        if let Expr::Identifier(name) = key
-            && is_number(name)
-        {
-            *key = build::cast(build::number(0), DataType::BigInt(None));
-        }
-    }
     // What a number within the sets stands for.
     let item = |key: &Expr| expr_of(select.projection.get(position(key)?)?).cloned();
     for key in keys {

@@ -82,7 +82,12 @@ impl Rewriter<'_> {
         let is_aggregate = |expr: &Expr| is_aggregate(expr, self.lookups.is_aggregate);
         match &select.group_by {
             GroupByExpr::Expressions(keys, _) => keys.iter().for_each(|key| {
-                add(item_of(key, &select.projection).unwrap_or(key));
+                let item = item_of(key, &select.projection).filter(|item| {
+                    // A column takes precedence over an alias.
+                    has_own(*item, |part| matches!(part, Expr::Subquery(_)))
+                        && !matches!(key, Expr::Identifier(name) if self.is_column(&name.value, select))
+                });
+                add(item.unwrap_or(key));
             }),
             GroupByExpr::All(_) => {
                 let keys = select.projection.iter().filter(|item| !has_own(*item, is_aggregate));

@@ -116,14 +116,13 @@ pub(crate) fn rewrite_distinct_on(query: &mut Query) {
     };
     let is_written_so = begins_with(keys, order);
     // Positions and aliases, as the numbering needs them.
-    let Some(keys) =
-        keys.iter().map(|key| item_meant(key, select, false)).collect::<Option<Vec<Expr>>>()
+    let Some(keys) = keys.iter().map(|key| item_meant(key, select)).collect::<Option<Vec<Expr>>>()
     else {
         return;
     };
     let mut order = order.clone();
     for key in &mut order {
-        let Some(expr) = item_meant(&key.expr, select, true) else { return };
+        let Some(expr) = item_meant(&key.expr, select) else { return };
         key.expr = expr;
     }
     let begins_with_keys = is_written_so || begins_with(&keys, &order);
@@ -136,7 +135,7 @@ pub(crate) fn rewrite_distinct_on(query: &mut Query) {
 }
 
 /// What a key stands for, where it is the position of an item or its alias; nothing if a wildcard hides it.
-fn item_meant(key: &Expr, select: &Select, knows_aliases: bool) -> Option<Expr> {
+fn item_meant(key: &Expr, select: &Select) -> Option<Expr> {
     match key {
         Expr::Value(value) => {
             let Value::Number(position, _) = &value.value else { return Some(key.clone()) };
@@ -144,7 +143,7 @@ fn item_meant(key: &Expr, select: &Select, knows_aliases: bool) -> Option<Expr> 
             let items = select.projection.get(..position)?;
             items.iter().map(expr_of).collect::<Option<Vec<_>>>()?.pop().cloned()
         }
-        Expr::Identifier(name) if knows_aliases => {
+        Expr::Identifier(name) => {
             Some(aliased(&select.projection, &name.value).unwrap_or(key).clone())
         }
         _ => Some(key.clone()),

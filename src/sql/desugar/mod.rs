@@ -29,6 +29,8 @@
 //! FROM (SELECT .. ORDER BY k)     the order of the outer query
 //! WITH t AS (WITH t AS ..)        CTEs with distinct names
 //! SELECT s.* of a struct          its fields
+//! unnest(x, recursive := true)    nested unnests and their fields
+//! (SELECT sum(t.x) FROM u)        a reference to an aggregate of the query that reads t
 //! ```
 
 mod aliases;
@@ -46,7 +48,9 @@ mod limit;
 mod literals;
 mod named_windows;
 mod order_by;
+mod outer_aggregates;
 mod pivot;
+mod recursive_unnest;
 mod retry_rewrites;
 mod row_values;
 mod sampling;
@@ -56,9 +60,11 @@ mod subqueries;
 mod subquery_order;
 mod syntax;
 pub(super) mod to_char;
+mod volatile;
 mod wildcard;
 
 use std::cell::Cell;
+use std::collections::HashSet;
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
@@ -67,17 +73,21 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use super::ast::build;
+use super::ast::call_sites::assign_call_sites;
 use super::ast::visit::{has_own, visit_relations, walk_mut};
+use super::binder::identifiers::mentioned_in;
+use super::binder::result_names;
 use super::parser::token_rewrite::BY_NAME;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use scope::QueryScope;
-use syntax::each_side;
+use syntax::{each_side, is_subquery};
 
 pub(crate) use super::ast::visit::{flow, has, result};
 pub(crate) use aliases::{name_described, name_items, name_outer, name_parts};
 pub(crate) use float_literals::double;
-pub(crate) use joins::exclude;
+pub(crate) use joins::{exclude, name_of as name_of_table};
 pub(crate) use literals::literal;
+pub(crate) use recursive_unnest::is_recursive_unnest;
 pub(crate) use retry_rewrites::{
     cast_conditions_to_boolean, compute_time_quantiles, negate_by_multiplication,
     type_string_alternatives,
@@ -108,10 +118,12 @@ pub(crate) struct Lookups<'a> {
 impl Lookups<'_> {
     /// Whether a node calls a volatile function, so that a rewrite must not repeat it.
     fn has_volatile_call(&self, node: &impl Visit) -> bool {
-        has(node, |expr| {
-            matches!(expr, Expr::Function(function)
-                if (self.is_volatile)(&function.name.to_string().to_lowercase()))
-        })
+        has(node, |expr| self.is_volatile_call(expr))
+    }
+
+    fn is_volatile_call(&self, expr: &Expr) -> bool {
+        matches!(expr, Expr::Function(function)
+            if (self.is_volatile)(&function.name.to_string().to_lowercase()))
     }
 }
 
@@ -124,6 +136,8 @@ pub(crate) type FunctionTest<'a> = &'a dyn Fn(&str) -> bool;
 /// # Errors
 /// When a clause cannot be rewritten, or names a column that is not there.
 pub(crate) fn rewrite(statement: &mut Statement, lookups: Lookups<'_>) -> Result<bool> {
+    let result_aliases = result_names::take_aliases(statement);
+    assign_call_sites(statement);
     joins::name_series(statement);
     let mut rewriter = Rewriter::new(lookups, statement);
     result(walk_mut(statement, &mut rewriter))?;
@@ -134,6 +148,8 @@ pub(crate) fn rewrite(statement: &mut Statement, lookups: Lookups<'_>) -> Result
         // Its columns have names as they were written.
         name_items(statement);
     }
+    volatile::annotate_volatile_calls(statement, lookups);
+    result_names::apply_aliases(statement, &result_aliases, lookups.columns);
     // INSERT INTO t BY NAME: into the columns that the query names.
     if let Statement::Insert(insert) = statement
         && matches!(&insert.columns[..], [only] if only.to_string() == BY_NAME)
@@ -158,12 +174,18 @@ struct Rewriter<'a> {
     unnamed_count: usize,
     /// The most nodes that a rewritten expression may have.
     size_max: usize,
+    /// The lower-case names in the expressions of the statement.
+    mentioned: HashSet<String>,
+    /// Whether the statement is an INSERT, which casts each of its VALUES separately.
+    is_insert: bool,
+    outer_aggregates: outer_aggregates::OuterAggregates,
 }
 
 impl VisitorMut for Rewriter<'_> {
     type Break = Error;
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
+        syntax::remove_parentheses(query);
         for table in query.with.iter_mut().flat_map(|with| &mut with.cte_tables) {
             aliases::name_as_written(&mut table.query);
         }
@@ -206,9 +228,8 @@ impl VisitorMut for Rewriter<'_> {
                 }
                 cast_names::disambiguate_casts(select, order_by.take());
             }
-            SetExpr::Values(values) => {
-                float_literals::coerce_values(values);
-                self.coerce_values_beside_calls(values);
+            SetExpr::Values(values) if !(self.is_insert && self.around.is_empty()) => {
+                self.coerce_values(values);
             }
             _ => {}
         });
@@ -238,6 +259,7 @@ impl VisitorMut for Rewriter<'_> {
     }
 
     fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
+        self.extract_outer_aggregates(select);
         let (merged, made) = flow(self.rewrite_select(select))?;
         if let Some(around) = self.around.last_mut() {
             (around.merged, around.made) = (merged, made);
@@ -247,6 +269,9 @@ impl VisitorMut for Rewriter<'_> {
 
     fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
         joins::name_unnested(table);
+        if matches!(table, TableFactor::Derived { lateral: true, .. }) {
+            self.outer_aggregates.enter();
+        }
         if let TableFactor::Derived { subquery, alias, .. } = table {
             aliases::name_as_written(subquery);
             // Without one it would pass for the tables within it, and catch columns of theirs.
@@ -260,6 +285,9 @@ impl VisitorMut for Rewriter<'_> {
     }
 
     fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
+        if matches!(table, TableFactor::Derived { lateral: true, .. }) {
+            flow(self.outer_aggregates.leave_lateral())?;
+        }
         let rewritten = match table {
             TableFactor::Table { sample: Some(_), .. }
             | TableFactor::Derived { sample: Some(_), .. } => self.rewrite_sample(table),
@@ -278,6 +306,9 @@ impl VisitorMut for Rewriter<'_> {
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         if let Some(new) = subqueries::rewrite_array_subquery(expr, self.lookups.is_aggregate) {
             *expr = new;
+        }
+        if is_subquery(expr) {
+            self.outer_aggregates.enter();
         }
         expr::negate_base(expr);
         expr::hoist_null_treatment(expr);
@@ -308,10 +339,14 @@ impl VisitorMut for Rewriter<'_> {
             *expr = double(text);
         }
         flow(expr::check_clauses(expr, self.lookups.is_scalar))?;
+        let was_subquery = is_subquery(expr);
         let getter = flow(json_operators::rewrite_extraction(expr))?;
         if let Some(new) = getter.or_else(|| expr::rewrite_expr(expr, self.lookups)) {
             *expr = new;
             flow(self.check_size(expr))?;
+        }
+        if was_subquery {
+            self.outer_aggregates.leave_subquery(expr);
         }
         ControlFlow::Continue(())
     }
@@ -326,6 +361,9 @@ impl<'a> Rewriter<'a> {
             is_searched: false,
             unnamed_count: 0,
             size_max: EXPR_SIZE_BASE + EXPR_GROWTH_MAX * count_expressions(statement),
+            mentioned: mentioned_in(statement),
+            is_insert: matches!(statement, Statement::Insert(_)),
+            outer_aggregates: Default::default(),
         }
     }
 
@@ -359,16 +397,18 @@ impl<'a> Rewriter<'a> {
         }
         wildcard::rewrite_unnested_series(select);
         named_windows::inline_named_windows(select)?;
-        wildcard::unqualify_excludes(select);
+        wildcard::unqualify_excludes(select)?;
         self.resolve_row_references(select)?;
         self.rewrite_special_joins(select)?;
         let merged = self.rewrite_using_joins(select)?;
         let made = self.inline_laterals(select)?;
         self.hoist_subqueries(select)?;
+        self.expand_recursive_unnests(select)?;
         self.expand_struct_fields(select)?;
         let mut known = self.expand_wildcards(select)?;
         aliases::name_struct_fields(select);
         self.expand_group_by_all(select);
+        self.resolve_constant_keys(select);
         grouping_sets::expand_grouping_sets(select);
         self.rename_beside_wildcards(select, &mut known);
         self.inline_aliases(select, known)?;

@@ -8,9 +8,11 @@ use datafusion::sql::sqlparser::ast::{
     Distinct, Expr, Ident, OrderByKind, Query, Select, SelectItem, SetExpr,
 };
 
-use super::aliases::{name_item, name_of, names_in, put};
+use super::aliases::{grouping_columns, name_item, name_of, names_in, put};
 use super::joins::HIDDEN;
-use super::syntax::{factors, is_aggregate, is_grouped, position};
+use super::syntax::{
+    aliased, expr_of, factors, is_aggregate, is_grouped, position, unparenthesized,
+};
 use super::{Rewriter, joins, lateral};
 use crate::common::error::Result;
 use crate::sql::ast::build;
@@ -28,11 +30,12 @@ impl Rewriter<'_> {
         };
         let Some(around) = self.around.last() else { return Ok(()) };
         let is_of_groups = self.is_of_groups(select);
-        if is_of_groups {
-            keys.iter_mut().for_each(|key| of_result(&mut key.expr, select));
-        }
         let mut added = Vec::new();
         for key in keys {
+            let is_shadowed = is_of_groups && self.resolve_shadowed_columns(&mut key.expr, select);
+            if is_of_groups && !is_shadowed {
+                of_result(&mut key.expr, select);
+            }
             let is_output = |name: &str| {
                 let mut names = select.projection.iter().filter_map(name_of);
                 names.any(|output| output.eq_ignore_ascii_case(name))
@@ -43,10 +46,12 @@ impl Rewriter<'_> {
             self.put_merged(&mut key.expr, &around.merged);
             lateral::put(&mut key.expr, &around.made);
             let is_subquery = |part: &Expr| matches!(part, Expr::Subquery(_));
-            if !is_of_groups
-                && (self.of_tables(&mut key.expr, select)? || has_own(&key.expr, is_subquery))
+            if is_shadowed
+                || !is_of_groups
+                    && (self.of_tables(&mut key.expr, select)? || has_own(&key.expr, is_subquery))
             {
-                // The planner takes no column of a table beside a result of its name, and no subquery about a row.
+                // The planner cannot sort by a column that an alias shadows, nor by a correlated
+                // subquery.
                 let name = Ident::new(format!("{HIDDEN}key{}", added.len()));
                 let expr = std::mem::replace(&mut key.expr, Expr::Identifier(name.clone()));
                 added.push(SelectItem::ExprWithAlias { expr, alias: name });
@@ -63,26 +68,43 @@ impl Rewriter<'_> {
         Ok(())
     }
 
+    /// Whether a sort key of a grouped SELECT uses a column that an alias shadows: inside an
+    /// aggregate, or as a grouping key. If so, the key becomes valid as a select item.
+    fn resolve_shadowed_columns(&self, key: &mut Expr, select: &Select) -> bool {
+        let is_item = |expr: &Expr| {
+            select.projection.iter().any(
+                |item| matches!(item, SelectItem::ExprWithAlias { expr: own, .. } if own == expr),
+            )
+        };
+        let is_aggregate = |expr: &Expr| is_aggregate(expr, self.lookups.is_aggregate);
+        let is_bare = matches!(unparenthesized(key), Expr::Identifier(_));
+        if select.distinct.is_some() || is_bare || is_aggregate(key) && is_item(key) {
+            return false;
+        }
+        let shadows = |name: &String| is_alias(name, select) && self.is_column(name, select);
+        let mut grouping = grouping_columns(select);
+        let used = names_in(key);
+        grouping.retain(|name| used.contains(name) && shadows(name));
+        let is_shadowed = !grouping.is_empty()
+            || has_own(&*key, |part| {
+                is_aggregate(part) && !is_item(part) && names_in(part).iter().any(shadows)
+            });
+        if is_shadowed {
+            self.replace_outside_aggregates(key, &|name| {
+                let value = aliased(&select.projection, name)?;
+                (!grouping.contains(&name.to_lowercase())).then(|| build::nested(value.clone()))
+            });
+        }
+        is_shadowed
+    }
+
     /// Names the tables of columns that share their name with another expression of the result; whether
     /// there are any.
     fn of_tables(&self, key: &mut Expr, select: &Select) -> Result<bool> {
         if matches!(key, Expr::Identifier(_)) {
             return Ok(false);
         }
-        let is_alias = |name: &str| {
-            select.projection.iter().any(|item| match item {
-                SelectItem::ExprWithAlias { expr, alias } => {
-                    let own = match expr {
-                        Expr::Identifier(own) => Some(own),
-                        Expr::CompoundIdentifier(parts) => parts.last(),
-                        _ => None,
-                    };
-                    let is_same = own.is_some_and(|own| own.value.eq_ignore_ascii_case(name));
-                    alias.value.eq_ignore_ascii_case(name) && !is_same
-                }
-                _ => false,
-            })
-        };
+        let is_alias = |name: &str| is_alias(name, select);
         // `abs(x) AS x ... ORDER BY t.x`
         let is_of_table = has_own(key, |part| {
             let last = match part {
@@ -132,15 +154,31 @@ impl Rewriter<'_> {
     }
 }
 
+/// Whether a name is the alias of something other than the column of that name.
+fn is_alias(name: &str, select: &Select) -> bool {
+    select.projection.iter().any(|item| {
+        let SelectItem::ExprWithAlias { expr, alias } = item else { return false };
+        let own = match expr {
+            Expr::Identifier(own) => Some(own),
+            Expr::CompoundIdentifier(parts) => parts.last(),
+            _ => None,
+        };
+        let is_same = own.is_some_and(|own| own.value.eq_ignore_ascii_case(name));
+        alias.value.eq_ignore_ascii_case(name) && !is_same
+    })
+}
+
 /// Names items of groups by their aliases: by their places, or within expressions, the planner does not
 /// always find them.
 fn of_result(key: &mut Expr, select: &mut Select) {
+    let is_distinct = select.distinct == Some(Distinct::Distinct);
     let place = match &*key {
         number @ Expr::Value(_) => position(number),
         // `SELECT DISTINCT month(d) .. ORDER BY month(d)`
-        key if select.distinct.is_some() => {
+        key if select.distinct.is_some() && !matches!(key, Expr::Identifier(_)) => {
             let text = key.to_string();
-            let is_key = |item: &SelectItem| matches!(item, SelectItem::UnnamedExpr(expr) if expr.to_string() == text);
+            let is_key =
+                |item: &SelectItem| expr_of(item).is_some_and(|own| own.to_string() == text);
             select.projection.iter().position(is_key)
         }
         _ => None,
@@ -152,6 +190,11 @@ fn of_result(key: &mut Expr, select: &mut Select) {
             let title = expr.to_string();
             *key = Expr::Identifier(build::name(&title));
             name_item(item, &title);
+        } else if let SelectItem::ExprWithAlias { alias, .. } = item
+            && position(key).is_none()
+            && is_distinct
+        {
+            *key = Expr::Identifier(alias.clone());
         }
         return;
     }

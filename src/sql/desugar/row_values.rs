@@ -2,18 +2,18 @@
 //! whole-row references such as `to_json(t)`.
 //!
 //! A row comparison becomes comparisons of the fields, with the three-valued logic of the standard.
-//! A row with a volatile field is left as it is, because fields are repeated.
+//! Fields are repeated, so a row is left as it is if their copies could differ.
 
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, DataType, Expr, FunctionArguments, Ident, Query, Select, SelectItem,
-    TableFactor, TimezoneInfo, TypedString,
+    BinaryOperator, DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Query,
+    Select, SelectItem, TableFactor, TimezoneInfo, TypedString,
 };
 
 use super::aliases::put;
 use super::joins::HIDDEN;
-use super::syntax::factors;
+use super::syntax::{factors, is_subquery};
 use super::{Lookups, Rewriter, joins};
 use crate::common::error::Result;
 use crate::functions::registry::{Property, has_property};
@@ -94,10 +94,11 @@ fn parameters(select: &Select) -> Vec<String> {
     found
 }
 
-/// The function and the list of a series whose ends are not the same for all rows, or have a zone: `range(t.x)`.
+/// The function and the list of a series whose bounds the table function does not accept: columns,
+/// subqueries and timestamps with a time zone.
 pub(crate) fn list_of(table: &TableFactor) -> Option<(String, Expr)> {
     let is_by_row = |expr: &Expr| match expr {
-        Expr::Identifier(_) | Expr::CompoundIdentifier(_) => true,
+        Expr::Identifier(_) | Expr::CompoundIdentifier(_) | Expr::Subquery(_) => true,
         // The planner's tables of times know no zones.
         Expr::TypedString(TypedString { data_type, .. }) | Expr::Cast { data_type, .. } => {
             matches!(
@@ -115,9 +116,27 @@ pub(crate) fn list_of(table: &TableFactor) -> Option<(String, Expr)> {
         _ => return None,
     };
     let name = name.to_string().to_lowercase();
-    let args = FunctionArguments::List(build::argument_list(args.iter().cloned()));
+    let mut args = args.clone();
+    if let [
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(start)),
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(stop)),
+        step,
+    ] = &mut args[..]
+        && has_own(&*step, |part| matches!(part, Expr::Interval(_)))
+        && (has_own(&*start, is_subquery) || has_own(&*stop, is_subquery))
+    {
+        (*start, *stop) = (as_timestamp(start), as_timestamp(stop));
+    }
+    let args = FunctionArguments::List(build::argument_list(args));
     let list = Expr::Function(build::function_with(&name, args));
     has_property(name.as_str(), Property::Series).then_some((name, list))
+}
+
+/// A bound of a series as a timestamp, as the table function has it. Unlike a cast, this keeps a
+/// time zone.
+fn as_timestamp(bound: &Expr) -> Expr {
+    let timestamp = build::cast(build::null(), DataType::Timestamp(None, TimezoneInfo::None));
+    build::call("coalesce", [bound.clone(), timestamp])
 }
 
 /// The function that a table without names of its own is a series of, and the name of its column.
@@ -160,7 +179,7 @@ pub(crate) fn rewrite_row_comparison(expr: &Expr, lookups: Lookups<'_>) -> Optio
             let matches: Vec<Expr> = matches.collect::<Option<_>>()?;
             build::not_if(*negated, nested(build::disjunction(matches)))
         }
-        Expr::InSubquery { expr, subquery, negated } => {
+        Expr::InSubquery { expr, subquery, negated } if !lookups.has_volatile_call(expr) => {
             let own = row(expr, lookups)?;
             let found = exists_row(own, subquery, |same| same);
             let unknown = exists_row(own, subquery, |same| build::is_null(nested(same)));
@@ -193,7 +212,7 @@ pub(crate) fn rewrite_in_as_exists(condition: &mut Expr, lookups: Lookups<'_>) {
             rewrite_in_as_exists(left, lookups);
             rewrite_in_as_exists(right, lookups);
         }
-        Expr::InSubquery { expr, subquery, negated: false } => {
+        Expr::InSubquery { expr, subquery, negated: false } if !lookups.has_volatile_call(expr) => {
             if let Some(own) = row(expr, lookups) {
                 *condition = exists_row(own, subquery, |same| same);
             }
@@ -205,9 +224,7 @@ pub(crate) fn rewrite_in_as_exists(condition: &mut Expr, lookups: Lookups<'_>) {
 /// The fields of a row, if it has any and they may be repeated.
 fn row<'e>(expr: &'e Expr, lookups: Lookups<'_>) -> Option<&'e [Expr]> {
     match expr {
-        Expr::Tuple(values) if !values.is_empty() && !lookups.has_volatile_call(expr) => {
-            Some(values)
-        }
+        Expr::Tuple(values) if !values.is_empty() && lookups.is_repeatable(expr) => Some(values),
         _ => None,
     }
 }

@@ -61,6 +61,14 @@ impl Rewriter<'_> {
         self.columns_of(&build::select([build::wildcard()], [table.clone()]))
     }
 
+    /// Whether the FROM clause of a SELECT has a column of this name. An invalid clause has none,
+    /// and is left for the planner to report.
+    pub(super) fn is_column(&self, name: &str, select: &Select) -> bool {
+        let name = name.to_lowercase();
+        self.columns_of(select)
+            .is_ok_and(|columns| columns.iter().any(|column| column.to_lowercase() == name))
+    }
+
     /// The columns of all that stands in a FROM.
     pub(super) fn columns_of(&self, select: &Select) -> Result<Vec<String>> {
         if select.from.is_empty() {

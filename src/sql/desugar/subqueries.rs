@@ -17,6 +17,9 @@ use super::{FunctionTest, Lookups};
 use crate::sql::ast::build::{self, nested};
 use crate::sql::ast::visit::has_own;
 
+/// The alias of the aggregate that collects the rows of an ARRAY subquery.
+pub(super) const LIST_OF_ROWS: &str = "swath_list_of_rows";
+
 /// `ARRAY(SELECT x FROM t)` as an aggregate, which is then rewritten like any other subquery.
 pub(crate) fn rewrite_array_subquery(expr: &Expr, known: FunctionTest<'_>) -> Option<Expr> {
     let Expr::Function(function) = expr else { return None };
@@ -63,7 +66,8 @@ fn as_list(subquery: &Query, known: FunctionTest<'_>) -> Option<Query> {
     if !is_plain || has_rows(value, known) {
         return None;
     }
-    *value = collect_list(value.clone(), order);
+    let list = collect_list(value.clone(), order);
+    select.projection = vec![build::item(list, Ident::new(LIST_OF_ROWS))];
     query.order_by = None;
     Some(query)
 }
@@ -114,7 +118,7 @@ pub(crate) fn inline_scalar_subquery(subquery: &Query, lookups: Lookups<'_>) -> 
     let is_column = |expr: &Expr| matches!(expr, Expr::Identifier(_) | Expr::CompoundIdentifier(_));
     let is_same = has_own(value, is_column)
         && !has_rows(value, lookups.is_aggregate)
-        && !lookups.has_volatile_call(value);
+        && lookups.is_repeatable(value);
     (is_value && is_same).then(|| Expr::Nested(Box::new(value.clone())))
 }
 
@@ -127,7 +131,7 @@ pub(crate) fn rewrite_quantified_comparison(
     lookups: Lookups<'_>,
 ) -> Option<Expr> {
     let Expr::Subquery(subquery) = right else { return None };
-    if lookups.has_volatile_call(left) {
+    if !lookups.is_repeatable(left) {
         return None;
     }
     let of = |aggregate: Expr| aggregate_over(aggregate, subquery, "members", "member");

@@ -138,7 +138,8 @@ impl Rewriter<'_> {
                 continue;
             }
             let SetExpr::Select(select) = inner.body.as_mut() else { return Ok(None) };
-            if select.distinct.is_some() || matches!(key.expr, Expr::Value(_)) {
+            // Under DISTINCT a key depends only on the result columns, so it adds no rows.
+            if matches!(key.expr, Expr::Value(_)) {
                 return Ok(None);
             }
             let mut expr = key.expr.clone();

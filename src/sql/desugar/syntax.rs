@@ -2,13 +2,14 @@
 //! items and FROM clauses.
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr, Select,
+    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr, Query, Select,
     SelectItem, SetExpr, SetQuantifier, TableFactor, TableWithJoins, Value,
 };
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 
 use super::FunctionTest;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::functions::annotation;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::has;
 use crate::sql::parser::dialect::SwathDialect;
@@ -32,6 +33,34 @@ pub(super) fn each_side(body: &mut SetExpr, names: bool, act: &mut impl FnMut(&m
 pub(super) fn is_aggregate(expr: &Expr, known: FunctionTest<'_>) -> bool {
     matches!(expr, Expr::Function(function)
         if function.over.is_none() && known(&function.name.to_string().to_lowercase()))
+}
+
+/// Whether an expression is a scalar, EXISTS or IN subquery.
+pub(super) fn is_subquery(expr: &Expr) -> bool {
+    matches!(expr, Expr::Subquery(_) | Expr::Exists { .. } | Expr::InSubquery { .. })
+}
+
+/// An expression without the parentheses around it.
+pub(super) fn unparenthesized(mut expr: &Expr) -> &Expr {
+    while let Expr::Nested(inner) = expr {
+        expr = inner;
+    }
+    expr
+}
+
+/// Replaces a query that is only another query in parentheses by that one.
+pub(super) fn remove_parentheses(query: &mut Query) {
+    while let SetExpr::Query(inner) = query.body.as_ref()
+        && *query == build::query(SetExpr::Query(inner.clone()))
+    {
+        *query = inner.as_ref().clone();
+    }
+}
+
+/// A value with an [`annotation`] for the analyzer.
+pub(super) fn annotated(value: Expr, kind: &str, id: usize, extra: Option<Expr>) -> Expr {
+    let args = [value, build::text(kind), build::number(id)];
+    build::call(annotation::NAME, args.into_iter().chain(extra))
 }
 
 /// Whether an expression is a call over a window.

@@ -16,6 +16,7 @@ use super::syntax::{expr_of, factors, is_called, named, only_arg, text_in};
 use super::{Rewriter, joins};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
+use crate::sql::ast::call_sites::forget_call_sites;
 use crate::sql::ast::visit::{change_own, flow, has, result, walk_mut};
 
 /// Whether an item stands for columns in a way that the planner does not know.
@@ -29,6 +30,11 @@ pub(crate) fn names_columns(item: &SelectItem) -> bool {
     }
 }
 
+/// Whether an item stands for several columns.
+fn is_expanded(item: &SelectItem) -> bool {
+    expr_of(item).is_none_or(has_columns)
+}
+
 /// Whether COLUMNS(...) stands in an expression.
 pub(crate) fn has_columns(expr: &Expr) -> bool {
     has(expr, is_columns)
@@ -40,25 +46,69 @@ fn is_columns(expr: &Expr) -> bool {
 }
 
 /// `* EXCLUDE (t.id)` of one table as `* EXCLUDE (id)`.
-pub(crate) fn unqualify_excludes(select: &mut Select) {
+pub(crate) fn unqualify_excludes(select: &mut Select) -> Result<()> {
     if factors(&select.from).nth(1).is_some() {
-        return;
+        return Ok(());
     }
-    let own = |name: &mut ObjectName| {
-        if let Some(last) = name.0.pop() {
-            name.0 = vec![last];
-        }
-    };
+    let tables = source_names(select);
     for item in &mut select.projection {
         let (SelectItem::Wildcard(options) | SelectItem::QualifiedWildcard(_, options)) = item
         else {
             continue;
         };
-        match &mut options.opt_exclude {
-            Some(ExcludeSelectItem::Single(name)) => own(name),
-            Some(ExcludeSelectItem::Multiple(names)) => names.iter_mut().for_each(own),
-            None => {}
+        let names = match &mut options.opt_exclude {
+            Some(ExcludeSelectItem::Single(name)) => std::slice::from_mut(name),
+            Some(ExcludeSelectItem::Multiple(names)) => names,
+            None => continue,
+        };
+        for name in names {
+            check_qualifier(name, tables.as_deref())?;
+            name.0.drain(..name.0.len().saturating_sub(1));
         }
+    }
+    Ok(())
+}
+
+/// Rejects an excluded column whose qualifier is none of the tables, if those are known.
+fn check_qualifier(column: &ObjectName, tables: Option<&[String]>) -> Result<()> {
+    let qualifier = column.0.iter().rev().nth(1).and_then(|part| part.as_ident());
+    match (qualifier, tables) {
+        (Some(table), Some(tables)) if !tables.contains(&table.value.to_lowercase()) => {
+            Err(Error::sql(format!("table `{}` is not in the FROM clause", table.value))
+                .with_code(ErrorCode::UndefinedTable)
+                .hint("EXCLUDE takes columns of the tables in FROM, but no fields of structs"))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Rejects a `COLUMNS(['a'])` or `COLUMNS(* EXCLUDE (a))` that names an unknown column.
+fn check_listed_columns(call: &Expr, columns: &[String], tables: Option<&[String]>) -> Result<()> {
+    let Expr::Function(function) = call else { return Ok(()) };
+    let FunctionArguments::List(list) = &function.args else { return Ok(()) };
+    let mut listed: Vec<&str> = Vec::new();
+    match &list.args[..] {
+        [FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Array(names)))] => {
+            listed.extend(names.elem.iter().filter_map(text_in));
+        }
+        [FunctionArg::Unnamed(FunctionArgExpr::WildcardWithOptions(options))] => {
+            let names = match &options.opt_exclude {
+                Some(ExcludeSelectItem::Single(name)) => std::slice::from_ref(name),
+                Some(ExcludeSelectItem::Multiple(names)) => names,
+                None => return Ok(()),
+            };
+            for name in names {
+                check_qualifier(name, tables)?;
+                let column = name.0.last().and_then(|part| part.as_ident());
+                listed.extend(column.map(|column| column.value.as_str()));
+            }
+        }
+        _ => {}
+    }
+    let is_known = |name: &str| columns.iter().any(|column| column.eq_ignore_ascii_case(name));
+    match listed.into_iter().find(|name| !is_known(name)) {
+        Some(name) => Err(no_match(name, columns.iter().map(String::as_str))),
+        None => Ok(()),
     }
 }
 
@@ -224,8 +274,9 @@ impl Rewriter<'_> {
             return Ok(None);
         }
         let columns = self.columns_of(select)?;
-        self.chosen(&mut select.projection, &columns)?;
-        self.chosen(&mut select.selection, &columns)?;
+        let tables = source_names(select);
+        self.chosen(&mut select.projection, &columns, tables.as_deref())?;
+        self.chosen(&mut select.selection, &columns, tables.as_deref())?;
         let meant = self.meant(select, &columns);
         let is_told = meant.is_some();
         let plain =
@@ -237,10 +288,19 @@ impl Rewriter<'_> {
         if let Some(condition) = select.selection.take_if(|_| in_where) {
             select.selection = Some(for_all(&condition, &all)?);
         }
+        // In a subquery, `COLUMNS(*) + 1` keeps the names of its columns, as in DuckDB, unless they
+        // would repeat or the statement refers to them by their expressions.
+        let keeps_names = self.around.len() > 1
+            && select.projection.iter().filter(|item| is_expanded(item)).count() == 1;
+        let name = |title: String, column: &str| {
+            let is_kept = keeps_names && !self.mentioned.contains(&title.to_lowercase());
+            if is_kept { column.to_string() } else { title }
+        };
         let mut items = Vec::with_capacity(select.projection.len());
         for item in std::mem::take(&mut select.projection) {
             match item {
                 item if !is_wanted(&item) => items.push(item),
+                SelectItem::UnnamedExpr(expr) => items.extend(expand_expr(&expr, &all, &name)?),
                 // The planner knows what is merged or hidden by a join.
                 item @ SelectItem::Wildcard(_) if !is_told && !names_columns(&item) => {
                     items.push(item)
@@ -269,12 +329,18 @@ impl Rewriter<'_> {
         Ok(Some(columns))
     }
 
-    /// Puts names in the place of a function that chooses them: `COLUMNS(c -> c LIKE 'price%')`.
-    fn chosen(&self, part: &mut impl VisitMut, columns: &[String]) -> Result<()> {
+    /// Checks the names that COLUMNS lists, and replaces a lambda by the names that it selects.
+    fn chosen(
+        &self,
+        part: &mut impl VisitMut,
+        columns: &[String],
+        tables: Option<&[String]>,
+    ) -> Result<()> {
         change_own(part, |expr| {
             if !is_columns(expr) {
                 return Ok(());
             }
+            check_listed_columns(expr, columns, tables)?;
             let Expr::Function(function) = &*expr else { return Ok(()) };
             let Some(Expr::Lambda(lambda)) = only_arg(&function.args) else { return Ok(()) };
             let Some(parameter) = lambda.params.iter().next() else { return Ok(()) };
@@ -284,9 +350,7 @@ impl Rewriter<'_> {
                 _ => (self.lookups.values)(filter_names(columns, &parameter.name, condition))?,
             };
             if chosen.is_empty() {
-                return Err(Error::sql(format!("no column matches {condition}"))
-                    .with_code(ErrorCode::UndefinedColumn)
-                    .hint(format!("available columns: {}", columns.join(", "))));
+                return Err(no_match(&condition.to_string(), columns.iter().map(String::as_str)));
             }
             *expr = build::call("COLUMNS", [build::array(chosen)]);
             Ok(())
@@ -348,12 +412,7 @@ fn qualified(table: &Ident, name: String) -> ExpandedColumn {
 
 /// The items that one stands for.
 pub(crate) fn expand_item(item: SelectItem, columns: &[ExpandedColumn]) -> Result<Vec<SelectItem>> {
-    let none = |what: &str| {
-        let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();
-        Error::sql(format!("no column matches {what}"))
-            .with_code(ErrorCode::UndefinedColumn)
-            .hint(format!("available columns: {}", names.join(", ")))
-    };
+    let none = |what: &str| no_match(what, columns.iter().map(|column| column.name.as_str()));
     match item {
         SelectItem::Wildcard(options) if options.opt_ilike.is_some() => {
             let pattern = options.opt_ilike.map(|ilike| ilike.pattern).unwrap_or_default();
@@ -408,21 +467,7 @@ pub(crate) fn expand_item(item: SelectItem, columns: &[ExpandedColumn]) -> Resul
             };
             Ok(kept.map(item).collect())
         }
-        SelectItem::UnnamedExpr(expr) => {
-            let mut items = Vec::new();
-            for column in columns {
-                let mut one = expr.clone();
-                if fill_columns(&mut one, column)?.is_some() {
-                    items.push(if one == column.expr {
-                        column.item()
-                    } else {
-                        let title = one.to_string().replace('"', "");
-                        SelectItem::ExprWithAlias { expr: one, alias: build::name(title) }
-                    });
-                }
-            }
-            if items.is_empty() { Err(none(&expr.to_string())) } else { Ok(items) }
-        }
+        SelectItem::UnnamedExpr(expr) => expand_expr(&expr, columns, &|title, _| title),
         SelectItem::ExprWithAlias { expr, alias } => {
             let mut items = Vec::new();
             for column in columns {
@@ -452,6 +497,37 @@ pub(crate) fn expand_item(item: SelectItem, columns: &[ExpandedColumn]) -> Resul
         }
         other => Ok(vec![other]),
     }
+}
+
+/// One item for each column that an expression with COLUMNS selects. `name` chooses between the
+/// text of the item and the name of its column.
+fn expand_expr(
+    expr: &Expr,
+    columns: &[ExpandedColumn],
+    name: &dyn Fn(String, &str) -> String,
+) -> Result<Vec<SelectItem>> {
+    let mut items = Vec::new();
+    for column in columns {
+        let mut one = expr.clone();
+        if fill_columns(&mut one, column)?.is_some() {
+            items.push(if one == column.expr {
+                column.item()
+            } else {
+                let alias = name(one.to_string().replace('"', ""), &column.name);
+                build::item(one, build::name(alias))
+            });
+        }
+    }
+    match items.is_empty() {
+        true => Err(no_match(&expr.to_string(), columns.iter().map(|own| own.name.as_str()))),
+        false => Ok(items),
+    }
+}
+
+fn no_match<'a>(what: &str, columns: impl Iterator<Item = &'a str>) -> Error {
+    Error::sql(format!("no column matches {what}"))
+        .with_code(ErrorCode::UndefinedColumn)
+        .hint(format!("available columns: {}", columns.collect::<Vec<_>>().join(", ")))
 }
 
 /// `COLUMNS('^price') > 0` as a condition: it holds for each of the columns.
@@ -489,6 +565,8 @@ fn fill_columns(expr: &mut Expr, column: &ExpandedColumn) -> Result<Option<Vec<S
             ControlFlow::Continue(())
         }
     }
+    // Each column draws its own `random()`.
+    forget_call_sites(expr);
     let mut fill = Fill(column, Some(Vec::new()));
     result(walk_mut(expr, &mut fill))?;
     Ok(fill.1)

@@ -48,7 +48,7 @@ pub(crate) fn signatures(own: &Macros) -> impl Iterator<Item = (String, String)>
 
 /// The key and the macro that CREATE MACRO or CREATE FUNCTION ... RETURN defines.
 pub(crate) fn define_macro(statement: &SqlStatement) -> Option<((String, usize), Macro)> {
-    let (name, args, definition) = match statement {
+    let (name, args, mut definition) = match statement {
         SqlStatement::CreateMacro { name, args, definition, .. } => {
             (name, args.clone().unwrap_or_default(), definition.clone())
         }
@@ -73,6 +73,7 @@ pub(crate) fn define_macro(statement: &SqlStatement) -> Option<((String, usize),
         }
         _ => return None,
     };
+    super::ast::call_sites::forget_call_sites(&mut definition);
     let key = (name.to_string().to_lowercase(), args.len());
     Some((key, Macro { args, definition }))
 }

@@ -361,6 +361,8 @@ pub(crate) fn written_headers(query: &Query) -> Option<Vec<Option<String>>> {
                 match expr {
                     // Many columns, named when they are known.
                     expr if super::desugar::names_columns(expr) => None,
+                    // It may be the field of a struct, which has a name.
+                    expr if super::desugar::is_recursive_unnest(expr) => Some(None),
                     // A field of a field has no name of its own.
                     Expr::CompoundIdentifier(parts) if parts.len() > 2 => {
                         let parts: Vec<&str> =

@@ -20,11 +20,11 @@ pub(super) fn same(one: Expr, other: Expr) -> Expr {
     binary_expr(one, Operator::IsNotDistinctFrom, other)
 }
 
-pub(super) fn column(name: &str) -> Expr {
+pub(crate) fn column(name: &str) -> Expr {
     Expr::Column(Column::new_unqualified(name))
 }
 
-pub(super) fn columns_of(schema: &DFSchema) -> Vec<Expr> {
+pub(crate) fn columns_of(schema: &DFSchema) -> Vec<Expr> {
     schema.columns().into_iter().map(Expr::Column).collect()
 }
 
@@ -43,11 +43,11 @@ pub(super) fn seen_from_within(expr: Expr, rows: &DFSchema) -> Result<Expr> {
     .data()
 }
 
-pub(super) fn projected(rows: LogicalPlan, items: Vec<Expr>) -> Result<LogicalPlan> {
+pub(crate) fn projected(rows: LogicalPlan, items: Vec<Expr>) -> Result<LogicalPlan> {
     Projection::try_new(items, Arc::new(rows)).map(LogicalPlan::Projection)
 }
 
-pub(super) fn filter(rows: LogicalPlan, conditions: Vec<Expr>) -> Result<LogicalPlan> {
+pub(crate) fn filter(rows: LogicalPlan, conditions: Vec<Expr>) -> Result<LogicalPlan> {
     match conjunction(conditions) {
         Some(condition) => Filter::try_new(condition, Arc::new(rows)).map(LogicalPlan::Filter),
         None => Ok(rows),

@@ -16,7 +16,8 @@
 //! This rule also gives IN and EXISTS their SQL semantics. DataFusion supports them only in
 //! predicates, and treats NULL as false.
 
-mod builders;
+pub(in crate::optimizer) mod builders;
+mod outer_aggregates;
 mod outer_refs;
 mod scalar_subquery;
 
@@ -44,10 +45,12 @@ use crate::common::units::HIDDEN;
 use crate::functions::single_row_check;
 use crate::optimizer::{any_expr, any_node, schema_within, with_expressions};
 use builders::{column, columns_of, filter, joined, outer, projected, same, seen_from_within};
+pub(crate) use outer_aggregates::BindOuterAggregates;
 use outer_refs::{
     has_plain_filters, is_plain_value, lateral_of, outside, subquery_from, subquery_of,
     with_subquery,
 };
+pub(crate) use scalar_subquery::membership;
 use scalar_subquery::{always_has_a_row, counted, decided, one_row};
 
 /// The rule. It runs behind type coercion: what it compares is of one type already.
@@ -305,6 +308,16 @@ impl Decorrelator {
             let rows = LogicalPlanBuilder::empty(true).build()?;
             return Ok(Domain { rows, keys: Vec::new() });
         }
+        // Volatile columns that the subquery does not use are no part of its domain.
+        let base = match base {
+            LogicalPlan::Projection(own)
+                if own.expr.iter().any(Expr::is_volatile)
+                    && given.iter().all(|used| own.expr.contains(&Expr::Column(used.clone()))) =>
+            {
+                own.input.as_ref()
+            }
+            other => other,
+        };
         if any_node(base, |node| any_expr(node, |part| Ok(part.is_volatile_node())))? {
             let error = Error::unsupported(
                 "a correlated subquery over rows computed with a volatile function",

@@ -136,7 +136,7 @@ pub(super) fn counted(expr: Expr, within: &DFSchema) -> Result<Expr> {
 
 /// Each IN (subquery) of an expression by counting: true if a member is equal; else NULL if it may be, as a member or the value
 /// itself is NULL; else false.
-pub(super) fn membership(expr: Expr, within: &DFSchema) -> Result<Expr> {
+pub(crate) fn membership(expr: Expr, within: &DFSchema) -> Result<Expr> {
     let is_in = |part| {
         let Expr::InSubquery(InSubquery { expr: value, subquery, negated }) = part else {
             return Ok(Transformed::no(part));

@@ -1,0 +1,64 @@
+//! Annotations: `swath_annotated(value, 'kind', id, ..)` carries information about an expression
+//! from desugaring through DataFusion's planner to an analyzer rule, which removes it.
+
+use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::common::{Result, ScalarValue};
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    Volatility,
+};
+
+/// The name of the function.
+pub(crate) const NAME: &str = "swath_annotated";
+/// The value is a volatile call. Calls with the same id are copies of one written call.
+pub(crate) const CALL_SITE: &str = "call site";
+/// The value only supplies the type of the outer query's aggregate that has this id.
+pub(crate) const AGGREGATE_USE: &str = "outer aggregate";
+/// The value is a subquery that uses the aggregate with this id, which is the fourth argument.
+pub(crate) const AGGREGATE_BINDING: &str = "with aggregate";
+
+/// The id and all arguments of an annotation of the given kind.
+pub(crate) fn parts<'a>(expr: &'a Expr, kind: &str) -> Option<(i64, &'a [Expr])> {
+    let Expr::ScalarFunction(call) = expr else { return None };
+    match &call.args[..] {
+        [_, Expr::Literal(own, _), Expr::Literal(ScalarValue::Int64(Some(id)), _), ..]
+            if call.name() == NAME && own.try_as_str() == Some(Some(kind)) =>
+        {
+            Some((*id, &call.args))
+        }
+        _ => None,
+    }
+}
+
+/// The function, which returns its first argument.
+pub(crate) fn function() -> ScalarUDF {
+    let signature = Signature::variadic_any(Volatility::Immutable);
+    ScalarUDF::new_from_impl(Annotated { signature })
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Annotated {
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for Annotated {
+    fn name(&self) -> &str {
+        NAME
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, arguments: &[DataType]) -> Result<DataType> {
+        Ok(arguments[0].clone())
+    }
+
+    fn return_field_from_args(&self, args: ReturnFieldArgs<'_>) -> Result<FieldRef> {
+        Ok(args.arg_fields[0].as_ref().clone().with_name(NAME).into())
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        Ok(args.args[0].clone())
+    }
+}

@@ -1,0 +1,54 @@
+//! Call sites: the identity of a written call that has no arguments, such as `random()`.
+//!
+//! Macros, aliases and rewrites copy expressions. All copies of one written call must give the same
+//! value for a row, and two written calls must not. The span of the function's name tells them
+//! apart, because it survives copying and affects neither printing nor equality.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{
+    Expr, Function, FunctionArguments, ObjectNamePart, VisitMut,
+};
+use datafusion::sql::sqlparser::tokenizer::{Location, Span};
+
+use super::visit::visit_expressions_mut;
+
+/// Whether a call has an empty argument list.
+pub(crate) fn is_nullary(function: &Function) -> bool {
+    matches!(&function.args, FunctionArguments::List(list) if list.args.is_empty())
+}
+
+/// The site of a call, if it has one.
+pub(crate) fn call_site(function: &Function) -> Option<Span> {
+    let span = function.name.0.first()?.as_ident()?.span;
+    (is_nullary(function) && span != Span::empty()).then_some(span)
+}
+
+/// Makes the calls in a template, such as the body of a macro, independent in each of its copies.
+pub(crate) fn forget_call_sites(template: &mut impl VisitMut) {
+    change_sites(template, |span| *span = Span::empty());
+}
+
+/// Gives each call without a site one of its own, on line 0, which no text has.
+pub(crate) fn assign_call_sites(tree: &mut impl VisitMut) {
+    let mut count = 0;
+    change_sites(tree, |span| {
+        if *span == Span::empty() {
+            count += 1;
+            let place = Location::new(0, count);
+            *span = Span::new(place, place);
+        }
+    });
+}
+
+fn change_sites(tree: &mut impl VisitMut, mut change: impl FnMut(&mut Span)) {
+    let _ = visit_expressions_mut(tree, |expr| {
+        if let Expr::Function(function) = expr
+            && is_nullary(function)
+            && let Some(ObjectNamePart::Identifier(name)) = function.name.0.first_mut()
+        {
+            change(&mut name.span);
+        }
+        ControlFlow::<()>::Continue(())
+    });
+}
