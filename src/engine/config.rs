@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use datafusion::common::config::ConfigNonZeroUsize;
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::prelude::{SessionConfig, SessionContext};
 
@@ -57,6 +58,10 @@ pub(super) fn session_state(engine: &Inner) -> SessionState {
     // Perfect hash join: integer keys in a small range are looked up by position.
     options.execution.perfect_hash_join_small_build_threshold = 4_000_000;
     options.execution.perfect_hash_join_min_key_density = 0.04;
+    // An exchange deadlocks if two of its spill files are open (apache/datafusion#24891). With this
+    // size, each file is complete after one batch.
+    options.execution.max_spill_file_size_bytes =
+        ConfigNonZeroUsize::try_new(1).expect("one is not zero");
     options.explain.show_statistics = false;
     let purpose = if engine.options.plain_plans { PlanTarget::Plain } else { PlanTarget::Local };
     let mut builder = SessionStateBuilder::new()

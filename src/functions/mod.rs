@@ -97,6 +97,7 @@ pub(crate) fn register(context: &mut SessionContext) {
     statistical::register(context);
     list::aggregate::register(context);
     sliding_aggregate::register(context);
+    window::shift::register(context);
     for function in higher_order::functions() {
         context.register_higher_order_function(Arc::new(function));
     }

@@ -37,9 +37,11 @@ use physical::{
     partitioned_top_n, predicate_reorder,
 };
 use workarounds::{
-    constant_equivalence, disabled_rules, dynamic_filter_deadlock, filter_below_global_aggregate,
-    filter_pushdown_by_name, functional_dependencies, in_list_simplify, join_literal_order,
-    null_equality, range_ordering, unwrap_lossy_cast, zero_column_sort,
+    aggregate_order_by, constant_equivalence, constant_not_in, disabled_rules,
+    dynamic_filter_deadlock, filter_below_global_aggregate, filter_pushdown_by_name,
+    functional_dependencies, in_list_simplify, join_literal_order, leaf_projection_names,
+    null_equality, range_ordering, recursive_nullability, sort_pushdown, unwrap_lossy_cast,
+    zero_column_sort,
 };
 
 pub(crate) mod analyzer;
@@ -104,6 +106,8 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
             "push_down_filter" => filter_below_global_aggregate::rewrite,
             "replace_distinct_aggregate" => functional_dependencies::distinct,
             "eliminate_cross_join" | "extract_equijoin_predicate" => null_equality::rewrite,
+            "decorrelate_predicate_subquery" => constant_not_in::rewrite,
+            "push_down_leaf_projections" => leaf_projection_names::rewrite,
             _ => continue,
         };
         *rule = Arc::new(rule::GuardedRule { rule: Arc::clone(rule), rewrite });
@@ -117,6 +121,8 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
         rules.push(Arc::new(eliminate_group_keys::RULE));
         rules.push(Arc::new(join_reorder::JoinReorder));
     }
+    rules.push(Arc::new(aggregate_order_by::RULE));
+    rules.push(Arc::new(recursive_nullability::RecursiveNullability));
     const BY_KEYS: [&str; 2] = ["eliminate_join", "optimize_projections"];
     let mut all: Vec<Arc<dyn OptimizerRule + Send + Sync>> = Vec::new();
     for rule in rules {
@@ -145,6 +151,7 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
         rules.insert(position, Arc::new(late_materialization::RULE));
     }
     // The rules before this one do not depend on orderings.
+    rules.insert(0, Arc::new(sort_pushdown::RULE));
     rules.insert(0, Arc::new(constant_equivalence::RULE));
     rules.insert(0, Arc::new(range_ordering::RULE));
     if purpose != PlanTarget::Cluster {

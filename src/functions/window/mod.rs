@@ -2,4 +2,5 @@
 
 pub(crate) mod catalog;
 pub(crate) mod non_reversible;
+pub(crate) mod shift;
 pub(crate) mod sliding_aggregate;

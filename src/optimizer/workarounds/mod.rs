@@ -6,7 +6,9 @@
 //! rule in this directory must have an entry.
 
 pub(crate) mod aggregate_dynamic_filter;
+pub(crate) mod aggregate_order_by;
 pub(crate) mod constant_equivalence;
+pub(crate) mod constant_not_in;
 pub(crate) mod disabled_rules;
 pub(crate) mod dynamic_filter_deadlock;
 pub(crate) mod filter_below_global_aggregate;
@@ -14,8 +16,11 @@ pub(crate) mod filter_pushdown_by_name;
 pub(crate) mod functional_dependencies;
 pub(crate) mod in_list_simplify;
 pub(crate) mod join_literal_order;
+pub(crate) mod leaf_projection_names;
 pub(crate) mod null_equality;
 pub(crate) mod range_ordering;
+pub(crate) mod recursive_nullability;
+pub(crate) mod sort_pushdown;
 pub(crate) mod unwrap_lossy_cast;
 pub(crate) mod window_string_view;
 pub(crate) mod zero_column_sort;

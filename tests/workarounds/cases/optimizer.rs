@@ -7,6 +7,122 @@ use super::DEFAULT;
 
 pub(super) const CASES: &[Workaround] = &[
     Workaround {
+        name: "aggregate_order_by",
+        files: &["src/optimizer/workarounds/aggregate_order_by.rs"],
+        defect: "The sort keys of an aggregate that ignores order are passed to it as \
+                 arguments.",
+        sql: "SELECT count(x ORDER BY nullif(x, 1)) FROM range(4) t(x)",
+        plain: Gives(Rows("3")),
+        right: Rows("4"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "aggregate_repeated_sort_key",
+        files: &["src/optimizer/workarounds/aggregate_order_by.rs"],
+        defect: "A repeated or constant sort key in `first_value` or `last_value` causes a \
+                 panic.",
+        sql: "SELECT first_value(x ORDER BY x, x DESC) FROM (VALUES (1, 5), (1, 3)) t(g, x) \
+              GROUP BY g",
+        plain: Gives(Error(&["left == right"])),
+        right: Rows("3"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "constant_not_in",
+        files: &["src/optimizer/workarounds/constant_not_in.rs"],
+        defect: "NOT IN ignores the NULLs of a subquery if its left side simplifies to a \
+                 constant.",
+        sql: "SELECT count(*) FROM range(2) t(x) WHERE coalesce(9, x) NOT IN (SELECT nullif(y, \
+              1) FROM range(2) u(y))",
+        plain: Gives(Rows("2")),
+        right: Rows("0"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "sort_below_limit",
+        files: &["src/optimizer/workarounds/sort_pushdown.rs"],
+        defect: "A sort is pushed below a LIMIT, and then keeps too few rows for its OFFSET.",
+        sql: "SELECT * FROM (SELECT x FROM (VALUES (4), (2), (3), (1)) t(x) ORDER BY x LIMIT 2 \
+              OFFSET 1) ORDER BY x",
+        plain: Gives(Rows("2")),
+        right: Rows("2; 3"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "top_n_below_aggregate",
+        files: &["src/optimizer/workarounds/sort_pushdown.rs"],
+        defect: "A top-N is pushed below an aggregate of sorted input, where it counts rows \
+                 instead of groups.",
+        sql: "WITH s(x) AS (VALUES (0), (1), (2) ORDER BY 1 LIMIT 3) SELECT count(*) FROM \
+              (SELECT DISTINCT x FROM (SELECT * FROM s UNION ALL SELECT * FROM s UNION ALL \
+              SELECT * FROM s) ORDER BY x LIMIT 3)",
+        plain: Gives(Rows("2")),
+        right: Rows("3"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "limited_distinct_over_window",
+        files: &["src/optimizer/workarounds/disabled_rules/limited_distinct.rs"],
+        defect: "SELECT DISTINCT with a window function and a LIMIT ends in an internal error.",
+        sql: "SELECT DISTINCT g, count(*) O55.2.0 (PARTITION BY g) FROM (VALUES (1), (1)) t(g) \
+              LIMIT 5",
+        plain: Gives(Error(&["Ordering direction required"])),
+        right: Rows("1 2"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "leaf_projection_names",
+        files: &["src/optimizer/workarounds/leaf_projection_names.rs"],
+        defect: "Moving a field access through `t.x AS x` builds a schema with ambiguous names.",
+        sql: "SELECT s['f'], k FROM (SELECT t.k AS k, t.s AS s FROM (SELECT x AS k, \
+              named_struct('f', x) AS s FROM range(1) r(x) LIMIT 5) t) WHERE k >= 0",
+        plain: Gives(Error(&["ambiguous"])),
+        right: Rows("0 0"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "recursive_nullability",
+        files: &["src/optimizer/workarounds/recursive_nullability.rs"],
+        defect: "A recursive CTE is rejected if a NOT NULL column comes from a window function.",
+        sql: "WITH RECURSIVE c AS (SELECT 1 AS n, 1 AS r UNION ALL SELECT n + 1, row_number() \
+              O55.2.0 () FROM c WHERE n < 2) SELECT n, r FROM c",
+        plain: Gives(Error(&["nullability differs"])),
+        right: Rows("1 1; 2 1"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "lead_ignore_nulls_unordered",
+        files: &["src/functions/window/shift.rs"],
+        defect: "The streaming evaluator of `lead` with IGNORE NULLS loses the rows after a \
+                 NULL.",
+        sql: "SELECT lead(y, 2) IGNORE NULLS O55.2.0 () FROM (VALUES (5), (1), (5), (3), (2), (1), \
+              (NULL), (4)) t(y)",
+        plain: Gives(Rows("5; 3; 2; 1; NULL; NULL; NULL; NULL")),
+        right: Rows("5; 3; 2; 1; 4; NULL; NULL; NULL"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "limit_below_negative_lag",
+        files: &["src/functions/window/shift.rs"],
+        defect: "A LIMIT is pushed below a `lag` with a negative offset, which needs later \
+                 rows.",
+        sql: "SELECT x, lag(x, -2) O55.2.0 (ORDER BY x ROWS UNBOUNDED PRECEDING) FROM (VALUES (3), \
+              (1), (2)) t(x) ORDER BY x LIMIT 1",
+        plain: Gives(Rows("1 NULL")),
+        right: Rows("1 3"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "exchange_spill_deadlock",
+        files: &["src/engine/config.rs"],
+        defect: "An exchange deadlocks when its spill pool has two open files.",
+        plain: ByHand {
+            version: "55.2.0",
+            how: "see whether apache/datafusion#24891 is part of the release",
+        },
+        ..DEFAULT
+    },
+    Workaround {
         name: "aggregate_dynamic_filter",
         files: &["src/optimizer/workarounds/aggregate_dynamic_filter.rs"],
         defect: "The dynamic filter for `min(b)` skips rows that another aggregate, such as \

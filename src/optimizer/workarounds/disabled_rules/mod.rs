@@ -11,6 +11,7 @@ use datafusion::physical_plan::ExecutionPlan;
 
 use crate::optimizer::Plan;
 
+mod limited_distinct;
 mod projection_pushdown;
 mod topk_aggregation;
 
@@ -23,6 +24,11 @@ pub(crate) fn where_wrong(rule: Rule) -> Rule {
         "LimitAggregation" => Arc::new(GuardedRule {
             rule,
             is_wrong_for: topk_aggregation::is_wrong_for,
+            prepare: Ok,
+        }),
+        "LimitedDistinctAggregation" => Arc::new(GuardedRule {
+            rule,
+            is_wrong_for: limited_distinct::is_wrong_for,
             prepare: Ok,
         }),
         "ProjectionPushdown" => Arc::new(GuardedRule {
