@@ -20,7 +20,7 @@ use super::inserts::InsertWriter;
 use super::json::{JsonWriter, with_unique_names};
 use super::line::LineWriter;
 use super::markdown::MarkdownWriter;
-use super::parquet::ParquetWriter;
+use super::parquet_lookahead;
 use super::parquet_types::has_duration;
 use super::table::{TableOptions, TableStyle, TableWriter};
 use super::value::{has_empty_string, is_finite};
@@ -70,6 +70,8 @@ pub(crate) struct FileOptions {
     pub bloom_filters: Vec<String>,
     /// Whether Parquet tells no bounds of its columns.
     pub no_statistics: bool,
+    /// Types that Parquet keeps in nanoseconds, even if the first rows fit microseconds.
+    pub nanosecond_types: Vec<DataType>,
     /// The byte between two fields of CSV.
     pub delimiter: Option<u8>,
     /// Whether CSV has no header.
@@ -325,7 +327,8 @@ impl OutputFormat {
                 let out = BufWriter::with_capacity(1 << 16, out);
                 // No reader could tell two columns of one name apart.
                 let schema = with_unique_names(schema);
-                Ok(Box::new(ParquetWriter::new(out, &schema, properties(options, &schema)?)?))
+                let properties = properties(options, &schema)?;
+                parquet_lookahead::writer(out, schema, properties, &options.nanosecond_types)
             }
             _ => {
                 let header = !options.no_header;
@@ -396,7 +399,7 @@ impl OutputFormat {
             }
             OutputFormat::Parquet => {
                 let options = properties(&FileOptions::default(), schema)?;
-                Box::new(ParquetWriter::new(out, &with_unique_names(schema), options)?)
+                parquet_lookahead::writer(out, with_unique_names(schema), options, &[])?
             }
         })
     }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::datatypes::{DataType, FieldRef, SchemaRef};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef, TimeUnit};
 use parking_lot::Mutex;
 use parquet::arrow::ArrowWriter;
 use parquet::arrow::arrow_writer::{
@@ -32,7 +32,7 @@ use parquet::file::reader::{ChunkReader, Length};
 use parquet::file::writer::SerializedFileWriter;
 
 use super::format::RowWriter;
-use super::parquet_types::{storable_column, storable_schema};
+use super::parquet_types::{has_nanoseconds, storable_column, storable_type};
 use crate::common::error::{Error, ErrorCode};
 
 /// Writes rows as one Parquet file.
@@ -58,7 +58,7 @@ struct Group {
 type Blobs = Arc<Mutex<Vec<Bytes>>>;
 
 impl<W: Write + Send> ParquetWriter<W> {
-    /// Begins a file.
+    /// Begins a file. Where `schema` has microseconds, the rows may have nanoseconds.
     pub(super) fn new(
         out: W,
         schema: &SchemaRef,
@@ -77,7 +77,12 @@ impl<W: Write + Send> ParquetWriter<W> {
         }
         let (rows_max, len_max_bytes) =
             (properties.max_row_group_row_count(), properties.max_row_group_bytes());
-        let schema = storable_schema(schema);
+        let storable = |field: &FieldRef| {
+            let data_type = storable_type(field.data_type(), TimeUnit::Nanosecond);
+            field.as_ref().clone().with_data_type(data_type)
+        };
+        let fields: Vec<Field> = schema.fields().iter().map(storable).collect();
+        let schema = Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()));
         // It writes the schema's description into the footer.
         let writer = ArrowWriter::try_new(out, Arc::clone(&schema), Some(properties));
         let (file, encoders) = writer.and_then(ArrowWriter::into_serialized_writer)?;
@@ -117,7 +122,11 @@ impl<W: Write + Send> ParquetWriter<W> {
         let rows = batch.slice(0, room.min(batch.num_rows()));
         let mut columns = group.columns.iter_mut();
         for (field, array) in self.schema.fields().iter().zip(rows.columns()) {
-            let array = storable_column(array)?;
+            let finest = match has_nanoseconds(field.data_type()) {
+                true => TimeUnit::Nanosecond,
+                false => TimeUnit::Microsecond,
+            };
+            let array = storable_column(array, finest)?;
             for (leaf, column) in compute_leaves(field, &array)?.iter().zip(&mut columns) {
                 column.write(leaf)?;
             }

@@ -1,49 +1,63 @@
-//! Arrow types that Parquet has no logical type for. Written as they are, they become plain
-//! integers for every reader that ignores the Arrow schema in the footer.
+//! The units in which timestamps and times are written to Parquet.
 //!
-//! Invariant: no conversion changes a value. Nanoseconds therefore stay nanoseconds, although some
-//! readers refuse them: a file's types are fixed before its values are known.
+//! Parquet has no logical type for seconds, so readers that ignore the Arrow schema in the footer
+//! would see integers; they are written as milliseconds. Nanoseconds, which DataFusion uses by
+//! default and Spark rejects, are written as microseconds where that loses no digits.
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef};
+use datafusion::arrow::array::{Array, ArrayData, ArrayRef};
 use datafusion::arrow::compute::{CastOptions, cast_with_options};
-use datafusion::arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, FieldRef, TimeUnit};
 use datafusion::arrow::error::ArrowError;
 
-/// The schema with milliseconds in place of seconds in timestamps.
-pub(super) fn storable_schema(schema: &Schema) -> SchemaRef {
-    let fields: Vec<FieldRef> = schema.fields().iter().map(storable_field).collect();
-    Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()))
+/// The type in which a column is written, with `finest` in place of nanoseconds.
+pub(super) fn storable_type(data_type: &DataType, finest: TimeUnit) -> DataType {
+    let field = |field: &FieldRef| {
+        Arc::new(field.as_ref().clone().with_data_type(storable_type(field.data_type(), finest)))
+    };
+    match data_type {
+        DataType::Timestamp(unit, zone) => {
+            DataType::Timestamp((*unit).clamp(TimeUnit::Millisecond, finest), zone.clone())
+        }
+        DataType::Time32(_) => DataType::Time32(TimeUnit::Millisecond),
+        DataType::Time64(unit) => DataType::Time64((*unit).min(finest)),
+        DataType::List(item) => DataType::List(field(item)),
+        DataType::LargeList(item) => DataType::LargeList(field(item)),
+        DataType::FixedSizeList(item, len) => DataType::FixedSizeList(field(item), *len),
+        DataType::Map(entries, is_sorted) => DataType::Map(field(entries), *is_sorted),
+        DataType::Struct(fields) => DataType::Struct(fields.iter().map(field).collect()),
+        DataType::Dictionary(keys, values) => {
+            DataType::Dictionary(keys.clone(), Box::new(storable_type(values, finest)))
+        }
+        other => other.clone(),
+    }
 }
 
-/// Converts a column to its type in [`storable_schema`]. An overflow is an error.
-pub(super) fn storable_column(column: &ArrayRef) -> Result<ArrayRef, ArrowError> {
-    let data_type = storable_type(column.data_type());
+/// Converts a column to its [`storable_type`]. An overflow is an error, but digits beyond `finest`
+/// are dropped, so the caller checks [`has_nanosecond_digits`] first.
+pub(super) fn storable_column(column: &ArrayRef, finest: TimeUnit) -> Result<ArrayRef, ArrowError> {
+    let data_type = storable_type(column.data_type(), finest);
     if data_type == *column.data_type() {
         return Ok(Arc::clone(column));
     }
     cast_with_options(column, &data_type, &CastOptions { safe: false, ..CastOptions::default() })
 }
 
-fn storable_field(field: &FieldRef) -> FieldRef {
-    Arc::new(field.as_ref().clone().with_data_type(storable_type(field.data_type())))
+/// Whether a type is or contains a timestamp or time in nanoseconds.
+pub(crate) fn has_nanoseconds(data_type: &DataType) -> bool {
+    storable_type(data_type, TimeUnit::Microsecond)
+        != storable_type(data_type, TimeUnit::Nanosecond)
 }
 
-/// Maps, fixed-size lists and times stay as they are. Schema merging cannot widen their units, so
-/// an append would make a dataset unreadable whose older files have seconds.
-fn storable_type(data_type: &DataType) -> DataType {
-    match data_type {
-        DataType::Timestamp(TimeUnit::Second, zone) => {
-            DataType::Timestamp(TimeUnit::Millisecond, zone.clone())
+/// Whether a timestamp or time in a column has digits that microseconds do not hold.
+pub(super) fn has_nanosecond_digits(column: &ArrayData) -> bool {
+    match column.data_type() {
+        DataType::Timestamp(TimeUnit::Nanosecond, _) | DataType::Time64(TimeUnit::Nanosecond) => {
+            let mut values = column.buffer::<i64>(0)[..column.len()].iter().enumerate();
+            values.any(|(row, nanos)| nanos % 1_000 != 0 && column.is_valid(row))
         }
-        DataType::List(item) => DataType::List(storable_field(item)),
-        DataType::LargeList(item) => DataType::LargeList(storable_field(item)),
-        DataType::Struct(fields) => DataType::Struct(fields.iter().map(storable_field).collect()),
-        DataType::Dictionary(keys, values) => {
-            DataType::Dictionary(keys.clone(), Box::new(storable_type(values)))
-        }
-        other => other.clone(),
+        _ => column.child_data().iter().any(has_nanosecond_digits),
     }
 }
 

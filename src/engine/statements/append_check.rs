@@ -21,7 +21,7 @@ use crate::formats::parquet;
 use crate::formats::source_file::SourceFile;
 use crate::formats::text::parse::{DateOrder, Notation};
 use crate::functions::cast::lossless;
-use crate::output::OutputFormat;
+use crate::output::{OutputFormat, has_nanoseconds};
 use crate::storage::sandbox::Sandbox;
 
 /// A column that the rows of a folder have.
@@ -142,8 +142,19 @@ pub(crate) fn check_keys(folder: &Path, keys: &[String], format: OutputFormat) -
     Err(error.hint("to change the partition keys, use OVERWRITE, which deletes all existing rows"))
 }
 
-/// Refuses columns that no reader could take for one with those of the first Parquet file in a folder.
-pub(crate) fn check_types(folder: &Path, given: &Schema, roots: &Sandbox) -> Result<()> {
+/// The types of the columns that have nanoseconds because their files do.
+pub(crate) fn nanosecond_types(dataset: &Dataset) -> impl Iterator<Item = DataType> {
+    // An inferred TIME has nanoseconds whatever its values.
+    let is_default =
+        |column: &ColumnSpec| column.guessed && matches!(column.data_type, DataType::Time64(_));
+    let columns = dataset.columns.iter().filter(move |column| !is_default(column));
+    columns.map(|column| column.data_type.clone()).filter(has_nanoseconds)
+}
+
+/// Refuses columns that have no common type with those of the first Parquet file in a directory.
+/// Returns the types that must stay in nanoseconds to match that file.
+pub(crate) fn check_types(folder: &Path, given: &Schema, roots: &Sandbox) -> Result<Vec<DataType>> {
+    let mut kept = Vec::new();
     let first = first_file(folder, &|file| format_of(file) == Some(OutputFormat::Parquet));
     let footer = first.and_then(|path| {
         let (name, found) = (path.display().to_string(), path.metadata().ok()?);
@@ -155,9 +166,13 @@ pub(crate) fn check_types(folder: &Path, given: &Schema, roots: &Sandbox) -> Res
             given.fields().iter().find(|field| field.name().eq_ignore_ascii_case(there.name()));
         let Some(new) = same.map(|field| field.data_type()) else { continue };
         let old = there.data_type();
+        kept.extend(has_nanoseconds(old).then(|| new.clone()));
         // Of the others, readers make more alike than they are written.
         let is_sure = old.is_nested() != new.is_nested() || old.is_decimal() && new.is_decimal();
-        if is_sure && widen(old, new).is_none() {
+        // Most other readers have no decimals of more than 38 digits.
+        let is_wide = |data_type: &DataType| matches!(data_type, DataType::Decimal256(..));
+        let is_portable = |common: &DataType| !is_wide(common) || is_wide(old) || is_wide(new);
+        if is_sure && widen(old, new).filter(is_portable).is_none() {
             let (name, old, new) = (there.name(), sql_type_name(old), sql_type_name(new));
             return Err(Error::sql(format!(
                 "column `{name}` is {new} in the query but {old} in {}, and no type holds both",
@@ -166,7 +181,7 @@ pub(crate) fn check_types(folder: &Path, given: &Schema, roots: &Sandbox) -> Res
             .hint(format!("cast it to {old}, or rename it")));
         }
     }
-    Ok(())
+    Ok(kept)
 }
 
 /// Refuses CSV files that are read in another way than new ones are written.

@@ -80,7 +80,9 @@ impl Session {
         attempt: &mut Attempt,
     ) -> Result<Planned> {
         let bound = self.bind_statement(query, request, attempt).await?;
-        target.record_inputs(bound.tables.datasets().map(|table| table.dataset().as_ref()));
+        let inputs = || bound.tables.datasets().map(|table| table.dataset().as_ref());
+        target.record_inputs(inputs());
+        target.file.nanosecond_types = inputs().flat_map(append_check::nanosecond_types).collect();
         let logical = self.logical(bound.statement, attempt).await?;
         if !is_query(&logical) {
             return Err(Error::sql("only the result of a query can be written to files"));

@@ -121,13 +121,15 @@ impl Writer {
             let names: Vec<String> =
                 schema.fields().iter().map(|field| field.name().clone()).collect();
             let keys = positions(&folder.keys, &names)?;
+            let mut file = target.file.clone();
             if matches!(folder.options.if_exists, IfExists::Append | IfExists::ReplacePartitions) {
-                append_check::check_types(&target.path, schema, &roots)?;
+                file.nanosecond_types.extend(append_check::check_types(
+                    &target.path,
+                    schema,
+                    &roots,
+                )?);
             }
-            let (file, options) = (
-                target.file.clone(),
-                PartitionedWriteOptions { roots, gate, ..folder.options.clone() },
-            );
+            let options = PartitionedWriteOptions { roots, gate, ..folder.options.clone() };
             let schema = Arc::clone(schema);
             let writer =
                 PartitionedWriter::begin(&target.path, format, file, options, schema, keys)?;
