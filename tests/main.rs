@@ -22,6 +22,12 @@ mod objects;
 mod oracle;
 /// Arithmetic and sums, compared with 256-bit arithmetic.
 mod overflow;
+/// Results do not depend on which statistics a Parquet file has.
+mod parquet_statistics;
+/// The units of timestamps and times in the Parquet files that we write.
+mod parquet_units;
+/// Partition keys read back as they were written.
+mod partition_keys;
 /// Optimized plans give the same results as plain ones.
 mod plans;
 /// The statements in `queries/`.

@@ -12,6 +12,7 @@ use super::duplicates::report_duplicates;
 use super::hive_partitions::{KeyTyping, Partitions};
 use super::layout_cache::Layouts;
 use super::metadata_cache::Entry;
+use super::null_columns::untype_null_columns;
 use super::options::ReadOptions;
 use super::snapshot::Snapshot;
 use super::{
@@ -160,8 +161,10 @@ fn merge_columns(
     for (column, texts) in entries.iter().flatten().flat_map(|entry| &entry.misfits) {
         misfits.entry(column.clone()).or_default().extend(texts.iter().cloned());
     }
+    let layouts = untype_null_columns(readable);
+    let files = readable.iter().zip(&layouts).map(|((name, _), layout)| (*name, layout.as_ref()));
     let mut columns = schema_merge::merge_schemas(
-        readable,
+        &files.collect::<Vec<_>>(),
         options,
         &misfits,
         request.spelling,

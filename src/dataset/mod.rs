@@ -13,6 +13,7 @@ mod inspect;
 mod layout_cache;
 pub(crate) mod listing;
 pub(crate) mod metadata_cache;
+mod null_columns;
 pub(crate) mod options;
 mod parallel;
 mod partition_types;

@@ -18,8 +18,8 @@ use datafusion::arrow::ipc::reader::{FileDecoder, StreamReader, read_footer_leng
 
 use super::canonical_nan::one_nan;
 use super::compression::Compression;
+use super::convert::convert_column;
 use super::csv::Depth;
-use super::csv::decode::strict_cast;
 use super::source_file::{OpenFile, SourceFile};
 use super::{
     Capabilities, Detection, FileColumn, FileFormat, FileLayout, FilePart, FormatDetails,
@@ -334,12 +334,7 @@ fn map_columns(
             }
             (Wanted::Column(_), None) => Ok(new_null_array(field.data_type(), row_count)),
             (Wanted::Column(_), Some(idx)) => {
-                let array = one_nan(batch.column(*idx));
-                if array.data_type() == field.data_type() {
-                    Ok(array)
-                } else {
-                    strict_cast(&array, field.data_type())
-                }
+                convert_column(&one_nan(batch.column(*idx)), field.data_type())
             }
         })
         .collect::<Result<Vec<_>, _>>()?;

@@ -10,6 +10,7 @@ pub(crate) mod arrow_ipc;
 pub(crate) mod canonical_nan;
 pub(crate) mod column_cache;
 pub(crate) mod compression;
+pub(crate) mod convert;
 pub mod csv;
 mod detect;
 pub(crate) mod excel;

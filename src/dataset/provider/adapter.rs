@@ -1,108 +1,117 @@
-//! Physical expression adapter that matches Parquet columns to table columns case-insensitively.
+//! Physical expression adapter: reads the columns of a Parquet file as those of the table.
 //!
-//! It wraps DataFusion's default adapter, and also converts UUID columns to strings, for which
-//! DataFusion has no cast.
+//! It wraps DataFusion's default adapter, which matches names exactly and knows only casts. Here
+//! names match case-insensitively, and columns for which a cast is missing or wrong are converted
+//! by a function.
 
-use std::any::Any;
+use std::collections::HashMap;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{FieldRef, Schema, SchemaRef};
+use datafusion::arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::config::ConfigOptions;
 use datafusion::error::Result;
-use datafusion::physical_expr::PhysicalExpr;
+use datafusion::logical_expr::{ColumnarValue, ScalarUDF, Volatility, create_udf};
 use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_expr_adapter::{
     DefaultPhysicalExprAdapterFactory, PhysicalExprAdapter, PhysicalExprAdapterFactory,
 };
 
+use crate::formats::convert::{convert_column, find_field, is_plain_cast};
 use crate::formats::parquet::uuid;
 
-/// Adapts expressions to a Parquet file whose columns differ from the table's by case, or are UUIDs.
+/// Adapts expressions to a Parquet file whose columns differ from the table's by case or type.
 #[derive(Debug)]
 pub(crate) struct CaselessAdapterFactory;
 
 impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
-    fn create(
-        &self,
-        logical_file_schema: SchemaRef,
-        physical_file_schema: SchemaRef,
-    ) -> Result<Arc<dyn PhysicalExprAdapter>> {
-        let fields: Vec<FieldRef> = physical_file_schema
-            .fields()
-            .iter()
-            .map(|field| {
-                let lower = field.name().to_lowercase();
-                let logical = logical_file_schema
-                    .fields()
-                    .iter()
-                    .find(|logical| logical.name() == field.name())
-                    .or_else(|| {
-                        logical_file_schema
-                            .fields()
-                            .iter()
-                            .find(|logical| logical.name().to_lowercase() == lower)
-                    });
-                match logical {
-                    Some(logical) => {
-                        Arc::new(field.as_ref().clone().with_name(logical.name().clone()))
-                    }
-                    None => Arc::clone(field),
-                }
-            })
-            .collect();
-        let renamed =
-            Arc::new(Schema::new_with_metadata(fields, physical_file_schema.metadata().clone()));
-        // DataFusion has no cast for UUIDs: in the table it hears of the very column of the file.
-        let mut uuids = Vec::new();
-        let known = logical_file_schema.fields().iter().map(|field| {
-            let (idx, found) = renamed.column_with_name(field.name())?;
-            let is_uuid = uuid::is_read_as_text(found.data_type(), field.data_type());
-            uuids.extend(is_uuid.then_some(idx));
-            is_uuid.then(|| Arc::new(found.clone()))
-        });
-        let known: Vec<Option<FieldRef>> = known.collect();
-        let fields: Vec<FieldRef> = known
-            .into_iter()
-            .zip(logical_file_schema.fields())
-            .map(|(known, field)| known.unwrap_or_else(|| Arc::clone(field)))
-            .collect();
-        let logical = Schema::new_with_metadata(fields, logical_file_schema.metadata().clone());
-        let inner =
-            DefaultPhysicalExprAdapterFactory.create(Arc::new(logical), Arc::clone(&renamed))?;
-        Ok(Arc::new(CaselessAdapter { inner, physical_file_schema, renamed, uuids }))
+    fn create(&self, table: SchemaRef, file: SchemaRef) -> Result<Arc<dyn PhysicalExprAdapter>> {
+        // The default adapter sees the file with the names of the table, and the table with the
+        // file's types for the columns that are converted here.
+        let mut file_fields = file.fields().to_vec();
+        let mut table_fields = table.fields().to_vec();
+        let (mut spellings, mut conversions) = (HashMap::new(), HashMap::new());
+        for field in &mut table_fields {
+            let name = field.name().clone();
+            let Some(idx) = find_field(file.fields(), &name, table.fields()) else { continue };
+            let found = file.field(idx);
+            if *found.name() != name {
+                file_fields[idx] = Arc::new(found.clone().with_name(&name));
+                spellings.insert(name.clone(), Column::new(found.name(), idx));
+            }
+            if let Some(function) = conversion(found.data_type(), field.data_type()) {
+                let result = std::mem::replace(field, Arc::clone(&file_fields[idx]));
+                conversions.insert(name, (function, result));
+            }
+        }
+        let inner = DefaultPhysicalExprAdapterFactory.create(
+            Arc::new(Schema::new_with_metadata(table_fields, table.metadata().clone())),
+            Arc::new(Schema::new_with_metadata(file_fields, file.metadata().clone())),
+        )?;
+        Ok(Arc::new(CaselessAdapter { inner, spellings, conversions }))
     }
+}
+
+/// The function that converts a column, unless DataFusion's cast does.
+fn conversion(from: &DataType, to: &DataType) -> Option<Arc<ScalarUDF>> {
+    if uuid::is_read_as_text(from, to) {
+        return Some(uuid::as_text());
+    }
+    if is_plain_cast(from, to) {
+        return None;
+    }
+    let target = to.clone();
+    let convert = move |args: &[ColumnarValue]| {
+        let arrays = ColumnarValue::values_to_arrays(args)?;
+        Ok(ColumnarValue::Array(convert_column(&arrays[0], &target)?))
+    };
+    let (arguments, volatility) = (vec![from.clone()], Volatility::Immutable);
+    Some(Arc::new(create_udf(
+        "swath_convert",
+        arguments,
+        to.clone(),
+        volatility,
+        Arc::new(convert),
+    )))
 }
 
 #[derive(Debug)]
 struct CaselessAdapter {
     inner: Arc<dyn PhysicalExprAdapter>,
-    physical_file_schema: SchemaRef,
-    renamed: SchemaRef,
-    /// Columns of the file that are read as the text of UUIDs.
-    uuids: Vec<usize>,
+    /// The columns that the file spells differently, by their name in the table.
+    spellings: HashMap<String, Column>,
+    /// The function and its result for each converted column, by its name in the table.
+    conversions: HashMap<String, (Arc<ScalarUDF>, FieldRef)>,
 }
 
 impl PhysicalExprAdapter for CaselessAdapter {
     fn rewrite(&self, expr: Arc<dyn PhysicalExpr>) -> Result<Arc<dyn PhysicalExpr>> {
-        use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
-        let adapted = self.inner.rewrite(expr)?;
-        if self.renamed == self.physical_file_schema && self.uuids.is_empty() {
-            return Ok(adapted);
-        }
-        adapted
-            .transform(|expr| {
-                let Some(column) = (expr.as_ref() as &dyn Any).downcast_ref::<Column>() else {
-                    return Ok(Transformed::no(expr));
-                };
-                let Ok(idx) = self.renamed.index_of(column.name()) else {
-                    return Ok(Transformed::no(expr));
-                };
-                let name = self.physical_file_schema.field(idx).name();
-                let column = Arc::new(Column::new(name, idx));
-                Ok(Transformed::yes(match self.uuids.contains(&idx) {
-                    true => uuid::as_text(column, name),
-                    false => column,
-                }))
-            })
-            .data()
+        let converted = replace_columns(expr, &self.conversions, |column, (function, result)| {
+            let options = Arc::new(ConfigOptions::default());
+            let (udf, result) = (Arc::clone(function), Arc::clone(result));
+            Arc::new(ScalarFunctionExpr::new(function.name(), udf, vec![column], result, options))
+        })?;
+        let adapted = self.inner.rewrite(converted)?;
+        replace_columns(adapted, &self.spellings, |_, column| Arc::new(column.clone()))
     }
+}
+
+/// Replaces the columns that have an entry in `entries`.
+fn replace_columns<T>(
+    expr: Arc<dyn PhysicalExpr>,
+    entries: &HashMap<String, T>,
+    replace: impl Fn(Arc<dyn PhysicalExpr>, &T) -> Arc<dyn PhysicalExpr>,
+) -> Result<Arc<dyn PhysicalExpr>> {
+    if entries.is_empty() {
+        return Ok(expr);
+    }
+    expr.transform_up(|expr| {
+        let entry = expr.downcast_ref::<Column>().and_then(|column| entries.get(column.name()));
+        Ok(match entry {
+            Some(entry) => Transformed::yes(replace(expr, entry)),
+            None => Transformed::no(expr),
+        })
+    })
+    .data()
 }

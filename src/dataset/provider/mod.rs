@@ -9,6 +9,7 @@
 //! as soon as it would be read.
 
 mod adapter;
+mod derived_columns;
 mod parquet_scan;
 mod row_scan;
 mod statistics;
@@ -218,20 +219,8 @@ impl DatasetTable {
         limit: Option<usize>,
         statistics: Option<Statistics>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let source_schema = Arc::clone(source.table_schema().table_schema());
-        let indices = projection
-            .iter()
-            .map(|&idx| source_schema.index_of(self.dataset.schema.field(idx).name()))
-            .collect::<Result<Vec<_>, _>>()?;
-        let mut builder = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), source)
-            .with_file_groups(groups)
-            .with_limit(limit)
-            .with_expr_adapter(Some(Arc::new(CaselessAdapterFactory)))
-            .with_projection_indices(Some(indices))?;
-        if let Some(statistics) = statistics {
-            builder = builder.with_statistics(statistics);
-        }
-        Ok(DataSourceExec::from_data_source(builder.build()))
+        let names = projection.iter().map(|idx| self.dataset.schema.field(*idx).name().as_str());
+        file_scan(source, groups, &names.collect::<Vec<_>>(), limit, statistics)
     }
 
     fn row_source(
@@ -258,6 +247,27 @@ impl DatasetTable {
             .with_partition_values(self.constants_of(file))
             .with_extension(plan)
     }
+}
+
+/// A scan of the columns `names` of a source.
+fn file_scan(
+    source: Arc<dyn FileSource>,
+    groups: Vec<FileGroup>,
+    names: &[&str],
+    limit: Option<usize>,
+    statistics: Option<Statistics>,
+) -> Result<Arc<dyn ExecutionPlan>> {
+    let schema = source.table_schema().table_schema();
+    let indices = names.iter().map(|name| schema.index_of(name)).collect::<Result<Vec<_>, _>>()?;
+    let mut builder = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), source)
+        .with_file_groups(groups)
+        .with_limit(limit)
+        .with_expr_adapter(Some(Arc::new(CaselessAdapterFactory)))
+        .with_projection_indices(Some(indices))?;
+    if let Some(statistics) = statistics {
+        builder = builder.with_statistics(statistics);
+    }
+    Ok(DataSourceExec::from_data_source(builder.build()))
 }
 
 fn is_parquet(file: &DatasetFile) -> bool {

@@ -5,11 +5,12 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, Field, Schema};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema};
 use datafusion::catalog::Session;
 use datafusion::common::Statistics;
 use datafusion::common::stats::Precision;
 use datafusion::datasource::listing::{FileRange, PartitionedFile};
+use datafusion::datasource::physical_plan::FileSource;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::Result;
@@ -42,6 +43,9 @@ impl DatasetTable {
         task_count: usize,
         pruner: Option<&FilePruner>,
     ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+        if self.has_derived_columns(files, projection) {
+            return self.derived_scan(state, files, projection, limit, task_count).map(Some);
+        }
         let parts = self.parquet_parts(files, projection, pruner);
         if parts.is_empty() {
             return Ok(None);
@@ -50,22 +54,10 @@ impl DatasetTable {
         let mut builder = TableSchema::builder(Arc::clone(&file_schema))
             .with_table_partition_cols(self.file_constants());
         if self.dataset.options.file_row_number {
-            let field =
-                Field::new(FILE_ROW_NUMBER, DataType::Int64, false).with_extension_type(RowNumber);
-            builder = builder.with_virtual_columns(vec![Arc::new(field)]);
+            builder = builder.with_virtual_columns(vec![row_number_field(FILE_ROW_NUMBER)]);
         }
         let schema = builder.build();
-        let readers = Arc::new(ParquetReaderFactory {
-            notes: self.dataset.notes.clone(),
-            in_flight: self.dataset.in_flight.clone(),
-            columns: self.dataset.column_cache.clone(),
-            counted: Mutex::default(),
-            memory_bytes: match state.runtime_env().memory_pool.memory_limit() {
-                MemoryLimit::Finite(len_bytes) => Some(len_bytes),
-                MemoryLimit::Infinite | MemoryLimit::Unknown => None,
-            },
-        });
-        let source = parquet_source(schema.clone(), readers);
+        let source = self.parquet_source(state, schema.clone());
         let planned = parts
             .iter()
             .map(|part| {
@@ -98,9 +90,28 @@ impl DatasetTable {
                 let source = self.row_source(schema, wanted, InputFormat::Parquet.reader().label());
                 self.build_scan(Arc::new(source), groups, projection, limit, statistics)?
             }
-            false => self.build_scan(Arc::new(source), groups, projection, limit, statistics)?,
+            false => self.build_scan(source, groups, projection, limit, statistics)?,
         };
         canonicalize_nan(scan).map(Some)
+    }
+
+    /// DataFusion's Parquet source, with our readers.
+    pub(super) fn parquet_source(
+        &self,
+        state: &dyn Session,
+        schema: TableSchema,
+    ) -> Arc<dyn FileSource> {
+        let readers = Arc::new(ParquetReaderFactory {
+            notes: self.dataset.notes.clone(),
+            in_flight: self.dataset.in_flight.clone(),
+            columns: self.dataset.column_cache.clone(),
+            counted: Mutex::default(),
+            memory_bytes: match state.runtime_env().memory_pool.memory_limit() {
+                MemoryLimit::Finite(len_bytes) => Some(len_bytes),
+                MemoryLimit::Infinite | MemoryLimit::Unknown => None,
+            },
+        });
+        Arc::new(parquet_source(schema, readers))
     }
 
     /// What must be read of Parquet files, given the bounds in their footers.
@@ -253,8 +264,13 @@ fn surviving<T>(
     groups.into_iter().enumerate().filter(move |(idx, _)| survives(*idx)).map(|(_, group)| group)
 }
 
+/// A virtual column in which the decoder numbers the rows of each file from 0.
+pub(super) fn row_number_field(name: &str) -> FieldRef {
+    Arc::new(Field::new(name, DataType::Int64, false).with_extension_type(RowNumber))
+}
+
 /// A scan that gives one NaN, whatever bits its files have.
-fn canonicalize_nan(scan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+pub(super) fn canonicalize_nan(scan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let schema = scan.schema();
     if !schema.fields().iter().any(|field| canonical_nan::has_nan(field.data_type())) {
         return Ok(scan);

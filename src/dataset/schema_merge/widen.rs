@@ -1,106 +1,129 @@
 //! Type widening: the common type of a column that files declare differently.
+//!
+//! `formats/convert.rs` must be able to convert both types to the result.
 
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, Field, Fields, TimeUnit};
+use datafusion::arrow::datatypes::{
+    DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PRECISION, DataType, FieldRef, Fields, TimeUnit,
+};
+
+use crate::formats::convert::{find_field, list_item};
+use crate::formats::parquet::viewed;
 
 /// The narrowest type that holds all values of two types unchanged, if there is one.
 pub(crate) fn widen(a: &DataType, b: &DataType) -> Option<DataType> {
-    use DataType::{
-        BinaryView, Boolean, Date32, Decimal128, FixedSizeBinary, Float16, Float32, Float64, Int8,
-        Int16, Int32, Int64, LargeList, List, Null, Struct, Timestamp, UInt8, UInt16, UInt32,
-        UInt64, Utf8View,
-    };
-    if a == b {
-        return Some(a.clone());
-    }
     match (a, b) {
-        (Null, other) | (other, Null) => Some(other.clone()),
-        (DataType::Dictionary(_, values), other) | (other, DataType::Dictionary(_, values)) => {
-            widen(&crate::formats::parquet::viewed(values), other)
-        }
-        (Int8, Int16) | (Int16, Int8) => Some(Int16),
-        (Int8 | Int16, Int32) | (Int32, Int8 | Int16) => Some(Int32),
-        (UInt8 | UInt16 | UInt32, UInt8 | UInt16 | UInt32) => Some(UInt32),
-        (UInt64, UInt8 | UInt16 | UInt32) | (UInt8 | UInt16 | UInt32, UInt64) => Some(UInt64),
-        (UInt64, Int8 | Int16 | Int32 | Int64) | (Int8 | Int16 | Int32 | Int64, UInt64) => {
-            Some(Decimal128(20, 0))
-        }
-        (
-            Int8 | Int16 | Int32 | Int64 | UInt8 | UInt16 | UInt32,
-            Int8 | Int16 | Int32 | Int64 | UInt8 | UInt16 | UInt32,
-        ) => Some(Int64),
-        (Float16 | Float32 | Float64, Float16 | Float32 | Float64) => Some(Float64),
-        (
-            Int8 | Int16 | Int32 | Int64 | UInt8 | UInt16 | UInt32 | UInt64,
-            Float16 | Float32 | Float64,
-        )
-        | (
-            Float16 | Float32 | Float64,
-            Int8 | Int16 | Int32 | Int64 | UInt8 | UInt16 | UInt32 | UInt64,
-        ) => Some(Float64),
-        (Decimal128(p1, s1), Decimal128(p2, s2)) => {
-            let scale = (*s1).max(*s2);
-            let integer = (i16::from(*p1) - i16::from(*s1)).max(i16::from(*p2) - i16::from(*s2));
-            let precision = integer + i16::from(scale);
-            (precision <= 38).then_some(Decimal128(precision as u8, scale))
-        }
-        (Decimal128(p, s), Int8 | Int16 | Int32 | Int64 | UInt8 | UInt16 | UInt32 | UInt64)
-        | (Int8 | Int16 | Int32 | Int64 | UInt8 | UInt16 | UInt32 | UInt64, Decimal128(p, s)) => {
-            widen(&Decimal128(*p, *s), &Decimal128(20, 0))
-        }
-        (Decimal128(..), Float16 | Float32 | Float64)
-        | (Float16 | Float32 | Float64, Decimal128(..)) => Some(Float64),
-        (Date32, Timestamp(unit, zone)) | (Timestamp(unit, zone), Date32) if zone.is_none() => {
-            Some(Timestamp(*unit, None))
-        }
-        (Timestamp(u1, z1), Timestamp(u2, z2)) if z1 == z2 => {
-            Some(Timestamp(finer(*u1, *u2), z1.clone()))
-        }
-        // One moment whatever the zone: UTC tells it without the clock changes of either.
-        (Timestamp(u1, Some(_)), Timestamp(u2, Some(_))) => {
-            Some(Timestamp(finer(*u1, *u2), Some("UTC".into())))
-        }
-        (BinaryView, FixedSizeBinary(_)) | (FixedSizeBinary(_), BinaryView) => Some(BinaryView),
-        (List(a) | LargeList(a), List(b) | LargeList(b)) => widen(a.data_type(), b.data_type())
-            .map(|item| {
-                List(Arc::new(a.as_ref().clone().with_data_type(item).with_nullable(true)))
-            }),
-        (Struct(a), Struct(b)) => widen_structs(a, b).map(Struct),
-        (Utf8View, scalar) | (scalar, Utf8View) if is_printable(scalar) => Some(Utf8View),
-        (Boolean, other) | (other, Boolean) if is_printable(other) => Some(Utf8View),
-        (a, b) if is_printable(a) && is_printable(b) => Some(Utf8View),
-        _ => None,
+        _ if a == b => Some(a.clone()),
+        (DataType::Null, other) | (other, DataType::Null) => Some(other.clone()),
+        (DataType::Dictionary(_, values), other) => widen(&viewed(values), other),
+        (other, DataType::Dictionary(_, values)) => widen(other, &viewed(values)),
+        _ if a.is_nested() || b.is_nested() => widen_nested(a, b),
+        _ => widen_scalars(&viewed(a), &viewed(b)),
     }
 }
 
-fn finer(a: TimeUnit, b: TimeUnit) -> TimeUnit {
-    a.max(b)
+fn widen_scalars(a: &DataType, b: &DataType) -> Option<DataType> {
+    use DataType::{Date32, Duration, Time32, Time64, Timestamp};
+    Some(match (a, b) {
+        _ if a == b => a.clone(),
+        _ if a.is_integer() && b.is_integer() => widen_integers(a, b),
+        _ if a.is_numeric() && b.is_numeric() => match digits(a).zip(digits(b)) {
+            Some((a, b)) => decimal(a.0.max(b.0), a.1.max(b.1))?,
+            None => DataType::Float64,
+        },
+        (Timestamp(u1, z1), Timestamp(u2, z2)) if z1 == z2 => Timestamp(*u1.max(u2), z1.clone()),
+        // An instant is the same in every zone, and a value without a zone is taken as UTC.
+        (Timestamp(u1, _), Timestamp(u2, _)) => Timestamp(*u1.max(u2), Some("UTC".into())),
+        (Date32, Timestamp(unit, zone)) | (Timestamp(unit, zone), Date32) => {
+            Timestamp(*unit, zone.as_ref().map(|_| "UTC".into()))
+        }
+        (Time32(u1) | Time64(u1), Time32(u2) | Time64(u2)) => match *u1.max(u2) {
+            unit @ (TimeUnit::Second | TimeUnit::Millisecond) => Time32(unit),
+            unit => Time64(unit),
+        },
+        (Duration(u1), Duration(u2)) => Duration(*u1.max(u2)),
+        _ if a.is_binary() && b.is_binary() => DataType::BinaryView,
+        _ if is_printable(a) && is_printable(b) => DataType::Utf8View,
+        _ => return None,
+    })
 }
 
-/// Scalars whose text says all there is.
+/// The common type of two different integer types.
+fn widen_integers(a: &DataType, b: &DataType) -> DataType {
+    use DataType::{Int8, Int16, Int32, Int64, UInt8, UInt16, UInt32, UInt64};
+    match (a, b) {
+        (Int8 | Int16, Int8 | Int16) => Int16,
+        (Int8 | Int16 | Int32, Int8 | Int16 | Int32) => Int32,
+        (UInt8 | UInt16 | UInt32, UInt8 | UInt16 | UInt32) => UInt32,
+        _ if a.is_unsigned_integer() && b.is_unsigned_integer() => UInt64,
+        (UInt64, _) | (_, UInt64) => DataType::Decimal128(20, 0),
+        _ => Int64,
+    }
+}
+
+/// The digits before and after the decimal point that an exact numeric type needs.
+fn digits(data_type: &DataType) -> Option<(i16, i8)> {
+    match data_type {
+        DataType::Decimal128(precision, scale) | DataType::Decimal256(precision, scale) => {
+            Some((i16::from(*precision) - i16::from(*scale), *scale))
+        }
+        other => other.is_integer().then_some((20, 0)),
+    }
+}
+
+fn decimal(integer_digits: i16, scale: i8) -> Option<DataType> {
+    match u8::try_from(integer_digits + i16::from(scale)).ok()? {
+        precision @ ..=DECIMAL128_MAX_PRECISION => Some(DataType::Decimal128(precision, scale)),
+        precision => (precision <= DECIMAL256_MAX_PRECISION)
+            .then_some(DataType::Decimal256(precision, scale)),
+    }
+}
+
+/// Whether the values of a scalar type can be converted to strings without loss.
 fn is_printable(data_type: &DataType) -> bool {
-    !data_type.is_nested() && !data_type.is_binary() && !matches!(data_type, DataType::Interval(_))
+    !data_type.is_binary() && !matches!(data_type, DataType::Interval(_))
 }
 
+fn widen_nested(a: &DataType, b: &DataType) -> Option<DataType> {
+    match (a, b) {
+        (DataType::Struct(a), DataType::Struct(b)) => widen_structs(a, b).map(DataType::Struct),
+        (DataType::Map(a, _), DataType::Map(b, _)) => {
+            Some(DataType::Map(widen_entries(a, b)?, false))
+        }
+        (DataType::FixedSizeList(a, a_len), DataType::FixedSizeList(b, b_len))
+            if a_len == b_len =>
+        {
+            Some(DataType::FixedSizeList(widen_field(a, b)?, *a_len))
+        }
+        _ => widen_field(list_item(a)?, list_item(b)?).map(DataType::List),
+    }
+}
+
+/// A nullable field with the name of `a`.
+fn widen_field(a: &FieldRef, b: &FieldRef) -> Option<FieldRef> {
+    let data_type = widen(a.data_type(), b.data_type())?;
+    Some(Arc::new(a.as_ref().clone().with_data_type(data_type).with_nullable(true)))
+}
+
+fn widen_entries(a: &FieldRef, b: &FieldRef) -> Option<FieldRef> {
+    let (DataType::Struct(a_fields), DataType::Struct(b_fields)) = (a.data_type(), b.data_type())
+    else {
+        return None;
+    };
+    let ([a_key, a_value], [b_key, b_value]) = (&a_fields[..], &b_fields[..]) else { return None };
+    let key = Arc::unwrap_or_clone(widen_field(a_key, b_key)?).with_nullable(false);
+    let fields = Fields::from(vec![Arc::new(key), widen_field(a_value, b_value)?]);
+    Some(Arc::new(a.as_ref().clone().with_data_type(DataType::Struct(fields))))
+}
+
+/// The fields of `a`, then those that only `b` has.
 fn widen_structs(a: &Fields, b: &Fields) -> Option<Fields> {
-    let mut fields: Vec<Field> = Vec::with_capacity(a.len());
-    for field in a {
-        let field = field.as_ref().clone().with_nullable(true);
-        match b.iter().find(|other| other.name() == field.name()) {
-            Some(other) => {
-                let data_type = widen(field.data_type(), other.data_type())?;
-                fields.push(field.with_data_type(data_type));
-            }
-            None => fields.push(field),
-        }
-    }
-    for field in b {
-        if !a.iter().any(|other| other.name() == field.name()) {
-            fields.push(field.as_ref().clone().with_nullable(true));
-        }
-    }
-    Some(fields.into())
+    let of_a = a.iter().map(|field| {
+        widen_field(field, find_field(b, field.name(), a).map_or(field, |idx| &b[idx]))
+    });
+    let only_in_b = b.iter().filter(|field| find_field(a, field.name(), b).is_none());
+    of_a.chain(only_in_b.map(|field| widen_field(field, field))).collect()
 }
 
 #[cfg(test)]
@@ -130,5 +153,22 @@ mod tests {
         let zoned = |zone: &str| DataType::Timestamp(TimeUnit::Microsecond, Some(zone.into()));
         check(zoned("Europe/Berlin"), zoned("Asia/Tokyo"), Some(zoned("UTC")));
         check(DataType::new_list(DataType::Int64, true), DataType::Int64, None);
+        let local = DataType::Timestamp(TimeUnit::Millisecond, None);
+        check(local, zoned("Asia/Tokyo"), Some(zoned("UTC")));
+        check(DataType::Date32, zoned("Asia/Tokyo"), Some(zoned("UTC")));
+        check(DataType::Date32, DataType::Date64, Some(DataType::Date32));
+        let micros = DataType::Time64(TimeUnit::Microsecond);
+        check(DataType::Time32(TimeUnit::Second), micros.clone(), Some(micros));
+        check(
+            DataType::Decimal32(5, 2),
+            DataType::Decimal64(12, 1),
+            Some(DataType::Decimal128(13, 2)),
+        );
+        check(
+            DataType::Decimal128(38, 10),
+            DataType::Decimal128(38, 18),
+            Some(DataType::Decimal256(46, 18)),
+        );
+        check(DataType::Decimal256(76, 0), DataType::Decimal128(2, 1), None);
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! The rest of the reader trusts the offsets and row counts of a footer that this module returns.
 
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
@@ -17,8 +18,8 @@ use parquet::file::metadata::{
 };
 use parquet::schema::types::SchemaDescPtr;
 
-use super::statistics::remove_unsound_bounds;
-use super::{INT96_UNIT, ParquetLayout, validate_metadata, viewed};
+use super::sanitize::sanitize_statistics;
+use super::{INT96_UNIT, ParquetLayout, range_index, validate_metadata, viewed};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{FileNote, NoteKind};
 use crate::formats::compression::Compression;
@@ -42,8 +43,9 @@ pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Resul
         .hint("save it as an uncompressed file first"));
     }
     let name = &file.name;
-    let metadata = Arc::new(read_footer(file)?);
-    let bounded = catch_decoder_errors(&file.name, || remove_unsound_bounds(&metadata))?;
+    let (metadata, inexact) = read_footer(file)?;
+    let metadata = Arc::new(metadata);
+    let sanitized = catch_decoder_errors(&file.name, || sanitize_statistics(&metadata, &inexact))?;
     let schema = catch_decoder_errors(&file.name, || arrow_schema(metadata.file_metadata()))?;
     let file = metadata.file_metadata();
     let is_uuid = |idx: usize| {
@@ -52,7 +54,7 @@ pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Resul
             column.get_basic_info().logical_type_ref() == Some(&LogicalType::Uuid)
         })
     };
-    let columns = schema
+    let mut columns: Vec<FileColumn> = schema
         .fields()
         .iter()
         .enumerate()
@@ -62,12 +64,18 @@ pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Resul
             FileColumn { name: field.name().clone(), found: Found::Typed(data_type) }
         })
         .collect();
+    let mut notes = interval_notes(&schema, name);
+    let range_index = range_index::find(&schema, file.num_rows(), &mut notes);
+    columns.extend(range_index.iter().map(|index| FileColumn {
+        name: index.name.clone(),
+        found: Found::Typed(DataType::Int64),
+    }));
     Ok(FileLayout {
         format: InputFormat::Parquet,
         compression,
         columns,
-        notes: interval_notes(&schema, name),
-        details: FormatDetails::Parquet(ParquetLayout { metadata, bounded, schema }),
+        notes,
+        details: FormatDetails::Parquet(ParquetLayout { metadata, sanitized, schema, range_index }),
     })
 }
 
@@ -100,12 +108,13 @@ fn interval_notes(schema: &Schema, file_name: &str) -> Vec<FileNote> {
         let name = field.name();
         let message =
             format!("{file_name}: intervals in column `{name}` are read without their {lost}");
-        FileNote::new(NoteKind::Rounded, message)
+        FileNote::new(NoteKind::Rounded, message).about([name.as_str()])
     };
     lossy.map(note).collect()
 }
 
-fn read_footer(file: &Arc<SourceFile>) -> Result<ParquetMetaData> {
+/// The footer, and the leaf columns whose bounds it marks as inexact.
+fn read_footer(file: &Arc<SourceFile>) -> Result<(ParquetMetaData, BTreeSet<usize>)> {
     let len = file.identity.len;
     let fail = |message: String| {
         Error::data(format!("truncated or invalid Parquet file: {message}"))
@@ -149,11 +158,12 @@ fn read_footer(file: &Arc<SourceFile>) -> Result<ParquetMetaData> {
         read(&mut footer, len - TAIL_LEN_BYTES - footer_len)?;
         footer
     };
-    validate_metadata::check_footer(&footer).map_err(|message| unreadable(&file.name, &message))?;
+    let inexact = validate_metadata::check_footer(&footer)
+        .map_err(|message| unreadable(&file.name, &message))?;
     let metadata =
         catch_decoder_errors(&file.name, || ParquetMetaDataReader::decode_metadata(&footer))?;
     check_offsets(&metadata, len).map_err(fail)?;
-    Ok(fix_row_count(metadata))
+    Ok((fix_row_count(metadata), inexact))
 }
 
 /// A footer that says how many rows its groups have; some writers leave 0 there.

@@ -6,7 +6,9 @@
 mod buffer_pool;
 mod diagnose;
 mod metadata;
+mod range_index;
 mod reader;
+mod sanitize;
 mod statistics;
 pub(crate) mod uuid;
 mod validate_metadata;
@@ -28,6 +30,7 @@ use super::{
 };
 use crate::common::error::{Error, Result};
 pub(crate) use diagnose::InFlight;
+pub(crate) use range_index::RangeIndex;
 pub(crate) use reader::{ParquetReaderFactory, source};
 
 /// The Parquet format. Scans normally use [`source`] instead of [`FileFormat::open`].
@@ -103,10 +106,12 @@ impl FileFormat for ParquetFormat {
 pub struct ParquetLayout {
     /// The decoded footer.
     pub metadata: Arc<ParquetMetaData>,
-    /// The same with bounds that hold for all values.
-    bounded: Arc<ParquetMetaData>,
+    /// The footer with statistics that are safe to prune with.
+    sanitized: Arc<ParquetMetaData>,
     /// Its schema in Arrow types.
     pub schema: SchemaRef,
+    /// A column that is stored only in the metadata, and therefore not in `schema`.
+    pub(crate) range_index: Option<RangeIndex>,
 }
 
 impl fmt::Debug for ParquetLayout {

@@ -151,7 +151,7 @@ impl ParquetFileReaderFactory for ParquetReaderFactory {
                     file,
                     group_rows_max: group_rows.max().unwrap_or(0).unsigned_abs(),
                     memory_bytes: self.memory_bytes,
-                    metadata: layout.bounded,
+                    metadata: layout.sanitized,
                     open: None,
                     notes: self.notes.clone(),
                     read: MetricBuilder::new(metrics).counter(READ_BYTES, partition_index),

@@ -1,57 +1,160 @@
-//! Parquet min/max statistics, for table statistics and row group pruning.
+//! Parquet statistics as table statistics, and for row group pruning.
 //!
-//! Invariant: a bound that may not hold for every value is removed from the footer before anything
-//! uses it. This concerns the maximum of floating-point columns, which ignores NaN, and bounds in
-//! the deprecated fields, which were compared as signed bytes.
+//! Invariant: a statistic that one row group lacks is unknown for the whole file. DataFusion
+//! answers `min`, `max` and `count` from exact statistics, and replaces a column by a constant if
+//! they allow only one value.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, BooleanArray, UInt64Array};
-use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::arrow::array::{Array, ArrayRef, BooleanArray, UInt64Array};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, Field, SchemaRef};
 use datafusion::common::pruning::PruningStatistics;
 use datafusion::common::stats::Precision;
-use datafusion::common::{Column, ScalarValue, Statistics};
-use datafusion::datasource::physical_plan::parquet::metadata::DFParquetMetadata;
+use datafusion::common::{Column, ColumnStatistics, ScalarValue, Statistics};
 use datafusion::physical_optimizer::pruning::PruningPredicate;
+use datafusion_functions_aggregate_common::min_max::{max_batch, min_batch};
 use parquet::arrow::arrow_reader::statistics::StatisticsConverter;
-use parquet::basic::{LogicalType, SortOrder, Type as PhysicalType};
-use parquet::errors::{ParquetError, Result as ParquetResult};
-use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData, RowGroupMetaData};
-use parquet::file::statistics::Statistics as Bounds;
+use parquet::arrow::parquet_column;
+use parquet::errors::Result as ParquetResult;
+use parquet::file::metadata::RowGroupMetaData;
 
 use super::{ParquetLayout, viewed};
-use crate::common::error::Result;
 
 impl ParquetLayout {
-    /// Exact row count, and minima and maxima where the footer has them, of some columns of a table.
+    /// The row count, and what the footer says of some columns of a table. `None` if one of them
+    /// is missing or is read as a type that may order its values differently.
     pub fn statistics(&self, columns: &SchemaRef) -> Option<Statistics> {
-        // Where a column is read as another type, its minimum is not the minimum of what is read.
-        let same_types = columns.fields().iter().all(|field| {
-            self.schema
-                .field_with_name(field.name())
-                .is_ok_and(|found| viewed(found.data_type()) == *field.data_type())
+        let row_count = usize::try_from(self.row_count()).ok()?;
+        let column_statistics = columns.fields().iter().map(|field| {
+            let found = self.schema.field_with_name(field.name()).ok()?;
+            let decoded = match (found.data_type(), field.data_type()) {
+                (DataType::Timestamp(_, from), DataType::Timestamp(_, to))
+                    if from.is_some() == to.is_some() =>
+                {
+                    found
+                }
+                (from, to) if viewed(from) == *to => field.as_ref(),
+                _ => return None,
+            };
+            let known = self.column_statistics(decoded, field.data_type(), row_count);
+            Some(known.unwrap_or_default())
         });
-        if !same_types {
-            return None;
-        }
-        // To look for bounds takes longer than all else that is done for a file.
-        if columns.fields().is_empty() {
-            let row_count = usize::try_from(self.row_count()).ok()?;
-            let unknown = Statistics::new_unknown(columns);
-            return Some(unknown.with_num_rows(Precision::Exact(row_count)));
-        }
-        DFParquetMetadata::statistics_from_parquet_metadata(&self.bounded, columns).ok()
+        Some(Statistics {
+            num_rows: Precision::Exact(row_count),
+            total_byte_size: Precision::Absent,
+            column_statistics: column_statistics.collect::<Option<_>>()?,
+        })
     }
 
-    /// Which row groups may have rows for which this holds.
+    /// Whether the footer shows that a column has no values besides NULL.
+    pub(crate) fn is_all_null(&self, name: &str) -> bool {
+        let is_all_null =
+            |leaf| self.metadata.row_groups().iter().all(|group| is_null(group, leaf));
+        self.row_count() == 0 || self.leaf(name).is_some_and(is_all_null)
+    }
+
+    /// The position among the leaves of a column that is not nested.
+    fn leaf(&self, name: &str) -> Option<usize> {
+        let leaves = self.metadata.file_metadata().schema_descr();
+        parquet_column(leaves, &self.schema, name).map(|(leaf, _)| leaf)
+    }
+
+    /// The statistics of a column that is decoded as `decoded` and then cast to `data_type`.
+    fn column_statistics(
+        &self,
+        decoded: &Field,
+        data_type: &DataType,
+        row_count: usize,
+    ) -> Option<ColumnStatistics> {
+        let leaf = self.leaf(decoded.name())?;
+        let leaves = self.metadata.file_metadata().schema_descr();
+        let converter = StatisticsConverter::from_column_index(leaf, decoded, leaves).ok()?;
+        // Row groups without values have no bounds, and need none.
+        let groups = self.metadata.row_groups().iter().zip(self.sanitized.row_groups());
+        let groups: Vec<&RowGroupMetaData> =
+            groups.filter(|(own, _)| !is_null(own, leaf)).map(|(_, group)| group).collect();
+        let known = |idx: usize| groups[idx].column(leaf).statistics();
+        let in_type = |bounds: ParquetResult<ArrayRef>| match bounds.ok()? {
+            bounds if decoded.data_type() == data_type => Some(bounds),
+            bounds => cast(&bounds, data_type).ok(),
+        };
+        let min = in_type(converter.row_group_mins(groups.iter().copied())).and_then(|mins| {
+            let is_exact = |idx| known(idx).is_some_and(|known| known.min_is_exact());
+            file_bound(&mins, min_batch(&mins).ok()?, is_exact)
+        });
+        let max = in_type(converter.row_group_maxes(groups.iter().copied())).and_then(|maxes| {
+            let is_exact = |idx| known(idx).is_some_and(|known| known.max_is_exact());
+            file_bound(&maxes, max_batch(&maxes).ok()?, is_exact)
+        });
+        let all = self.metadata.row_groups();
+        let null_count = all.iter().try_fold(0_usize, |sum, group| {
+            sum.checked_add(usize::try_from(null_count(group, leaf)?).ok()?)
+        });
+        // Writers may estimate distinct counts, so they only guide the choice of a plan.
+        let distinct_counts: Vec<u64> =
+            (0..groups.len()).filter_map(|idx| known(idx)?.distinct_count_opt()).collect();
+        let distinct_count =
+            distinct_counts.iter().max().and_then(|max| usize::try_from(*max).ok());
+        let distinct_count =
+            distinct_count.filter(|_| 4 * distinct_counts.len() >= 3 * groups.len());
+        let byte_size = match data_type.primitive_width() {
+            Some(width) => Precision::Exact(width.saturating_mul(row_count)),
+            None => {
+                let sizes = all.iter().map(|group| group.column(leaf).uncompressed_size());
+                let size = sizes.fold(0, i64::saturating_add);
+                usize::try_from(size).map_or(Precision::Absent, Precision::Inexact)
+            }
+        };
+        Some(ColumnStatistics {
+            null_count: null_count.map_or(Precision::Absent, Precision::Exact),
+            min_value: min.unwrap_or_default(),
+            max_value: max.unwrap_or_default(),
+            sum_value: Precision::Absent,
+            distinct_count: distinct_count.map_or(Precision::Absent, Precision::Inexact),
+            byte_size,
+        })
+    }
+
+    /// Which row groups may have rows that match a filter.
     pub fn surviving_row_groups(&self, filter: &PruningPredicate) -> Vec<bool> {
         let count = self.metadata.num_row_groups();
         filter.prune(&RowGroupBounds(self)).unwrap_or_else(|_| vec![true; count])
     }
 }
 
-/// What the footer says of each row group.
+/// The number of NULLs in a column chunk that is not nested, if it is known and possible.
+fn null_count(group: &RowGroupMetaData, leaf: usize) -> Option<u64> {
+    let (chunk, row_count) = (group.column(leaf), group.num_rows().unsigned_abs());
+    if row_count == 0 || chunk.column_descr().max_def_level() == 0 {
+        return Some(0);
+    }
+    chunk.statistics()?.null_count_opt().filter(|count| *count <= row_count)
+}
+
+fn is_null(group: &RowGroupMetaData, leaf: usize) -> bool {
+    null_count(group, leaf) == Some(group.num_rows().unsigned_abs())
+}
+
+/// The bound of a file, which is the `extreme` of the `bounds` of its row groups if all have one.
+/// It is a value of the column if it comes from a row group whose bound is exact.
+fn file_bound(
+    bounds: &ArrayRef,
+    extreme: ScalarValue,
+    is_exact: impl Fn(usize) -> bool,
+) -> Option<Precision<ScalarValue>> {
+    if bounds.logical_null_count() > 0 {
+        return None;
+    }
+    let is_extreme =
+        |idx: usize| ScalarValue::try_from_array(bounds, idx).is_ok_and(|bound| bound == extreme);
+    let is_value = (0..bounds.len()).all(&is_exact)
+        || (0..bounds.len()).any(|idx| is_exact(idx) && is_extreme(idx));
+    Some(if is_value { Precision::Exact(extreme) } else { Precision::Inexact(extreme) })
+}
+
+/// The statistics of each row group.
 struct RowGroupBounds<'a>(&'a ParquetLayout);
 
 impl RowGroupBounds<'_> {
@@ -60,7 +163,7 @@ impl RowGroupBounds<'_> {
         column: &Column,
         read: impl FnOnce(StatisticsConverter<'_>, &[RowGroupMetaData]) -> ParquetResult<T>,
     ) -> Option<T> {
-        let metadata = &self.0.bounded;
+        let metadata = &self.0.sanitized;
         let schema = metadata.file_metadata().schema_descr();
         let found = StatisticsConverter::try_new(&column.name, &self.0.schema, schema).ok()?;
         read(found.with_missing_null_counts_as_zero(false), metadata.row_groups()).ok()
@@ -77,7 +180,7 @@ impl PruningStatistics for RowGroupBounds<'_> {
     }
 
     fn num_containers(&self) -> usize {
-        self.0.bounded.num_row_groups()
+        self.0.sanitized.num_row_groups()
     }
 
     fn null_counts(&self, column: &Column) -> Option<ArrayRef> {
@@ -86,7 +189,7 @@ impl PruningStatistics for RowGroupBounds<'_> {
     }
 
     fn row_counts(&self) -> Option<ArrayRef> {
-        let groups = self.0.bounded.row_groups().iter();
+        let groups = self.0.sanitized.row_groups().iter();
         let counts: UInt64Array =
             groups.map(|group| u64::try_from(group.num_rows()).ok()).collect();
         Some(Arc::new(counts))
@@ -95,67 +198,4 @@ impl PruningStatistics for RowGroupBounds<'_> {
     fn contained(&self, _column: &Column, _values: &HashSet<ScalarValue>) -> Option<BooleanArray> {
         None
     }
-}
-
-/// A footer whose bounds hold for all values.
-///
-/// Writers leave NaN out of them, but it is greater than every other number: what they give as the greatest is none, in
-/// chunks and in the index of pages. Bounds in the format's old fields were found by comparing bytes as signed ones, which
-/// is another order than that of texts and unsigned numbers.
-pub(super) fn remove_unsound_bounds(
-    metadata: &Arc<ParquetMetaData>,
-) -> Result<Arc<ParquetMetaData>, ParquetError> {
-    let is_misordered = |column: &ColumnChunkMetaData| {
-        column.statistics().is_some_and(Bounds::is_min_max_deprecated)
-            && column.column_descr().sort_order() != SortOrder::SIGNED
-    };
-    let can_be_nan = |column: &ColumnChunkMetaData| {
-        let logical = column.column_descr().logical_type_ref();
-        matches!(column.column_type(), PhysicalType::FLOAT | PhysicalType::DOUBLE)
-            || logical.is_some_and(|logical| *logical == LogicalType::Float16)
-    };
-    let is_unsound = |column: &ColumnChunkMetaData| can_be_nan(column) || is_misordered(column);
-    if !metadata.row_groups().iter().flat_map(|group| group.columns()).any(is_unsound) {
-        return Ok(Arc::clone(metadata));
-    }
-    let unbounded = |column: ColumnChunkMetaData| {
-        if !is_unsound(&column) {
-            return Ok(column);
-        }
-        let bounds = column.statistics().map(|known| {
-            let (nulls, is_old) = (known.null_count_opt(), known.is_min_max_deprecated());
-            match known {
-                Bounds::Float(known) => {
-                    let min = known.min_opt().copied().filter(|min| !min.is_nan());
-                    Bounds::float(min, None, None, nulls, is_old)
-                }
-                Bounds::Double(known) => {
-                    let min = known.min_opt().copied().filter(|min| !min.is_nan());
-                    Bounds::double(min, None, None, nulls, is_old)
-                }
-                Bounds::Boolean(_) => Bounds::boolean(None, None, None, nulls, is_old),
-                Bounds::Int32(_) => Bounds::int32(None, None, None, nulls, is_old),
-                Bounds::Int64(_) => Bounds::int64(None, None, None, nulls, is_old),
-                Bounds::Int96(_) => Bounds::int96(None, None, None, nulls, is_old),
-                Bounds::ByteArray(_) => Bounds::byte_array(None, None, None, nulls, is_old),
-                Bounds::FixedLenByteArray(_) => {
-                    Bounds::fixed_len_byte_array(None, None, None, nulls, is_old)
-                }
-            }
-        });
-        let column = column.into_builder().clear_statistics();
-        let column = column.set_column_index_offset(None).set_column_index_length(None);
-        match bounds {
-            Some(bounds) => column.set_statistics(bounds).build(),
-            None => column.build(),
-        }
-    };
-    let mut bounded = metadata.as_ref().clone().into_builder();
-    let groups = bounded.take_row_groups().into_iter().map(|group| {
-        let mut group = group.into_builder();
-        let columns = group.take_columns().into_iter().map(unbounded);
-        group.set_column_metadata(columns.collect::<Result<_, _>>()?).build()
-    });
-    let groups = groups.collect::<Result<_, _>>()?;
-    Ok(Arc::new(bounded.set_row_groups(groups).build()))
 }

@@ -3,10 +3,8 @@
 use std::sync::{Arc, LazyLock};
 
 use datafusion::arrow::array::{Array, AsArray, StringViewBuilder};
-use datafusion::arrow::datatypes::{DataType, Field};
-use datafusion::config::ConfigOptions;
+use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::{ColumnarValue, ScalarUDF, Volatility, create_udf};
-use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use uuid::Uuid;
 
 const LEN: i32 = 16;
@@ -33,15 +31,7 @@ pub(crate) fn is_read_as_text(in_file: &DataType, in_table: &DataType) -> bool {
     *in_file == DataType::FixedSizeBinary(LEN) && *in_table == DataType::Utf8View
 }
 
-/// The text of a column of UUIDs.
-pub(crate) fn as_text(column: Arc<dyn PhysicalExpr>, name: &str) -> Arc<dyn PhysicalExpr> {
-    let field = Arc::new(Field::new(name, DataType::Utf8View, true));
-    let options = Arc::new(ConfigOptions::default());
-    Arc::new(ScalarFunctionExpr::new(
-        AS_TEXT.name(),
-        Arc::clone(&AS_TEXT),
-        vec![column],
-        field,
-        options,
-    ))
+/// The function that converts UUIDs to strings.
+pub(crate) fn as_text() -> Arc<ScalarUDF> {
+    Arc::clone(&AS_TEXT)
 }

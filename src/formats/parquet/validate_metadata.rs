@@ -5,6 +5,8 @@
 //! instead of panicking, so these counts are checked first. Field numbers are those of
 //! `parquet.thrift`; the encoding is the Thrift compact protocol.
 
+use std::collections::BTreeSet;
+
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::format_bytes;
 
@@ -15,20 +17,22 @@ const PATHS_LEN_MAX_BYTES: u64 = 256 << 20;
 /// Under any limit a page may take so much: some writers make them of 100 MB.
 const PAGE_ROOM_MIN_BYTES: u64 = 128 << 20;
 
-/// Says what is wrong with a footer that the decoder had better not see.
-pub(super) fn check_footer(footer: &[u8]) -> Result<(), String> {
-    let mut elements = Vec::new();
+/// Checks that a footer is safe to decode. Returns the leaf columns with a bound that is marked as
+/// inexact, because the decoder drops that mark for numbers.
+pub(super) fn check_footer(footer: &[u8]) -> Result<BTreeSet<usize>, String> {
+    let (mut elements, mut inexact) = (Vec::new(), BTreeSet::new());
     // The decoder goes by the numbers of fields: with another type than theirs, it would see other bytes than we do.
     let walked = Thrift(footer).fields(|thrift, id, kind| match (id, kind) {
         (2, LIST) => (0..thrift.list()?.1).try_for_each(|_| {
             elements.push(thrift.element()?);
             Some(())
         }),
-        (1 | 3, I16..=I64) | (4 | 5 | 7, LIST) | (6, BINARY) | (8.., _) => thrift.skip(kind, 0),
+        (4, LIST) => thrift.structs(|thrift, _| thrift.row_group(&mut inexact)),
+        (1 | 3, I16..=I64) | (5 | 7, LIST) | (6, BINARY) | (8.., _) => thrift.skip(kind, 0),
         _ => None,
     });
     walked.ok_or("malformed footer")?;
-    check_schema(&elements)
+    check_schema(&elements).map(|()| inexact)
 }
 
 /// A group or a column; a schema lists them depth first.
@@ -171,6 +175,55 @@ impl Thrift<'_> {
             };
             read(self, id, head & 0xf)?;
         }
+    }
+
+    /// Reads each struct of a list, given its position, and skips a list of anything else.
+    fn structs(&mut self, mut read: impl FnMut(&mut Self, usize) -> Option<()>) -> Option<()> {
+        let (kind, count) = self.list()?;
+        (0..usize::try_from(count).ok()?).try_for_each(|idx| match kind {
+            STRUCT => read(self, idx),
+            _ => self.skip_item(kind, 0),
+        })
+    }
+
+    /// Reads one field of a struct, and skips the others.
+    fn field(
+        &mut self,
+        wanted: (i16, u8),
+        mut read: impl FnMut(&mut Self) -> Option<()>,
+    ) -> Option<()> {
+        self.fields(|thrift, id, kind| match (id, kind) == wanted {
+            true => read(thrift),
+            false => thrift.skip(kind, 0),
+        })
+    }
+
+    /// Reads a row group, and adds the columns with an inexact bound to `inexact`.
+    fn row_group(&mut self, inexact: &mut BTreeSet<usize>) -> Option<()> {
+        const COLUMNS: (i16, u8) = (1, LIST);
+        const META_DATA: (i16, u8) = (3, STRUCT);
+        const STATISTICS: (i16, u8) = (12, STRUCT);
+        self.field(COLUMNS, |columns| {
+            columns.structs(|chunk, leaf| {
+                chunk.field(META_DATA, |meta_data| {
+                    meta_data.field(STATISTICS, |statistics| {
+                        inexact.extend(statistics.has_inexact_bound()?.then_some(leaf));
+                        Some(())
+                    })
+                })
+            })
+        })
+    }
+
+    /// Reads statistics. Writers also mark absent bounds as inexact, which does not count.
+    fn has_inexact_bound(&mut self) -> Option<bool> {
+        let (mut has_bound, mut is_marked) = (false, false);
+        self.fields(|thrift, id, kind| {
+            has_bound |= matches!(id, 5 | 6);
+            is_marked |= matches!((id, kind), (7 | 8, FALSE));
+            thrift.skip(kind, 0)
+        })?;
+        Some(has_bound && is_marked)
     }
 
     fn element(&mut self) -> Option<Element> {

@@ -1,0 +1,163 @@
+//! Column conversion: casts a column of a typed file to the type that it has in the dataset.
+//!
+//! It differs from Arrow's cast in four ways. Struct fields match by name, case-insensitively, and
+//! missing ones are NULL. Dates and timestamps without a time zone are taken as UTC, whatever zone
+//! the target displays. Timestamps become the strings that a SQL cast gives. A column of NULLs
+//! converts to any type.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, FixedSizeListArray, ListArray, MapArray, StringArray, StructArray,
+    new_null_array,
+};
+use datafusion::arrow::compute::{CastOptions, can_cast_types, cast_with_options};
+use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
+use datafusion::arrow::error::ArrowError;
+use datafusion::arrow::util::display::FormatOptions;
+
+use super::csv::decode::strict_cast;
+
+/// Converts a column. A value that does not fit is an error.
+pub(crate) fn convert_column(array: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
+    if array.data_type() == to {
+        return Ok(Arc::clone(array));
+    }
+    if array.logical_null_count() == array.len() {
+        return Ok(new_null_array(to, array.len()));
+    }
+    match (array.data_type(), to) {
+        (DataType::Dictionary(_, values), _) => convert_column(&strict_cast(array, values)?, to),
+        (DataType::Struct(_), DataType::Struct(fields)) => {
+            convert_struct(array.as_struct(), fields)
+        }
+        (DataType::Map(..), DataType::Map(entries, is_sorted)) => {
+            convert_map(array.as_map(), entries, *is_sorted)
+        }
+        (DataType::FixedSizeList(_, from_len), DataType::FixedSizeList(item, len))
+            if from_len == len =>
+        {
+            let values = convert_column(array.as_fixed_size_list().values(), item.data_type())?;
+            let nulls = array.nulls().cloned();
+            Ok(Arc::new(FixedSizeListArray::try_new(Arc::clone(item), *len, values, nulls)?))
+        }
+        (DataType::Timestamp(..), _) if to.is_string() => {
+            strict_cast(&format_timestamps(array)?, to)
+        }
+        (
+            DataType::Date32 | DataType::Date64 | DataType::Timestamp(_, None),
+            DataType::Timestamp(unit, Some(_)),
+        ) => {
+            let local = strict_cast(array, &DataType::Timestamp(*unit, None))?;
+            strict_cast(&strict_cast(&local, &DataType::Int64)?, to)
+        }
+        (from, _) => match list_item(from).zip(list_item(to)) {
+            Some((from_item, item)) => {
+                let lists =
+                    strict_cast(array, &DataType::new_list(from_item.data_type().clone(), true))?;
+                let (_, offsets, values, nulls) = lists.as_list::<i32>().clone().into_parts();
+                let values = convert_column(&values, item.data_type())?;
+                strict_cast(&ListArray::try_new(Arc::clone(item), offsets, values, nulls)?, to)
+            }
+            None => strict_cast(array, to),
+        },
+    }
+}
+
+/// Whether DataFusion's cast may stand in for [`convert_column`]. Unlike a function call, a cast
+/// lets it prune by statistics and read single fields of a struct.
+pub(crate) fn is_plain_cast(from: &DataType, to: &DataType) -> bool {
+    match (from, to) {
+        _ if from == to => true,
+        (DataType::Dictionary(_, values), _) => !to.is_nested() && is_plain_cast(values, to),
+        (DataType::Struct(from), DataType::Struct(to)) => {
+            let pairs = to
+                .iter()
+                .filter_map(|field| Some((&from[find_field(from, field.name(), to)?], field)));
+            let is_plain = |(from, to): (&FieldRef, &FieldRef)| {
+                from.name() == to.name() && is_plain_cast(from.data_type(), to.data_type())
+            };
+            pairs.clone().next().is_some() && pairs.clone().all(is_plain)
+        }
+        (DataType::List(from), DataType::List(to)) => {
+            is_plain_cast(from.data_type(), to.data_type())
+        }
+        _ if from.is_nested() || to.is_nested() => false,
+        // DataFusion moves a cast from a column to the literal that it is compared with, which
+        // ignores the zone and truncates the literal to the unit of the column.
+        (DataType::Timestamp(from_unit, from_zone), DataType::Timestamp(unit, zone)) => {
+            from_unit == unit && from_zone.is_some() == zone.is_some()
+        }
+        (DataType::Date32 | DataType::Date64, DataType::Timestamp(_, Some(_))) => false,
+        (DataType::Timestamp(..), _) if to.is_string() => false,
+        _ => can_cast_types(from, to),
+    }
+}
+
+/// The position in `fields` of the counterpart of `name`, which is one of `siblings`. Case is
+/// ignored unless either side has several names that differ only by case.
+pub(crate) fn find_field(fields: &Fields, name: &str, siblings: &Fields) -> Option<usize> {
+    if let Some((idx, _)) = fields.find(name) {
+        return Some(idx);
+    }
+    let lower = name.to_lowercase();
+    let only_match = |fields: &Fields| {
+        let mut matches =
+            (0..fields.len()).filter(|idx| fields[*idx].name().to_lowercase() == lower);
+        matches.next().filter(|_| matches.next().is_none())
+    };
+    only_match(fields).filter(|_| only_match(siblings).is_some())
+}
+
+/// The item of a list of any layout.
+pub(crate) fn list_item(data_type: &DataType) -> Option<&FieldRef> {
+    match data_type {
+        DataType::List(item)
+        | DataType::LargeList(item)
+        | DataType::ListView(item)
+        | DataType::LargeListView(item)
+        | DataType::FixedSizeList(item, _) => Some(item),
+        _ => None,
+    }
+}
+
+fn convert_struct(array: &StructArray, fields: &Fields) -> Result<ArrayRef, ArrowError> {
+    let columns =
+        fields.iter().map(|field| match find_field(array.fields(), field.name(), fields) {
+            Some(idx) => convert_column(array.column(idx), field.data_type()),
+            None => Ok(new_null_array(field.data_type(), array.len())),
+        });
+    let (columns, nulls) = (columns.collect::<Result<_, _>>()?, array.nulls().cloned());
+    Ok(Arc::new(StructArray::try_new_with_length(fields.clone(), columns, nulls, array.len())?))
+}
+
+/// Keys and values match by position, because writers give them different names.
+fn convert_map(
+    array: &MapArray,
+    entries: &FieldRef,
+    is_sorted: bool,
+) -> Result<ArrayRef, ArrowError> {
+    let DataType::Struct(fields) = entries.data_type() else {
+        return Err(ArrowError::CastError("the entries of a map must be structs".into()));
+    };
+    let columns = array.entries().columns().iter().zip(fields);
+    let columns = columns.map(|(column, field)| convert_column(column, field.data_type()));
+    let pairs = StructArray::try_new(fields.clone(), columns.collect::<Result<_, _>>()?, None)?;
+    let (offsets, nulls) = (array.offsets().clone(), array.nulls().cloned());
+    Ok(Arc::new(MapArray::try_new(Arc::clone(entries), offsets, pairs, nulls, is_sorted)?))
+}
+
+/// `2024-01-31 10:00:00.5`, with the offset if there is a time zone.
+fn format_timestamps(array: &ArrayRef) -> Result<StringArray, ArrowError> {
+    let format_options = FormatOptions::default()
+        .with_timestamp_format(Some("%Y-%m-%d %H:%M:%S%.9f"))
+        .with_timestamp_tz_format(Some("%Y-%m-%d %H:%M:%S%.9f%:z"));
+    let options = CastOptions { safe: false, format_options };
+    let padded = cast_with_options(array, &DataType::Utf8, &options)?;
+    let trim = |padded: &str| {
+        let end = padded.find('.').map_or(padded.len(), |point| point + ".123456789".len());
+        let (clock, offset) = padded.split_at_checked(end).unwrap_or((padded, ""));
+        format!("{}{offset}", clock.trim_end_matches('0').trim_end_matches('.'))
+    };
+    Ok(padded.as_string::<i32>().iter().map(|padded| padded.map(trim)).collect())
+}
