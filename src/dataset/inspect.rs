@@ -300,7 +300,7 @@ fn inspect_files(
     known: &Layouts<'_>,
     thread_count: usize,
 ) -> Vec<Result<Arc<FileLayout>>> {
-    let is_remote = files.first().is_some_and(|file| file.as_object().is_some());
+    let is_remote = files.first().is_some_and(|file| file.outermost().as_object().is_some());
     let thread_count = match is_remote {
         // Threads wait there, and do not work.
         true => REQUESTS_MAX,
