@@ -5,6 +5,7 @@ pub(crate) mod error;
 #[cfg(test)]
 pub(crate) mod generated_docs;
 pub(crate) mod notes;
+pub(crate) mod parallel;
 pub(crate) mod sql_type;
 pub(crate) mod string_view;
 pub(crate) mod terminal;

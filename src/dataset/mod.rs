@@ -15,7 +15,6 @@ pub(crate) mod listing;
 pub(crate) mod metadata_cache;
 mod null_columns;
 pub(crate) mod options;
-mod parallel;
 mod partition_types;
 pub(crate) mod provider;
 pub(crate) mod pruning;
@@ -40,6 +39,7 @@ use self::schema_merge::TypeMismatches;
 use self::snapshot::Snapshot;
 use crate::common::error::Result;
 use crate::common::notes::Notes;
+pub(crate) use crate::common::parallel::in_parallel;
 use crate::formats::FileLayout;
 use crate::formats::column_cache::ColumnCache;
 use crate::formats::csv::decode::ColumnSpec;
@@ -49,7 +49,6 @@ use crate::formats::csv::zone_map::ZoneMap;
 use crate::formats::parquet::InFlight;
 use crate::formats::source_file::SourceFile;
 pub(crate) use layout_cache::LayoutCache;
-pub(crate) use parallel::in_parallel;
 
 /// How many objects are looked at at once.
 pub(crate) const REQUESTS_MAX: usize = 32;
