@@ -12,6 +12,7 @@ mod cluster;
 mod column_cache;
 mod diagnostics;
 mod docs;
+mod json;
 /// Which modules may use which, and where unsafe code may be.
 mod layers;
 /// The library as other programs use it.

@@ -20,6 +20,9 @@ use crate::formats::{FileLayout, FormatOptions};
 
 /// Fewer files are looked at faster than what is known of them is found.
 const FILES_MIN: usize = 8;
+/// The layout of a JSON file of this length is kept even if it is alone, because inspection reads
+/// the whole file.
+const LARGE_LEN_MIN_BYTES: u64 = 8 * 1024 * 1024;
 /// Layouts remembered within a session.
 const REMEMBERED_MAX: usize = 200_000;
 
@@ -63,8 +66,11 @@ impl<'a> Layouts<'a> {
         files: &[Arc<SourceFile>],
         options: &'a FormatOptions,
     ) -> Self {
+        let has_large_file = || files.iter().any(|file| file.identity.len >= LARGE_LEN_MIN_BYTES);
         let kept = match cache {
-            Some(cache) if files.len() >= FILES_MIN => cache.load_layouts(location_key),
+            Some(cache) if files.len() >= FILES_MIN || has_large_file() => {
+                cache.load_layouts(location_key)
+            }
             _ => Vec::new(),
         };
         let kept: HashMap<_, _> = kept.into_iter().map(|kept| (kept.state.clone(), kept)).collect();
@@ -127,7 +133,7 @@ impl<'a> Layouts<'a> {
 
     /// Keeps what is known now, unless that is what was known before.
     ///
-    /// Only of CSV: other formats say themselves what they hold, and say it shortly.
+    /// Only CSV and JSON layouts are kept. Other formats declare their schema, which is quick to read.
     pub(super) fn keep<'f>(
         self,
         cache: Option<&MetadataCache>,
@@ -137,7 +143,7 @@ impl<'a> Layouts<'a> {
         >,
     ) {
         let Some(cache) = cache else { return };
-        let mut is_new = false;
+        let (mut is_new, mut has_large_json) = (false, false);
         let mut now = Vec::new();
         for (file, layout, depth, fingerprint) in looked_at {
             let Ok(layout) = layout else {
@@ -145,9 +151,9 @@ impl<'a> Layouts<'a> {
                 now.extend(self.kept(file).cloned());
                 continue;
             };
-            let Some(state) = layout.csv().is_some().then(|| file.state_key()).flatten() else {
-                continue;
-            };
+            let is_inferred = layout.csv().is_some() || layout.json().is_some();
+            let Some(state) = is_inferred.then(|| file.state_key()).flatten() else { continue };
+            has_large_json |= layout.json().is_some() && file.identity.len >= LARGE_LEN_MIN_BYTES;
             let known = self.kept.get(&state).filter(|known| known.depth == depth);
             if known.is_none_or(|known| known.fingerprint != fingerprint) {
                 if !file.is_settled() {
@@ -157,7 +163,7 @@ impl<'a> Layouts<'a> {
             }
             now.push(LayoutEntry { state, depth, layout: layout.as_ref().clone(), fingerprint });
         }
-        if is_new && now.len() >= FILES_MIN {
+        if is_new && (now.len() >= FILES_MIN || has_large_json) {
             cache.keep_layouts(location_key, &now);
         }
     }

@@ -35,6 +35,7 @@ use self::csv::CsvLayout;
 use self::csv::decode::ColumnSpec;
 use self::csv::dialect::CsvOptions;
 use self::csv::reject::Rejects;
+use self::json::JsonLayout;
 use self::parquet::ParquetLayout;
 use crate::common::error::Result;
 use crate::common::notes::{FileNote, Notes};
@@ -147,6 +148,8 @@ pub enum FormatDetails {
     Excel(excel::SheetLayout),
     /// The dialect and the start of the data.
     Csv(CsvLayout),
+    /// The shapes of the columns and the positions at which the file can be split.
+    Json(JsonLayout),
     /// The footer, which is never serialized. Skipped variants must come last, because postcard
     /// numbers only the others when it deserializes.
     #[serde(skip)]
@@ -162,11 +165,30 @@ impl FileLayout {
         }
     }
 
+    /// The shapes and checkpoints, if this is a JSON file.
+    pub(crate) fn json(&self) -> Option<&JsonLayout> {
+        match &self.details {
+            FormatDetails::Json(json) => Some(json),
+            _ => None,
+        }
+    }
+
     /// The footer, if this is a Parquet file.
     pub(crate) fn parquet(&self) -> Option<&ParquetLayout> {
         match &self.details {
             FormatDetails::Parquet(parquet) => Some(parquet),
             _ => None,
+        }
+    }
+
+    /// How the file is read, for the keys of cached results. Options can make the same bytes yield
+    /// other rows.
+    pub(crate) fn reading_key(&self) -> String {
+        match &self.details {
+            FormatDetails::Csv(csv) => format!("{csv:?}"),
+            FormatDetails::Excel(sheet) => format!("{sheet:?}"),
+            FormatDetails::Json(json) => json.reading_key(),
+            FormatDetails::None | FormatDetails::Parquet(_) => String::new(),
         }
     }
 
@@ -178,10 +200,18 @@ impl FileLayout {
     /// The position in the file of a wanted column.
     fn source_of(&self, wanted: &Wanted) -> Option<usize> {
         let Wanted::Column(spec) = wanted else { return None };
-        self.position_of(&spec.name)
+        self.position_of_column(spec)
     }
 
-    /// The position of a column in the file; names match without regard to case.
+    /// The position in the file of a column of the dataset.
+    pub(crate) fn position_of_column(&self, spec: &ColumnSpec) -> Option<usize> {
+        match &spec.source_name {
+            Some(name) => self.columns.iter().position(|column| column.name == *name),
+            None => self.position_of(&spec.name),
+        }
+    }
+
+    /// The position of a name in the file. An exact match takes precedence over one that ignores case.
     pub fn position_of(&self, name: &str) -> Option<usize> {
         self.columns.iter().position(|column| column.name == name).or_else(|| {
             let lower = name.to_lowercase();

@@ -1,7 +1,7 @@
 //! Scan planning for all formats but Parquet: file splitting and pruning by zone maps.
 //!
-//! A large CSV file is split into byte ranges that tasks read in parallel. If an earlier scan built
-//! a zone map of the file, the ranges in which no row can match the filter are skipped.
+//! A large CSV or JSON file is split into byte ranges that tasks read in parallel. If an earlier scan
+//! built a zone map of the file, the ranges in which no row can match the filter are skipped.
 
 use std::sync::Arc;
 
@@ -105,6 +105,9 @@ impl DatasetTable {
                     RANGE_LEN_BYTES,
                 );
                 Some(splits).filter(|splits| splits.piece_count() > 1)
+            }
+            (None, _) if self.is_split(file, &layout) => {
+                layout.json().and_then(|json| json.splits(&file.source, piece_len))
             }
             _ => None,
         };

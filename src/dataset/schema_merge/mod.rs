@@ -9,20 +9,23 @@
 
 mod column;
 mod column_notes;
+mod names;
+mod nested_json;
 mod widen;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 
-use datafusion::arrow::datatypes::Field;
+use datafusion::arrow::datatypes::{DataType, Field};
 
 use self::column::{Column, report_words};
+use self::names::{MatchedColumn, match_columns};
 pub(crate) use self::widen::widen;
 use super::options::ReadOptions;
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{NoteKind, Notes};
-use crate::formats::FileLayout;
+use crate::common::error::Result;
+use crate::common::notes::{FileNote, NoteKind, Notes};
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::text::parse::DateOrder;
+use crate::formats::{FileLayout, Found};
 
 /// Texts that did not fit a guessed type, by lower-case column name.
 pub(crate) type TypeMismatches = BTreeMap<String, Vec<String>>;
@@ -32,11 +35,11 @@ pub(crate) fn format_widening_note(column: &str, text: &str) -> String {
     format!("widened the type of `{column}`: found {text:?}")
 }
 
-/// Merges the columns of all files; `spelling` gives names that the statement uses elsewhere. Those in
-/// `partitions` come from folders: no file lacks them.
+/// Merges the columns of all files. `spelling` holds the names that the statement uses elsewhere.
+/// A column that is also in `partitions` is not reported as missing from a file.
 ///
 /// # Errors
-/// When two files have types that nothing wider holds; both are named.
+/// When two files have types with no common type, or a file has two columns of the same name.
 pub(crate) fn merge_schemas(
     files: &[(&str, &FileLayout)],
     options: &ReadOptions,
@@ -45,56 +48,79 @@ pub(crate) fn merge_schemas(
     partitions: &[Field],
     notes: &Notes,
 ) -> Result<Vec<ColumnSpec>> {
-    let mut columns: Vec<Column> = Vec::new();
-    let mut positions: HashMap<String, usize> = HashMap::new();
-    let mut left_out: BTreeSet<&str> = BTreeSet::new();
-    // Of each column, the last file that had it.
-    let mut last_files: Vec<Option<usize>> = Vec::new();
-    for (file_idx, (file, layout)) in files.iter().enumerate() {
-        last_files.resize(columns.len() + layout.columns.len(), None);
-        for column in &layout.columns {
-            let lower = column.name.to_lowercase();
-            if options.first_schema && file_idx > 0 && !positions.contains_key(&lower) {
-                left_out.insert(&column.name);
-                continue;
-            }
-            let idx = *positions.entry(lower.clone()).or_insert_with(|| {
-                columns.push(Column::new(spelling.get(&lower).unwrap_or(&column.name).clone()));
-                columns.len() - 1
-            });
-            if last_files[idx].replace(file_idx) == Some(file_idx) {
-                return Err(Error::data(format!(
-                    "column names that differ only by case are not supported: `{}`",
-                    column.name
-                ))
-                .with_code(ErrorCode::FeatureNotSupported)
-                .at(Place::file(*file))
-                .hint(layout.format.reader().duplicate_column_hint()));
-            }
-            columns[idx].add(file, &column.found)?;
-        }
+    let matched = match_columns(files, options.first_schema, spelling, notes)?;
+    let mut misfits = misfits.clone();
+    let mut columns: Vec<Column> = Vec::with_capacity(matched.len());
+    let mut has_json_shape = Vec::with_capacity(matched.len());
+    for matched in &matched {
+        let shape_type = nested_json::merged_type(matched, files, options, &mut misfits);
+        columns.push(merge_column(matched, files, shape_type.as_ref())?);
+        has_json_shape.push(shape_type.is_some());
     }
-    if !left_out.is_empty() {
-        let names = shown_names(left_out.into_iter());
-        notes.add(NoteKind::Layout, format!("skipped {names}: not in the first file"));
-    }
+    let misfits = &misfits;
     let is_partition =
         |name: &str| partitions.iter().any(|field| field.name().eq_ignore_ascii_case(name));
     let in_files: Vec<&Column> =
         columns.iter().filter(|column| !is_partition(&column.name)).collect();
     report_missing(&in_files, files.len(), notes);
     report_words(&columns, options, misfits, notes);
-    let specs: Vec<ColumnSpec> = columns
+    let mut specs: Vec<ColumnSpec> = columns
         .into_iter()
         .map(|column| column.decide(options, misfits, notes))
         .collect::<Result<_>>()?;
+    for ((spec, matched), has_json_shape) in specs.iter_mut().zip(matched).zip(has_json_shape) {
+        if has_json_shape && !options.types.contains_key(&spec.name.to_lowercase()) {
+            spec.guessed = matched.sources.iter().all(|source| source.evidence(files).is_some());
+        }
+        spec.source_name = matched.source_name;
+    }
     let notation = &options.format.csv.notation;
     if let Some(format) = notation.date_format.as_ref().or(notation.timestamp_format.as_ref())
-        && specs.iter().all(|spec| spec.order != DateOrder::Given)
+        && specs.iter().all(|spec| spec.order != DateOrder::Given && !has_nested_dates(spec))
     {
         notes.add(NoteKind::DateOrder, format!("no column matches the date format {format}"));
     }
     Ok(specs)
+}
+
+/// Adds what each file knows of a column. `shape_type` replaces the inferred types of the files.
+fn merge_column(
+    matched: &MatchedColumn,
+    files: &[(&str, &FileLayout)],
+    shape_type: Option<&DataType>,
+) -> Result<Column> {
+    let mut column = Column::new(matched.name.clone());
+    for sources in matched.sources.chunk_by(|one, other| one.file == other.file) {
+        let (file, first) = (files[sources[0].file].0, sources[0].column(files));
+        match (&first.found, shape_type, &sources[1..]) {
+            (Found::Sniffed(_), Some(data_type), _) => {
+                column.add(file, &Found::Typed(data_type.clone()))?;
+            }
+            // The objects of a JSON file spell the key in several ways.
+            (Found::Sniffed(evidence), None, others @ [_, ..]) => {
+                let mut evidence = evidence.clone();
+                let others = others.iter().filter_map(|source| source.evidence(files));
+                others.for_each(|other| evidence.merge(other));
+                column.add(file, &Found::Sniffed(evidence))?;
+            }
+            (found, ..) => column.add(file, found)?,
+        }
+    }
+    Ok(column)
+}
+
+/// Whether a struct or list contains dates or timestamps, to which a date format applies.
+fn has_nested_dates(spec: &ColumnSpec) -> bool {
+    fn contains_dates(data_type: &DataType) -> bool {
+        match data_type {
+            DataType::Struct(fields) => {
+                fields.iter().any(|field| contains_dates(field.data_type()))
+            }
+            DataType::List(item) => contains_dates(item.data_type()),
+            other => other.is_temporal(),
+        }
+    }
+    spec.data_type.is_nested() && contains_dates(&spec.data_type)
 }
 
 /// Columns that some files lack, in one note for each set of files.
@@ -106,11 +132,10 @@ fn report_missing(columns: &[&Column], file_count: usize, notes: &Notes) {
         }
     }
     for (missing, names) in groups {
-        let names = shown_names(names.into_iter());
-        notes.add(
-            NoteKind::MissingColumn,
-            format!("{names} missing in {missing} of {file_count} files; filled with NULL"),
-        );
+        let shown = shown_names(names.iter().copied());
+        let message =
+            format!("{shown} missing in {missing} of {file_count} files; filled with NULL");
+        notes.add_file_note(&FileNote::new(NoteKind::MissingColumn, message).about(names));
     }
 }
 

@@ -75,8 +75,8 @@ impl CacheKey {
         let names: Vec<&str> =
             plan.layout.columns.iter().map(|column| column.name.as_str()).collect();
         Some(format!(
-            "{state}\n{:?} {names:?}\n{:?}\n{open:?}\n",
-            plan.layout.csv(),
+            "{state}\n{} {names:?}\n{:?}\n{open:?}\n",
+            plan.layout.reading_key(),
             file.partition_values
         ))
     }

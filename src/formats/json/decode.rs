@@ -1,335 +1,353 @@
-//! JSON decoding: objects to record batches.
+//! JSON decoding: appends the values of tokenized records to Arrow builders.
 //!
-//! Arrow's decoder reads every scalar as a string, and the CSV column builders convert the strings
-//! to the column types. Objects and arrays in a string column are kept as JSON strings.
+//! Scalars are parsed by the column builders of CSV, so both formats accept the same values.
+//! Objects and arrays in a VARCHAR column are kept as JSON strings.
+//!
+//! Invariant: every call appends exactly one value, which is NULL for a value of the wrong type.
 
-use std::borrow::Cow;
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions, new_null_array,
-};
-use datafusion::arrow::datatypes::{DataType, Field, Schema};
-use datafusion::arrow::json::ReaderBuilder;
-use datafusion::arrow::json::reader::Decoder;
-use serde_json::value::RawValue;
+use datafusion::arrow::array::{ArrayRef, ListArray, NullBufferBuilder, StructArray};
+use datafusion::arrow::buffer::OffsetBuffer;
+use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
+use datafusion::arrow::error::ArrowError;
 
-use super::records::{RecordSplitter, parse_pairs};
-use super::{is_sampled, open_bytes};
-use crate::common::error::{Error, ErrorCode, Place, Result, TypeMismatch};
-use crate::common::notes::{Counts, NoteKind};
+use super::events::{Event, Events};
+use super::keys::KeyIndex;
+use super::records::Records;
+use super::tokenizer::{Kind, Value};
+use super::unescape::Unescaper;
+use super::{is_null_word, json_notation};
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec, strict_cast};
-use crate::formats::source_file::SourceFile;
-use crate::formats::{FileLayout, ReadRequest, Rows, Wanted, rows_of};
+use crate::formats::text::parse::Conversion;
 
-/// A batch ends when its objects are so long.
-const BATCH_LEN_MAX_BYTES: usize = 16 << 20;
+/// Further keys of one path are not remembered, which bounds the memory for map-like objects.
+const KEYS_MAX: usize = 50_000;
+/// Further keys of one path that the sample lacked share one note.
+const LATE_KEYS_NAMED_MAX: usize = 10;
 
-/// Opens a JSON file for reading.
-///
-/// # Errors
-/// When the file cannot be opened, or changed since it was listed.
-pub(super) fn open(
-    file: &Arc<SourceFile>,
-    layout: &FileLayout,
-    request: &Arc<ReadRequest>,
-) -> Result<Rows> {
-    let sources: Vec<_> = request.columns.iter().map(|wanted| layout.source_of(wanted)).collect();
-    let mut reader = JsonReader {
-        lines: RecordSplitter::new(open_bytes(file, layout.compression)?, &file.name),
-        request: Arc::clone(request),
-        keys: sources
-            .iter()
-            .map(|source| source.map(|idx| layout.columns[idx].name.clone()))
-            .collect(),
-        known: is_sampled(file)
-            .then(|| layout.columns.iter().map(|column| column.name.clone()).collect()),
-        name: file.name.clone(),
-        rows_before: 0,
-        has_nested_texts: false,
-    };
-    Ok(rows_of(move || reader.next_batch()))
+/// The state that all decoders of a file share.
+#[derive(Default)]
+pub(super) struct Context {
+    pub(super) events: Events,
+    /// The values of the current record that do not have the type of their column.
+    pub(super) mismatches: Vec<Mismatch>,
+    pub(super) unescaper: Unescaper,
 }
 
-struct JsonReader {
-    lines: RecordSplitter,
-    request: Arc<ReadRequest>,
-    /// The key of each wanted column in this file.
-    keys: Vec<Option<String>>,
-    /// All keys that are columns, where only the first objects were looked at for them.
-    known: Option<HashSet<String>>,
-    name: String,
-    rows_before: i64,
-    /// Whether objects or lists were found where texts are expected.
-    has_nested_texts: bool,
+/// A value that cannot be read as the type of its column or field.
+pub(super) struct Mismatch {
+    /// The position of the value on the tape.
+    pub(super) value: usize,
+    pub(super) path: Arc<str>,
+    pub(super) expected: DataType,
 }
 
-impl JsonReader {
-    /// The schema that Arrow decodes into: every number is text.
-    fn text_schema(&self) -> Arc<Schema> {
-        let fields: Vec<_> = self
-            .keys
-            .iter()
-            .zip(self.request.schema.fields())
-            .filter_map(|(key, field)| {
-                key.as_ref().map(|key| Field::new(key, as_text(field.data_type()), true))
-            })
-            .collect();
-        Arc::new(Schema::new(fields))
-    }
+/// How much the inspection of a file knew about the values of a column.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Basis {
+    /// The type was declared, so values that it omits or turns into strings are intended.
+    Declared,
+    WholeFile,
+    Sample,
+}
 
-    fn decoder(&self, schema: &Arc<Schema>) -> Result<Decoder> {
-        ReaderBuilder::new(Arc::clone(schema))
-            .with_coerce_primitive(true)
-            .with_batch_size(self.request.batch_rows)
-            .build_decoder()
-            .map_err(|error| Error::data(error.to_string()).at(Place::file(&self.name)))
-    }
+/// Decodes the values of one column or of one part of a nested column.
+pub(super) struct Decoder {
+    /// The name in messages, such as `user.tags[]`.
+    path: Arc<str>,
+    data_type: DataType,
+    basis: Basis,
+    null_words: Arc<[String]>,
+    values: Values,
+}
 
-    /// Tells of keys that are no columns, since none of the first objects had them.
-    fn tally_unknown(&self, text: &str, line: u64) {
-        let Some(known) = &self.known else { return };
-        for (key, _) in parse_pairs(text).unwrap_or_default() {
-            if !known.contains(key.0.as_ref()) {
-                let subject = format!(
-                    "{}: skipped key `{}`, which is not in the sampled objects",
-                    self.name, key.0
-                );
-                self.request
-                    .notes
-                    .tally(NoteKind::MissingColumn, &subject, 1, || format!("line {line}"));
-            }
-        }
-    }
+enum Values {
+    Scalar(Box<ColumnBuilder>),
+    List { field: FieldRef, items: Box<Decoder>, offsets: Vec<i32>, nulls: NullBufferBuilder },
+    Struct { fields: Fields, members: Box<ObjectDecoder>, nulls: NullBufferBuilder },
+}
 
-    fn decoded(&self, schema: &Arc<Schema>, objects: &[(u64, String)]) -> Result<RecordBatch> {
-        let place = |line| Place::File { path: self.name.clone(), line: Some(line), column: None };
-        let first_line = objects.first().map_or(1, |(line, _)| *line);
-        let mut decoder = self.decoder(schema)?;
-        for (idx, (line, text)) in objects.iter().enumerate() {
-            let text = match self.has_nested_texts {
-                true => Cow::Owned(self.with_nested_texts(text, schema, *line)),
-                false => Cow::Borrowed(text.as_str()),
-            };
-            decoder.decode(text.as_bytes()).map_err(|error| {
-                Error::data(format!("invalid JSON: {error}"))
-                    .with_code(ErrorCode::BadFileFormat)
-                    .at(place(*line))
-            })?;
-            if decoder.has_partial_record() || decoder.len() != idx + 1 {
-                return Err(Error::data("expected one JSON object")
-                    .with_code(ErrorCode::BadFileFormat)
-                    .at(place(*line)));
-            }
-        }
-        let fail = |error: String| {
-            Error::data(format!("a value does not match the type of its column: {error}"))
-                .at(place(first_line))
+impl Decoder {
+    pub(super) fn new(spec: &ColumnSpec, basis: Basis) -> Self {
+        let child = |name: String, data_type: &DataType| {
+            let notation = json_notation(&spec.notation);
+            let (data_type, order) = (data_type.clone(), notation.order_of(data_type));
+            Decoder::new(&ColumnSpec { name, data_type, order, notation, ..spec.clone() }, basis)
         };
-        let batch = decoder.flush().map_err(|error| fail(error.to_string()))?;
-        batch.ok_or_else(|| fail("no rows were decoded".into()))
-    }
-
-    /// The same object, with objects and lists as texts where the column is one of texts.
-    fn with_nested_texts(&self, text: &str, schema: &Schema, line: u64) -> String {
-        let Ok(pairs) = parse_pairs(text) else { return text.to_string() };
-        let mut out = String::with_capacity(text.len() + 16);
-        out.push('{');
-        for (key, value) in pairs {
-            let Ok(field) = schema.field_with_name(&key.0) else { continue };
-            if push_pair(&key.0, value, field.data_type(), &mut out) {
-                let subject = format!(
-                    "{}: `{}` contains objects or arrays with no common type; read as JSON strings",
-                    self.name, key.0
-                );
-                let notes = &self.request.notes;
-                notes.tally(NoteKind::Widened, &subject, 1, || format!("line {line}"));
+        let (path, nulls) = (Arc::<str>::from(spec.name.as_str()), NullBufferBuilder::new(0));
+        let values = match &spec.data_type {
+            DataType::List(field)
+            | DataType::LargeList(field)
+            | DataType::FixedSizeList(field, _) => {
+                let items = Box::new(child(format!("{path}[]"), field.data_type()));
+                Values::List { field: Arc::clone(field), items, offsets: vec![0], nulls }
             }
-        }
-        out.push('}');
-        out
-    }
-
-    fn next_batch(&mut self) -> Result<Option<RecordBatch>> {
-        let (mut objects, mut len_bytes) = (Vec::new(), 0);
-        while objects.len() < self.request.batch_rows && len_bytes < BATCH_LEN_MAX_BYTES {
-            let Some((line, text)) = self.lines.next_record()? else { break };
-            self.tally_unknown(&text, line);
-            len_bytes += text.len();
-            objects.push((line, text));
-        }
-        if objects.is_empty() {
-            return Ok(None);
-        }
-        let schema = self.text_schema();
-        let mut batch = self.decoded(&schema, &objects);
-        if batch.is_err() && !self.has_nested_texts {
-            self.has_nested_texts = true;
-            batch = self.decoded(&schema, &objects);
-        }
-        let batch = batch.map_err(|error| {
-            // Arrow decodes many objects at once: alone, the first that fails tells its line.
-            let mut alone = objects.chunks(1).map(|object| self.decoded(&schema, object));
-            alone.find_map(Result::err).unwrap_or(error)
-        })?;
-        let line_numbers: Vec<u64> = objects.iter().map(|(line, _)| *line).collect();
-        Counts::bump(&self.request.notes.counts().rows_read, batch.num_rows() as u64);
-        self.typed(&batch, &line_numbers).map(Some)
-    }
-
-    /// Turns the text columns into the wanted types.
-    fn typed(&mut self, batch: &RecordBatch, line_numbers: &[u64]) -> Result<RecordBatch> {
-        let row_count = batch.num_rows();
-        let mut arrays: Vec<ArrayRef> = Vec::with_capacity(self.keys.len());
-        for ((wanted, key), field) in
-            self.request.columns.iter().zip(&self.keys).zip(self.request.schema.fields())
-        {
-            let array = match (wanted, key) {
-                (Wanted::RowNumber, _) => {
-                    let first = self.rows_before;
-                    Arc::new(datafusion::arrow::array::Int64Array::from_iter_values(
-                        first..first + row_count as i64,
-                    )) as ArrayRef
+            DataType::Struct(fields) => {
+                let mut members = ObjectDecoder::new(Some(Arc::clone(&path)), basis);
+                for field in fields {
+                    let decoder = child(format!("{path}.{}", field.name()), field.data_type());
+                    members.add(field.name(), true, decoder);
                 }
-                (Wanted::Column(_), None) => new_null_array(field.data_type(), row_count),
-                (Wanted::Column(spec), Some(key)) => {
-                    let array = batch.column_by_name(key).ok_or_else(|| {
-                        Error::data(format!("key `{key}` does not exist"))
-                            .at(Place::file(&self.name))
-                    })?;
-                    if is_flat(array.data_type()) && !spec.data_type.is_nested() {
-                        self.parse_column(array, spec, line_numbers)?
-                    } else {
-                        strict_cast(array, field.data_type()).map_err(|error| {
-                            Error::data(format!("cannot read `{key}`: {error}"))
-                                .with_code(ErrorCode::InvalidTextRepresentation)
-                                .at(Place::File {
-                                    path: self.name.clone(),
-                                    line: line_numbers.first().copied(),
-                                    column: None,
-                                })
-                        })?
+                Values::Struct { fields: fields.clone(), members: Box::new(members), nulls }
+            }
+            data_type => {
+                // JSON has its own NULL, and one notation for numbers whatever other files use.
+                let mut spec = ColumnSpec { null_words: Some([].into()), ..spec.clone() };
+                if data_type.is_numeric() {
+                    spec.notation = json_notation(&spec.notation);
+                    spec.conversion = Conversion::default();
+                }
+                Values::Scalar(Box::new(ColumnBuilder::new(spec)))
+            }
+        };
+        let null_words = spec.null_words.clone().unwrap_or_default();
+        Decoder { path, data_type: spec.data_type.clone(), basis, null_words, values }
+    }
+
+    #[inline]
+    pub(super) fn push(&mut self, value: Value<'_>, records: &Records, context: &mut Context) {
+        let kind = value.kind();
+        let text = context.unescaper.decode(value.text());
+        if kind == Kind::Null || is_null_word(&self.null_words, text) {
+            self.push_null();
+            return;
+        }
+        let is_pushed = match &mut self.values {
+            Values::Scalar(builder) if builder.is_text() => {
+                let is_pushed = builder.push(text, true).is_ok();
+                if kind != Kind::String || context.unescaper.has_replaced {
+                    self.count_conversion(value, records, context);
+                }
+                is_pushed
+            }
+            // The builder would read an empty string as NULL, as in CSV.
+            Values::Scalar(builder) => !text.is_empty() && builder.push(text, true).is_ok(),
+            _ => self.push_nested(value, records, context),
+        };
+        if !is_pushed {
+            self.push_mismatch(value, context);
+        }
+    }
+
+    fn push_nested(&mut self, value: Value<'_>, records: &Records, context: &mut Context) -> bool {
+        match (&mut self.values, value.kind()) {
+            (Values::List { items, offsets, nulls, .. }, Kind::Array) => {
+                let mut end = offsets[offsets.len() - 1];
+                for item in value.children() {
+                    items.push(item, records, context);
+                    end += 1;
+                }
+                offsets.push(end);
+                nulls.append_non_null();
+            }
+            (Values::Struct { members, nulls, .. }, Kind::Object) => {
+                members.locate(value, records, context);
+                for (decoder, member) in members.members(value) {
+                    match member {
+                        Some(member) => decoder.push(member, records, context),
+                        None => decoder.push_null(),
                     }
                 }
-            };
-            arrays.push(array);
+                nulls.append_non_null();
+            }
+            _ => return false,
         }
-        self.rows_before += row_count as i64;
-        let options = RecordBatchOptions::new().with_row_count(Some(row_count));
-        RecordBatch::try_new_with_options(Arc::clone(&self.request.schema), arrays, &options)
-            .map_err(|error| Error::data(error.to_string()).at(Place::file(&self.name)))
+        true
     }
 
-    fn parse_column(
-        &self,
-        array: &ArrayRef,
-        spec: &ColumnSpec,
-        line_numbers: &[u64],
-    ) -> Result<ArrayRef> {
-        let texts = array.as_string_view();
-        // NULL has a word of its own here.
-        let null_words = Some(spec.null_words.clone().unwrap_or_default());
-        let spec = &ColumnSpec { null_words, ..spec.clone() };
-        let mut builder = ColumnBuilder::new(spec.clone());
-        for (text, &line) in texts.iter().zip(line_numbers) {
-            let Some(text) = text else {
-                builder.push_null();
-                continue;
-            };
-            // A string is quoted whatever it holds: only `null` is NULL.
-            let is_empty = text.is_empty() && !builder.is_text();
-            if is_empty || builder.push(text.as_bytes(), true).is_err() {
-                return Err(self.mismatch_error(spec, text, line));
+    #[cold]
+    fn push_mismatch(&mut self, value: Value<'_>, context: &mut Context) {
+        let (path, expected) = (Arc::clone(&self.path), self.data_type.clone());
+        context.mismatches.push(Mismatch { value: value.index(), path, expected });
+        context.unescaper.has_replaced = false;
+        self.push_null();
+    }
+
+    /// Counts a value that was changed in order to fit a VARCHAR column.
+    fn count_conversion(&self, value: Value<'_>, records: &Records, context: &mut Context) {
+        let event = match (value.kind(), self.basis) {
+            (Kind::String, _) => Event::UnpairedSurrogate,
+            (_, Basis::Declared) => return,
+            (Kind::Object | Kind::Array, _) => Event::NestedAsString,
+            (_, Basis::Sample) => Event::ScalarAsString,
+            (_, Basis::WholeFile) => return,
+        };
+        context.unescaper.has_replaced = false;
+        context.events.count(event, &self.path, || records.line_in_record(value.offset()));
+    }
+
+    pub(super) fn push_null(&mut self) {
+        match &mut self.values {
+            Values::Scalar(builder) => builder.push_null(),
+            Values::List { offsets, nulls, .. } => {
+                offsets.push(offsets[offsets.len() - 1]);
+                nulls.append_null();
+            }
+            Values::Struct { members, nulls, .. } => {
+                members.decoders.iter_mut().for_each(Decoder::push_null);
+                nulls.append_null();
             }
         }
-        builder.finish().map_err(|error| Error::data(error.to_string()).at(Place::file(&self.name)))
     }
 
-    fn mismatch_error(&self, spec: &ColumnSpec, text: &str, line: u64) -> Error {
-        let wanted = crate::common::sql_type::sql_type_name(&spec.data_type);
-        let error = Error::data(format!("cannot read `{}` as {wanted}: found {text:?}", spec.name))
-            .with_code(ErrorCode::InvalidTextRepresentation)
-            .at(Place::File { path: self.name.clone(), line: Some(line), column: None })
-            .hint(format!(
-                "to read it as a string: read_json('{}', types => {{'{}': 'VARCHAR'}})",
-                self.name, spec.name
-            ));
-        if !spec.guessed {
-            return error;
+    /// The array of the values since the last call.
+    pub(super) fn finish(&mut self, events: &mut Events) -> Result<ArrayRef, ArrowError> {
+        match &mut self.values {
+            Values::Scalar(builder) => {
+                events.count_rounded(&self.path, std::mem::take(&mut builder.rounded_count));
+                builder.finish()
+            }
+            Values::List { field, items, offsets, nulls } => {
+                let offsets = OffsetBuffer::new(std::mem::replace(offsets, vec![0]).into());
+                let items = items.finish(events)?;
+                let list = ListArray::try_new(Arc::clone(field), offsets, items, nulls.finish())?;
+                strict_cast(&list, &self.data_type)
+            }
+            Values::Struct { fields, members, nulls } => {
+                let (len, arrays) = (nulls.len(), members.finish(events)?);
+                let array =
+                    StructArray::try_new_with_length(fields.clone(), arrays, nulls.finish(), len)?;
+                Ok(Arc::new(array))
+            }
         }
-        error.misfit(TypeMismatch {
-            dataset: self.request.dataset,
-            column: spec.name.clone(),
-            text: text.to_string(),
+    }
+}
+
+/// What is done with the value of a key.
+#[derive(Debug, Clone)]
+enum Target {
+    Decode(usize),
+    /// The key is spelled differently from the struct field that it is decoded into.
+    DecodeRespelled(usize),
+    Skip,
+    /// The sample lacked the key, so its values are lost. Holds its path.
+    Late(Arc<str>),
+}
+
+/// Distributes the members of objects to the decoders of columns or struct fields.
+pub(super) struct ObjectDecoder {
+    /// `None` for the top-level objects.
+    path: Option<Arc<str>>,
+    basis: Basis,
+    decoders: Vec<Decoder>,
+    by_name: HashMap<String, usize>,
+    by_lower_name: HashMap<String, usize>,
+    keys: KeyIndex,
+    /// The target of each key in `keys`.
+    targets: Vec<Target>,
+    late_key_count: usize,
+    /// For each decoder, the position of its value on the tape; 0 if the object has none.
+    slots: Vec<usize>,
+}
+
+impl ObjectDecoder {
+    pub(super) fn new(path: Option<Arc<str>>, basis: Basis) -> Self {
+        ObjectDecoder {
+            path,
+            basis,
+            decoders: Vec::new(),
+            by_name: HashMap::new(),
+            by_lower_name: HashMap::new(),
+            keys: KeyIndex::default(),
+            targets: Vec::new(),
+            late_key_count: 0,
+            slots: Vec::new(),
+        }
+    }
+
+    /// Adds the decoder for a key. An exact match takes precedence over one that ignores case.
+    pub(super) fn add(&mut self, key: &str, ignores_case: bool, decoder: Decoder) {
+        let idx = self.decoders.len();
+        self.by_name.insert(key.to_string(), idx);
+        if ignores_case {
+            self.by_lower_name.entry(key.to_lowercase()).or_insert(idx);
+        }
+        self.decoders.push(decoder);
+        self.slots.push(0);
+    }
+
+    /// Registers a key that inspection found, after all decoders were added.
+    pub(super) fn expect_key(&mut self, key: &str) {
+        self.keys.insert(key.as_bytes());
+        self.targets.push(self.match_key(key).unwrap_or(Target::Skip));
+    }
+
+    fn match_key(&self, key: &str) -> Option<Target> {
+        if let Some(idx) = self.by_name.get(key) {
+            return Some(Target::Decode(*idx));
+        }
+        let idx = *self.by_lower_name.get(&key.to_lowercase())?;
+        let is_inferred_field = self.path.is_some() && self.basis != Basis::Declared;
+        Some(if is_inferred_field { Target::DecodeRespelled(idx) } else { Target::Decode(idx) })
+    }
+
+    #[cold]
+    fn resolve(&mut self, key: &[u8]) -> Target {
+        let key = String::from_utf8_lossy(key);
+        if let Some(target) = self.match_key(&key) {
+            return target;
+        }
+        if self.basis != Basis::Sample {
+            return Target::Skip;
+        }
+        self.late_key_count += 1;
+        let key = if self.late_key_count > LATE_KEYS_NAMED_MAX { "*" } else { &key };
+        Target::Late(self.path.as_ref().map_or(key.into(), |path| format!("{path}.{key}").into()))
+    }
+
+    /// Finds the value for each decoder in an object. The last of duplicate keys wins.
+    #[inline]
+    pub(super) fn locate(&mut self, object: Value<'_>, records: &Records, context: &mut Context) {
+        let mut previous = None;
+        for value in object.children() {
+            let key = context.unescaper.decode(value.key());
+            previous = self.keys.find(key, previous);
+            let unremembered;
+            let target = match previous {
+                Some(number) => &self.targets[number],
+                None => {
+                    unremembered = self.resolve(key);
+                    if self.targets.len() < KEYS_MAX {
+                        previous = Some(self.keys.insert(key));
+                        self.targets.push(unremembered.clone());
+                    }
+                    &unremembered
+                }
+            };
+            let mut count = |event, path: &Arc<str>| {
+                context.events.count(event, path, || records.line_in_record(value.offset()));
+            };
+            match target {
+                Target::Skip => {}
+                Target::Late(path) if value.kind() != Kind::Null => count(Event::LateKey, path),
+                Target::Late(_) => {}
+                Target::Decode(idx) | Target::DecodeRespelled(idx) => {
+                    if std::mem::replace(&mut self.slots[*idx], value.index()) != 0 {
+                        count(Event::DuplicateKey, &self.decoders[*idx].path);
+                    } else if matches!(target, Target::DecodeRespelled(_)) {
+                        count(Event::RespelledKey, &self.decoders[*idx].path);
+                    }
+                }
+            }
+        }
+        context.unescaper.has_replaced = false;
+    }
+
+    /// Each decoder with the value that [`ObjectDecoder::locate`] found for it in the object.
+    #[inline]
+    pub(super) fn members<'a>(
+        &mut self,
+        object: Value<'a>,
+    ) -> impl Iterator<Item = (&mut Decoder, Option<Value<'a>>)> {
+        self.decoders.iter_mut().zip(&mut self.slots).map(move |(decoder, slot)| {
+            (decoder, Some(std::mem::take(slot)).filter(|idx| *idx != 0).map(|idx| object.at(idx)))
         })
     }
-}
 
-/// Adds a pair to the text of an object; returns whether an object or list in it became a text.
-fn push_pair(key: &str, value: &RawValue, wanted: &DataType, out: &mut String) -> bool {
-    if !out.ends_with('{') {
-        out.push(',');
-    }
-    out.push_str(&serde_json::Value::from(key).to_string());
-    out.push(':');
-    push_value(value, wanted, out)
-}
-
-fn push_value(value: &RawValue, wanted: &DataType, out: &mut String) -> bool {
-    let text = value.get();
-    match (text.as_bytes().first(), wanted) {
-        (Some(b'{'), DataType::Struct(fields)) => {
-            out.push('{');
-            let mut has_texts = false;
-            for (key, value) in parse_pairs(text).unwrap_or_default() {
-                if let Some((_, field)) = fields.find(&key.0) {
-                    has_texts |= push_pair(&key.0, value, field.data_type(), out);
-                }
-            }
-            out.push('}');
-            has_texts
-        }
-        (Some(b'['), DataType::List(item)) => {
-            let values: Vec<&RawValue> = serde_json::from_str(text).unwrap_or_default();
-            let mut has_texts = false;
-            out.push('[');
-            for (idx, value) in values.into_iter().enumerate() {
-                if idx > 0 {
-                    out.push(',');
-                }
-                has_texts |= push_value(value, item.data_type(), out);
-            }
-            out.push(']');
-            has_texts
-        }
-        (Some(b'{' | b'['), _) => {
-            out.push_str(&serde_json::Value::from(text).to_string());
-            true
-        }
-        _ => {
-            out.push_str(text);
-            false
-        }
-    }
-}
-
-fn is_flat(data_type: &DataType) -> bool {
-    *data_type == DataType::Utf8View
-}
-
-/// The type with every leaf turned into text.
-fn as_text(data_type: &DataType) -> DataType {
-    match data_type {
-        DataType::List(item) => DataType::List(Arc::new(
-            item.as_ref().clone().with_data_type(as_text(item.data_type())),
-        )),
-        DataType::Struct(fields) => DataType::Struct(
-            fields
-                .iter()
-                .map(|field| field.as_ref().clone().with_data_type(as_text(field.data_type())))
-                .collect(),
-        ),
-        _ => DataType::Utf8View,
+    /// One array for each decoder.
+    pub(super) fn finish(&mut self, events: &mut Events) -> Result<Vec<ArrayRef>, ArrowError> {
+        self.decoders.iter_mut().map(|decoder| decoder.finish(events)).collect()
     }
 }

@@ -1,18 +1,46 @@
-//! JSON: a sequence of objects (NDJSON, JSON RecordSplitter) or one array of objects.
+//! JSON: a sequence of objects, such as NDJSON, or an array of objects.
 //!
-//! Invariant: numbers are decoded as strings and then parsed by the same rules as CSV values, so
-//! `3.75` in an integer column is a type mismatch. Arrow's own JSON reader would turn it into 3.
+//! ```text
+//! tokenizer, records (bytes to validated objects)
+//!   -> inspect, chunks, observe (keys and types)  ->  layout with shapes and checkpoints
+//!   -> reader, decode (requested columns)         ->  batches
+//! ```
+//!
+//! Invariant: scalars are inferred and parsed by the same rules as CSV values, so `3.75` in an
+//! integer column is a type mismatch and never 3.
 
+mod chunks;
 mod decode;
-mod infer;
+mod events;
+mod inspect;
+mod keys;
+mod observe;
+mod reader;
 mod records;
+mod shape;
+#[cfg(test)]
+mod tests;
+mod tokenizer;
+mod unescape;
 
-use std::io::Read;
+use std::io::{Cursor, Read};
 use std::sync::Arc;
 
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::observe::shape_of;
+use self::records::{Position, RecordOptions};
+pub(crate) use self::shape::{Member, Shape};
 use super::compression::Compression;
 use super::csv::Depth;
+use super::csv::dialect::{CsvOptions, Dialect};
+use super::csv::reader::RECORD_LEN_MAX_BYTES;
+use super::csv::reject::OnError;
+use super::csv::split::Splits;
 use super::source_file::SourceFile;
+use super::text::encoding::Utf8Reader;
+use super::text::parse::Notation;
 use super::{
     Capabilities, Detection, FileFormat, FileLayout, FilePart, FormatOptions, ReadRequest, Rows,
 };
@@ -39,11 +67,28 @@ impl FileFormat for JsonFormat {
     }
 
     fn capabilities(&self) -> Capabilities {
-        Capabilities::default()
+        Capabilities { can_reject_rows: true, ..Capabilities::default() }
+    }
+
+    fn takes_option(&self, name: &str) -> bool {
+        const OPTIONS: [&str; 10] = [
+            "all_varchar",
+            "dateformat",
+            "encoding",
+            "ignore_errors",
+            "max_line_size",
+            "max_rejects",
+            "nullstr",
+            "on_error",
+            "sample_size",
+            "timestampformat",
+        ];
+        OPTIONS.contains(&name)
     }
 
     fn detect(&self, head: &[u8], name: &str) -> Detection {
-        let text = head.strip_prefix(b"\xef\xbb\xbf").unwrap_or(head);
+        let (text, _) = detect_encoding(head).decode_with_bom_removal(head);
+        let text = text.as_bytes();
         // Without the extension, a list of numbers could be a line of CSV.
         let is_named = self.has_extension(Compression::strip_extension(name)) && !text.is_empty();
         if looks_like_json(trim(text)) || is_named { Detection::Likely } else { Detection::No }
@@ -53,29 +98,89 @@ impl FileFormat for JsonFormat {
         &self,
         file: &Arc<SourceFile>,
         compression: Compression,
-        _options: &FormatOptions,
-        _depth: Depth,
+        options: &FormatOptions,
+        depth: Depth,
     ) -> Result<FileLayout> {
-        infer::inspect(file, compression)
+        inspect::inspect(file, compression, &options.csv, depth)
     }
 
     fn open(
         &self,
         file: &Arc<SourceFile>,
         layout: &FileLayout,
-        _part: FilePart<'_>,
+        part: FilePart<'_>,
         request: &Arc<ReadRequest>,
     ) -> Result<Rows> {
-        decode::open(file, layout, request)
+        let json =
+            layout.json().ok_or_else(|| Error::internal("a JSON file has no JSON layout"))?;
+        reader::open(file, layout.compression, json, part.piece, request)
+    }
+
+    fn is_splittable(&self, layout: &FileLayout) -> bool {
+        layout.json().is_some_and(|json| !json.checkpoints.is_empty())
     }
 
     fn no_columns_message(&self) -> Option<&'static str> {
         Some("no columns found: the file contains no JSON objects with keys")
     }
+}
 
-    fn duplicate_column_hint(&self) -> &'static str {
-        "to read each line as a string and extract the keys: read_csv('..', delim => '\\t', \
-         quote => '', header => false, names => ['line']), line ->> 'key'"
+/// What inspecting a JSON file found, and the options with which it must be read.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct JsonLayout {
+    /// The top-level keys, in the order of the columns of the file.
+    pub(crate) members: Vec<Member>,
+    /// Whether only the first objects were inspected.
+    is_sample: bool,
+    /// Positions of records at which a task can start to read, in ascending order.
+    checkpoints: Vec<Position>,
+    /// The encoding, if the user gave one.
+    encoding: Option<&'static Encoding>,
+    on_error: OnError,
+    record_len_max_bytes: usize,
+    all_varchar: bool,
+}
+
+impl JsonLayout {
+    fn new(findings: inspect::Findings, options: &CsvOptions) -> Self {
+        JsonLayout {
+            members: findings.members,
+            is_sample: findings.is_sample,
+            checkpoints: findings.checkpoints,
+            encoding: options.encoding,
+            on_error: options.on_error,
+            record_len_max_bytes: record_options(options).len_max_bytes,
+            all_varchar: options.all_varchar,
+        }
+    }
+
+    /// Splits the file at checkpoints into pieces of about this length, if there are several.
+    pub(crate) fn splits(&self, file: &Arc<SourceFile>, piece_len: u64) -> Option<Splits> {
+        let (mut pieces, mut start) = (Vec::new(), 0);
+        for checkpoint in &self.checkpoints {
+            // Rounding to the nearest checkpoint keeps the number of pieces close to the plan.
+            let target = piece_len.saturating_mul(pieces.len() as u64 + 1);
+            if checkpoint.offset + chunks::CHUNK_LEN_BYTES / 2 >= target {
+                pieces.push((start, checkpoint.offset));
+                start = checkpoint.offset;
+            }
+        }
+        pieces.push((start, file.identity.len));
+        (pieces.len() > 1).then(|| Splits::known(Arc::clone(file), Dialect::default(), pieces))
+    }
+
+    /// The position at which a piece of [`JsonLayout::splits`] starts.
+    fn position_at(&self, offset: u64) -> Result<Position> {
+        match self.checkpoints.binary_search_by_key(&offset, |checkpoint| checkpoint.offset) {
+            Ok(idx) => Ok(self.checkpoints[idx]),
+            Err(_) if offset == 0 => Ok(Position::default()),
+            Err(_) => Err(Error::internal("a piece of a JSON file does not start at a record")),
+        }
+    }
+
+    /// The options that the values depend on besides the file and the column, for cache keys.
+    pub(super) fn reading_key(&self) -> String {
+        format!("{:?} {:?} {}", self.encoding, self.on_error, self.record_len_max_bytes)
     }
 }
 
@@ -97,13 +202,57 @@ fn trim(text: &[u8]) -> &[u8] {
     text.trim_ascii_start()
 }
 
-/// Whether only the first objects are looked at: the reader then tells of keys that none of them had.
-fn is_sampled(file: &SourceFile) -> bool {
-    file.is_stream() || file.as_object().is_some()
+fn record_options(options: &CsvOptions) -> RecordOptions {
+    RecordOptions {
+        len_max_bytes: options.record_len_max_bytes.unwrap_or(RECORD_LEN_MAX_BYTES),
+        skips_invalid: options.on_error == OnError::Reject,
+    }
 }
 
-fn open_bytes(file: &Arc<SourceFile>, compression: Compression) -> Result<Box<dyn Read + Send>> {
-    compression
-        .decode(file.read_all()?)
-        .map_err(|error| Error::io("decompress", &file.name, &error))
+/// The part of a notation that applies to JSON, whose grammar fixes how numbers are written.
+fn json_notation(notation: &Notation) -> Notation {
+    Notation {
+        date_format: notation.date_format.clone(),
+        timestamp_format: notation.timestamp_format.clone(),
+        ..Notation::default()
+    }
+}
+
+#[inline(always)]
+fn is_null_word(null_words: &[String], text: &[u8]) -> bool {
+    null_words.iter().any(|word| word.as_bytes() == text)
+}
+
+/// JSON starts with an ASCII character, so two bytes identify UTF-16 even without a byte order mark.
+fn detect_encoding(head: &[u8]) -> &'static Encoding {
+    match head {
+        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => UTF_16LE,
+        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => UTF_16BE,
+        _ => UTF_8,
+    }
+}
+
+/// Decompresses the bytes of a file and converts them to UTF-8. Also returns whether they were
+/// UTF-8 already.
+fn open_text(
+    bytes: Box<dyn Read + Send>,
+    name: &str,
+    compression: Compression,
+    encoding: Option<&'static Encoding>,
+) -> Result<(Box<dyn Read + Send>, bool)> {
+    let mut bytes =
+        compression.decode(bytes).map_err(|error| Error::io("decompress", name, &error))?;
+    let mut head = Vec::new();
+    bytes
+        .by_ref()
+        .take(3)
+        .read_to_end(&mut head)
+        .map_err(|error| Error::io("read", name, &error))?;
+    let marked = Encoding::for_bom(&head).map(|(encoding, _)| encoding);
+    let encoding = marked.or(encoding).unwrap_or_else(|| detect_encoding(&head));
+    let bytes = Cursor::new(head).chain(bytes);
+    Ok(match encoding == UTF_8 {
+        true => (Box::new(bytes), true),
+        false => (Box::new(Utf8Reader::new(bytes, encoding, name)), false),
+    })
 }

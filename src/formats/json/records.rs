@@ -1,176 +1,380 @@
-//! JSON record splitting: finds where each top-level object ends, and splits it into key-value
-//! pairs.
+//! JSON record reading: buffers the input and tokenizes one top-level object at a time.
 //!
-//! An object may span lines, and an enclosing array is unwrapped. The length and nesting depth of
-//! an object are limited here, before a recursive decoder sees it.
+//! A file is a sequence of objects or an array of objects, and an object may span lines. Line
+//! numbers are computed on demand from the newlines in the buffer.
 
-use std::borrow::Cow;
-use std::io::{BufRead, BufReader, Read};
+mod errors;
 
-use serde_json::value::RawValue;
+use std::io::Read;
 
-use crate::common::error::{Error, ErrorCode, Place, Result};
+use serde::{Deserialize, Serialize};
 
-/// What lies deeper than this is refused: Arrow's decoder calls itself for each level.
-const DEPTH_MAX: u32 = 1000;
-/// The longest line that is read.
-const LINE_LEN_MAX_BYTES: u64 = 64 * 1024 * 1024;
+pub(super) use self::errors::excerpt;
+use super::tokenizer::{Kind, Problem, SyntaxError, Tape, Value};
+use crate::common::error::{Error, Place, Result};
 
-/// The objects of a file as text, each with the line it starts on; an array is taken apart.
-pub(super) struct RecordSplitter {
-    bytes: BufReader<Box<dyn Read + Send>>,
+/// Small enough that the tokenizer finds the bytes in the CPU cache after a read.
+const BUFFER_LEN_BYTES: usize = 256 * 1024;
+/// The buffer grows to its usual length only if the input is longer than this.
+const FIRST_LEN_BYTES: usize = 16 * 1024;
+/// How far after a record or an opening bracket the next token is searched for.
+const LOOKAHEAD_LEN_BYTES: usize = 1024;
+/// Precedes each record of a JSON text sequence (RFC 7464).
+const RECORD_SEPARATOR: u8 = 0x1e;
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// What surrounds a position between records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) enum State {
+    /// At the start of the file or after an array, where an array may begin.
+    #[default]
+    Outside,
+    /// In a sequence of objects, such as NDJSON.
+    Sequence,
+    BeforeElement,
+    AfterElement,
+}
+
+impl State {
+    pub(super) fn is_in_array(self) -> bool {
+        matches!(self, State::BeforeElement | State::AfterElement)
+    }
+}
+
+/// A position from which records can be read. The default is the start of the file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) struct Position {
+    /// The offset in the decoded file.
+    pub(super) offset: u64,
+    pub(super) lines_before: u64,
+    pub(super) state: State,
+}
+
+/// The options that decide which records a file has.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct RecordOptions {
+    pub(super) len_max_bytes: usize,
+    /// Whether an invalid record is [`Next::Invalid`] instead of an error.
+    pub(super) skips_invalid: bool,
+}
+
+/// The outcome of [`Records::advance`].
+pub(super) enum Next {
+    /// An object, which [`Records::record`] returns.
+    Record,
+    /// A record that was skipped, with the start of its text.
+    Invalid {
+        error: Error,
+        offset: u64,
+        text: String,
+    },
+    End,
+}
+
+/// The top-level objects of a file, or of a range of it.
+pub(super) struct Records {
+    input: Box<dyn Read + Send>,
     name: String,
-    line: u64,
-    in_array: Option<bool>,
+    options: RecordOptions,
+    /// Records that begin at or after this offset belong to another reader.
+    end: u64,
+    /// The unread bytes are `buffer[start..filled]`.
+    buffer: Vec<u8>,
+    start: usize,
+    filled: usize,
+    is_exhausted: bool,
+    /// The offset of the buffer in the file, and the newlines before it.
+    buffer_offset: u64,
+    lines_before: u64,
+    /// The offset of the line in which the buffer begins, if this reader has seen its start.
+    line_offset: Option<u64>,
+    state: State,
+    /// Where the current record begins in the buffer.
+    record_start: usize,
+    tape: Tape,
 }
 
-impl RecordSplitter {
-    pub(super) fn new(bytes: Box<dyn Read + Send>, name: &str) -> Self {
-        RecordSplitter {
-            bytes: BufReader::with_capacity(1 << 18, bytes),
+impl Records {
+    /// Reads the records that begin between `from` and `end`; `input` is UTF-8 and starts at `from`.
+    pub(super) fn new(
+        input: Box<dyn Read + Send>,
+        name: &str,
+        options: RecordOptions,
+        from: Position,
+        end: u64,
+    ) -> Self {
+        Records {
+            input,
             name: name.to_string(),
-            line: 1,
-            in_array: None,
+            options,
+            end,
+            buffer: Vec::new(),
+            start: 0,
+            filled: 0,
+            is_exhausted: false,
+            buffer_offset: from.offset,
+            lines_before: from.lines_before,
+            line_offset: (from.offset == 0).then_some(0),
+            state: from.state,
+            record_start: 0,
+            tape: Tape::default(),
         }
     }
 
-    fn fail(&self, message: impl Into<String>) -> Error {
-        Error::data(message).with_code(ErrorCode::BadFileFormat).at(Place::File {
-            path: self.name.clone(),
-            line: Some(self.line),
-            column: None,
-        })
+    pub(super) fn file_name(&self) -> &str {
+        &self.name
     }
 
-    fn peek(&mut self) -> Result<Option<u8>> {
-        let buffer =
-            self.bytes.fill_buf().map_err(|error| Error::io("read", &self.name, &error))?;
-        Ok(buffer.first().copied())
+    /// Whether the buffer holds the end of the input.
+    pub(super) fn is_exhausted(&self) -> bool {
+        self.is_exhausted
     }
 
-    pub(super) fn next_record(&mut self) -> Result<Option<(u64, String)>> {
+    /// The current record, after [`Next::Record`].
+    #[inline]
+    pub(super) fn record(&self) -> Value<'_> {
+        self.tape.root(&self.buffer[self.record_start..self.start])
+    }
+
+    /// The offset of the current record in the file.
+    pub(super) fn record_offset(&self) -> u64 {
+        self.buffer_offset + self.record_start as u64
+    }
+
+    /// The offset of the first unread byte in the file.
+    #[inline]
+    pub(super) fn offset(&self) -> u64 {
+        self.buffer_offset + self.start as u64
+    }
+
+    /// After [`Next::End`], the position of the next record or of the end of the file.
+    pub(super) fn position(&self) -> Position {
+        Position {
+            offset: self.offset(),
+            lines_before: self.line(self.start) - 1,
+            state: self.state,
+        }
+    }
+
+    /// The line of an offset in the current record.
+    pub(super) fn line_in_record(&self, offset: usize) -> u64 {
+        self.line(self.record_start + offset)
+    }
+
+    /// The place of an offset in the current record.
+    pub(super) fn place_in_record(&self, offset: usize) -> Place {
+        let at = self.record_start + offset;
+        let column = self.line_offset(at).map(|line| self.buffer_offset + at as u64 - line + 1);
+        Place::File { path: self.name.clone(), line: Some(self.line(at)), column }
+    }
+
+    fn line(&self, at: usize) -> u64 {
+        self.lines_before + memchr::memchr_iter(b'\n', &self.buffer[..at]).count() as u64 + 1
+    }
+
+    fn line_offset(&self, at: usize) -> Option<u64> {
+        let newline = memchr::memrchr(b'\n', &self.buffer[..at]);
+        newline.map(|newline| self.buffer_offset + newline as u64 + 1).or(self.line_offset)
+    }
+
+    #[inline(always)]
+    fn unread(&self) -> &[u8] {
+        &self.buffer[self.start..self.filled]
+    }
+
+    /// Moves to the next record.
+    ///
+    /// # Errors
+    /// When the file cannot be read, or a record is invalid and may not or cannot be skipped.
+    pub(super) fn advance(&mut self) -> Result<Next> {
+        let has_record = self.skip_separators()?;
+        self.record_start = self.start;
+        if !has_record && self.state.is_in_array() {
+            self.state = State::Outside;
+            return self.skip_invalid(self.unterminated_array_error(), 0, false);
+        }
+        if !has_record || self.offset() >= self.end {
+            return Ok(Next::End);
+        }
+        let is_element = self.state.is_in_array();
+        self.state = if is_element { State::AfterElement } else { State::Sequence };
+        if !is_element && self.unread()[0] != b'{' {
+            self.look_ahead()?;
+            return self.skip_invalid(self.not_an_object_error(), 0, true);
+        }
+        let len = match self.tokenize()? {
+            Ok(len) => len,
+            Err(error) => return self.handle_syntax_error(error),
+        };
+        if len > self.options.len_max_bytes {
+            return self.skip_invalid(self.too_long_error(), len, false);
+        }
+        if self.tape.root(self.unread()).kind() != Kind::Object {
+            return self.skip_invalid(self.not_an_object_error(), len, false);
+        }
+        if !is_element && let Some(at) = self.find_trailing_text(len) {
+            return self.skip_invalid(self.trailing_text_error(at), at, true);
+        }
+        self.start += len;
+        Ok(Next::Record)
+    }
+
+    /// Skips whitespace and the punctuation of a top-level array; false at the end of the file.
+    #[inline]
+    fn skip_separators(&mut self) -> Result<bool> {
         loop {
-            match self.peek()? {
-                None if self.in_array == Some(true) => {
-                    return Err(self.fail("unterminated JSON array"));
+            let Some(&byte) = self.unread().first() else {
+                if self.refill()? {
+                    continue;
                 }
-                None => return Ok(None),
-                Some(b'\n') => {
-                    self.line += 1;
-                    self.bytes.consume(1);
-                }
-                Some(b' ' | b'\t' | b'\r' | 0xef | 0xbb | 0xbf) => self.bytes.consume(1),
-                Some(b'[') if self.in_array.is_none() => {
-                    self.in_array = Some(true);
-                    self.bytes.consume(1);
-                }
-                Some(b',') if self.in_array == Some(true) => self.bytes.consume(1),
-                Some(b']') if self.in_array == Some(true) => {
-                    self.in_array = Some(false);
-                    self.bytes.consume(1);
-                }
-                Some(b'{') => break,
-                Some(other) => {
-                    let found = char::from(other).escape_default();
-                    let error = self.fail(format!("expected a JSON object, found `{found}`"));
-                    return Err(error.hint(
-                        "to read it as delimited text regardless of its name: read_csv('path')",
-                    ));
+                return Ok(false);
+            };
+            match (byte, self.state) {
+                (b' ' | b'\n' | b'\r' | b'\t' | RECORD_SEPARATOR, _) => {}
+                (b',', State::AfterElement) => self.state = State::BeforeElement,
+                (b']', State::BeforeElement | State::AfterElement) => self.state = State::Outside,
+                (b'{', State::Outside | State::Sequence | State::BeforeElement) => return Ok(true),
+                (_, state) => {
+                    self.look_ahead()?;
+                    match (self.unread(), state) {
+                        (_, State::AfterElement) => return Err(self.missing_comma_error()),
+                        // Concatenated files have a mark before each part.
+                        (text, _) if text.starts_with(BYTE_ORDER_MARK) => {
+                            self.start += BYTE_ORDER_MARK.len() - 1;
+                        }
+                        (text, State::Outside) if opens_array(text) => {
+                            self.state = State::BeforeElement;
+                        }
+                        _ => return Ok(true),
+                    }
                 }
             }
+            self.start += 1;
         }
-        self.in_array.get_or_insert(false);
-        self.object().map(Some)
     }
 
-    /// Reads one value up to its closing brace, also over several lines.
-    fn object(&mut self) -> Result<(u64, String)> {
-        let start = self.line;
-        let mut text: Vec<u8> = Vec::new();
-        let (mut depth, mut in_string, mut escaped) = (0_u32, false, false);
+    /// Tokenizes the value at the start of the unread bytes, with the lookahead after it in the
+    /// buffer. A value is incomplete only at the end of the file or of the maximum length.
+    #[inline]
+    fn tokenize(&mut self) -> Result<Result<usize, SyntaxError>> {
         loop {
-            let buffer =
-                self.bytes.fill_buf().map_err(|error| Error::io("read", &self.name, &error))?;
-            if buffer.is_empty() {
-                return Err(Error::data("unexpected end of file inside a JSON object")
-                    .with_code(ErrorCode::BadFileFormat)
-                    .at(Place::File { path: self.name.clone(), line: Some(start), column: None })
-                    .hint("the file may be truncated or still being written"));
+            let text = &self.buffer[self.start..self.filled];
+            let parsed = self.tape.parse(text);
+            let end = parsed.unwrap_or_else(|error| error.at);
+            if text.len() - end >= LOOKAHEAD_LEN_BYTES
+                || end > self.options.len_max_bytes
+                || self.is_exhausted
+            {
+                return Ok(parsed);
             }
-            let mut used = 0;
-            let mut complete = false;
-            for &byte in buffer {
-                used += 1;
-                match byte {
-                    _ if escaped => escaped = false,
-                    b'\\' if in_string => escaped = true,
-                    b'"' => in_string = !in_string,
-                    b'\n' => self.line += 1,
-                    _ if in_string => {}
-                    b'{' | b'[' if depth == DEPTH_MAX => {
-                        let message =
-                            format!("values are nested more than {DEPTH_MAX} levels deep");
-                        return Err(self.fail(message).hint(
-                            "to read it as delimited text regardless of its name: read_csv('path')",
-                        ));
-                    }
-                    b'{' | b'[' => depth += 1,
-                    b'}' | b']' => {
-                        depth = depth.saturating_sub(1);
-                        complete = depth == 0;
-                    }
-                    _ if depth == 0 => {
-                        // Not an object: let the parser say so, with the whole line.
-                        complete = matches!(buffer.get(used), None | Some(b'\n'));
-                    }
-                    _ => {}
-                }
-                if complete {
-                    break;
-                }
+            self.refill()?;
+        }
+    }
+
+    /// The offset of text on the line of an object of length `len` that is not another object.
+    #[inline]
+    fn find_trailing_text(&self, len: usize) -> Option<usize> {
+        let mut after = self.unread()[len..].iter().take(LOOKAHEAD_LEN_BYTES).enumerate();
+        let (at, byte) = after.find(|(_, byte)| !matches!(byte, b' ' | b'\t'))?;
+        (!matches!(*byte, b'\n' | b'\r' | b'{' | RECORD_SEPARATOR | 0xef)).then_some(len + at)
+    }
+
+    #[cold]
+    fn handle_syntax_error(&mut self, syntax: SyntaxError) -> Result<Next> {
+        let is_too_long = syntax.at > self.options.len_max_bytes;
+        let error = if is_too_long { self.too_long_error() } else { self.syntax_error(syntax) };
+        if !self.state.is_in_array() {
+            let is_multiline = self.unread()[..syntax.at].contains(&b'\n');
+            let next = self.skip_invalid(error, 0, true)?;
+            if is_multiline {
+                self.skip_continuation_lines()?;
             }
-            text.extend_from_slice(&buffer[..used]);
-            self.bytes.consume(used);
-            if complete {
-                break;
+            return Ok(next);
+        }
+        // The elements of an array are not delimited by lines, so the next one cannot be found.
+        if is_too_long || syntax.problem != Problem::Incomplete {
+            return Err(error);
+        }
+        self.state = State::Outside;
+        self.skip_invalid(error, syntax.at, false)
+    }
+
+    /// Skips `len` bytes and possibly the rest of their line, if invalid records are to be skipped.
+    #[cold]
+    fn skip_invalid(&mut self, error: Error, len: usize, skips_line: bool) -> Result<Next> {
+        if !self.options.skips_invalid {
+            return Err(self.with_skip_hint(error));
+        }
+        let text = excerpt(if skips_line { self.unread() } else { &self.unread()[..len] });
+        let offset = self.offset();
+        self.start += len;
+        if skips_line {
+            self.skip_line()?;
+        }
+        Ok(Next::Invalid { error, offset, text })
+    }
+
+    fn skip_line(&mut self) -> Result<()> {
+        loop {
+            if let Some(len) = memchr::memchr(b'\n', self.unread()) {
+                self.start += len + 1;
+                return Ok(());
             }
-            if text.len() as u64 > LINE_LEN_MAX_BYTES {
-                return Err(self.fail("a JSON object is larger than 64 MiB"));
+            self.start = self.filled;
+            if !self.refill()? {
+                return Ok(());
             }
         }
-        String::from_utf8(text).map(|text| (start, text)).map_err(|_| self.fail("invalid UTF-8"))
+    }
+
+    /// Skips the rest of a pretty-printed object, whose nested objects must not become rows.
+    fn skip_continuation_lines(&mut self) -> Result<()> {
+        loop {
+            self.look_ahead()?;
+            if !matches!(self.unread().first(), Some(b' ' | b'\t' | b'"' | b'}' | b']')) {
+                return Ok(());
+            }
+            self.skip_line()?;
+        }
+    }
+
+    fn look_ahead(&mut self) -> Result<()> {
+        while self.unread().len() < LOOKAHEAD_LEN_BYTES && self.refill()? {}
+        Ok(())
+    }
+
+    /// Discards the bytes that were read and fills the buffer; returns whether any were added.
+    #[inline(never)]
+    fn refill(&mut self) -> Result<bool> {
+        if !self.is_exhausted {
+            self.lines_before = self.line(self.start) - 1;
+            self.line_offset = self.line_offset(self.start);
+            self.buffer_offset = self.offset();
+            self.buffer.copy_within(self.start..self.filled, 0);
+            (self.start, self.filled) = (0, self.filled - self.start);
+            // Doubling keeps the total time linear although a long record is tokenized again.
+            let len_max = self.options.len_max_bytes + 2 * LOOKAHEAD_LEN_BYTES;
+            let usual = if self.buffer.is_empty() { FIRST_LEN_BYTES } else { BUFFER_LEN_BYTES };
+            let len = (2 * self.filled).min(len_max).max(usual).max(self.buffer.len());
+            self.buffer.resize(len, 0);
+        }
+        self.record_start = self.start;
+        let before = self.filled;
+        while !self.is_exhausted && self.filled < self.buffer.len() {
+            match self.input.read(&mut self.buffer[self.filled..]) {
+                Ok(0) => self.is_exhausted = true,
+                Ok(count) => self.filled += count,
+                Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(Error::io("read", &self.name, &error)),
+            }
+        }
+        Ok(self.filled > before)
     }
 }
 
-#[derive(serde::Deserialize)]
-pub(super) struct Key<'a>(#[serde(borrow)] pub(super) Cow<'a, str>);
-
-/// The pairs of an object in the order in which they are written, values as their text: a number
-/// keeps all of its digits.
-pub(super) fn parse_pairs(text: &str) -> serde_json::Result<Vec<(Key<'_>, &RawValue)>> {
-    struct InOrder;
-
-    impl<'de> serde::de::Visitor<'de> for InOrder {
-        type Value = Vec<(Key<'de>, &'de RawValue)>;
-
-        fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-            f.write_str("a JSON object")
-        }
-
-        fn visit_map<A: serde::de::MapAccess<'de>>(
-            self,
-            mut map: A,
-        ) -> Result<Self::Value, A::Error> {
-            let mut pairs = Vec::new();
-            while let Some(pair) = map.next_entry()? {
-                pairs.push(pair);
-            }
-            Ok(pairs)
-        }
-    }
-
-    let mut deserializer = serde_json::Deserializer::from_str(text);
-    let pairs = serde::Deserializer::deserialize_map(&mut deserializer, InOrder)?;
-    deserializer.end()?;
-    Ok(pairs)
+/// Whether the text begins an array of objects, and not a log line such as `[INFO] started`.
+fn opens_array(text: &[u8]) -> bool {
+    text.strip_prefix(b"[").map(<[u8]>::trim_ascii_start).is_some_and(|rest| {
+        matches!(rest.first(), Some(b'{' | b']') | None) || rest.starts_with(b"null")
+    })
 }

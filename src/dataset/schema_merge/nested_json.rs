@@ -1,0 +1,38 @@
+//! The type of a nested JSON column across files.
+//!
+//! The shapes of the files are merged, not their types: `[]` has no item type to widen, and values
+//! of different shapes become JSON strings, exactly as they do within one file.
+
+use datafusion::arrow::datatypes::DataType;
+
+use super::TypeMismatches;
+use super::names::{Files, MatchedColumn, Source};
+use crate::dataset::options::ReadOptions;
+use crate::formats::json::{Shape, shape_of};
+
+/// The type that fits the column in all files whose types are inferred, if some JSON file has
+/// objects or arrays in it. It also fits the values in `misfits`, which are removed from there.
+pub(super) fn merged_type(
+    column: &MatchedColumn,
+    files: &Files<'_>,
+    options: &ReadOptions,
+    misfits: &mut TypeMismatches,
+) -> Option<DataType> {
+    let is_nested =
+        |source: &Source| source.json_member(files).is_some_and(|key| key.shape.is_nested());
+    if !column.sources.iter().any(is_nested) {
+        return None;
+    }
+    let mut shape = Shape::default();
+    for source in &column.sources {
+        match (source.json_member(files), source.evidence(files)) {
+            (Some(member), _) => shape.merge(&member.shape),
+            (None, Some(evidence)) => shape.merge(&Shape::scalar(evidence.clone())),
+            (None, None) => {}
+        }
+    }
+    for json in misfits.remove(&column.name.to_lowercase()).unwrap_or_default() {
+        shape.merge(&shape_of(&json, &options.format.csv));
+    }
+    Some(shape.data_type())
+}

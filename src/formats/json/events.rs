@@ -1,0 +1,89 @@
+//! Notes of the JSON reader: counts what was skipped or converted in a batch.
+//!
+//! An event can occur in every record, so its message is formatted once per batch and its line is
+//! computed only for the first occurrence.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::common::notes::{NoteKind, Notes};
+
+const SAMPLE_HINT: &str = "sample_size => -1 inspects all objects";
+
+/// Something that happened to a value and that the user must be told.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Event {
+    DuplicateKey,
+    RespelledKey,
+    LateKey,
+    NestedAsString,
+    ScalarAsString,
+    UnpairedSurrogate,
+}
+
+/// The events since the last report.
+#[derive(Debug, Default)]
+pub(super) struct Events {
+    /// The count and the first line of each event at each path.
+    counts: BTreeMap<(Event, Arc<str>), (u64, u64)>,
+    rounded: Vec<(Arc<str>, u64)>,
+}
+
+impl Events {
+    #[inline(never)]
+    pub(super) fn count(&mut self, event: Event, path: &Arc<str>, line: impl FnOnce() -> u64) {
+        self.counts.entry((event, Arc::clone(path))).or_insert_with(|| (0, line())).0 += 1;
+    }
+
+    pub(super) fn count_rounded(&mut self, path: &Arc<str>, count: u64) {
+        if count > 0 {
+            self.rounded.push((Arc::clone(path), count));
+        }
+    }
+
+    /// Moves the events to the notes of the statement. One note serves all files.
+    pub(super) fn report(&mut self, file: &str, notes: &Notes) {
+        for ((event, path), (count, line)) in std::mem::take(&mut self.counts) {
+            let (kind, subject) = match event {
+                Event::DuplicateKey => (
+                    NoteKind::Renamed,
+                    format!("`{path}` appears twice in an object; using the last value"),
+                ),
+                Event::RespelledKey => (
+                    NoteKind::Renamed,
+                    format!("`{path}` includes keys that differ from it only by case"),
+                ),
+                Event::LateKey => (
+                    NoteKind::MissingColumn,
+                    format!(
+                        "skipped key `{path}`, which is not in the sampled objects; {SAMPLE_HINT}"
+                    ),
+                ),
+                Event::NestedAsString => (
+                    NoteKind::Widened,
+                    format!(
+                        "`{path}` contains objects or arrays with no common type; \
+                         read as JSON strings"
+                    ),
+                ),
+                Event::ScalarAsString => (
+                    NoteKind::Widened,
+                    format!(
+                        "`{path}` is VARCHAR in the sampled objects, so its numbers and booleans \
+                         are read as strings; {SAMPLE_HINT}"
+                    ),
+                ),
+                Event::UnpairedSurrogate => (
+                    NoteKind::Encoding,
+                    format!("replaced unpaired surrogate escapes in `{path}` with U+FFFD"),
+                ),
+            };
+            notes.tally(kind, &subject, count, || format!("{file}:{line}"));
+        }
+        for (path, count) in self.rounded.drain(..) {
+            let subject =
+                format!("rounded values in `{path}` that have more digits than its type can hold");
+            notes.tally(NoteKind::Rounded, &subject, count, || file.to_string());
+        }
+    }
+}

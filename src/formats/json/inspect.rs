@@ -1,0 +1,171 @@
+//! JSON inspection: finds the columns of a file.
+//!
+//! Any object may have a key or a type that no earlier one had, so a local file is inspected
+//! completely. A stream cannot be read twice and an object would be downloaded twice, so of those
+//! only the start is inspected, and the reader reports what that sample lacked.
+
+use std::io::Cursor;
+use std::sync::Arc;
+
+use super::observe::{COLUMNS_MAX, Observer};
+use super::records::{Next, Position, Records};
+use super::shape::{Member, Shape};
+use super::{JsonLayout, chunks, open_text, record_options};
+use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::units::show_count;
+use crate::formats::compression::Compression;
+use crate::formats::csv::Depth;
+use crate::formats::csv::dialect::CsvOptions;
+use crate::formats::source_file::SourceFile;
+use crate::formats::{FileColumn, FileLayout, FormatDetails, Found, InputFormat};
+
+/// A sample has at least this many records, unless `sample_size` asks for more.
+const SAMPLE_RECORDS_MIN: usize = 2000;
+/// The length of a sample of a stream or an object.
+const SAMPLE_LEN_BYTES: usize = 4 * 1024 * 1024;
+/// The same for most objects of a large dataset.
+const SHORT_SAMPLE_LEN_BYTES: usize = 256 * 1024;
+
+/// What inspecting a file or a part of it found.
+#[derive(Default)]
+pub(super) struct Findings {
+    pub(super) members: Vec<Member>,
+    /// Whether records may follow that were not inspected.
+    pub(super) is_sample: bool,
+    pub(super) checkpoints: Vec<Position>,
+}
+
+/// Finds the columns of a JSON file.
+///
+/// # Errors
+/// When the file cannot be read or contains something other than objects.
+pub(super) fn inspect(
+    file: &Arc<SourceFile>,
+    compression: Compression,
+    options: &CsvOptions,
+    depth: Depth,
+) -> Result<FileLayout> {
+    let mut findings = find(file, compression, options, depth)?;
+    if options.all_varchar {
+        for member in &mut findings.members {
+            member.shape = Shape::default();
+            member.shape.evidence.force_text();
+        }
+    }
+    let columns = findings.members.iter().map(|member| {
+        let mut evidence = member.shape.evidence.clone();
+        // Schema merging takes the type of such a column from its shape.
+        if member.shape.is_nested() {
+            evidence.force_text();
+        }
+        FileColumn { name: member.name.clone(), found: Found::Sniffed(evidence) }
+    });
+    let columns = columns.collect();
+    Ok(FileLayout {
+        format: InputFormat::Json,
+        compression,
+        columns,
+        details: FormatDetails::Json(JsonLayout::new(findings, options)),
+        notes: Vec::new(),
+    })
+}
+
+fn find(
+    file: &Arc<SourceFile>,
+    compression: Compression,
+    options: &CsvOptions,
+    depth: Depth,
+) -> Result<Findings> {
+    if file.is_stream() {
+        return sample_stream(file, compression, options);
+    }
+    let record_count = match file.as_object() {
+        Some(_) => options.sample_rows.unwrap_or(0).max(SAMPLE_RECORDS_MIN),
+        None => usize::MAX,
+    };
+    let (input, is_utf8) = open_text(file.read_all()?, &file.name, compression, options.encoding)?;
+    if record_count == usize::MAX && is_utf8 && compression == Compression::None {
+        drop(input);
+        return chunks::inspect(file, options, chunks::CHUNK_LEN_BYTES);
+    }
+    let mut records =
+        Records::new(input, &file.name, record_options(options), Position::default(), u64::MAX);
+    let len = if depth == Depth::Deep { SAMPLE_LEN_BYTES } else { SHORT_SAMPLE_LEN_BYTES };
+    let mut observer = Observer::new(options);
+    let is_enough = |count, offset| count >= record_count && offset >= len as u64;
+    let is_sample = observe_records(&mut records, &mut observer, is_enough)?;
+    Ok(Findings { members: observer.finish(), is_sample, checkpoints: Vec::new() })
+}
+
+/// Inspects the head of a stream, which is kept in memory for its reader.
+fn sample_stream(
+    file: &Arc<SourceFile>,
+    compression: Compression,
+    options: &CsvOptions,
+) -> Result<Findings> {
+    let (mut len, limits) = (SAMPLE_LEN_BYTES, record_options(options));
+    loop {
+        let head = file.head(len)?;
+        let is_sample = head.len() == len;
+        let (input, _) =
+            open_text(Box::new(Cursor::new(head)), &file.name, compression, options.encoding)?;
+        let mut records = Records::new(input, &file.name, limits, Position::default(), u64::MAX);
+        let (mut observer, mut record_count) = (Observer::new(options), 0);
+        let observed = observe_records(&mut records, &mut observer, |count, _| {
+            record_count = count;
+            false
+        });
+        // The head ends at an arbitrary byte. The reader reports an error that has another cause,
+        // unless it leaves no record to infer columns from.
+        let is_final = !is_sample || record_count == 0 && len > limits.len_max_bytes;
+        if let Err(error) = observed {
+            let is_invalid = error.code() == ErrorCode::BadFileFormat && !records.is_exhausted();
+            if is_final
+                || is_invalid && record_count == 0
+                || error.code() == ErrorCode::LimitExceeded
+            {
+                return Err(error);
+            }
+        }
+        if is_final || record_count >= options.sample_rows.unwrap_or(1) {
+            return Ok(Findings { members: observer.finish(), is_sample, checkpoints: Vec::new() });
+        }
+        len = len.saturating_mul(4);
+    }
+}
+
+/// Observes records until they end, or until `is_enough` holds for their count and end offset.
+/// Returns whether it stopped before the end.
+pub(super) fn observe_records(
+    records: &mut Records,
+    observer: &mut Observer,
+    mut is_enough: impl FnMut(usize, u64) -> bool,
+) -> Result<bool> {
+    let mut count = 0;
+    loop {
+        match records.advance()? {
+            Next::Record => {
+                if !observer.observe(records.record()) {
+                    return Err(too_many_keys(records.place_in_record(0)));
+                }
+                count += 1;
+            }
+            Next::Invalid { .. } => {}
+            Next::End => return Ok(false),
+        }
+        if is_enough(count, records.offset()) {
+            return Ok(true);
+        }
+    }
+}
+
+pub(super) fn too_many_keys(place: Place) -> Error {
+    let count = show_count(COLUMNS_MAX as u64);
+    Error::data(format!("the objects have more than {count} distinct keys"))
+        .with_code(ErrorCode::LimitExceeded)
+        .at(place)
+        .hint(
+            "each key becomes a column; to read each line as a string: \
+             read_csv('..', delim => '\\t', quote => '', header => false)",
+        )
+}

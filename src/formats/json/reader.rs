@@ -1,0 +1,271 @@
+//! The JSON reader: turns the records of a file, or of a byte range of it, into record batches.
+//!
+//! It decodes only the requested columns, and applies `on_error` to invalid records and values.
+//!
+//! Invariant: whatever is skipped or replaced by NULL is counted in a note.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    ArrayRef, BooleanArray, Int64Array, RecordBatch, RecordBatchOptions,
+};
+use datafusion::arrow::compute::filter_record_batch;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::error::ArrowError;
+
+use super::decode::{Basis, Context, Decoder, Mismatch, ObjectDecoder};
+use super::records::{Next, Position, RecordOptions, Records, excerpt};
+use super::tokenizer::Value;
+use super::{JsonLayout, open_text};
+use crate::common::error::{Detail, Error, ErrorCode, Place, Result, TypeMismatch};
+use crate::common::notes::{Counts, NoteKind};
+use crate::common::sql_type::sql_type_name;
+use crate::formats::compression::Compression;
+use crate::formats::csv::Piece;
+use crate::formats::csv::decode::ColumnSpec;
+use crate::formats::csv::reject::{OnError, Reject};
+use crate::formats::source_file::SourceFile;
+use crate::formats::{ReadRequest, Rows, Wanted, rows_of};
+
+/// A batch ends after this many bytes of input.
+const BATCH_LEN_MAX_BYTES: u64 = 16 << 20;
+
+/// Opens a JSON file, or a piece of it, for reading.
+///
+/// # Errors
+/// When the file cannot be opened, or changed since it was listed.
+pub(super) fn open(
+    file: &Arc<SourceFile>,
+    compression: Compression,
+    layout: &JsonLayout,
+    piece: Option<&Piece>,
+    request: &Arc<ReadRequest>,
+) -> Result<Rows> {
+    let (input, from, end) = match piece.map(|piece| piece.splits.bounds(piece.idx)) {
+        Some((start, end)) => {
+            (file.read_piece(start, end, file.identity.len)?, layout.position_at(start)?, end)
+        }
+        None => {
+            let (input, _) = open_text(file.read_all()?, &file.name, compression, layout.encoding)?;
+            (input, Position::default(), u64::MAX)
+        }
+    };
+    let options = RecordOptions {
+        len_max_bytes: layout.record_len_max_bytes,
+        skips_invalid: layout.on_error == OnError::Reject,
+    };
+    let records = Records::new(input, &file.name, options, from, end);
+    let mut reader = JsonReader::new(records, layout, request);
+    Ok(rows_of(move || reader.next_batch()))
+}
+
+struct JsonReader {
+    records: Records,
+    columns: ObjectDecoder,
+    context: Context,
+    policy: ErrorPolicy,
+    /// The rows that earlier batches returned.
+    rows_before: i64,
+}
+
+/// Applies `on_error`.
+struct ErrorPolicy {
+    request: Arc<ReadRequest>,
+    /// The decoded columns: the requested ones, then those that are only checked.
+    specs: Vec<ColumnSpec>,
+    on_error: OnError,
+    is_sample: bool,
+}
+
+impl JsonReader {
+    fn new(records: Records, layout: &JsonLayout, request: &Arc<ReadRequest>) -> Self {
+        let wanted = request.columns.iter().filter_map(|wanted| match wanted {
+            Wanted::Column(spec) => Some(spec),
+            Wanted::RowNumber => None,
+        });
+        // A type that was inferred from all values cannot reject any.
+        let checked = request.checked.iter().filter(|spec| layout.is_sample || !spec.guessed);
+        let specs: Vec<ColumnSpec> = wanted.chain(checked).cloned().collect();
+        let inferred = if layout.is_sample { Basis::Sample } else { Basis::WholeFile };
+        let mut columns = ObjectDecoder::new(None, inferred);
+        for spec in &specs {
+            let basis =
+                if spec.guessed && !layout.all_varchar { inferred } else { Basis::Declared };
+            let key = spec.source_name.as_ref().unwrap_or(&spec.name);
+            columns.add(key, spec.source_name.is_none(), Decoder::new(spec, basis));
+        }
+        layout.members.iter().for_each(|member| columns.expect_key(&member.name));
+        let (request, on_error) = (Arc::clone(request), layout.on_error);
+        let policy = ErrorPolicy { request, specs, on_error, is_sample: layout.is_sample };
+        JsonReader { records, columns, context: Context::default(), policy, rows_before: 0 }
+    }
+
+    fn next_batch(&mut self) -> Result<Option<RecordBatch>> {
+        let end = self.records.offset() + BATCH_LEN_MAX_BYTES;
+        // Whether each decoded row is kept.
+        let mut kept: Vec<bool> = Vec::new();
+        while kept.len() < self.policy.request.batch_rows
+            && (self.records.offset() < end || kept.is_empty())
+        {
+            match self.records.advance()? {
+                Next::Record => kept.push(self.decode_record()?),
+                Next::Invalid { error, offset, text } => {
+                    let reject = Reject::of(self.records.file_name(), &error);
+                    self.policy.reject(Reject { byte: Some(offset), text: Some(text), ..reject });
+                    self.policy.request.rejects.count_rows(1)?;
+                }
+                Next::End => break,
+            }
+        }
+        if kept.is_empty() {
+            return Ok(None);
+        }
+        let batch = self.finish_batch(kept);
+        let (name, notes) = (self.records.file_name(), &self.policy.request.notes);
+        let batch = batch.map_err(|error| Error::data(error.to_string()).at(Place::file(name)))?;
+        self.context.events.report(name, notes);
+        Counts::bump(&notes.counts().rows_read, batch.num_rows() as u64);
+        Ok(Some(batch))
+    }
+
+    /// Appends the current record to the columns; returns false if its row is rejected.
+    #[inline]
+    fn decode_record(&mut self) -> Result<bool> {
+        let (records, context) = (&self.records, &mut self.context);
+        let (record, mut is_kept) = (records.record(), true);
+        self.columns.locate(record, records, context);
+        for (idx, (decoder, value)) in self.columns.members(record).enumerate() {
+            let Some(value) = value else {
+                decoder.push_null();
+                continue;
+            };
+            decoder.push(value, records, context);
+            if !context.mismatches.is_empty() {
+                is_kept &= self.policy.handle_mismatches(idx, value, records, context)?;
+            }
+        }
+        if !is_kept {
+            self.policy.request.rejects.count_rows(1)?;
+        }
+        Ok(is_kept)
+    }
+
+    fn finish_batch(&mut self, kept: Vec<bool>) -> Result<RecordBatch, ArrowError> {
+        let request = &self.policy.request;
+        let mut decoded = self.columns.finish(&mut self.context.events)?.into_iter();
+        let first = self.rows_before;
+        let arrays = request.columns.iter().filter_map(|wanted| match wanted {
+            Wanted::Column(_) => decoded.next(),
+            Wanted::RowNumber => {
+                let numbers = kept.iter().scan(first, |next, is_kept| {
+                    Some(std::mem::replace(next, *next + i64::from(*is_kept)))
+                });
+                Some(Arc::new(Int64Array::from_iter_values(numbers)) as ArrayRef)
+            }
+        });
+        let options = RecordBatchOptions::new().with_row_count(Some(kept.len()));
+        let schema = Arc::clone(&request.schema);
+        let mut batch = RecordBatch::try_new_with_options(schema, arrays.collect(), &options)?;
+        if kept.contains(&false) {
+            batch = filter_record_batch(&batch, &BooleanArray::from(kept))?;
+        }
+        self.rows_before += batch.num_rows() as i64;
+        Ok(batch)
+    }
+}
+
+impl ErrorPolicy {
+    /// Handles the mismatches in the value of one column; returns whether the row is kept.
+    #[cold]
+    fn handle_mismatches(
+        &self,
+        column_idx: usize,
+        column_value: Value<'_>,
+        records: &Records,
+        context: &mut Context,
+    ) -> Result<bool> {
+        let spec = &self.specs[column_idx];
+        for mismatch in std::mem::take(&mut context.mismatches) {
+            let value = column_value.at(mismatch.value);
+            let expected = short_type_name(&mismatch.expected);
+            if self.on_error == OnError::Null {
+                let path = &mismatch.path;
+                let subject = format!("treated invalid {expected} values in `{path}` as NULL");
+                let place = || records.place_in_record(value.offset()).to_string();
+                self.request.notes.tally(NoteKind::Rejected, &subject, 1, place);
+                continue;
+            }
+            let text = String::from_utf8_lossy(context.unescaper.decode(value.text())).into_owned();
+            context.unescaper.has_replaced = false;
+            let error = self.mismatch_error(spec, &mismatch, &expected, value, records);
+            if self.on_error == OnError::Error {
+                return Err(self.with_retry(error, spec, column_value, text));
+            }
+            self.reject(Reject {
+                byte: Some(records.record_offset()),
+                column: Some(spec.name.clone()),
+                expected: Some(expected),
+                text: Some(text),
+                ..Reject::of(records.file_name(), &error)
+            });
+        }
+        Ok(self.on_error == OnError::Null)
+    }
+
+    fn mismatch_error(
+        &self,
+        spec: &ColumnSpec,
+        mismatch: &Mismatch,
+        expected: &str,
+        value: Value<'_>,
+        records: &Records,
+    ) -> Error {
+        let (path, found, file) = (&mismatch.path, excerpt(value.json()), records.file_name());
+        let hint = if spec.guessed && self.is_sample {
+            format!("to infer types from all objects: read_json('{file}', sample_size => -1)")
+        } else if mismatch.expected.is_temporal() && !spec.guessed {
+            format!("to specify the format: read_json('{file}', dateformat => '%d/%m/%Y')")
+        } else {
+            let name = &spec.name;
+            format!("to read it as a string: read_json('{file}', types => {{'{name}': 'VARCHAR'}})")
+        };
+        Error::data(format!("cannot read `{path}` as {expected}: found {found}"))
+            .with_code(ErrorCode::InvalidTextRepresentation)
+            .with_detail(Detail::RejectableRow)
+            .at(records.place_in_record(value.offset()))
+            .hint(hint)
+    }
+
+    /// Lets the statement run again with a type that fits the value, if the type was inferred.
+    fn with_retry(&self, error: Error, spec: &ColumnSpec, value: Value<'_>, text: String) -> Error {
+        let is_nested = spec.data_type.is_nested();
+        if !spec.guessed || is_nested && !self.is_sample {
+            return error;
+        }
+        // Schema merging adds the shape of the whole value to that of a nested column.
+        let text =
+            if is_nested { String::from_utf8_lossy(value.json()).into_owned() } else { text };
+        error.misfit(TypeMismatch {
+            dataset: self.request.dataset,
+            column: spec.name.clone(),
+            text,
+        })
+    }
+
+    fn reject(&self, reject: Reject) {
+        let subject = format!("{}: skipped invalid rows", reject.file);
+        self.request.notes.tally(NoteKind::Rejected, &subject, 1, || {
+            format!("line {}: {}", reject.line.unwrap_or(0), reject.reason)
+        });
+        self.request.rejects.push(reject);
+    }
+}
+
+/// The name of a type in messages. The fields of a struct could fill a page, so they are omitted.
+fn short_type_name(data_type: &DataType) -> String {
+    match data_type {
+        DataType::Struct(_) => "STRUCT".into(),
+        DataType::List(item) => format!("{}[]", short_type_name(item.data_type())),
+        other => sql_type_name(other),
+    }
+}

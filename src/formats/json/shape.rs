@@ -1,0 +1,136 @@
+//! The shape of JSON values: the kinds, keys and scalar types that occur at one path.
+//!
+//! Invariant: merging shapes gives the type that observing all their values together gives, so the
+//! result does not depend on how rows are split into files or byte ranges. A `null`, `[]` or `{}`
+//! therefore says nothing about the type of what it could contain.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, Field, Fields};
+use serde::{Deserialize, Serialize};
+
+use crate::formats::text::parse::DateOrder;
+use crate::formats::text::type_inference::Evidence;
+
+/// Nested objects with more distinct keys are maps, such as from identifiers to values.
+pub(super) const FIELDS_MAX: usize = 2000;
+
+/// What the values at one path have in common.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Shape {
+    /// The types that the scalar values allow.
+    pub(super) evidence: Evidence,
+    pub(super) has_strings: bool,
+    /// The shape of the items, if there are arrays.
+    pub(super) item: Option<Box<Shape>>,
+    /// The keys in order of first appearance, if there are objects.
+    pub(super) members: Option<Vec<Member>>,
+    /// The values have too many keys or levels for a type, and are read as JSON strings.
+    pub(super) is_opaque: bool,
+}
+
+/// One key of the objects at a path.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Member {
+    pub(super) name: String,
+    pub(crate) shape: Shape,
+    /// Some object also has a key that differs from this one only by case.
+    pub(crate) has_case_twin: bool,
+}
+
+impl Shape {
+    /// The shape of scalar values that another format found.
+    pub(crate) fn scalar(evidence: Evidence) -> Self {
+        Shape { evidence, has_strings: true, ..Shape::default() }
+    }
+
+    /// Whether some value is an object or an array.
+    pub(crate) fn is_nested(&self) -> bool {
+        self.item.is_some() || self.members.is_some() || self.is_opaque
+    }
+
+    /// Adds the values of another shape.
+    pub(crate) fn merge(&mut self, other: &Shape) {
+        self.evidence.merge(&other.evidence);
+        self.has_strings |= other.has_strings;
+        self.is_opaque |= other.is_opaque;
+        if let Some(item) = &other.item {
+            self.item.get_or_insert_default().merge(item);
+        }
+        if let Some(others) = &other.members {
+            let members = self.members.get_or_insert_default();
+            merge_members(members, others);
+            self.is_opaque |= members.len() > FIELDS_MAX;
+        }
+        if self.is_opaque {
+            (self.item, self.members) = (None, None);
+        }
+    }
+
+    /// The type of a nested column, or of a part of one. Values that have no common type are
+    /// VARCHAR.
+    pub(crate) fn data_type(&self) -> DataType {
+        let has_scalars = !self.evidence.is_empty();
+        match (&self.item, &self.members) {
+            _ if self.is_opaque => DataType::Utf8View,
+            (None, None) => self.scalar_type(),
+            (Some(item), None) if !has_scalars => {
+                DataType::List(Arc::new(Field::new_list_field(item.data_type(), true)))
+            }
+            (None, Some(members)) if !has_scalars && !members.is_empty() => {
+                DataType::Struct(struct_fields(members))
+            }
+            _ => DataType::Utf8View,
+        }
+    }
+
+    /// A nested type cannot record the notation of its fields, so nested strings are converted
+    /// only if they match a format that the user gave.
+    fn scalar_type(&self) -> DataType {
+        let decision = self.evidence.decide();
+        if self.has_strings && decision.order != DateOrder::Given {
+            return DataType::Utf8View;
+        }
+        decision.data_type
+    }
+}
+
+/// Adds the keys of other objects, matched by their exact spelling.
+pub(super) fn merge_members(members: &mut Vec<Member>, others: &[Member]) {
+    let positions: HashMap<&str, usize> =
+        members.iter().enumerate().map(|(idx, member)| (member.name.as_str(), idx)).collect();
+    let found: Vec<_> =
+        others.iter().map(|other| positions.get(other.name.as_str()).copied()).collect();
+    for (other, position) in others.iter().zip(found) {
+        match position {
+            Some(idx) => {
+                members[idx].shape.merge(&other.shape);
+                members[idx].has_case_twin |= other.has_case_twin;
+            }
+            None => members.push(other.clone()),
+        }
+    }
+}
+
+/// Keys that differ only by case are one field, as columns are, unless an object has two of them.
+fn struct_fields(members: &[Member]) -> Fields {
+    let mut spellings: HashMap<String, Vec<&Member>> = HashMap::new();
+    for member in members {
+        spellings.entry(member.name.to_lowercase()).or_default().push(member);
+    }
+    let fields = members.iter().filter_map(|member| {
+        let all = &spellings[&member.name.to_lowercase()];
+        let data_type = if all.len() == 1 || all.iter().any(|other| other.has_case_twin) {
+            member.shape.data_type()
+        } else if all[0].name == member.name {
+            let mut shape = Shape::default();
+            all.iter().for_each(|other| shape.merge(&other.shape));
+            shape.data_type()
+        } else {
+            return None;
+        };
+        Some(Field::new(&member.name, data_type, true))
+    });
+    fields.collect()
+}

@@ -1,0 +1,406 @@
+//! JSON tokenizer: validates one value in a single pass and lists its parts on a tape.
+//!
+//! The tape holds offsets into the input and is reused, so nothing is copied or allocated for a
+//! record. Its users see only valid, complete records and never have to undo a partial row.
+//!
+//! The grammar is that of RFC 8259, plus `NaN` and `Infinity`, which Python writes by default.
+
+use wide::u8x16;
+
+/// The deepest nesting of objects and arrays that is accepted.
+pub(super) const DEPTH_MAX: usize = 1000;
+
+/// The kind of a JSON value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Null,
+    Boolean,
+    Number,
+    String,
+    Object,
+    Array,
+}
+
+/// Why the input is not a JSON value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Problem {
+    /// The input ends inside the value.
+    Incomplete,
+    TooDeep,
+    ExpectedValue,
+    ExpectedKey,
+    ExpectedColon,
+    ExpectedObjectEnd,
+    ExpectedArrayEnd,
+    ExpectedDigit,
+    ControlCharacter,
+    InvalidEscape,
+    InvalidUtf8,
+}
+
+/// A problem and its offset in the input.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct SyntaxError {
+    pub(super) problem: Problem,
+    pub(super) at: usize,
+}
+
+type Parsed<T> = Result<T, SyntaxError>;
+
+/// A range of the input; for a string, without its quotes.
+#[derive(Debug, Clone, Copy, Default)]
+struct Span {
+    start: u32,
+    end: u32,
+    has_escapes: bool,
+}
+
+impl Span {
+    #[inline(always)]
+    fn new(start: usize, end: usize) -> Self {
+        Span { start: start as u32, end: end as u32, has_escapes: false }
+    }
+}
+
+/// One value. Its children follow it on the tape.
+#[derive(Debug, Clone, Copy)]
+struct Node {
+    /// Meaningful only for the member of an object.
+    key: Span,
+    value: Span,
+    /// The index of the first node after this value and its descendants.
+    next: u32,
+    kind: Kind,
+}
+
+/// The values of the record that was parsed last.
+#[derive(Debug, Default)]
+pub(super) struct Tape {
+    nodes: Vec<Node>,
+    /// The indices of the objects and arrays that are not closed yet.
+    open: Vec<usize>,
+}
+
+impl Tape {
+    /// Parses the value at the start of `text`, which is shorter than 4 GiB, and returns its length.
+    pub(super) fn parse(&mut self, text: &[u8]) -> Parsed<usize> {
+        self.nodes.clear();
+        self.open.clear();
+        let (mut position, mut key) = (0, Span::default());
+        // The bracket that closes the innermost open value.
+        let mut closer = None;
+        loop {
+            let (byte, start) = next_token(text, position)?;
+            match byte {
+                b'"' => {
+                    let string = scan_string(text, start + 1)?;
+                    self.push(key, string, Kind::String);
+                    position = string.end as usize + 1;
+                }
+                b'{' | b'[' => {
+                    if self.open.len() == DEPTH_MAX {
+                        return fail(Problem::TooDeep, start);
+                    }
+                    let kind = if byte == b'{' { Kind::Object } else { Kind::Array };
+                    self.open.push(self.nodes.len());
+                    self.push(key, Span::new(start, start), kind);
+                    closer = Some(closing_bracket(kind));
+                    let (first, at) = next_token(text, start + 1)?;
+                    position = at;
+                    if Some(first) != closer {
+                        if kind == Kind::Object {
+                            (key, position) = scan_key(text, position)?;
+                        }
+                        continue;
+                    }
+                }
+                _ => {
+                    let (kind, end) = scan_scalar(text, start, byte)?;
+                    self.push(key, Span::new(start, end), kind);
+                    position = end;
+                }
+            }
+            loop {
+                let Some(bracket) = closer else { return Ok(position) };
+                let (byte, at) = next_token(text, position)?;
+                position = at + 1;
+                match (byte, bracket) {
+                    (b',', b'}') => {
+                        (key, position) = scan_key(text, position)?;
+                        break;
+                    }
+                    (b',', _) => break,
+                    _ if byte == bracket => closer = self.close(position),
+                    (_, b'}') => return fail(Problem::ExpectedObjectEnd, at),
+                    _ => return fail(Problem::ExpectedArrayEnd, at),
+                }
+            }
+        }
+    }
+
+    #[inline(always)]
+    fn push(&mut self, key: Span, value: Span, kind: Kind) {
+        let next = (self.nodes.len() + 1) as u32;
+        self.nodes.push(Node { key, value, next, kind });
+    }
+
+    /// Ends the innermost open value, and returns the closing bracket of the one around it.
+    #[inline(always)]
+    fn close(&mut self, end: usize) -> Option<u8> {
+        let (idx, next) = (self.open.pop()?, self.nodes.len() as u32);
+        let node = &mut self.nodes[idx];
+        (node.value.end, node.next) = (end as u32, next);
+        self.open.last().map(|&outer| closing_bracket(self.nodes[outer].kind))
+    }
+
+    /// The record that the last successful call of [`Tape::parse`] found in `text`.
+    #[inline]
+    pub(super) fn root<'a>(&'a self, text: &'a [u8]) -> Value<'a> {
+        Value { text, nodes: &self.nodes, idx: 0 }
+    }
+}
+
+/// A value of a parsed record.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Value<'a> {
+    text: &'a [u8],
+    nodes: &'a [Node],
+    idx: usize,
+}
+
+/// Valid UTF-8 from the input.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct RawText<'a> {
+    pub(super) bytes: &'a [u8],
+    /// Whether it is the content of a string with escape sequences.
+    pub(super) has_escapes: bool,
+}
+
+impl<'a> Value<'a> {
+    #[inline(always)]
+    pub(super) fn kind(&self) -> Kind {
+        self.nodes[self.idx].kind
+    }
+
+    /// The value as it is written; a string without its quotes.
+    #[inline(always)]
+    pub(super) fn text(&self) -> RawText<'a> {
+        self.slice(self.nodes[self.idx].value)
+    }
+
+    /// The key, if the value is the member of an object.
+    #[inline(always)]
+    pub(super) fn key(&self) -> RawText<'a> {
+        self.slice(self.nodes[self.idx].key)
+    }
+
+    #[inline(always)]
+    fn slice(&self, span: Span) -> RawText<'a> {
+        let bytes = &self.text[span.start as usize..span.end as usize];
+        RawText { bytes, has_escapes: span.has_escapes }
+    }
+
+    /// The offset of the value in its record, with the quote of a string.
+    pub(super) fn offset(&self) -> usize {
+        self.nodes[self.idx].value.start as usize - usize::from(self.kind() == Kind::String)
+    }
+
+    /// The value as JSON, with the quotes of a string.
+    pub(super) fn json(&self) -> &'a [u8] {
+        let end = self.nodes[self.idx].value.end as usize;
+        &self.text[self.offset()..end + usize::from(self.kind() == Kind::String)]
+    }
+
+    /// The position on the tape, for [`Value::at`].
+    #[inline(always)]
+    pub(super) fn index(&self) -> usize {
+        self.idx
+    }
+
+    /// Another value of the same record.
+    #[inline(always)]
+    pub(super) fn at(&self, idx: usize) -> Value<'a> {
+        Value { idx, ..*self }
+    }
+
+    /// The members of an object or the items of an array.
+    #[inline(always)]
+    pub(super) fn children(&self) -> impl Iterator<Item = Value<'a>> + use<'a> {
+        let parent = *self;
+        let (mut idx, end) = (self.idx + 1, self.nodes[self.idx].next as usize);
+        std::iter::from_fn(move || {
+            let child = (idx < end).then(|| parent.at(idx))?;
+            idx = parent.nodes[idx].next as usize;
+            Some(child)
+        })
+    }
+}
+
+#[inline(always)]
+fn closing_bracket(kind: Kind) -> u8 {
+    if kind == Kind::Object { b'}' } else { b']' }
+}
+
+#[cold]
+fn fail<T>(problem: Problem, at: usize) -> Parsed<T> {
+    Err(SyntaxError { problem, at })
+}
+
+#[inline(always)]
+fn byte_at(text: &[u8], at: usize) -> Parsed<u8> {
+    match text.get(at) {
+        Some(byte) => Ok(*byte),
+        None => fail(Problem::Incomplete, text.len()),
+    }
+}
+
+/// The first byte from `at` on that is not whitespace, and its offset.
+#[inline(always)]
+fn next_token(text: &[u8], mut at: usize) -> Parsed<(u8, usize)> {
+    loop {
+        let byte = byte_at(text, at)?;
+        if byte > b' ' || !matches!(byte, b' ' | b'\n' | b'\r' | b'\t') {
+            return Ok((byte, at));
+        }
+        at += 1;
+    }
+}
+
+/// Scans a key and its colon; returns the key and the offset after the colon.
+#[inline(always)]
+fn scan_key(text: &[u8], from: usize) -> Parsed<(Span, usize)> {
+    let (byte, at) = next_token(text, from)?;
+    if byte != b'"' {
+        return fail(Problem::ExpectedKey, at);
+    }
+    let key = scan_string(text, at + 1)?;
+    match next_token(text, key.end as usize + 1)? {
+        (b':', at) => Ok((key, at + 1)),
+        (_, at) => fail(Problem::ExpectedColon, at),
+    }
+}
+
+/// The offset of the next quote, backslash or control character, or with `stops_at_non_ascii` also
+/// of the next byte that is not ASCII; the length of the input if there is none.
+#[inline(always)]
+fn find_special(text: &[u8], mut at: usize, stops_at_non_ascii: bool) -> usize {
+    while let Some(block) = text[at..].first_chunk::<16>() {
+        let bytes = u8x16::new(*block);
+        let mut special = bytes.simd_eq(u8x16::splat(b'"'))
+            | bytes.simd_eq(u8x16::splat(b'\\'))
+            | bytes.min(u8x16::splat(0x1f)).simd_eq(bytes);
+        if stops_at_non_ascii {
+            // The bitmask consists of the highest bit of each byte.
+            special |= bytes;
+        }
+        match special.to_bitmask() {
+            0 => at += 16,
+            mask => return at + mask.trailing_zeros() as usize,
+        }
+    }
+    let is_special =
+        |byte: &u8| matches!(byte, b'"' | b'\\' | ..0x20) || stops_at_non_ascii && *byte >= 0x80;
+    text[at..].iter().position(is_special).map_or(text.len(), |len| at + len)
+}
+
+/// Scans the string whose content begins at `start`.
+#[inline(always)]
+fn scan_string(text: &[u8], start: usize) -> Parsed<Span> {
+    let at = find_special(text, start, true);
+    match text.get(at) {
+        Some(b'"') => Ok(Span::new(start, at)),
+        _ => scan_complex_string(text, start, at),
+    }
+}
+
+/// Scans the rest of a string that is not plain ASCII.
+#[inline(never)]
+fn scan_complex_string(text: &[u8], start: usize, mut at: usize) -> Parsed<Span> {
+    let (ascii_end, mut has_escapes) = (at, false);
+    loop {
+        match byte_at(text, at)? {
+            b'"' => break,
+            b'\\' => {
+                at = scan_escape(text, at)?;
+                has_escapes = true;
+            }
+            ..0x20 => return fail(Problem::ControlCharacter, at),
+            _ => {}
+        }
+        at = find_special(text, at, false);
+    }
+    match std::str::from_utf8(&text[ascii_end..at]) {
+        Ok(_) => Ok(Span { has_escapes, ..Span::new(start, at) }),
+        Err(error) => fail(Problem::InvalidUtf8, ascii_end + error.valid_up_to()),
+    }
+}
+
+/// Returns the offset after the escape sequence that begins at `start`.
+fn scan_escape(text: &[u8], start: usize) -> Parsed<usize> {
+    match byte_at(text, start + 1)? {
+        b'"' | b'\\' | b'/' | b'b' | b'f' | b'n' | b'r' | b't' => Ok(start + 2),
+        b'u' => {
+            for at in start + 2..start + 6 {
+                if !byte_at(text, at)?.is_ascii_hexdigit() {
+                    return fail(Problem::InvalidEscape, start);
+                }
+            }
+            Ok(start + 6)
+        }
+        _ => fail(Problem::InvalidEscape, start),
+    }
+}
+
+/// Scans the number or word that begins with the byte `first`; returns its kind and its end.
+#[inline(always)]
+fn scan_scalar(text: &[u8], start: usize, first: u8) -> Parsed<(Kind, usize)> {
+    let mut at = start + usize::from(first == b'-');
+    at = match byte_at(text, at)? {
+        b'0' => at + 1,
+        b'1'..=b'9' => scan_digits(text, at)?,
+        _ => return scan_word(text, start, at),
+    };
+    if byte_at(text, at)? == b'.' {
+        at = scan_digits(text, at + 1)?;
+    }
+    if matches!(byte_at(text, at)?, b'e' | b'E') {
+        let has_sign = matches!(byte_at(text, at + 1)?, b'+' | b'-');
+        at = scan_digits(text, at + 1 + usize::from(has_sign))?;
+    }
+    Ok((Kind::Number, at))
+}
+
+/// Returns the offset after one or more digits.
+#[inline(always)]
+fn scan_digits(text: &[u8], start: usize) -> Parsed<usize> {
+    let mut at = start;
+    // A loop over single digits would mispredict the length of most numbers.
+    while let Some(block) = text[at..].first_chunk::<16>() {
+        let values = u8x16::new(*block) ^ u8x16::splat(b'0');
+        let count = values.min(u8x16::splat(9)).simd_eq(values).to_bitmask().trailing_ones();
+        at += count as usize;
+        if count < 16 {
+            break;
+        }
+    }
+    while byte_at(text, at)?.is_ascii_digit() {
+        at += 1;
+    }
+    if at == start { fail(Problem::ExpectedDigit, at) } else { Ok(at) }
+}
+
+/// Scans a literal whose letters begin at `letters`, which is after the sign if it has one.
+fn scan_word(text: &[u8], start: usize, letters: usize) -> Parsed<(Kind, usize)> {
+    let mut end = letters;
+    while end - letters <= "infinity".len() && byte_at(text, end)?.is_ascii_alphabetic() {
+        end += 1;
+    }
+    match (&text[start..end], &text[letters..end]) {
+        (b"null", _) => Ok((Kind::Null, end)),
+        (b"true" | b"false", _) => Ok((Kind::Boolean, end)),
+        (_, b"NaN" | b"nan" | b"Infinity" | b"infinity" | b"Inf" | b"inf") => {
+            Ok((Kind::Number, end))
+        }
+        _ => fail(Problem::ExpectedValue, start),
+    }
+}

@@ -1,0 +1,51 @@
+//! JSON that is too large for a fixture: late keys and types, split files and sampled streams.
+
+use std::io::Cursor;
+
+use swath::{Answer, Engine};
+
+const ROW_COUNT: usize = 9000;
+const LATE_ROW: &str = r#"{"id":0.5,"user":{"name":"a","late":7},"extra":true}"#;
+
+/// About 9 MB of rows, which is more than a sample and than two chunks, and then one more line.
+fn rows_ending_with(last: &str) -> String {
+    let padding = "x".repeat(1000);
+    let row = |id| format!("{{\"id\":{id},\"user\":{{\"name\":\"{padding}\"}}}}\n");
+    (0..ROW_COUNT).map(row).collect::<String>() + last
+}
+
+fn query_stdin(text: String, sql: &str) -> swath::Result<Answer> {
+    Engine::builder().stdin(Cursor::new(text)).build().expect("an engine").query(sql)
+}
+
+fn assert_contains(answer: &Answer, expected: &str) {
+    assert!(answer.to_string().contains(expected), "{answer}");
+}
+
+#[test]
+fn late_keys_and_types_count_in_a_split_file() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("t.jsonl").display().to_string();
+    let engine = Engine::builder().threads(3).build().expect("an engine");
+    std::fs::write(&path, rows_ending_with(LATE_ROW)).expect("written");
+    let values = "count(*), sum(id), max(t.user.late), count(extra)";
+    let answer = engine.query(&format!("SELECT concat_ws(' ', {values}) FROM '{path}' t"));
+    assert_contains(&answer.expect("a result"), "9001 40495500.5 7 1");
+
+    std::fs::write(&path, rows_ending_with("{\"id\":x}\n")).expect("written");
+    let error = engine.query(&format!("FROM '{path}'")).expect_err("an invalid line");
+    let place = error.place().expect("a place").to_string();
+    assert!(place.ends_with("t.jsonl:9001:7"), "{place}");
+}
+
+#[test]
+fn what_the_sample_of_a_stream_lacks_is_reported() {
+    let answer = query_stdin(rows_ending_with(LATE_ROW), "SELECT count(t.user) FROM stdin t");
+    let notes = format!("{:?}", answer.expect("a result").notes());
+    assert!(notes.contains("key `extra`") && notes.contains("key `user.late`"), "{notes}");
+
+    let error = query_stdin(rows_ending_with(LATE_ROW), "SELECT sum(id) FROM stdin");
+    assert!(error.expect_err("a late fraction").hints()[0].contains("sample_size => -1"));
+    let sql = "SELECT sum(id) + max(t.user.late) FROM read_json('stdin', sample_size => -1) t";
+    assert_contains(&query_stdin(rows_ending_with(LATE_ROW), sql).expect("a result"), "40495507.5");
+}
