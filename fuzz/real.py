@@ -33,6 +33,12 @@ def reference(path):
     return rows[has_header:]
 
 
+def plain(text):
+    """Removes a dollar sign and the commas between thousands, as the files are American."""
+    is_formatted = re.fullmatch(r"\s*-?\$?(\d+|\d{1,3}(,\d{3})+)(\.\d+)?\s*", text)
+    return re.sub("[$,]", "", text) if is_formatted else text
+
+
 def means(text, value):
     try:
         match value:
@@ -41,9 +47,9 @@ def means(text, value):
             case bool():
                 return text.strip().lower() == str(value).lower()
             case float():
-                return repr(float(text)) == repr(value)
+                return repr(float(plain(text))) == repr(value)
             case int() | decimal.Decimal():
-                return decimal.Decimal(text) == value
+                return decimal.Decimal(plain(text)) == value
             case datetime.datetime():
                 return dateutil.parser.parse(text) == value
             case datetime.date():

@@ -17,6 +17,8 @@ mod json;
 mod layers;
 /// The library as other programs use it.
 mod library;
+/// Inferred notations: their notes, and values beyond the sample.
+mod notation;
 /// Object stores, over their real protocol.
 mod objects;
 /// Files as other programs write and read them.

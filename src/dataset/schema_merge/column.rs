@@ -92,6 +92,7 @@ impl Column {
                 self.infer_spec(csv, !mismatches.is_empty(), notes)?
             }
         };
+        self.notes(notes).report_thousands_periods(&spec);
         if csv.all_varchar && spec.data_type == DataType::Utf8View {
             // Every value is read as written, even `\N`.
             spec.null_words.get_or_insert_default();
@@ -149,6 +150,10 @@ impl Column {
         let decision = self.evidence.decide();
         let data_type = self.combined(&decision)?;
         let is_string = data_type == DataType::Utf8View;
+        if !is_string {
+            // A file whose values have two readings has no type of its own to report.
+            self.sniffed.retain(|(seen, _)| *seen != DataType::Utf8View);
+        }
         // Beside VARCHAR in another file, the values are read as written.
         let as_written = Decision::plain(DataType::Utf8View);
         let reading = if is_string { &as_written } else { &decision };
@@ -162,10 +167,8 @@ impl Column {
         if spec.data_type.is_temporal() {
             column_notes.report_date_assumptions(&spec);
         }
-        if spec.guessed {
-            column_notes.report_ambiguity(&decision);
-        }
         if is_string && spec.guessed && !csv.all_varchar {
+            column_notes.report_ambiguity(&decision);
             spec.has_no_values = self.evidence.is_empty();
             let majority = self.evidence.decide_for_majority();
             spec.majority = majority.map(|majority| Arc::new(self.spec_from(&majority, csv)));

@@ -58,6 +58,22 @@ impl ColumnNotes<'_> {
         }
     }
 
+    /// Warns that `1.299` may mean 1299, if it is read as a fraction.
+    pub(super) fn report_thousands_periods(&self, spec: &ColumnSpec) {
+        if spec.data_type.is_numeric()
+            && spec.conversion.number.is_none()
+            && self.evidence.may_have_thousands_periods()
+            && let Some(example) = self.evidence.number_example()
+        {
+            let message = format!(
+                "has three digits after every period, and {} is read as a fraction; if the period \
+                 is a thousands separator: decimal => ',', thousands => '.'",
+                quote_literal(example)
+            );
+            self.add(NoteKind::Dialect, None, &message);
+        }
+    }
+
     /// Names the cause and the option where the values of the column have two readings.
     pub(super) fn report_ambiguity(&self, decision: &Decision) {
         if decision.ambiguous_order {
@@ -70,16 +86,6 @@ impl ColumnNotes<'_> {
         }
         let Some(example) = self.evidence.number_example() else { return };
         let shown = quote_literal(example);
-        if decision.data_type == DataType::Float64
-            && !decision.is_converted
-            && self.evidence.may_have_thousands_periods()
-        {
-            let message = format!(
-                "has three digits after every period, and {shown} is read as a fraction; if the \
-                 period is a thousands separator: decimal => ',', thousands => '.'"
-            );
-            return self.add(NoteKind::Dialect, None, &message);
-        }
         let (cause, cure) = match self.evidence.ambiguity() {
             None | Some(Ambiguity::Identifier) => return,
             Some(Ambiguity::Separator) => (

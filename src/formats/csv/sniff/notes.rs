@@ -9,6 +9,7 @@ use datafusion::arrow::datatypes::DataType;
 use super::sample::{Record, is_text, values_of};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units;
+use crate::formats::text::parse::parts_by;
 use crate::formats::text::type_inference::{Evidence, NumberHints};
 
 /// Tells each column how the others write their numbers, so that `1.000` beside a column with `2,50`
@@ -110,7 +111,23 @@ pub(super) fn report_repeated_header(
     }
 }
 
-/// Reports dates such as `12/31/45`, which stay VARCHAR because their century would be a guess.
+/// A note for months such as `Jan 2024`, which are not dates and so sort alphabetically.
+fn month_note(name: &str, values: &[&str]) -> Option<FileNote> {
+    let example = units::quote_literal(values.first()?);
+    let fits = |value: &str, format: &str| {
+        parts_by(value, format).is_some_and(|parts| parts.year() > Some(999))
+    };
+    let formats = ["%b %Y", "%B %Y", "%b-%Y"];
+    let format =
+        formats.into_iter().find(|format| values.iter().all(|value| fits(value, format)))?;
+    let message = format!(
+        "`{name}` has months without a day, such as {example}, and is read as VARCHAR, which sorts \
+         alphabetically; to convert them: strptime(\"{name}\", '{format}')"
+    );
+    Some(FileNote::tagged(NoteKind::DateOrder, NoteTag::ReadAsString, message).about([name]))
+}
+
+/// Reports dates that stay VARCHAR because their century (`12/31/45`) or day would be a guess.
 pub(super) fn report_short_years(
     records: &[Record],
     names: &[String],
@@ -131,6 +148,7 @@ pub(super) fn report_short_years(
             continue;
         }
         let values: Vec<&str> = values_of(records, idx).collect();
+        notes.extend(month_note(name, &values));
         let may_be_one = |value: &&str| {
             value.len() <= "31-Dec-99 12:00:00 PM".len()
                 && value.starts_with(|c: char| c.is_ascii_digit())

@@ -62,6 +62,8 @@ impl NamedDate {
             return None;
         }
         let text = std::str::from_utf8(text).ok()?;
+        // Web servers log timestamps in brackets.
+        let text = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
         let text: Cow<'_, str> = match text.is_ascii() {
             true => text.into(),
             false => text.replace(['\u{a0}', '\u{202f}'], " ").into(),
@@ -112,16 +114,20 @@ impl<'a> Cursor<'a> {
             Some(_) => return None,
             None => {
                 let month = self.month()?;
+                let is_compact = self.0.starts_with(['-', '/']);
                 self.separator();
                 let (day, ..=2) = self.number()? else { return None };
                 self.ordinal_suffix();
                 self.separator();
                 time = self.time_before_year();
-                (self.number()?, month, day)
+                // `Jan-15-24` has a year, but `Jan 15-24` is a range of days.
+                (self.number().filter(|year| is_compact || year.1 == 4)?, month, day)
             }
         };
         if time.is_none() && !self.0.is_empty() {
-            self.skip_any(&[" at ", ", ", " - ", " ", ":", "T"]).then_some(())?;
+            // In `15 Jan 10:30:00`, 10 is the hour.
+            let has_colon = year.1 == 4 && self.skip_any(&[":"]);
+            (has_colon || self.skip_any(&[" at ", ", ", " - ", " ", "T"])).then_some(())?;
             time = Some(self.time()?);
         }
         let days = days_of(full_year(year)?, month, day)?;
@@ -279,7 +285,7 @@ mod tests {
         check(&local, Some("2024-01-05 15:04:00"));
         let zoned = [
             "Fri, 05 Jan 2024 15:04:00 GMT",
-            "05/Jan/2024:08:04:00 -0700",
+            "[05/Jan/2024:08:04:00 -0700]",
             "5 Jan 2024 10:04 EST",
             "Fri Jan 05 15:04:00 +0000 2024",
             "Fri Jan 05 2024 16:04:00 GMT+0100 (CET)",
@@ -301,6 +307,8 @@ mod tests {
             "15 Jan 2024 x",
             "5 Jan 2024 10:04 CST",
             "Jan 5 15:04:00",
+            "5 Jan 15:04:00",
+            "Jan 15-24",
             "15 Jan 202",
         ];
         check(&texts, None);

@@ -108,6 +108,11 @@ impl DateEvidence {
         self.example = self.example.take().or_else(|| other.example.clone());
     }
 
+    pub(super) fn separator(&self) -> Option<char> {
+        let idx = self.separators.trailing_zeros() as usize;
+        "./-".chars().nth(idx).filter(|_| self.separators.count_ones() == 1)
+    }
+
     /// How many values fit an order.
     pub(super) fn count_in(&self, order: DateOrder) -> u64 {
         self.order_counts[order as usize]

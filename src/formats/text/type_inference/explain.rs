@@ -7,9 +7,9 @@ use crate::common::units::{format_counted, quote_literal};
 use crate::formats::text::parse::{DateOrder, Features};
 
 impl Evidence {
-    /// Why the column is VARCHAR although all its values look like numbers.
+    /// Why the column is VARCHAR although all but a few of its values look like numbers.
     pub(crate) fn ambiguity(&self) -> Option<Ambiguity> {
-        self.reading_of_all_numbers()?.ambiguity
+        self.numbers.reading().filter(|found| found.tally.count >= self.majority_count())?.ambiguity
     }
 
     /// A value that shows how the numbers are written, unless they are all plain.
@@ -25,6 +25,11 @@ impl Evidence {
     /// Whether all values are numbers, but no decimal separator fits them all.
     pub(crate) fn mixes_decimal_separators(&self) -> bool {
         self.numbers.count() == self.value_count && self.reading_of_all_numbers().is_none()
+    }
+
+    /// The separator of dates that do not start with the year, if they all have the same one.
+    pub(crate) fn date_separator(&self) -> Option<char> {
+        self.dates.separator()
     }
 
     /// Whether some dates have two-digit years and no month name.
@@ -79,8 +84,11 @@ impl Evidence {
             (has(Features::TRAILING_MINUS), "trailing minus signs"),
         ];
         let parts: Vec<&str> = parts.iter().filter(|part| part.0).map(|part| part.1).collect();
-        let mut notation =
-            if parts.is_empty() { "formatted numbers".to_string() } else { parts.join(" and ") };
+        let mut notation = match &parts[..] {
+            [] => "formatted numbers".to_string(),
+            [only] => (*only).to_string(),
+            [others @ .., last] => format!("{} and {last}", others.join(", ")),
+        };
         if reading.follows_hints {
             notation += " (judging by the other columns)";
         }

@@ -287,10 +287,15 @@ impl Evidence {
 
     /// For a column that a few exceptions make VARCHAR: how all its other values are read.
     pub(crate) fn decide_for_majority(&self) -> Option<Decision> {
+        self.decide_for_at_least(self.majority_count())
+            .filter(|decision| decision.data_type != DataType::Utf8View)
+    }
+
+    /// How many values remain without a few exceptions.
+    fn majority_count(&self) -> u64 {
         let exception_count = (self.value_count / (VALUES_PER_EXCEPTION + 1))
             .max(SHORT_FILE_EXCEPTIONS_MAX.min(self.value_count / 3));
-        self.decide_for_at_least(self.value_count - exception_count)
-            .filter(|decision| decision.data_type != DataType::Utf8View)
+        self.value_count - exception_count
     }
 
     /// How the values are written if the user says that they have this type. The user's word
@@ -321,13 +326,6 @@ impl Evidence {
         self.numbers.reading().filter(|reading| reading.tally.count == self.value_count)
     }
 
-    /// Whether observing this number could change the type that the earlier numbers allow.
-    pub(crate) fn is_open_to(&self, number: &str) -> bool {
-        number.len() > f64::DIGITS as usize
-            || self.numbers.are_integers()
-                && number.bytes().any(|byte| matches!(byte, b'.' | b'e' | b'E'))
-    }
-
     /// Whether no value has been seen, apart from NULL words.
     pub fn is_empty(&self) -> bool {
         self.value_count == 0
@@ -337,9 +335,10 @@ impl Evidence {
     /// readings either.
     pub fn is_text(&self) -> bool {
         let decision = self.decide();
+        let ambiguity = self.reading_of_all_numbers().and_then(|reading| reading.ambiguity);
         decision.data_type == DataType::Utf8View
             && !decision.ambiguous_order
-            && matches!(self.ambiguity(), None | Some(Ambiguity::Lookalike | Ambiguity::Identifier))
+            && matches!(ambiguity, None | Some(Ambiguity::Lookalike | Ambiguity::Identifier))
     }
 
     /// Whether some values are `NA` or the like.

@@ -273,11 +273,6 @@ impl NumberEvidence {
             self.three_decimals_example.take().or_else(|| other.three_decimals_example.clone());
     }
 
-    /// Whether all numbers so far are 64-bit integers.
-    pub(super) fn are_integers(&self) -> bool {
-        !self.plain.has_non_integer && self.three_decimals.count == 0
-    }
-
     /// A value that shows how the numbers are written.
     pub(super) fn example(&self) -> Option<&str> {
         self.formatted_example.as_deref().or(self.three_decimals_example.as_deref())
@@ -349,13 +344,14 @@ impl NumberEvidence {
         let (point, comma) = (self.tally_with(b'.'), self.tally_with(b','));
         if !self.needs_hints() {
             let (decimal, tally, has_rival_hint) = match point.count >= comma.count {
-                true => (b'.', point, hints.decimal_comma),
-                false => (b',', comma, hints.decimal_point),
+                true => (b'.', point, hints.decimal_comma || hints.semicolon_delimited),
+                false => (b',', comma, hints.decimal_point || !hints.semicolon_delimited),
             };
-            // `1.250` beside `1,5` could be a fraction if decimal points are in use as well.
+            // `1.250` beside `1,5` could be a fraction if decimal points are likely as well.
             let is_doubtful = (has_rival_hint || tally.count < self.count())
                 && tally.features.has_any(Features::LONE_GROUP)
-                && !tally.features.has_any(Features::CLEAR_GROUPS);
+                && !tally.features.has_any(Features::CLEAR_GROUPS)
+                && !(decimal == b'.' && tally.features.has_any(Features::POINT_CURRENCY));
             return (!is_doubtful).then_some(decimal);
         }
         if point.count < self.count() {
@@ -389,7 +385,8 @@ impl NumberEvidence {
     /// `None` if no value is a number.
     pub(super) fn reading(&self) -> Option<NumberReading> {
         let chosen = self.choose_decimal();
-        let decimal = chosen.unwrap_or(b'.');
+        let prefers_comma = || self.tally_with(b',').count > self.tally_with(b'.').count;
+        let decimal = chosen.unwrap_or_else(|| if prefers_comma() { b',' } else { b'.' });
         let tally = self.tally_with(decimal);
         if tally.count == 0 {
             return None;

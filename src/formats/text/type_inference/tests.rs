@@ -57,6 +57,8 @@ fn notations_with_one_reading() {
 #[test]
 fn notations_with_two_readings() {
     check_ambiguous(&["1,234", "850"], Ambiguity::Separator);
+    check_ambiguous(&["1.234", "2.345", "2,5"], Ambiguity::Separator);
+    check_ambiguous(&["5%", "unknown", "7%"], Ambiguity::Percent);
     check_ambiguous(&["$3.459"], Ambiguity::Separator);
     check_ambiguous(&["5%", "12.5%"], Ambiguity::Percent);
     check_ambiguous(&["€5", "$5"], Ambiguity::Currencies("$".into(), "€".into()));
