@@ -213,7 +213,7 @@ impl ColumnCache {
             return None;
         }
         let file = file_key(&plan.file)?;
-        let reading = format!("{file}\n{:?}", (layout.format, layout.csv()));
+        let reading = format!("{file}\n{:?}", (layout.format, layout.reading_key()));
         let columns = request.columns.iter().map(|wanted| match wanted {
             Wanted::Column(spec) => {
                 // However a statement spells its name.
