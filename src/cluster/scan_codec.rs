@@ -40,6 +40,7 @@ use super::executor::Host;
 use crate::common::error::{Error, ErrorCode, Place};
 use crate::common::notes::Notes;
 use crate::dataset::provider::CaselessAdapterFactory;
+use crate::formats::archive::Entry as ArchiveEntry;
 use crate::formats::compression::Compression;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::csv::dialect::CsvOptions;
@@ -73,13 +74,18 @@ pub(super) struct FileVersion {
     pub(super) is_object: bool,
     /// What the store calls its state, if it says.
     pub(super) tag: Option<String>,
+    /// The members that lead from the file at `address` to the data, if that is in an archive.
+    entries: Vec<ArchiveEntry>,
 }
 
 impl FileVersion {
     /// A file that others may see as well; None for what can be read only here.
     fn of(file: &SourceFile) -> Option<Self> {
+        let (name, entries) = (file.name.clone(), file.archive_entries());
+        let file = file.outermost();
         Some(FileVersion {
-            name: file.name.clone(),
+            name,
+            entries,
             address: file.address()?,
             len: file.identity.len,
             modified_ns: file.identity.modified_ns,
@@ -106,7 +112,10 @@ impl FileVersion {
         } else if !is_same {
             "the modification time differs".to_string()
         } else {
-            return Ok(file);
+            let enter = |archive, entry: &ArchiveEntry| {
+                SourceFile::member(Arc::new(archive), self.name.clone(), *entry)
+            };
+            return Ok(self.entries.iter().fold(file, enter));
         };
         let message =
             format!("executor {} sees a different version of {}: {other}", host.name, self.address);
