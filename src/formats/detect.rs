@@ -59,7 +59,10 @@ pub(crate) fn inspect(
         .at(Place::file(&file.name))
         .hint("to detect the format automatically: FROM 'path'"));
     }
-    options.format.unwrap_or(found).reader().inspect(file, compression, options, depth)
+    let format = options.format.unwrap_or(found);
+    let is_binary = format.capabilities().is_binary;
+    let compression = if is_binary { compression } else { compression.of_text(file) };
+    format.reader().inspect(file, compression, options, depth)
 }
 
 /// The format with the strongest evidence, and that evidence.
@@ -86,7 +89,7 @@ fn decompress_head(file: &Arc<SourceFile>, compression: Compression) -> Result<V
 /// The kind of a binary file that starts with a well-known signature of something else.
 fn unsupported_kind(head: &[u8]) -> Option<&'static str> {
     const KINDS: [(&[u8], &str); 12] = [
-        (b"PK\x03\x04", "a ZIP archive"),
+        (b"PK\x03\x04", "a ZIP archive whose name does not end in .zip"),
         (b"SQLite format 3", "an SQLite database"),
         (b"FEA1", "a Feather version 1 file"),
         (b"Obj\x01", "an Avro file"),

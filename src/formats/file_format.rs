@@ -89,11 +89,6 @@ pub(crate) trait FileFormat: Sync {
         None
     }
 
-    /// The hint for a file with column names that differ only by case.
-    fn duplicate_column_hint(&self) -> &'static str {
-        "rename one of the columns in the program that writes the file"
-    }
-
     /// Whether a file name ends with one of [`FileFormat::extensions`], case-sensitively.
     fn has_extension(&self, name: &str) -> bool {
         name.rsplit_once('.').is_some_and(|(_, extension)| self.extensions().contains(&extension))

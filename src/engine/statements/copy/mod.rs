@@ -224,7 +224,7 @@ impl Target {
         folder.options.made_from.take_if(|_| {
             let files = datasets.flat_map(|dataset| &dataset.files);
             let read: BTreeSet<&Path> =
-                files.filter_map(|file| file.source.path()?.parent()).collect();
+                files.filter_map(|file| file.source.outermost().path()?.parent()).collect();
             !read.iter().any(|read| {
                 read.join(".").canonicalize().map_or(true, |read| read.starts_with(&own))
             })
