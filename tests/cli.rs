@@ -23,7 +23,7 @@ impl Run {
     }
 }
 
-fn swath_with_input(args: &[&str], input: Option<&str>) -> Run {
+pub(crate) fn swath_with_input(args: &[&str], input: Option<&str>) -> Run {
     let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
     command
         .args(args)

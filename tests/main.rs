@@ -10,6 +10,8 @@ mod cli;
 mod cluster;
 /// The in-memory column cache.
 mod column_cache;
+/// Notes, standard input and appends that depend on how a statement uses its columns.
+mod column_use;
 mod diagnostics;
 mod docs;
 mod json;
