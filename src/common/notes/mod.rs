@@ -88,7 +88,7 @@ impl NoteKind {
 
     /// Whether the note affects the meaning of the result, so that `--quiet` does not hide it.
     pub fn changes_the_answer(self) -> bool {
-        !matches!(self, NoteKind::Skipped | NoteKind::NotKept) && !self.is_about_the_cluster()
+        self != NoteKind::NotKept && !self.is_about_the_cluster()
     }
 
     /// Whether the note reports the outcome of `--cluster` or `--verify-local`.
