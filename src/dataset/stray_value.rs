@@ -54,10 +54,11 @@ impl Dataset {
     pub(crate) fn find_stray_value(&self, column: &ColumnSpec) -> Option<StrayValue> {
         let majority = column.majority.as_deref()?.clone();
         // Only a mismatch with an inferred type carries its value.
-        let majority = ColumnSpec { name: column.name.clone(), guessed: true, ..majority };
+        let (name, source_name) = (column.name.clone(), column.source_name.clone());
+        let majority = ColumnSpec { name, source_name, guessed: true, ..majority };
         // Files in whose samples the value was seen come first, so that the others are not read.
         let (sampled, others): (Vec<_>, Vec<_>) =
-            self.files.iter().partition(|file| is_sampled_as_string(file, &column.name));
+            self.files.iter().partition(|file| is_sampled_as_string(file, column));
         sampled.into_iter().chain(others).find_map(|file| {
             let layout = file.layout.as_ref().ok()?;
             match file.source.is_stream() {
@@ -68,9 +69,9 @@ impl Dataset {
     }
 }
 
-fn is_sampled_as_string(file: &DatasetFile, column: &str) -> bool {
+fn is_sampled_as_string(file: &DatasetFile, column: &ColumnSpec) -> bool {
     let Ok(layout) = &file.layout else { return false };
-    layout.position_of(column).is_some_and(|idx| match &layout.columns[idx].found {
+    layout.position_of_column(column).is_some_and(|idx| match &layout.columns[idx].found {
         Found::Sniffed(evidence) => !evidence.is_empty() && evidence.decide().data_type.is_string(),
         Found::Typed(_) => false,
     })
@@ -96,7 +97,7 @@ fn search_file(
     layout: &FileLayout,
     majority: &ColumnSpec,
 ) -> Option<StrayValue> {
-    layout.position_of(&majority.name)?;
+    layout.position_of_column(majority)?;
     let mut layout = layout.clone();
     if let FormatDetails::Csv(csv) = &mut layout.details
         && csv.on_error == OnError::Null

@@ -1,6 +1,7 @@
 //! Runs `sql::desugar`, and answers its questions about columns, functions and values.
 
 use datafusion::common::ScalarValue;
+use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::Volatility;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{Expr, Query, Statement as SqlStatement};
@@ -22,10 +23,10 @@ impl Session {
         &self,
         parsed: &mut DfStatement,
         is_described: bool,
+        state: &SessionState,
         attempt: Option<&Attempt>,
     ) -> Result<bool> {
         let Some(sql) = identifiers::sql_of_mut(parsed) else { return Ok(false) };
-        let state = self.shared.context.state();
         let columns_of = |query: Query| {
             let query = build::statement(query);
             // The tables are already open, so this does not wait.
@@ -34,7 +35,7 @@ impl Session {
         };
         // Blocking inside a task would never renew the task's cooperative budget.
         let values_of = |query: Query| {
-            pollster::block_on(tokio::task::unconstrained(self.literals(query, attempt)))
+            pollster::block_on(tokio::task::unconstrained(self.literals(query, state, attempt)))
         };
         let is_aggregate = |name: &str| state.aggregate_functions().contains_key(name);
         let is_scalar = |name: &str| {
@@ -61,13 +62,17 @@ impl Session {
     }
 
     /// Runs a query over the open tables, and returns its first column as literals.
-    async fn literals(&self, query: Query, attempt: Option<&Attempt>) -> Result<Vec<Expr>> {
+    async fn literals(
+        &self,
+        query: Query,
+        state: &SessionState,
+        attempt: Option<&Attempt>,
+    ) -> Result<Vec<Expr>> {
         let query = build::statement(query);
-        let state = self.shared.context.state();
         let logical = state.statement_to_plan(query).await?;
         let Some(attempt) = attempt else { return Ok(vec![build::null()]) };
         let mut values = Vec::new();
-        for batch in self.rows(state, &logical, attempt).await? {
+        for batch in self.rows(state.clone(), &logical, attempt).await? {
             for row in 0..batch.num_rows() {
                 values.push(ScalarValue::try_from_array(batch.column(0), row)?);
             }

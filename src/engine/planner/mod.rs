@@ -121,7 +121,8 @@ impl Session {
         let tables = self.open(&mut statement, attempt).await?;
         let is_summary = request.statement.summarize;
         attempt.inputs = Inputs::new(&statement, is_summary, &tables, attempt);
-        let keeps_order = self.desugar(&mut statement, is_summary, Some(attempt))?;
+        let state = self.shared.context.state();
+        let keeps_order = self.desugar(&mut statement, is_summary, &state, Some(attempt))?;
         Ok(Bound { statement, headers, keeps_order, tables, timer })
     }
 }

@@ -13,14 +13,17 @@ pub(super) fn try_cast_hint(target: &str) -> String {
     format!("to get NULL for such values: TRY_CAST(x AS {target})")
 }
 
-/// Adds the hints for a failed cast. TRY_CAST is not suggested for a string that is a number in
-/// some notation, because it would drop that number.
+/// Adds the hints for a failed cast. TRY_CAST is not suggested for a string that is a number or a
+/// date in some notation, because it would drop that value.
 pub(super) fn hint_cast(error: Error, value: &str, target: &str) -> Error {
     let is_integer = INTEGER_TYPES.contains(&target);
     if NULL_WORDS.contains(&value) {
         let hint =
             "in files this value is read as NULL unless nullstr is set; test it with x IS NOT NULL";
         return error.hint(hint).hint(try_cast_hint(target));
+    }
+    if target == "DATE" && !date_formats(value).is_empty() {
+        return error.hint(timestamp_hint(value));
     }
     let is_numeric =
         is_integer || ["DOUBLE", "REAL", "DECIMAL"].iter().any(|it| target.starts_with(it));

@@ -15,6 +15,7 @@ mod literals;
 mod overrides;
 mod padded_keys;
 mod probe;
+mod untyped_sum;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};

@@ -11,7 +11,7 @@ use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit}
 use datafusion::sql::parser::Statement as DfStatement;
 
 use super::overrides::Override;
-use super::{Inference, InferredColumn, Inputs, explain};
+use super::{Inference, InferredColumn, Inputs, explain, untyped_sum};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 use crate::engine::attempt::Attempt;
 use crate::engine::planner::logical::plan_with_retries;
@@ -133,11 +133,12 @@ impl Session {
     async fn probe(&self, inputs: &Inputs, types: &[DataType]) -> Result<()> {
         let _tables = Registered::empty(&self.shared.context, inputs.tables_with(types))?;
         let mut statement = inputs.statement.clone();
-        self.desugar(&mut statement, inputs.is_summary, None)?;
+        let mut state = self.shared.context.state();
+        untyped_sum::register(&mut state)?;
+        self.desugar(&mut statement, inputs.is_summary, &state, None)?;
         if let DfStatement::Explain(explain) = statement {
             statement = *explain.statement;
         }
-        let state = self.shared.context.state();
         let plan = plan_with_retries(&state, statement).await?;
         state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {})?;
         Ok(())

@@ -150,7 +150,8 @@ impl Tracer<'_> {
         });
         let all = Flow::union(children.iter().map(|(_, flow)| flow));
         let keeps_literals = match expr {
-            Expr::Cast(cast) => cast.field.data_type().is_string(),
+            // The planner casts the literal in `coalesce(day, 'unknown')` before it is validated.
+            Expr::Cast(_) => true,
             Expr::ScalarFunction(call) => has_property(call.name(), Property::UnifiesArguments),
             _ => false,
         };
@@ -205,6 +206,11 @@ impl Tracer<'_> {
                         self.classify_aggregate(node, function.as_ref(), &call.params.args)
                     }
                     WindowFunctionDefinition::WindowUDF(function) => {
+                        // `lag` and `lead` return either a value or their default.
+                        if let [value, _, default] = &call.params.args[..] {
+                            let operands = [node.operand(value), node.operand(default)];
+                            return self.meet(&operands, Meeting::Choice).values;
+                        }
                         self.classify_aggregate(node, function.as_ref(), &call.params.args)
                     }
                 };
@@ -382,6 +388,9 @@ fn uses_next_to(own: &Operand, other: &Operand, meeting: Meeting) -> Vec<Use> {
     match (own.data_type.is_string(), other.data_type.is_string(), &other.flow.literals) {
         (true, true, _) if meeting == Meeting::Range => vec![Use::Ordered],
         (true, true, _) => Vec::new(),
+        (false, false, Some(literals)) if meeting == Meeting::Choice => {
+            literals.iter().cloned().map(Use::Literal).chain([Use::Typed]).collect()
+        }
         (_, false, _) if meeting == Meeting::Merge => Vec::new(),
         // Two converted columns can both be read as strings.
         (false, false, _) if !other.flow.values.is_empty() => Vec::new(),

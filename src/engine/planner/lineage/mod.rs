@@ -14,7 +14,7 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Column, DFSchema, DFSchemaRef};
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::utils::{grouping_set_to_exprlist, merge_schema};
-use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, SortExpr, TableScan};
+use datafusion::logical_expr::{Distinct, Expr, ExprSchemable, LogicalPlan, SortExpr, TableScan};
 
 use self::expr::{Meeting, Operand};
 use crate::dataset::provider::DatasetTable;
@@ -103,7 +103,7 @@ struct Flow {
     inputs: BTreeSet<Origin>,
     /// The traced columns whose values they are, unchanged, or as the items of a list.
     values: BTreeSet<Origin>,
-    /// All of them, if they are string literals.
+    /// All of them, if they are string literals or casts of such.
     literals: Option<Vec<String>>,
 }
 
@@ -195,11 +195,11 @@ impl Tracer<'_> {
                 let flow = |column: &Column| scope.find(column).cloned().unwrap_or_default();
                 join.schema.columns().iter().map(flow).collect()
             }
-            LogicalPlan::Union(_) => self.trace_union(&scope, column_count),
+            LogicalPlan::Union(_) => self.trace_union(plan, &scope),
             LogicalPlan::RecursiveQuery(_) => {
                 // The recursive term can move values between columns, so all of them count.
                 scope.flows().for_each(|flow| self.require(flow));
-                self.trace_union(&scope, column_count)
+                self.trace_union(plan, &scope)
             }
             LogicalPlan::Distinct(Distinct::All(_)) => {
                 scope.flows().for_each(|flow| self.require(flow));
@@ -286,16 +286,15 @@ impl Tracer<'_> {
         }
     }
 
-    fn trace_union(&mut self, scope: &Scope, column_count: usize) -> Vec<Flow> {
-        let mut flows = Vec::with_capacity(column_count);
-        for idx in 0..column_count {
-            let operands = scope.inputs.iter().filter_map(|(schema, flows)| {
-                let data_type: &DataType = schema.fields().get(idx)?.data_type();
-                Some(Operand::new(flows.get(idx)?.clone(), data_type))
+    fn trace_union(&mut self, union: &LogicalPlan, scope: &Scope) -> Vec<Flow> {
+        let inputs = union.inputs();
+        let column = |idx: usize| {
+            let operands = inputs.iter().zip(&scope.inputs).filter_map(|(input, (_, flows))| {
+                Some(Operand::new(flows.get(idx)?.clone(), &column_type(input, idx)?))
             });
-            flows.push(self.meet(&operands.collect::<Vec<_>>(), Meeting::Merge));
-        }
-        flows
+            self.meet(&operands.collect::<Vec<_>>(), Meeting::Merge)
+        };
+        (0..union.schema().fields().len()).map(column).collect()
     }
 
     fn trace_all<'e>(
@@ -322,5 +321,16 @@ impl Tracer<'_> {
     /// Records that the result depends on a flow.
     fn require(&mut self, flow: &Flow) {
         self.usage.used.extend(&flow.inputs);
+    }
+}
+
+/// The type of a column of a plan. UNION BY NAME declares the types of its first input for the
+/// projections of all inputs, so the schema of a projection is not trusted.
+fn column_type(plan: &LogicalPlan, idx: usize) -> Option<DataType> {
+    match plan {
+        LogicalPlan::Projection(projection) => {
+            projection.expr.get(idx)?.get_type(projection.input.schema().as_ref()).ok()
+        }
+        _ => Some(plan.schema().fields().get(idx)?.data_type().clone()),
     }
 }
