@@ -164,6 +164,9 @@ fn as_operator(call: &str) -> Option<(String, &str)> {
         (name, [arg]) if has_property(&format!("swath_{name}"), Property::HiddenInExplain) => {
             arg.clone()
         }
+        ("cast" | "try_cast", [value, target, _]) => {
+            format!("{}({value} AS {})", name.to_uppercase(), target.trim_matches('\''))
+        }
         ("only_value", [value, _]) => value.clone(),
         ("greatest" | "least", args) => format!("{name}({})", args.join(", ")),
         ("negative", [arg]) => format!("(- {arg})"),

@@ -38,6 +38,7 @@ macro_rules! as_inner {
 
 pub(crate) mod aggregate;
 pub(crate) mod annotation;
+mod array_function;
 pub(crate) mod cast;
 pub(crate) mod conditional;
 pub(crate) mod datetime;
@@ -56,23 +57,23 @@ pub(crate) mod window;
 
 use std::sync::{Arc, LazyLock};
 
-use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::Result;
-use datafusion::logical_expr::{ColumnarValue, ScalarUDF, Volatility, create_udf};
+use datafusion::logical_expr::ScalarUDF;
 use datafusion::prelude::SessionContext;
 
 use crate::formats::canonical_nan;
 use aggregate::{
-    compensated_sum, distribution, min_max, mode_histogram, percentile, statistical, string_agg,
-    sum,
+    compensated_sum, distribution, min_max, mode_histogram, percentile, quantile_cont,
+    quantile_disc, statistical, string_agg, sum, top_count,
 };
-use cast::{json_uuid, lossless, nested_to_string};
+use array_function::array_udf;
+use cast::{from_string, json_uuid, lossless, nested_to_string};
 use datetime::to_timestamp;
 use json::{contains, strict};
-use list::{compare, higher_order, range};
+use list::{compare, higher_order, range, set_ops};
 use math::{bit_count, checked_arithmetic, range_check, round, seeded_random, shift_right};
 use string::{format, regexp, slice};
+use struct_map::lookup;
 use window::{non_reversible, sliding_aggregate};
 
 /// Holds the values of every integer type.
@@ -95,6 +96,7 @@ pub(crate) fn register(context: &mut SessionContext) {
     context.register_udwf(non_reversible::lag());
     to_timestamp::register(context);
     statistical::register(context);
+    quantile_cont::register(context);
     list::aggregate::register(context);
     sliding_aggregate::register(context);
     window::shift::register(context);
@@ -104,9 +106,9 @@ pub(crate) fn register(context: &mut SessionContext) {
     SCALARS.iter().for_each(|function| context.register_udf(function.clone()));
 }
 
-/// The scalar UDFs. They are created once because closures compare by identity: a second copy would
-/// not be recognized as built in, and a plan that used it would run locally instead of on a
-/// cluster.
+/// The scalar UDFs. They are created once because some compare by the identity of a closure: a
+/// second copy would not be recognized as built in, and a plan that used it would run locally
+/// instead of on a cluster.
 static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
     let single = [
         bit_count::function(),
@@ -122,6 +124,8 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         regexp::extract_all(),
         regexp::replace(),
         regexp::split(),
+        quantile_disc::function(),
+        top_count::function(),
         range::range(),
         round::round(),
         round::trunc(),
@@ -138,36 +142,24 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         .chain(format::functions())
         .chain(json_uuid::functions())
         .chain(string::functions())
+        .chain(set_ops::functions())
         .chain(single)
         .collect()
 });
-
-/// Creates an immutable scalar UDF with fixed types from a function of arrays.
-fn array_udf(
-    name: &str,
-    arguments: Vec<DataType>,
-    returned: DataType,
-    work: impl Fn(&[ArrayRef]) -> Result<ArrayRef> + Send + Sync + 'static,
-) -> ScalarUDF {
-    let work = move |args: &[ColumnarValue]| {
-        Ok(ColumnarValue::Array(work(&ColumnarValue::values_to_arrays(args)?)?))
-    };
-    create_udf(name, arguments, returned, Volatility::Immutable, Arc::new(work))
-}
 
 /// Looks up an internal function that optimizer rules insert into plans. SQL cannot call it.
 pub(crate) fn internal_function(name: &str) -> Option<ScalarUDF> {
     match name {
         nested_to_string::SHOWN => Some(nested_to_string::shown()),
         datetime::LATER => Some(datetime::later()),
-        datetime::CLOCK_TEXT => Some(datetime::clock_text()),
-        datetime::TIME_TEXT => Some(datetime::time_text()),
-        datetime::DATE_TEXT => Some(datetime::date_text()),
+        datetime::AT_ROW_ZONE => Some(datetime::at_row_zone()),
+        lookup::NAME => Some(lookup::function()),
         datetime::WITHIN_REACH => Some(datetime::within_reach()),
         shift_right::NAME => Some(shift_right::function()),
         lossless::NAME => Some(lossless::function()),
         canonical_nan::NAME => Some(canonical_nan::function().as_ref().clone()),
         name => range_check::by_name(name)
+            .or_else(|| from_string::by_name(name))
             .or_else(|| operators::by_name(name))
             .or_else(|| compare::by_name(name))
             .or_else(|| checked_arithmetic::by_name(name)),

@@ -14,8 +14,8 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, Decimal128Array, Float64Array, IntervalMonthDayNanoArray, make_array,
-    new_empty_array,
+    Array, ArrayRef, AsArray, Decimal128Array, Float64Array, Int64Array, IntervalMonthDayNanoArray,
+    make_array, new_empty_array,
 };
 use datafusion::arrow::datatypes::{
     DECIMAL128_MAX_PRECISION, DataType, DurationNanosecondType, FieldRef, Float64Type,
@@ -35,6 +35,7 @@ use datafusion::sql::sqlparser::ast::BinaryOperator;
 
 use super::array_udf;
 use super::errors::wrong_argument_type;
+use super::list::set_ops;
 use crate::common::error::{Error, ErrorCode};
 
 /// Plans operators that DataFusion has not, or has with another meaning.
@@ -64,6 +65,12 @@ impl ExprPlanner for OperatorPlanner {
         }
         if expr.op == BinaryOperator::DuckIntegerDivide {
             return whole_quotient(expr, schema).map(PlannerResult::Planned);
+        }
+        if matches!(
+            expr.op,
+            BinaryOperator::AtArrow | BinaryOperator::ArrowAt | BinaryOperator::StringConcat
+        ) {
+            return Ok(plan_list_operator(expr, schema));
         }
         let is_divided = expr.op == BinaryOperator::Divide;
         let is_shifted = matches!(expr.op, BinaryOperator::Plus | BinaryOperator::Minus);
@@ -118,6 +125,11 @@ impl ExprPlanner for OperatorPlanner {
             let interval = as_interval(expr.right, &right);
             return Ok(PlannerResult::Planned(interval_times().call(vec![interval, factor])));
         }
+        if !is_divided && left.is_decimal() && right.is_decimal() {
+            let (left, right) =
+                (widen_factor(expr.left, &left, &right), widen_factor(expr.right, &right, &left));
+            return Ok(PlannerResult::Original(RawBinaryExpr { left, right, ..expr }));
+        }
         if is_divided
             && left.is_numeric()
             && right.is_numeric()
@@ -128,6 +140,38 @@ impl ExprPlanner for OperatorPlanner {
             return Ok(PlannerResult::Planned(quotient));
         }
         Ok(PlannerResult::Original(expr))
+    }
+}
+
+/// Plans `@>` and `<@` with our rules for NULL, and `list || NULL` as the concatenation with a NULL
+/// list; DataFusion would append a NULL element.
+fn plan_list_operator(expr: RawBinaryExpr, schema: &DFSchema) -> PlannerResult<RawBinaryExpr> {
+    let is_list = |side: &Expr| side.get_type(schema).is_ok_and(|given| given.is_list());
+    let is_null = |side: &Expr| matches!(side, Expr::Literal(ScalarValue::Null, _));
+    let (left, right) = (&expr.left, &expr.right);
+    PlannerResult::Planned(match expr.op {
+        BinaryOperator::StringConcat if is_null(right) && is_list(left) => expr.left,
+        BinaryOperator::StringConcat if is_null(left) && is_list(right) => expr.right,
+        BinaryOperator::AtArrow if is_list(left) && is_list(right) => {
+            set_ops::has_all().call(vec![expr.left, expr.right])
+        }
+        BinaryOperator::ArrowAt if is_list(left) && is_list(right) => {
+            set_ops::has_all().call(vec![expr.right, expr.left])
+        }
+        _ => return PlannerResult::Original(expr),
+    })
+}
+
+/// Gives a decimal factor the width of the other one, and keeps its scale. DataFusion would also
+/// give it the other's scale, so that the product overflows.
+fn widen_factor(factor: Expr, own: &DataType, other: &DataType) -> Expr {
+    use DataType::{Decimal32, Decimal64, Decimal128, Decimal256};
+    match (own, other) {
+        (Decimal32(p, s) | Decimal64(p, s) | Decimal128(p, s), Decimal256(..)) => {
+            cast(factor, Decimal256(*p, *s))
+        }
+        (Decimal32(p, s) | Decimal64(p, s), Decimal128(..)) => cast(factor, Decimal128(*p, *s)),
+        _ => factor,
     }
 }
 
@@ -250,6 +294,7 @@ pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
         LENGTH => Some(length_of_interval()),
         DAYS_AND_REST => Some(days_and_rest()),
         SECONDS => Some(seconds_of_interval()),
+        MICROSECONDS => Some(microseconds_of_minute()),
         "interval_times" => Some(interval_times()),
         _ => None,
     }
@@ -279,7 +324,7 @@ impl ScalarUDFImpl for Length {
 }
 
 /// Lengths in the place of intervals, also within lists and structs.
-fn lengths(array: ArrayRef) -> Result<ArrayRef> {
+pub(crate) fn lengths(array: ArrayRef) -> Result<ArrayRef> {
     if matches!(array.data_type(), DataType::Interval(_) | DataType::Duration(_)) {
         let interval = DataType::Interval(IntervalUnit::MonthDayNano);
         let array = ColumnarValue::Array(array).cast_to(&interval, None)?.into_array(0)?;
@@ -306,7 +351,8 @@ fn lengths(array: ArrayRef) -> Result<ArrayRef> {
     Ok(make_array(data.into_builder().data_type(data_type).child_data(parts).build()?))
 }
 
-fn length(interval: IntervalMonthDayNano) -> i128 {
+/// The nanoseconds of an interval, with 30 days to a month.
+pub(crate) fn length(interval: IntervalMonthDayNano) -> i128 {
     let days = i128::from(interval.months) * 30 + i128::from(interval.days);
     days * i128::from(NANOS_PER_DAY) + i128::from(interval.nanoseconds)
 }
@@ -317,7 +363,7 @@ fn has_hours(interval: &Expr) -> bool {
         if interval.nanoseconds == 0)
 }
 
-const NANOS_PER_DAY: i64 = 86_400_000_000_000;
+pub(crate) const NANOS_PER_DAY: i64 = 86_400_000_000_000;
 
 fn is_interval(data_type: &DataType) -> bool {
     matches!(data_type, DataType::Interval(_))
@@ -368,6 +414,19 @@ pub(crate) fn seconds_of_interval() -> ScalarUDF {
 
 /// The name of [`seconds_of_interval`]; no statement calls it.
 const SECONDS: &str = "swath_seconds_of_interval";
+
+/// The seconds field of an interval with its fraction, in microseconds.
+pub(crate) fn microseconds_of_minute() -> ScalarUDF {
+    let interval = DataType::Interval(IntervalUnit::MonthDayNano);
+    array_udf(MICROSECONDS, vec![interval], DataType::Int64, |arrays| {
+        let intervals = arrays[0].as_primitive::<IntervalMonthDayNanoType>();
+        let micros: Int64Array = intervals.unary(|given| given.nanoseconds / 1_000 % 60_000_000);
+        Ok(Arc::new(micros))
+    })
+}
+
+/// The name of [`microseconds_of_minute`].
+const MICROSECONDS: &str = "swath_microseconds_of_minute";
 
 /// An interval, so many times. Parts of months become days of 30, parts of days become hours.
 fn interval_times() -> ScalarUDF {

@@ -40,8 +40,8 @@ use workarounds::{
     aggregate_order_by, constant_equivalence, constant_not_in, disabled_rules,
     dynamic_filter_deadlock, filter_below_global_aggregate, filter_pushdown_by_name,
     functional_dependencies, in_list_simplify, join_literal_order, leaf_projection_names,
-    null_equality, range_ordering, recursive_nullability, sort_pushdown, unwrap_lossy_cast,
-    zero_column_sort,
+    null_equality, range_ordering, recursive_nullability, regex_match_all, sort_pushdown,
+    unwrap_lossy_cast, zero_column_sort,
 };
 
 pub(crate) mod analyzer;
@@ -68,6 +68,8 @@ pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
     rules.insert(position + 1, Arc::new(normalize_intervals::NormalizeIntervals));
     rules.insert(position + 2, Arc::new(coercion::CoerceTypes));
     rules.insert(position + 3, Arc::new(literal_precision::RULE));
+    rules.insert(position, Arc::new(string_casts::EXPLICIT_RULE));
+    rules.insert(position, Arc::new(regex_match_all::RULE));
     rules.push(Arc::new(decorrelate::Decorrelate));
     // Decorrelation adds comparisons, which may be of intervals.
     rules.push(Arc::new(normalize_intervals::NormalizeIntervals));

@@ -221,14 +221,6 @@ fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
         {
             return Err(time_and_number());
         }
-        LogicalExpr::Cast(Cast { expr: inner, field })
-        | LogicalExpr::TryCast(TryCast { expr: inner, field })
-            if field.data_type().is_list()
-                && type_of(inner).is_some_and(|given| given.is_string()) =>
-        {
-            let hint = "to split a string at commas: string_to_array('1,2', ',')::INT[]";
-            return Err(unsupported("casting a string to a list", hint));
-        }
         LogicalExpr::Cast(Cast { field, .. }) | LogicalExpr::TryCast(TryCast { field, .. })
             if fixed_len(field.data_type()) > ITEMS_MAX =>
         {

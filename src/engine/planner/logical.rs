@@ -92,7 +92,7 @@ fn is_integer_condition(error: &DataFusionError) -> bool {
 }
 
 /// The rewrite for operand types that the planner rejects: the negation of a difference of
-/// timestamps, the median of dates, or `coalesce` of strings and timestamps.
+/// timestamps, or `coalesce` of strings and timestamps.
 fn rewrite_for_types(error: &DataFusionError) -> Option<fn(&mut SqlStatement)> {
     let text = error.to_string();
     let names = |functions: &[&str]| {
@@ -102,11 +102,6 @@ fn rewrite_for_types(error: &DataFusionError) -> Option<fn(&mut SqlStatement)> {
     };
     if text.contains("Unary operator '-' only supports") {
         return Some(desugar::negate_by_multiplication);
-    }
-    if names(&["median", "percentile_cont"])
-        && (text.contains("Date") || text.contains("Timestamp"))
-    {
-        return Some(desugar::compute_time_quantiles);
     }
     names(&["coalesce", "greatest", "least", "nullif", "nvl"])
         .then_some(desugar::type_string_alternatives)

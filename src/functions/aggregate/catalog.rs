@@ -41,7 +41,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&[
             "approx_top_k(x, k) AS \
              list_transform(array_slice(array_sort(list_transform(map_entries(histogram(x)), e -> \
-             {'n': e['value'], 'x': e['key']}), 'DESC', 'NULLS LAST'), 1, k), e -> e['x'])",
+             {'n': e['value'], 'x': e['key']}), 'DESC', 'NULLS LAST'), 1, swath_top_count(k)), \
+             e -> e['x'])",
         ]),
     function("arg_max(value, key [, n])",
         "Returns the value in the row with the largest key, or a list for the n largest, skipping \
@@ -55,9 +56,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "max_by(a, b) AS first_value(a ORDER BY b DESC) FILTER (WHERE b IS NOT NULL AND a IS \
              NOT NULL)",
             "arg_max(a, b, n) AS array_slice(array_agg(a ORDER BY b DESC) FILTER (WHERE b IS NOT \
-             NULL AND a IS NOT NULL), 1, n)",
+             NULL AND a IS NOT NULL), 1, swath_top_count(n))",
             "max_by(a, b, n) AS array_slice(array_agg(a ORDER BY b DESC) FILTER (WHERE b IS NOT \
-             NULL AND a IS NOT NULL), 1, n)",
+             NULL AND a IS NOT NULL), 1, swath_top_count(n))",
         ]),
     function("arg_min(value, key [, n])",
         "Returns the value in the row with the smallest key, or a list for the n smallest, \
@@ -71,9 +72,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "min_by(a, b) AS first_value(a ORDER BY b) FILTER (WHERE b IS NOT NULL AND a IS NOT \
              NULL)",
             "arg_min(a, b, n) AS array_slice(array_agg(a ORDER BY b) FILTER (WHERE b IS NOT NULL \
-             AND a IS NOT NULL), 1, n)",
+             AND a IS NOT NULL), 1, swath_top_count(n))",
             "min_by(a, b, n) AS array_slice(array_agg(a ORDER BY b) FILTER (WHERE b IS NOT NULL \
-             AND a IS NOT NULL), 1, n)",
+             AND a IS NOT NULL), 1, swath_top_count(n))",
         ]),
     function("argmax(value, key)", "Works like arg_max with two arguments.",
         "SELECT argmax(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
@@ -165,26 +166,30 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[ComparesArguments, OrderInsensitive, KeepsCanonicalNan])
         .macros(&[
             "max(x, n) AS array_slice(array_agg(x ORDER BY x DESC) FILTER (WHERE x IS NOT NULL), \
-             1, n)",
+             1, swath_top_count(n))",
         ]),
-    function("median(x)", "Returns the middle value, or the mean of the two middle values.",
+    function("median(x)",
+        "Returns the middle value, or the mean of the two middle numbers, times or intervals.",
         "SELECT median(x) FROM range(1, 5) t(x)"),
     function("min(x [, n])", "Returns the smallest value, or a list of the n smallest.",
         "SELECT min(x), min(x, 2) FROM range(1, 5) t(x)")
         .properties(&[ComparesArguments, OrderInsensitive, KeepsCanonicalNan])
         .macros(&[
-            "min(x, n) AS array_slice(array_agg(x ORDER BY x) FILTER (WHERE x IS NOT NULL), 1, n)",
+            "min(x, n) AS array_slice(array_agg(x ORDER BY x) FILTER (WHERE x IS NOT NULL), 1, \
+             swath_top_count(n))",
         ]),
     function("mode(x)", "Returns the most frequent value.",
         "SELECT mode(x) FROM (VALUES (1), (2), (2)) t(x)")
-        .properties(&[KeepsCanonicalNan]),
+        .properties(&[KeepsCanonicalNan])
+        .macros(&["mode_from_above(x) AS array_element(approx_top_k(x, 1), 1)"]),
     function("percentile_cont(fraction) WITHIN GROUP (ORDER BY x)",
         "Returns an exact percentile, interpolating between adjacent values.",
-        "SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY x) FROM range(1, 5) t(x)"),
+        "SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY x) FROM range(1, 5) t(x)")
+        .properties(&[Quantile]),
     function("percentile_disc(fraction) WITHIN GROUP (ORDER BY x)",
         "Returns the first value at or beyond a fraction of the sorted values.",
         "SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY x) FROM range(1, 5) t(x)")
-        .properties(&[KeepsCanonicalNan]),
+        .properties(&[Quantile, KeepsCanonicalNan]),
     function("product(x)", "Multiplies the values as DOUBLE.",
         "SELECT product(x) FROM range(1, 5) t(x)")
         .macros(&[
@@ -204,11 +209,11 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["quantile"])
         .properties(&[Quantile])
         .macros(&[
-            "quantile_disc(x, q) AS array_element(array_sort(array_agg(x) FILTER (WHERE x IS NOT \
-             NULL)), greatest(1, CAST(ceil(count(x) * q) AS BIGINT)))",
+            "quantile_disc(x, q) AS swath_quantile_disc(array_agg(x) FILTER (WHERE x IS NOT \
+             NULL), q, false)",
             "quantile(x, q) AS quantile_disc(x, q)",
-            "quantile_disc_from_above(x, q) AS array_element(array_sort(array_agg(x) FILTER \
-             (WHERE x IS NOT NULL), 'DESC'), greatest(1, CAST(ceil(count(x) * q) AS BIGINT)))",
+            "quantile_disc_from_above(x, q) AS swath_quantile_disc(array_agg(x) FILTER (WHERE x \
+             IS NOT NULL), q, true)",
         ]),
     function("regr_avgx(y, x)",
         "Returns the mean of x over the rows in which neither argument is NULL.",

@@ -85,6 +85,7 @@ impl AggregateUDFImpl for FrequencyAggregate {
         Ok(Box::new(FrequencyAccumulator {
             statistic: self.statistic,
             data_type,
+            count_max: if args.is_distinct { 1 } else { u64::MAX },
             counts: HashMap::new(),
         }))
     }
@@ -94,6 +95,8 @@ impl AggregateUDFImpl for FrequencyAggregate {
 struct FrequencyAccumulator {
     statistic: Statistic,
     data_type: DataType,
+    /// With DISTINCT, each value counts once.
+    count_max: u64,
     counts: HashMap<ScalarValue, u64>,
 }
 
@@ -104,7 +107,8 @@ impl FrequencyAccumulator {
                 // A slice of a batch would keep all of it in memory.
                 let mut value = ScalarValue::try_from_array(values, row)?;
                 value.compact();
-                *self.counts.entry(value).or_default() += count(row);
+                let total = self.counts.entry(value).or_default();
+                *total = (*total + count(row)).min(self.count_max);
             }
         }
         Ok(())

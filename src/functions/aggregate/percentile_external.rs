@@ -35,7 +35,10 @@ pub(crate) fn instead_of(
     disk: &Arc<DiskManager>,
 ) -> Result<Arc<AggregateFunctionExpr>> {
     let is_one = ["median", "percentile_cont"].contains(&call.fun().name());
-    if !is_one || call.is_distinct() || !call.field().data_type().is_numeric() {
+    // The byte order of an interval is not the order of its length.
+    let data_type = call.field().data_type().clone();
+    let sorts_by_bytes = data_type.is_primitive() && !matches!(data_type, DataType::Interval(_));
+    if !is_one || call.is_distinct() || !sorts_by_bytes {
         return Ok(Arc::clone(call));
     }
     let function = DiskPercentile { inner: call.fun().clone(), disk: Arc::clone(disk) };

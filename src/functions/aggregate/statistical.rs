@@ -442,7 +442,9 @@ impl Sums for BivariateSums {
             Statistic::Slope => slope(),
             Statistic::Intercept => slope().map(|slope| y.mean(count) - slope * x.mean(count)),
             Statistic::Determination => match (x.spread(count), y.spread(count)) {
-                (0.0, _) | (_, 0.0) => None,
+                (0.0, _) => None,
+                // A horizontal line fits exactly.
+                (_, 0.0) => Some(1.0),
                 (x, y) => Some((together() / x * together() / y).min(1.0)),
             },
         }

@@ -1,6 +1,9 @@
 //! Functions that implement casts, or that convert or inspect types.
 
 pub(crate) mod catalog;
+pub(crate) mod from_string;
 pub(crate) mod json_uuid;
 pub(crate) mod lossless;
+mod nested_text;
 pub(crate) mod nested_to_string;
+mod number_text;

@@ -21,8 +21,9 @@ use datafusion::logical_expr::{
 use super::TIMESTAMP;
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::errors::wrong_argument_type;
+use crate::functions::operators::length;
 
-/// `date_bin(width, time)`: DataFusion's, with an error where that gives NULL for a time that it does not reach.
+/// `date_bin(width, time)`: DataFusion's, with errors for a negative width and a time out of range.
 pub(crate) fn date_bin() -> ScalarUDF {
     ScalarUDF::new_from_impl(DateBin { inner: datetime::date_bin() })
 }
@@ -42,6 +43,14 @@ impl ScalarUDFImpl for DateBin {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if let Some(ColumnarValue::Scalar(ScalarValue::IntervalMonthDayNano(Some(width)))) =
+            args.args.first()
+            && length(*width) <= 0
+        {
+            let error = Error::sql("the width of a time bucket must be positive")
+                .with_code(ErrorCode::InvalidParameterValue);
+            return Err(error.hint("example: time_bucket(INTERVAL '2 hours', x)").into());
+        }
         let null_count = |values: &ColumnarValue| match values {
             ColumnarValue::Array(array) => array.null_count(),
             ColumnarValue::Scalar(value) if value.is_null() => usize::MAX,

@@ -17,7 +17,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT at_time_zone(TIMESTAMP '2024-03-15 12:00', 'Asia/Tokyo')"),
     function("century(date)", "Returns the century; 2001 to 2100 is 21.",
         "SELECT century(DATE '2024-03-15')")
-        .macros(&["century(x) AS (CAST(date_part('year', x) AS BIGINT) + 99) // 100"]),
+        .macros(&[
+            "century(x) AS (year(x) + CASE WHEN typeof(x) = 'INTERVAL' THEN 0 ELSE 99 END) // 100",
+        ]),
     function("current_date()", "Returns the date on which the statement started.",
         "SELECT current_date()")
         .aliases(&["today"])
@@ -170,7 +172,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&["microsecond(x) AS CAST(date_part('microsecond', x) AS BIGINT)"]),
     function("millennium(date)", "Returns the millennium; 2001 to 3000 is 3.",
         "SELECT millennium(DATE '2024-03-15')")
-        .macros(&["millennium(x) AS (CAST(date_part('year', x) AS BIGINT) + 999) // 1000"]),
+        .macros(&[
+            "millennium(x) AS (year(x) + CASE WHEN typeof(x) = 'INTERVAL' THEN 0 ELSE 999 END) // \
+             1000",
+        ]),
     function("millisecond(timestamp)", "Returns the seconds and their fraction, in milliseconds.",
         "SELECT millisecond(TIMESTAMP '2024-03-15 10:47:30.5')")
         .macros(&["millisecond(x) AS CAST(date_part('millisecond', x) AS BIGINT)"]),
@@ -201,15 +206,21 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Parses a timestamp with a % format, or with the first that matches in a list of formats.",
         "SELECT strptime('15/03/2024', '%d/%m/%Y')")
         .properties(&[ReadsString]),
-    function("time_bucket(width, timestamp [, origin])",
-        "Rounds down to a multiple of an interval; by default, weeks start on Monday and months \
-         count from January 2000.",
+    function("time_bucket(width, timestamp [, start])",
+        "Rounds down to a multiple of an interval. Weeks start on Monday and months count from \
+         January 2000, unless start gives an origin, a literal INTERVAL to shift by, or a literal \
+         time zone whose local days are used.",
         "SELECT time_bucket(INTERVAL '1 week', TIMESTAMP '2024-03-15 10:47:30')")
         .macros(&[
             "time_bucket(width, x) AS date_bin(width, x, CASE WHEN date_part('month', width) = 0 \
              AND date_part('year', width) = 0 THEN TIMESTAMP '2000-01-03' ELSE TIMESTAMP \
              '2000-01-01' END)",
             "time_bucket(width, x, origin) AS date_bin(width, x, CAST(origin AS TIMESTAMP))",
+            "time_bucket_shifted(width, x, shift) AS time_bucket(width, x - shift) + shift",
+            "time_bucket_in_zone(width, x, zone) AS CAST(CASE WHEN year(width) = 0 AND \
+             month(width) = 0 AND day(width) = 0 THEN date_bin(width, CAST(x AS TIMESTAMPTZ), \
+             at_time_zone(TIMESTAMP '2000-01-03', zone)) ELSE at_time_zone(time_bucket(width, \
+             at_time_zone(CAST(x AS TIMESTAMPTZ), zone)), zone) END AS TIMESTAMPTZ)",
         ]),
     function("to_char(timestamp, format)",
         "Formats a date or time with % specifiers or a pattern such as 'YYYY-MM-DD'.",

@@ -4,6 +4,7 @@
 mod arithmetic;
 mod bucket;
 pub(crate) mod catalog;
+mod format;
 mod normalize;
 mod parse;
 mod time_zone;
@@ -13,11 +14,9 @@ use datafusion::arrow::datatypes::{DataType, TimeUnit};
 
 pub(crate) use arithmetic::{LATER, WITHIN_REACH, age, later, make_timestamp, within_reach};
 pub(crate) use bucket::{date_bin, date_trunc};
-pub(crate) use normalize::{
-    CLOCK_TEXT, DATE_TEXT, TIME_TEXT, clock_of, clock_text, date_of, date_text, time_of, time_text,
-};
+pub(crate) use normalize::{clock_of, date_of, instant_of, time_of};
 pub(crate) use parse::{strptime, try_strptime};
-pub(crate) use time_zone::at_time_zone;
+pub(crate) use time_zone::{AT_ROW_ZONE, at_row_zone, at_time_zone};
 
 /// The Arrow type of the SQL type TIMESTAMP.
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);

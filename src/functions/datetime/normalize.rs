@@ -1,50 +1,52 @@
 //! Normalization of date and time strings before a cast.
 //!
-//! The optimizer inserts these functions so that Arrow accepts forms such as `2024/1/5 9:30`, and
-//! so that a cast to DATE or TIMESTAMP keeps the local time of a string with an offset instead of
-//! converting it to UTC. A string that is not a date or time reaches the cast, which reports it.
+//! Strings are rewritten so that Arrow accepts forms such as `2024/1/5 9:30`, and so that a cast to
+//! DATE or TIMESTAMP keeps the local time of a string with a time zone instead of converting it to
+//! UTC. A string that is not a date or time reaches the cast unchanged, which reports it.
 
 use std::borrow::Cow;
-use std::sync::Arc;
+use std::sync::LazyLock;
 
 use chrono::Utc;
-use datafusion::arrow::array::StringViewArray;
 use datafusion::arrow::compute::kernels::cast_utils::string_to_datetime;
-use datafusion::arrow::datatypes::DataType;
-use datafusion::common::cast::as_string_view_array;
-use datafusion::logical_expr::ScalarUDF;
+use regex::Regex;
 
 use crate::formats::text::parse::with_all_parts;
-use crate::functions::array_udf;
 
-/// The name of [`date_text`]; no statement calls it.
-pub(crate) const DATE_TEXT: &str = "swath_date_text";
+const DATE_LEN: usize = "2024-01-01".len();
 
-/// A text without the time behind its date: of `2024-01-01 02:00+05` the date there, not the one in UTC.
-pub(crate) fn date_text() -> ScalarUDF {
-    normalizing_function(DATE_TEXT, date_of)
+/// `2024/1/5 9:3+02` as `2024-01-05 09:03:00+02`, with its time zone if it has one.
+pub(crate) fn instant_of(text: &str) -> Option<String> {
+    static PARTS: LazyLock<Regex> = LazyLock::new(|| {
+        let date = "([0-9]{4})[-/ ]([0-9]{1,2})[-/ ]([0-9]{1,2})";
+        let time = r"([0-9]{1,2}):([0-9]{1,2})(?::([0-9]{1,2})(\.[0-9]+)?)?";
+        Regex::new(&format!("^{date}(?:(?:T| +){time}([-+ Zz].*)?)?$")).expect("a valid pattern")
+    });
+    let text = text.trim();
+    if text.eq_ignore_ascii_case("epoch") {
+        return Some("1970-01-01 00:00:00Z".to_string());
+    }
+    let found = PARTS.captures(text)?;
+    let [year, month, day, hour, minute, second, fraction, zone] =
+        [1, 2, 3, 4, 5, 6, 7, 8].map(|group| found.get(group).map_or("", |part| part.as_str()));
+    let padded = format!(
+        "{year}-{month:0>2}-{day:0>2} {hour:0>2}:{minute:0>2}:{second:0>2}{fraction}{zone}"
+    );
+    string_to_datetime(&Utc, &padded).is_ok().then_some(padded)
 }
 
-/// The name of [`clock_text`]; no statement calls it.
-pub(crate) const CLOCK_TEXT: &str = "swath_clock_text";
-
-/// A text without the zone behind its time: what a clock there shows.
-pub(crate) fn clock_text() -> ScalarUDF {
-    normalizing_function(CLOCK_TEXT, clock_of)
-}
-
-/// The name of [`time_text`]; no statement calls it.
-pub(crate) const TIME_TEXT: &str = "swath_time_text";
-
-/// A text as the time of a day: of whole numbers Arrow would take nanoseconds.
-pub(crate) fn time_text() -> ScalarUDF {
-    normalizing_function(TIME_TEXT, time_of)
-}
-
-/// `9:5` as `09:05`; a number alone is no time, and gets a blank so that Arrow finds none in it.
+/// `9:5` as `09:05`, without a date or an offset. A number alone gets a trailing space, because
+/// Arrow would take it for nanoseconds.
 pub(crate) fn time_of(text: &str) -> Cow<'_, str> {
+    let text = text.trim();
     if text.parse::<i64>().is_ok() {
         return Cow::Owned(format!("{text} "));
+    }
+    if text.contains(['-', '+', '/', 'Z']) && text.contains(':') {
+        let instant = instant_of(text).or_else(|| instant_of(&format!("1970-01-01 {text}")));
+        return instant.map_or(Cow::Borrowed(text), |instant| {
+            Cow::Owned(without_zone(&instant)[DATE_LEN + 1..].to_string())
+        });
     }
     let is_short = |part: &str| part.split('.').next().is_some_and(|digits| digits.len() == 1);
     let is_plain = text.bytes().all(|byte| byte.is_ascii_digit() || matches!(byte, b':' | b'.'));
@@ -58,35 +60,29 @@ pub(crate) fn time_of(text: &str) -> Cow<'_, str> {
     Cow::Owned(padded.collect::<Vec<_>>().join(":"))
 }
 
-/// A function that spells texts as Arrow reads them.
-fn normalizing_function(name: &str, normalize: fn(&str) -> Cow<'_, str>) -> ScalarUDF {
-    let text = DataType::Utf8View;
-    array_udf(name, vec![text.clone()], text, move |arrays| {
-        let texts = as_string_view_array(&arrays[0])?;
-        let texts: StringViewArray = texts.iter().map(|text| text.map(normalize)).collect();
-        Ok(Arc::new(texts))
-    })
+/// The local date and time of a string in any accepted form, with all of their fields.
+fn local_time_of(text: &str) -> Option<String> {
+    with_all_parts(text.trim()).or_else(|| Some(without_zone(&instant_of(text)?).to_string()))
 }
 
-/// `2024/1/5 9:30+02` as `2024-01-05 09:30:00`; texts that are no times stay as they are.
+/// `2024/1/5 9:30+02` as `2024-01-05 09:30:00`.
 pub(crate) fn clock_of(text: &str) -> Cow<'_, str> {
     const WHOLE_LEN: usize = "2024-01-01 10:00:00".len();
     let clock = without_zone(text);
     let is_whole = |text: &[u8]| text.len() >= WHOLE_LEN && text[4] == b'-' && text[16] == b':';
     match is_whole(clock.as_bytes()) {
         true => Cow::Borrowed(clock),
-        false => with_all_parts(text.trim()).map_or(Cow::Borrowed(clock), Cow::Owned),
+        false => local_time_of(text).map_or(Cow::Borrowed(clock), Cow::Owned),
     }
 }
 
-/// `2024/1/5 9:30` as `2024-01-05`; texts that are no times stay as they are.
+/// `2024/1/5 9:30` as `2024-01-05`.
 pub(crate) fn date_of(text: &str) -> Cow<'_, str> {
-    const DATE_LEN: usize = "2024-01-01".len();
     let date = without_time(text);
     if date.len() == DATE_LEN && date.as_bytes()[4] == b'-' {
         return Cow::Borrowed(date);
     }
-    match with_all_parts(text.trim()) {
+    match local_time_of(text) {
         Some(mut whole) => {
             whole.truncate(DATE_LEN);
             Cow::Owned(whole)
@@ -95,25 +91,20 @@ pub(crate) fn date_of(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Texts that are no times stay as they are.
+/// Removes the offset or the name of a time zone, and trailing spaces, from a valid timestamp.
 fn without_zone(text: &str) -> &str {
-    const TIME_START: usize = "2024-01-01 ".len();
+    const TIME_START: usize = DATE_LEN + 1;
     let Some(time) = text.get(TIME_START..) else { return text };
-    let trimmed = time.trim_end();
-    let at = match trimmed.rfind(['+', '-']) {
-        Some(at) => at,
-        None if trimmed.ends_with(['Z', 'z']) => trimmed.len() - 1,
-        None => return text,
-    };
-    match string_to_datetime(&Utc, text.trim_end()).is_ok() {
-        true => text[..TIME_START + at].trim_end(),
-        false => text,
+    match time.find(|c: char| !c.is_ascii_digit() && c != ':' && c != '.') {
+        Some(end) if string_to_datetime(&Utc, text.trim_end()).is_ok() => {
+            text[..TIME_START + end].trim_end()
+        }
+        _ => text,
     }
 }
 
-/// What makes no time of the whole stays, so that the error shows it.
+/// Removes the time from a valid timestamp. An invalid one is kept, so that the error shows it.
 fn without_time(text: &str) -> &str {
-    const DATE_LEN: usize = "2024-01-01".len();
     match text.as_bytes().get(DATE_LEN) {
         Some(b' ' | b'T') if string_to_datetime(&Utc, text).is_ok() => &text[..DATE_LEN],
         _ => text,

@@ -5,8 +5,6 @@
 
 use std::sync::Arc;
 
-use chrono::TimeDelta;
-use chrono::format::Parsed;
 use datafusion::arrow::array::{ArrayRef, AsArray, TimestampMicrosecondArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, TimeUnit};
@@ -18,8 +16,8 @@ use datafusion::logical_expr::{
 };
 
 use super::TIMESTAMP;
+use super::format::Format;
 use crate::common::error::{Error, ErrorCode};
-use crate::formats::text::parse::{names_offset, parts_by};
 use crate::functions::errors::quote_value;
 
 /// `strptime(text, format)`: the time that a text is, or an error.
@@ -46,13 +44,13 @@ impl Strptime {
         Strptime { name, tries, signature: Signature::any(2, Volatility::Immutable) }
     }
 
-    fn read(&self, text: Option<&str>, formats: &[String]) -> Result<Option<i64>> {
+    fn read(&self, text: Option<&str>, formats: &[Format]) -> Result<Option<i64>> {
         let Some(text) = text else { return Ok(None) };
-        let time = formats.iter().find_map(|format| parse_timestamp(text, format));
+        let time = formats.iter().find_map(|format| format.parse(text));
         if time.is_some() || self.tries || formats.is_empty() {
             return Ok(time);
         }
-        let formats: Vec<String> = formats.iter().map(|format| quote_value(format)).collect();
+        let formats: Vec<String> = formats.iter().map(|format| quote_value(&format.text)).collect();
         let error =
             format!("cannot parse {} with format {}", quote_value(text), formats.join(" or "));
         Err(Error::data(error)
@@ -63,13 +61,14 @@ impl Strptime {
 }
 
 /// The format, or the list of them, in a row; none if it is NULL.
-fn formats_in(formats: &ArrayRef, row: usize) -> Result<Vec<String>> {
+fn formats_in(formats: &ArrayRef, row: usize) -> Result<Vec<Format>> {
     let texts = match formats.as_list_opt::<i32>() {
         Some(lists) => lists.value(row),
         None => formats.slice(row, 1),
     };
     let texts = cast(&texts, &DataType::Utf8View)?;
-    Ok(as_string_view_array(&texts)?.iter().flatten().map(str::to_string).collect())
+    let formats = as_string_view_array(&texts)?.iter().flatten().map(Format::new);
+    Ok(formats.collect::<Result<Vec<_>, Error>>()?)
 }
 
 impl ScalarUDFImpl for Strptime {
@@ -90,7 +89,7 @@ impl ScalarUDFImpl for Strptime {
             Some(formats) => formats_in(&formats.to_array()?, 0)?,
             None => Vec::new(),
         };
-        if formats.iter().any(|format| format.contains("%Z")) {
+        if formats.iter().any(|format| format.text.contains("%Z")) {
             return Err(Error::unsupported(format!(
                 "parsing time zone names with `{}`",
                 self.name
@@ -101,7 +100,7 @@ impl ScalarUDFImpl for Strptime {
             )
             .into());
         }
-        let is_zoned = formats.iter().any(|format| names_offset(format));
+        let is_zoned = formats.iter().any(|format| format.has_offset);
         let returned = DataType::Timestamp(TimeUnit::Microsecond, is_zoned.then(|| "UTC".into()));
         Ok(Arc::new(Field::new(self.name, returned, true)))
     }
@@ -128,36 +127,9 @@ impl ScalarUDFImpl for Strptime {
 }
 
 /// Microseconds since 1970.
+#[cfg(test)]
 pub(super) fn parse_timestamp(text: &str, format: &str) -> Option<i64> {
-    // Elsewhere %f is a fraction of a second, here it would be nanoseconds.
-    let format = &format.replace(".%f", "%.f").replace(".%g", "%.3f");
-    let mut parts = parts_by(text, format)?;
-    if parts.timestamp().is_none() {
-        with_defaults(&mut parts)?;
-    }
-    let offset = if names_offset(format) { parts.offset()? } else { 0 };
-    let clock = parts.to_naive_datetime_with_offset(offset).ok()?;
-    Some((clock - TimeDelta::seconds(offset.into())).and_utc().timestamp_micros())
-}
-
-/// What a format leaves out is that of the beginning of 1900.
-fn with_defaults(parts: &mut Parsed) -> Option<()> {
-    let years = [parts.year(), parts.year_mod_100(), parts.isoyear(), parts.isoyear_mod_100()];
-    if years.iter().all(Option::is_none) {
-        parts.set_year(1900).ok()?;
-    }
-    let week = parts.week_from_mon().or(parts.week_from_sun()).or(parts.isoweek());
-    if parts.ordinal().is_none() && week.is_none() {
-        parts.set_month(parts.month().unwrap_or(1).into()).ok()?;
-        parts.set_day(parts.day().unwrap_or(1).into()).ok()?;
-    }
-    match (parts.hour_mod_12(), parts.hour_div_12()) {
-        (None, _) => parts.set_hour(0).ok()?,
-        (Some(_), None) => parts.set_ampm(false).ok()?,
-        _ => {}
-    }
-    parts.set_minute(parts.minute().unwrap_or(0).into()).ok()?;
-    Some(())
+    Format::new(format).ok()?.parse(text)
 }
 
 #[cfg(test)]

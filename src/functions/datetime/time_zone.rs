@@ -1,6 +1,8 @@
 //! Time zone conversion: `AT TIME ZONE`, including local times that a daylight saving transition
 //! skips or repeats.
 
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -8,31 +10,44 @@ use chrono::{DateTime, LocalResult, Offset, TimeDelta, TimeZone};
 use datafusion::arrow::array::TimestampNanosecondArray;
 use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, TimeUnit};
-use datafusion::common::cast::as_timestamp_nanosecond_array;
+use datafusion::common::cast::{as_string_view_array, as_timestamp_nanosecond_array};
 use datafusion::common::{Result, internal_err};
-use datafusion::functions::datetime::to_local_time;
 use datafusion::logical_expr::{
     ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility,
 };
 
 use crate::common::error::{Error, ErrorCode};
-use crate::functions::errors::quote_value;
+use crate::functions::errors::{quote_value, wrong_argument_type};
 
-/// `x AT TIME ZONE zone`: of a time without a zone the instant at which clocks there show it, of an
-/// instant what they show.
+const ZONE_HINT: &str = "use a name or an offset, such as 'Europe/Berlin', 'UTC' or '+02:00'";
+
+/// `x AT TIME ZONE zone`: converts a local time in the zone to an instant, or an instant to the
+/// local time there. An instant has the zone in its type if that is a literal, and otherwise UTC.
 pub(crate) fn at_time_zone() -> ScalarUDF {
-    ScalarUDF::new_from_impl(AtTimeZone { signature: Signature::any(2, Volatility::Immutable) })
+    let signature = Signature::any(2, Volatility::Immutable);
+    ScalarUDF::new_from_impl(AtTimeZone { is_per_row: false, signature })
+}
+
+/// The name of [`at_row_zone`].
+pub(crate) const AT_ROW_ZONE: &str = "swath_at_row_zone";
+
+/// [`at_time_zone`] for a computed zone. Its type stays the same if the optimizer folds the zone
+/// into a literal.
+pub(crate) fn at_row_zone() -> ScalarUDF {
+    let signature = Signature::any(2, Volatility::Immutable);
+    ScalarUDF::new_from_impl(AtTimeZone { is_per_row: true, signature })
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct AtTimeZone {
+    is_per_row: bool,
     signature: Signature,
 }
 
 impl ScalarUDFImpl for AtTimeZone {
     fn name(&self) -> &str {
-        "at_time_zone"
+        if self.is_per_row { AT_ROW_ZONE } else { "at_time_zone" }
     }
 
     fn signature(&self) -> &Signature {
@@ -44,53 +59,72 @@ impl ScalarUDFImpl for AtTimeZone {
     }
 
     fn return_field_from_args(&self, args: ReturnFieldArgs) -> Result<FieldRef> {
-        let zone = args.scalar_arguments[1].and_then(|zone| zone.try_as_str().flatten());
-        let hint = "use a name or an offset, such as 'Europe/Berlin', 'UTC' or '+02:00'";
-        let Some(zone) = zone else {
-            return Err(Error::sql("AT TIME ZONE requires a constant time zone name")
-                .hint(hint)
-                .into());
-        };
-        if Tz::from_str(zone).is_err() {
-            let message = format!("unknown time zone {}", quote_value(zone));
-            return Err(Error::sql(message)
-                .with_code(ErrorCode::InvalidParameterValue)
-                .hint(hint)
-                .into());
+        let zone_type = args.arg_fields[1].data_type();
+        if !zone_type.is_string() && !matches!(zone_type, DataType::Null | DataType::Dictionary(..))
+        {
+            let error = wrong_argument_type("AT TIME ZONE", "a string", zone_type);
+            return Err(error.hint(ZONE_HINT).into());
         }
+        let literal = args.scalar_arguments[1].and_then(|zone| zone.try_as_str().flatten());
+        let zone = literal.filter(|_| !self.is_per_row).unwrap_or("+00:00");
+        parse_zone(zone)?;
         let has_zone = matches!(args.arg_fields[0].data_type(), DataType::Timestamp(_, Some(_)));
-        let returned = (!has_zone).then(|| zone.into());
-        let returned = DataType::Timestamp(TimeUnit::Nanosecond, returned);
+        let returned = DataType::Timestamp(TimeUnit::Nanosecond, (!has_zone).then(|| zone.into()));
         Ok(Arc::new(Field::new(self.name(), returned, true)))
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let ColumnarValue::Scalar(zone) = &args.args[1] else {
-            return internal_err!("AT TIME ZONE requires a constant time zone");
+        let zone_of = |data_type: &DataType| match data_type {
+            DataType::Timestamp(_, zone) => zone.clone(),
+            _ => None,
         };
-        let zone = zone.try_as_str().flatten().unwrap_or_default();
-        let there = DataType::Timestamp(TimeUnit::Nanosecond, Some(zone.into()));
-        let has_zone = matches!(args.args[0].data_type(), DataType::Timestamp(_, Some(_)));
-        if !has_zone {
-            let clock = DataType::Timestamp(TimeUnit::Nanosecond, None);
-            let times = args.args[0].cast_to(&clock, None)?.to_array(args.number_rows)?;
-            let times = as_timestamp_nanosecond_array(&times)?;
-            let zone_of_clock = Tz::from_str(zone)?;
-            let instants: TimestampNanosecondArray =
-                times.unary_opt(|time| local_to_utc(time, &zone_of_clock));
-            return Ok(ColumnarValue::Array(Arc::new(instants.with_timezone(zone))));
-        }
-        let shown_there = args.args[0].cast_to(&there, None)?;
-        to_local_time().invoke_with_args(ScalarFunctionArgs {
-            arg_fields: vec![Arc::new(Field::new("", there, true))],
-            args: vec![shown_there],
-            ..args
-        })
+        let given_zone = zone_of(&args.args[0].data_type());
+        let convert = if given_zone.is_some() { utc_to_local } else { local_to_utc };
+        let nanoseconds = DataType::Timestamp(TimeUnit::Nanosecond, given_zone);
+        let times = args.args[0].cast_to(&nanoseconds, None)?.to_array(args.number_rows)?;
+        let times = as_timestamp_nanosecond_array(&times)?;
+        let converted: TimestampNanosecondArray = match &args.args[1] {
+            ColumnarValue::Scalar(zone) => {
+                let zone = zone.try_as_str().flatten().map(parse_zone).transpose()?;
+                times.unary_opt(|time| convert(time, zone.as_ref()?))
+            }
+            names => {
+                let names = names.cast_to(&DataType::Utf8View, None)?.to_array(args.number_rows)?;
+                let mut zones = HashMap::new();
+                let mut converted = Vec::with_capacity(times.len());
+                for (time, name) in times.iter().zip(as_string_view_array(&names)?) {
+                    let Some((time, name)) = time.zip(name) else {
+                        converted.push(None);
+                        continue;
+                    };
+                    let zone = match zones.entry(name) {
+                        Entry::Occupied(known) => *known.get(),
+                        Entry::Vacant(new) => *new.insert(parse_zone(name)?),
+                    };
+                    converted.push(convert(time, &zone));
+                }
+                converted.into()
+            }
+        };
+        Ok(ColumnarValue::Array(Arc::new(converted.with_timezone_opt(zone_of(args.return_type())))))
     }
 }
 
-/// The instant at which clocks in a zone show a time: of two the one after they were set back. A time that they leave out is shown
-/// as if they had not been moved yet.
+fn parse_zone(name: &str) -> Result<Tz, Error> {
+    Tz::from_str(name).map_err(|_| {
+        Error::sql(format!("unknown time zone {}", quote_value(name)))
+            .with_code(ErrorCode::InvalidParameterValue)
+            .hint(ZONE_HINT)
+    })
+}
+
+fn utc_to_local(time: i64, zone: &Tz) -> Option<i64> {
+    let offset = zone.offset_from_utc_datetime(&DateTime::from_timestamp_nanos(time).naive_utc());
+    time.checked_add(i64::from(offset.fix().local_minus_utc()) * 1_000_000_000)
+}
+
+/// The instant of a local time. A repeated time is the later one, and a skipped time has the offset
+/// from before the transition.
 pub(super) fn local_to_utc(time: i64, zone: &Tz) -> Option<i64> {
     let time = DateTime::from_timestamp_nanos(time).naive_utc();
     let offset = match zone.offset_from_local_datetime(&time) {

@@ -1,8 +1,8 @@
-//! Range-checked `to_timestamp(seconds)` for DOUBLE. DataFusion 55 returns the year 2262 for every
-//! value that is too large, and 1970 for NaN; here both are errors.
+//! Corrections to `to_timestamp(seconds)`. DataFusion 55 returns the year 2262 for every DOUBLE
+//! that is too large and 1970 for NaN, and counts integer seconds from 1970 in local time.
 
 use datafusion::arrow::array::AsArray;
-use datafusion::arrow::datatypes::{DataType, Float64Type};
+use datafusion::arrow::datatypes::{DataType, Float64Type, TimeUnit};
 use datafusion::common::Result;
 use datafusion::common::config::ConfigOptions;
 use datafusion::execution::FunctionRegistry;
@@ -40,7 +40,12 @@ impl ScalarUDFImpl for ToTimestamp {
         self.inner.inner().with_updated_config(config).map(|inner| ToTimestamp { inner }.into())
     }
 
-    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+    fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if let Some(seconds) = args.args.first_mut().filter(|given| given.data_type().is_integer())
+        {
+            let instant = DataType::Timestamp(TimeUnit::Second, Some("+00:00".into()));
+            *seconds = seconds.cast_to(&DataType::Int64, None)?.cast_to(&instant, None)?;
+        }
         if let Some(given) = args.args.first().filter(|given| given.data_type().is_floating()) {
             let given = given.cast_to(&DataType::Float64, None)?.into_array(1)?;
             let mut seconds = given.as_primitive::<Float64Type>().iter().flatten();

@@ -68,15 +68,15 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT array_has([1, 2], 2)")
         .aliases(&["array_contains", "list_contains", "list_has"])
         .properties(&[SearchesList]),
-    function("array_has_all(a, b)", "Tests whether a contains every element of b.",
+    function("array_has_all(a, b)", "Tests whether a contains every non-NULL element of b.",
         "SELECT array_has_all([1, 2, 3], [3, 1])")
         .aliases(&["list_has_all"])
         .properties(&[SearchesList]),
-    function("array_has_any(a, b)", "Tests whether two lists have an element in common.",
+    function("array_has_any(a, b)", "Tests whether two lists have a non-NULL element in common.",
         "SELECT array_has_any([1, 2], [2, 5])")
         .aliases(&["arrays_overlap", "list_has_any"])
         .properties(&[SearchesList]),
-    function("array_intersect(a, b)", "Returns the distinct elements that are in both lists.",
+    function("array_intersect(a, b)", "Returns the distinct non-NULL elements of a that are in b.",
         "SELECT array_intersect([1, 2, 2], [2, 3])")
         .aliases(&["list_intersect"])
         .properties(&[ComparesListItems]),
@@ -246,7 +246,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["array_aggr", "array_aggregate", "list_aggr"]),
     function("list_count(list)", "Counts the elements that are not NULL.",
         "SELECT list_count([1, NULL, 3])")
-        .macros(&["list_count(x) AS cardinality(array_filter(x, v -> v IS NOT NULL))"]),
+        .macros(&["list_count(x) AS array_length(array_filter(x, v -> v IS NOT NULL))"]),
     function("list_first(list [, x -> condition])",
         "Returns the first element, or the first that satisfies a condition.",
         "SELECT list_first([10, 20])")
@@ -256,11 +256,13 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&["list_last(x) AS x[-1]"]),
     function("list_string_agg(list)", "Joins the elements with commas.",
         "SELECT list_string_agg(['a', 'b'])")
-        .macros(&["list_string_agg(x) AS array_to_string(x, ',')"]),
+        .macros(&[
+            "list_string_agg(x) AS CASE WHEN list_count(x) > 0 THEN array_to_string(x, ',') END",
+        ]),
     function("list_unique(list)", "Counts the distinct elements that are not NULL.",
         "SELECT list_unique([1, 1, NULL, 2])")
         .macros(&[
-            "list_unique(x) AS cardinality(array_filter(array_union(x, x), v -> v IS NOT NULL))",
+            "list_unique(x) AS array_length(array_filter(array_union(x, x), v -> v IS NOT NULL))",
         ]),
     function("make_array(value, ...)", "Builds a list; the same as [value, ...].",
         "SELECT make_array(1, 2, 3)")

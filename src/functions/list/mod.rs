@@ -5,3 +5,4 @@ pub(crate) mod catalog;
 pub(crate) mod compare;
 pub(crate) mod higher_order;
 pub(crate) mod range;
+pub(crate) mod set_ops;

@@ -5,12 +5,15 @@ use crate::functions::registry::{Entry, function};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[
-    function("ascii(string)", "Returns the Unicode code point of the first character.",
+    function("ascii(string)",
+        "Returns the Unicode code point of the first character; for an empty string, ascii returns \
+         0 and its aliases -1.",
         "SELECT ascii('é')")
         .aliases(&["unicode", "ord"])
         .macros(&[
-            "unicode(x) AS ascii(x)",
-            "ord(x) AS ascii(x)",
+            "unicode(x) AS CASE WHEN CAST(x AS VARCHAR) = '' THEN CAST(-1 AS INTEGER) ELSE \
+             ascii(x) END",
+            "ord(x) AS unicode(x)",
         ]),
     function("bar(x, low, high [, width])",
         "Draws x as a bar that is empty at low and has the full width (default 80) at high.",
@@ -68,9 +71,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("hamming(a, b)", "Counts the positions at which two strings of equal length differ.",
         "SELECT hamming('lamp', 'lump')")
         .aliases(&["mismatches"]),
-    function("hex(value)", "Encodes the bytes of a string or BLOB as upper-case hexadecimal.",
-        "SELECT hex('lo')")
-        .macros(&["hex(x) AS upper(encode(x, 'hex'))"]),
+    function("hex(value)",
+        "Formats an integer, or the bytes of a string or BLOB, as upper-case hexadecimal.",
+        "SELECT hex(255), hex('lo')"),
     function("initcap(string)",
         "Converts the first letter of each word to upper case and the rest to lower case.",
         "SELECT initcap('desk LAMP')"),
@@ -112,10 +115,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT overlay('lamp' PLACING 'u' FROM 2)"),
     function("parse_dirpath(path)", "Returns a path without its last component.",
         "SELECT parse_dirpath('data/2024/a.csv')")
-        .macros(&["parse_dirpath(x) AS regexp_replace(x, '/?[^/]*$', '')"]),
-    function("parse_filename(path)", "Returns the last component of a path.",
+        .macros(&[r"parse_dirpath(x) AS regexp_replace(x, '[/\\]?[^/\\]*$', '')"]),
+    function("parse_filename(path)", "Returns what follows the last slash or backslash of a path.",
         "SELECT parse_filename('data/2024/a.csv')")
-        .macros(&["parse_filename(x) AS regexp_replace(x, '^.*/', '')"]),
+        .macros(&[r"parse_filename(x) AS regexp_replace(x, '^.*[/\\]', '')"]),
     function("position(search IN string) or position(string, search)",
         "Returns the 1-based position of a substring, or 0 if it is absent.",
         "SELECT position('a' IN 'swath')"),
@@ -124,7 +127,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("repeat(string, n)", "Repeats a string n times.", "SELECT repeat('ab', 3)"),
     function("replace(string, search, replacement)", "Replaces every occurrence of a substring.",
         "SELECT replace('a-b-c', '-', '+')"),
-    function("reverse(string)", "Reverses the characters of a string.", "SELECT reverse('lamp')")
+    function("reverse(string)", "Reverses a string; combining marks stay with their letters.",
+        "SELECT reverse('lamp')")
         .properties(&[RejectsLists]),
     function("right(string, n)",
         "Returns the last n characters; a negative n drops characters from the start.",

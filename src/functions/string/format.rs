@@ -145,7 +145,8 @@ struct FormatSpec {
     /// Whether zeros stand between the sign and the digits.
     zeros: bool,
     width: usize,
-    groups: bool,
+    /// The separator between thousands.
+    separator: Option<char>,
     precision: Option<usize>,
     kind: Option<char>,
 }
@@ -184,8 +185,8 @@ impl FormatSpec {
             (self.zeros, rest) = (true, tail);
         }
         (self.width, rest) = number_in(rest)?;
-        if let [',' | '_', tail @ ..] = rest {
-            (self.groups, rest) = (true, tail);
+        if let [separator @ (',' | '_'), tail @ ..] = rest {
+            (self.separator, rest) = (Some(*separator), tail);
         }
         if let ['.', tail @ ..] = rest {
             let (precision, tail) = number_in(tail)?;
@@ -246,7 +247,10 @@ impl FormatSpec {
             },
             (Some(kind), Some(_)) => return Err(format!("unknown format specifier {kind:?}")),
         };
-        let digits = if self.groups { grouped(&digits) } else { digits };
+        let digits = match self.separator {
+            Some(separator) => grouped(&digits, separator),
+            None => digits,
+        };
         let sign = match (sign, self.sign) {
             (true, _) => "-",
             (false, Some('+')) => "+",
@@ -341,14 +345,14 @@ fn general(double: f64, precision: usize) -> String {
     trimmed(&format!("{double:.behind$}"))
 }
 
-/// Digits with a comma between each three before the point.
-fn grouped(digits: &str) -> String {
+/// Inserts a separator between the thousands of the integer part.
+fn grouped(digits: &str, separator: char) -> String {
     let len = digits.find(|part: char| !part.is_ascii_digit()).unwrap_or(digits.len());
     let (whole, rest) = digits.split_at(len);
     let mut text = String::new();
     for (at, digit) in whole.chars().enumerate() {
         if at > 0 && (len - at) % 3 == 0 {
-            text.push(',');
+            text.push(separator);
         }
         text.push(digit);
     }
@@ -406,7 +410,7 @@ fn percent(pattern: &str, values: &[Value<'_>]) -> Result<String, String> {
             match flag {
                 '-' => shape.align = Some('<'),
                 '0' => shape.zeros = true,
-                ',' | '\'' => shape.groups = true,
+                ',' | '\'' => shape.separator = Some(','),
                 sign => shape.sign = Some(*sign),
             }
             rest = tail;

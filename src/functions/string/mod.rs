@@ -5,10 +5,12 @@ mod byte_size;
 pub(crate) mod catalog;
 mod encoding;
 pub(crate) mod format;
+mod hex;
 mod json;
 pub(crate) mod regexp;
 pub(crate) mod regexp_catalog;
 pub(crate) mod regexp_fast_path;
+mod reverse;
 mod shift_left;
 mod similarity;
 pub(crate) mod slice;
@@ -31,7 +33,8 @@ const TEXT: DataType = DataType::Utf8View;
 
 /// The functions of the private submodules.
 pub(crate) fn functions() -> Vec<ScalarUDF> {
-    let mut all = vec![bar::bar(), shift_left(), split::split_text()];
+    let mut all =
+        vec![bar::bar(), hex::hex(), reverse::reverse(), shift_left(), split::split_text()];
     all.extend(byte_size::functions());
     all.extend(encoding::functions());
     all.extend(json::functions());

@@ -15,6 +15,7 @@ use datafusion::logical_expr::{
 
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::array_udf;
+use crate::functions::struct_map::lookup;
 
 /// `typeof(x)`: the type of a value as SQL writes it.
 pub(crate) fn type_of() -> ScalarUDF {
@@ -42,7 +43,8 @@ pub(crate) fn sparkline() -> ScalarUDF {
     ScalarUDF::new_from_impl(Sparkline { signature: Signature::any(1, Volatility::Immutable) })
 }
 
-/// Plans `text[i]` and `text[i:j]`, which DataFusion takes for lists only.
+/// Plans the subscripts that DataFusion lacks: `text[i]`, `text[i:j]`, and `map[key]` for a key
+/// that is not a literal.
 #[derive(Debug)]
 pub(crate) struct StringSlicePlanner;
 
@@ -52,6 +54,13 @@ impl ExprPlanner for StringSlicePlanner {
         access: RawFieldAccessExpr,
         schema: &DFSchema,
     ) -> Result<PlannerResult<RawFieldAccessExpr>> {
+        if let GetFieldAccess::ListIndex { key } = &access.field_access
+            && key.as_literal().is_none()
+            && matches!(access.expr.get_type(schema), Ok(DataType::Map(..)))
+        {
+            let arguments = vec![access.expr.clone(), (**key).clone()];
+            return Ok(PlannerResult::Planned(lookup::function().call(arguments)));
+        }
         let is_text = matches!(
             access.expr.get_type(schema),
             Ok(DataType::Utf8 | DataType::LargeUtf8 | DataType::Utf8View)

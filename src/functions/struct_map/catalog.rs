@@ -31,7 +31,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Builds a struct from alternating field names and values.",
         "SELECT named_struct('id', 1, 'name', 'lamp')")
         .properties(&[Constructor]),
-    function("row(value, ...)", "Builds a struct, as struct does.", "SELECT row(1, 'lamp')"),
+    function("row(value, ...)", "Builds a struct, as struct does.", "SELECT row(1, 'lamp')")
+        .properties(&[Constructor]),
     function("struct(value, ...)", "Builds a struct whose fields are named c0, c1 and so on.",
         "SELECT struct(1, 'lamp')")
         .properties(&[Constructor]),

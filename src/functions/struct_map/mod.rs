@@ -2,3 +2,4 @@
 //! catalog.
 
 pub(crate) mod catalog;
+pub(crate) mod lookup;

@@ -1,12 +1,12 @@
-//! EXTRACT from a timestamp difference: the difference is days plus a time of day, so
-//! `extract(hour FROM a - b)` is less than 24, even after it has become an interval.
+//! EXTRACT from an interval or a timestamp difference. The difference is days plus a time of day,
+//! so `extract(hour FROM a - b)` is less than 24, even after it has become an interval.
 //!
-//! DataFusion returns the total hours, minutes and seconds. `extract(day ...)` and
-//! `extract(epoch ...)` are totals in SQL too, but DataFusion drops the fraction of the latter.
+//! DataFusion returns the total hours, minutes and seconds of a difference, and drops the fraction
+//! of a second from `epoch`, `millisecond` and `microsecond`.
 
 use datafusion::arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
 use datafusion::common::tree_node::Transformed;
-use datafusion::common::{DFSchema, Result, ScalarValue};
+use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
 
 use crate::functions::operators;
@@ -28,42 +28,51 @@ fn may_extract_from_duration(expr: &Expr) -> bool {
 }
 
 fn rewrite_extract(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
-    if let Expr::Cast(given) = &expr {
+    if let Expr::Cast(given) = &expr
+        && may_extract_from_duration(&expr)
+    {
         return Ok(match given.expr.get_type(schema)? {
-            DataType::Duration(_) => {
-                let nanos = cast(*given.expr.clone(), DataType::Duration(TimeUnit::Nanosecond));
-                Transformed::yes(operators::days_and_rest().call(vec![nanos]))
-            }
+            DataType::Duration(_) => Transformed::yes(as_interval(&given.expr)),
             _ => Transformed::no(expr),
         });
     }
     let Expr::ScalarFunction(call) = &expr else { return Ok(Transformed::no(expr)) };
-    let [Expr::Literal(part, _), elapsed] = &call.args[..] else {
+    let ("date_part", [Expr::Literal(part, _), span]) = (call.name(), &call.args[..]) else {
         return Ok(Transformed::no(expr));
     };
-    let part = part.try_as_str().flatten().unwrap_or_default().to_lowercase();
-    match elapsed.get_type(schema) {
-        Ok(DataType::Duration(_)) => {}
-        Ok(DataType::Interval(IntervalUnit::MonthDayNano)) if part == "epoch" => {
-            return Ok(Transformed::yes(
-                operators::seconds_of_interval().call(vec![elapsed.clone()]),
-            ));
-        }
-        _ => return Ok(Transformed::no(expr)),
-    }
-    if part == "epoch" {
-        let nanos = cast(elapsed.clone(), DataType::Duration(TimeUnit::Nanosecond));
-        let nanos = cast(cast(nanos, DataType::Int64), DataType::Float64);
-        return Ok(Transformed::yes(nanos / lit(1_000_000_000_f64)));
-    }
-    let count: i64 = match part.trim_end_matches('s') {
-        "hour" => 24,
-        "minute" => 60,
-        "second" => 60,
-        "millisecond" => 60_000,
-        "microsecond" => 60_000_000,
+    let is_duration = match span.get_type(schema) {
+        Ok(DataType::Duration(_)) => true,
+        Ok(DataType::Interval(IntervalUnit::MonthDayNano)) => false,
         _ => return Ok(Transformed::no(expr)),
     };
-    let count = ScalarValue::from(count).cast_to(&expr.get_type(schema)?)?;
-    Ok(Transformed::yes(expr % lit(count)))
+    let part = part.try_as_str().flatten().unwrap_or_default().to_lowercase();
+    let interval = || if is_duration { as_interval(span) } else { span.clone() };
+    let micros = || match is_duration {
+        true => ticks(span, TimeUnit::Microsecond) % lit(60_000_000_i64),
+        false => operators::microseconds_of_minute().call(vec![span.clone()]),
+    };
+    let field = |name: &str| call.func.call(vec![lit(name), interval()]);
+    let value = match part.trim_end_matches('s') {
+        "epoch" if is_duration => {
+            cast(ticks(span, TimeUnit::Nanosecond), DataType::Float64) / lit(1e9_f64)
+        }
+        "epoch" => operators::seconds_of_interval().call(vec![span.clone()]),
+        "microsecond" => micros(),
+        "millisecond" => micros() / lit(1_000_i64),
+        "quarter" => field("month") / lit(3_i32) + lit(1_i32),
+        name @ ("year" | "month") if is_duration => field(name),
+        "hour" if is_duration => expr.clone() % lit(24_i32),
+        "minute" | "second" if is_duration => expr.clone() % lit(60_i32),
+        _ => return Ok(Transformed::no(expr)),
+    };
+    value.cast_to(&expr.get_type(schema)?, schema).map(Transformed::yes)
+}
+
+fn as_interval(duration: &Expr) -> Expr {
+    let nanos = cast(duration.clone(), DataType::Duration(TimeUnit::Nanosecond));
+    operators::days_and_rest().call(vec![nanos])
+}
+
+fn ticks(duration: &Expr, unit: TimeUnit) -> Expr {
+    cast(cast(duration.clone(), DataType::Duration(unit)), DataType::Int64)
 }

@@ -7,13 +7,13 @@
 //! | `clamp_timestamps` | Values outside the nanosecond range can be compared |
 //! | `coercion` | DOUBLE wins over DECIMAL, and TIMESTAMP over DATE |
 //! | `decorrelate` | Correlated subqueries become joins; IN and EXISTS work anywhere |
-//! | `interval_extract` | The hours of a timestamp difference are those within a day |
+//! | `interval_extract` | Fields of intervals and timestamp differences are those of SQL |
 //! | `literal_precision` | An integer literal does not widen a DECIMAL needlessly |
 //! | `nested_comparison` | Lists and structs compare as in ORDER BY |
 //! | `normalize_intervals` | Intervals are compared, sorted and grouped by length |
 //! | `normalize_nan` | All NaNs are one value (also has a physical rule) |
 //! | `normalize_zero` | -0.0 and 0.0 are one value |
-//! | `string_casts` | Casts between strings and timestamps use the SQL format |
+//! | `string_casts` | Casts from and to strings use the SQL formats |
 //! | `time_zones` | TIMESTAMPTZ uses the session time zone, and casts apply its offset |
 //! | `volatile_calls` | Each written `random()` is evaluated once per row |
 

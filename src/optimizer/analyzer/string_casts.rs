@@ -1,102 +1,112 @@
-//! String casts in SQL format: timestamps and lists to strings, and strings to dates and
-//! timestamps.
+//! String casts in SQL format: strings to numbers, times, intervals, lists and structs, and
+//! timestamps and lists to strings.
 //!
-//! Arrow writes `2024-01-01T10:00:00` and cannot parse `2024-01-01 10:00`. Runs after type
-//! coercion, so that the implicit casts of comparisons and `||` are present.
+//! Arrow writes `2024-01-01T10:00:00`, and cannot parse `2024-01-01 10:00`, `1e3` as an integer, or
+//! `[1, 2]`.
 
-use std::borrow::Cow;
-use std::sync::LazyLock;
-
-use datafusion::arrow::datatypes::DataType;
-use datafusion::common::DFSchema;
+use datafusion::arrow::datatypes::{DataType, IntervalUnit};
 use datafusion::common::tree_node::Transformed;
-use datafusion::logical_expr::{Expr, ExprSchemable, ScalarUDF, cast, lit};
-use regex::Regex;
+use datafusion::common::{DFSchema, Result};
+use datafusion::logical_expr::{Expr, ExprSchemable, lit};
 
-use crate::functions::cast::nested_to_string;
+use crate::functions::cast::{from_string, nested_to_string};
 use crate::functions::datetime;
 use crate::optimizer::rule::ExprRule;
+use crate::optimizer::{cast_parts, is_cast};
 
-/// A timestamp to the minute, and a zone.
-static TO_THE_MINUTE: LazyLock<Option<Regex>> = LazyLock::new(|| {
-    Regex::new(r"^\s*(\d{4}-\d{2}-\d{2}[ T]\d{2}:\d{2})(\s*(?:Z|[+-]\d{2}(?::?\d{2})?)?)\s*$").ok()
-});
+const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 
-/// The rule.
-pub(crate) const RULE: ExprRule = ExprRule {
-    name: "string_casts",
-    is_wanted: crate::optimizer::is_cast,
-    change: |expr, schema| Ok(rewrite_cast(expr, schema)),
-};
+/// The rule for casts that round or unescape. It runs before type coercion, so that it sees only
+/// explicit casts: in the comparison `s > 2`, the string `2.4` must not be rounded.
+pub(crate) const EXPLICIT_RULE: ExprRule =
+    ExprRule { name: "string_casts_explicit", is_wanted: is_cast, change: rewrite_explicit_cast };
 
-fn rewrite_cast(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
-    let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr) else {
-        return Transformed::no(expr);
-    };
-    match into {
-        DataType::Timestamp(_, zone) => {
-            let has_zone = zone.is_some();
-            if let Some(text) = text_of(inner) {
-                let spelled = match has_zone {
-                    true => with_seconds(text).unwrap_or_else(|| text.to_string()),
-                    false => datetime::clock_of(text).into_owned(),
-                };
-                *inner = lit(spelled);
-            } else if !has_zone && inner.get_type(schema).is_ok_and(|given| given.is_string()) {
-                let text = cast(std::mem::take(inner), DataType::Utf8View);
-                *inner = datetime::clock_text().call(vec![text]);
-            } else {
-                return Transformed::no(expr);
-            }
-            Transformed::yes(expr)
-        }
-        DataType::Date32 => respelled(expr, schema, datetime::date_of, datetime::date_text),
-        DataType::Time64(_) => respelled(expr, schema, datetime::time_of, datetime::time_text),
-        DataType::Utf8 | DataType::LargeUtf8 | DataType::Utf8View
-            if inner.get_type(schema).is_ok_and(|given| {
-                let is_time = matches!(
-                    given,
-                    DataType::Timestamp(..) | DataType::Interval(_) | DataType::Duration(_)
-                );
-                given.is_nested() || is_time
-            }) =>
-        {
-            let shown = std::mem::take(inner);
-            *inner = nested_to_string::shown().call(vec![shown]);
-            Transformed::yes(expr)
-        }
-        _ => Transformed::no(expr),
+/// The rule for the other casts. It runs after type coercion, so that the implicit casts of
+/// comparisons and `||` are present.
+pub(crate) const RULE: ExprRule =
+    ExprRule { name: "string_casts", is_wanted: is_cast, change: rewrite_cast };
+
+fn rewrite_explicit_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    let Some((inner, target)) = cast_parts(&mut expr) else { return Ok(Transformed::no(expr)) };
+    match inner.get_type(schema).is_ok_and(|source| needs_parsing(&source, target)) {
+        true => parse(expr),
+        false => Ok(Transformed::no(expr)),
     }
 }
 
-/// A cast with another spelling of its text: now if it is a literal, else by a function.
-fn respelled(
-    mut expr: Expr,
-    schema: &DFSchema,
-    spell: fn(&str) -> Cow<'_, str>,
-    speller: fn() -> ScalarUDF,
-) -> Transformed<Expr> {
-    let Some((inner, _)) = crate::optimizer::cast_parts(&mut expr) else {
-        return Transformed::no(expr);
-    };
-    if let Some(text) = text_of(inner) {
-        *inner = lit(spell(text).into_owned());
-    } else if inner.get_type(schema).is_ok_and(|given| given.is_string()) {
-        let text = cast(std::mem::take(inner), DataType::Utf8View);
-        *inner = speller().call(vec![text]);
-    } else {
-        return Transformed::no(expr);
+fn needs_parsing(source: &DataType, target: &DataType) -> bool {
+    match (source, target) {
+        (DataType::List(source), DataType::List(target)) => {
+            let (source, target) = (source.data_type(), target.data_type());
+            needs_parsing(source, target) || is_string(source) && target.is_temporal()
+        }
+        (DataType::Time32(_) | DataType::Time64(_), target) => *target == INTERVAL,
+        (_, DataType::Binary | DataType::BinaryView | DataType::Struct(_)) => is_string(source),
+        _ => is_string(source) && (target.is_numeric() || target.is_list()),
     }
-    Transformed::yes(expr)
+}
+
+fn is_string(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::Dictionary(_, values) => values.is_string(),
+        other => other.is_string(),
+    }
+}
+
+/// Replaces a cast by our own. The cast of a literal is kept if Arrow gives the same number or
+/// fails too, so that other rules recognize it and its error is raised during planning.
+fn parse(mut expr: Expr) -> Result<Transformed<Expr>> {
+    let is_try = matches!(expr, Expr::TryCast(_));
+    let Some((inner, target)) = cast_parts(&mut expr) else { return Ok(Transformed::no(expr)) };
+    if let Expr::Literal(value, _) = &*inner
+        && !target.is_nested()
+    {
+        match (from_string::cast_constant(value, target), value.cast_to(target).ok()) {
+            (ours, arrows) if ours == arrows => return Ok(Transformed::no(expr)),
+            (Some(ours), _) => return Ok(Transformed::yes(lit(ours))),
+            (None, _) => {}
+        }
+    }
+    from_string::call(std::mem::take(inner), target, is_try).map(Transformed::yes)
+}
+
+fn rewrite_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    let Some((inner, target)) = cast_parts(&mut expr) else { return Ok(Transformed::no(expr)) };
+    let is_time =
+        matches!(target, DataType::Timestamp(..) | DataType::Date32 | DataType::Time64(_));
+    if is_time && let Some(text) = text_of(inner) {
+        // The cast stays, because `clamp_timestamps` looks for it.
+        let normalized = match target {
+            DataType::Timestamp(_, Some(_)) => {
+                datetime::instant_of(text).unwrap_or_else(|| text.to_string())
+            }
+            DataType::Timestamp(_, None) => datetime::clock_of(text).into_owned(),
+            DataType::Date32 => datetime::date_of(text).into_owned(),
+            _ => datetime::time_of(text).into_owned(),
+        };
+        *inner = lit(normalized);
+        return Ok(Transformed::yes(expr));
+    }
+    if (is_time || *target == INTERVAL) && inner.get_type(schema).is_ok_and(|of| is_string(&of)) {
+        return parse(expr);
+    }
+    if target.is_string() && inner.get_type(schema).is_ok_and(|of| has_own_format(&of)) {
+        *inner = nested_to_string::shown().call(vec![std::mem::take(inner)]);
+        return Ok(Transformed::yes(expr));
+    }
+    Ok(Transformed::no(expr))
+}
+
+/// Whether swath writes values of a type differently from Arrow.
+fn has_own_format(data_type: &DataType) -> bool {
+    data_type.is_nested()
+        || matches!(
+            data_type,
+            DataType::Timestamp(..) | DataType::Interval(_) | DataType::Duration(_)
+        )
 }
 
 fn text_of(expr: &Expr) -> Option<&str> {
     let Expr::Literal(value, _) = expr else { return None };
     value.try_as_str().flatten()
-}
-
-/// A timestamp that ends with its minute, with the seconds that it does not have.
-fn with_seconds(text: &str) -> Option<String> {
-    let found = TO_THE_MINUTE.as_ref()?.captures(text)?;
-    Some(format!("{}:00{}", &found[1], &found[2]))
 }

@@ -15,6 +15,7 @@ use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
+use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Operator, cast, lit};
 use datafusion::optimizer::AnalyzerRule;
 
@@ -25,7 +26,8 @@ use crate::optimizer::rule::ExprRule;
 pub(crate) const RULE: ExprRule =
     ExprRule { name: "time_zones", is_wanted: may_involve_time_zone, change: rewrite_expr };
 
-/// Puts instants that a statement makes into the zone of the session. Runs before type coercion, which looks at their types.
+/// Gives the instants that functions create the session time zone. Runs before type coercion, which
+/// depends on their types.
 #[derive(Debug, Default)]
 pub(crate) struct SessionZone;
 
@@ -46,7 +48,8 @@ impl AnalyzerRule for SessionZone {
 }
 
 fn makes_instants(expr: &Expr) -> bool {
-    matches!(expr, Expr::ScalarFunction(call) if call.name() == "at_time_zone")
+    const FUNCTIONS: [&str; 4] = ["at_time_zone", "date_bin", "strptime", "try_strptime"];
+    matches!(expr, Expr::ScalarFunction(call) if FUNCTIONS.contains(&call.name()))
 }
 
 fn may_involve_time_zone(expr: &Expr) -> bool {
@@ -79,13 +82,42 @@ fn zone_of(expr: &Expr, schema: &DFSchema) -> Option<Arc<str>> {
 
 /// `TIMESTAMP '2024-07-01 12:00' AT TIME ZONE 'Europe/Berlin'`
 fn in_session(expr: Expr, schema: &DFSchema, zone: &str) -> Transformed<Expr> {
-    match zone_of(&expr, schema) {
-        Some(own) if *own != *zone => {
-            let wanted = DataType::Timestamp(TimeUnit::Nanosecond, Some(zone.into()));
-            Transformed::yes(cast(expr, wanted))
+    let (expr, is_changed) = match expr {
+        Expr::ScalarFunction(call) if call.name() == "date_bin" => {
+            return keep_zone_of_origin(call, schema).update_data(Expr::ScalarFunction);
         }
-        _ => Transformed::no(expr),
+        Expr::ScalarFunction(call)
+            if call.name() == "at_time_zone"
+                && !matches!(call.args[..], [_, Expr::Literal(..)]) =>
+        {
+            (datetime::at_row_zone().call(call.args), true)
+        }
+        other => (other, false),
+    };
+    match expr.get_type(schema) {
+        Ok(DataType::Timestamp(unit, Some(own)))
+            if *own != *zone && !(is_utc(&own) && is_utc(zone)) =>
+        {
+            Transformed::yes(cast(expr, DataType::Timestamp(unit, Some(zone.into()))))
+        }
+        _ => Transformed::new_transformed(expr, is_changed),
     }
+}
+
+/// `time_bucket` casts its origin to TIMESTAMP, which `date_bin` takes for UTC. Next to an instant,
+/// an origin that is an instant must stay one.
+fn keep_zone_of_origin(mut call: ScalarFunction, schema: &DFSchema) -> Transformed<ScalarFunction> {
+    let is_instant =
+        |expr: &Expr| matches!(expr.get_type(schema), Ok(DataType::Timestamp(_, Some(_))));
+    if let [_, time, Expr::Cast(origin)] = &call.args[..]
+        && is_instant(time)
+        && is_instant(&origin.expr)
+        && let Ok(time_type) = time.get_type(schema)
+    {
+        call.args[2] = cast(origin.expr.as_ref().clone(), time_type);
+        return Transformed::yes(call);
+    }
+    Transformed::no(call)
 }
 
 /// `date_part('epoch', t)`

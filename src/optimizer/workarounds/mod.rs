@@ -20,6 +20,7 @@ pub(crate) mod leaf_projection_names;
 pub(crate) mod null_equality;
 pub(crate) mod range_ordering;
 pub(crate) mod recursive_nullability;
+pub(crate) mod regex_match_all;
 pub(crate) mod sort_pushdown;
 pub(crate) mod unwrap_lossy_cast;
 pub(crate) mod window_string_view;

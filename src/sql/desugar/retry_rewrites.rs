@@ -11,7 +11,7 @@ use datafusion::sql::sqlparser::ast::{
     Statement, TimezoneInfo, UnaryOperator, VisitorMut,
 };
 
-use super::syntax::{is_called, text_in};
+use super::syntax::text_in;
 use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::{visit_expressions_mut, walk_mut};
@@ -51,26 +51,6 @@ pub(crate) fn negate_by_multiplication(statement: &mut Statement) {
             let inner = Expr::Nested(inner.clone());
             *expr =
                 build::nested(build::binary(inner, BinaryOperator::Multiply, build::minus_one()));
-        }
-        ControlFlow::<()>::Continue(())
-    });
-}
-
-/// `median(t)` as the time of the median of microseconds, for a statement that the planner has refused for it.
-pub(crate) fn compute_time_quantiles(statement: &mut Statement) {
-    let _ = visit_expressions_mut(statement, |expr| {
-        if let Expr::Function(function) = &*expr
-            && ["median", "percentile_cont"].iter().any(|name| is_called(function, name))
-        {
-            let mut function = function.clone();
-            if let FunctionArguments::List(list) = &mut function.args
-                && let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(time))) =
-                    list.args.first_mut()
-            {
-                *time = build::call("epoch_us", [time.clone()]);
-            }
-            let micros = build::cast(Expr::Function(function), DataType::BigInt(None));
-            *expr = build::call("epoch_us", [micros]);
         }
         ControlFlow::<()>::Continue(())
     });

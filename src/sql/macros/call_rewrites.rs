@@ -4,7 +4,7 @@
 //! They run during macro expansion because their results may be calls of macros.
 
 use datafusion::sql::sqlparser::ast::{
-    AccessExpr, Array, DataType as SqlType, Expr, Function, FunctionArg, FunctionArgExpr,
+    AccessExpr, DataType as SqlType, Expr, Function, FunctionArg, FunctionArgExpr,
     FunctionArgumentClause, FunctionArguments, Ident, ObjectName, TimezoneInfo, Value,
 };
 
@@ -87,6 +87,10 @@ pub(super) fn rewrite_ordered_set(function: &mut Function) {
         && list.args.is_empty()
     {
         list.args.push(FunctionArg::Unnamed(FunctionArgExpr::Expr(ordered.expr.clone())));
+        if ordered.options.asc == Some(false) {
+            // The order decides between values that are equally frequent.
+            function.name = build::object_name("mode_from_above");
+        }
         function.within_group.clear();
         return;
     }
@@ -153,24 +157,30 @@ pub(super) fn rewrite_list_aggregate(function: &mut Function) -> Result<()> {
     Ok(())
 }
 
-/// Rewrites `quantile_cont(x, [0.1, 0.9])` to a list with one call per fraction.
+/// Rewrites `quantile_cont(x, [0.1, 0.9])` to a list with one call per fraction. Without values,
+/// the result is NULL instead of a list of NULLs.
 pub(super) fn split_quantile_list(function: &Function) -> Option<Expr> {
     let FunctionArguments::List(list) = &function.args else { return None };
-    let [_, FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Array(parts)))] = &list.args[..]
+    let FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Array(fractions))) = list.args.last()?
     else {
         return None;
     };
-    if !has_property(function.name.to_string().to_lowercase().as_str(), Property::Quantile) {
+    let is_quantile = has_property(&function.name.to_string().to_lowercase(), Property::Quantile);
+    if !is_quantile || list.args.len() + function.within_group.len() != 2 {
         return None;
     }
-    let calls = parts.elem.iter().map(|part| {
+    let call = |fraction: &Expr| {
         let mut call = function.clone();
         if let FunctionArguments::List(list) = &mut call.args {
-            list.args[1] = FunctionArg::Unnamed(FunctionArgExpr::Expr(part.clone()));
+            list.args.pop();
+            list.args.push(build::argument(fraction.clone()));
         }
         Expr::Function(call)
-    });
-    Some(Expr::Array(Array { elem: calls.collect(), named: false }))
+    };
+    // This call also makes the query an aggregation if the list is empty.
+    let has_values =
+        build::is_not_null(call(fractions.elem.first().unwrap_or(&build::number(0.5))));
+    Some(build::case([(has_values, build::array(fractions.elem.iter().map(call)))], None))
 }
 
 /// Rewrites `regexp_extract(string, pattern, ['a', 'b'])` to a struct with one field per group.

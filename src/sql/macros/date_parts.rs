@@ -1,7 +1,8 @@
 //! Date parts such as 'month': their alternative names, and the calls in which a date part selects
 //! a built-in macro.
 
-use datafusion::sql::sqlparser::ast::Expr;
+use datafusion::arrow::array::timezone::Tz;
+use datafusion::sql::sqlparser::ast::{DataType, Expr};
 
 use crate::common::error::{Error, ErrorCode};
 use crate::sql::ast::build;
@@ -58,6 +59,24 @@ pub(super) fn difference_macro(function: &str, part: &Expr) -> String {
     };
     let prefix = if function.ends_with("diff") { "date_diff" } else { "date_sub" };
     format!("{prefix}_{}", canonical_date_part(&part.unwrap_or_default()))
+}
+
+/// The macro for a `time_bucket` whose third argument is an offset or a time zone, not an origin.
+pub(super) fn bucket_macro(start: &Expr) -> Option<&'static str> {
+    match start {
+        Expr::Nested(inner) | Expr::UnaryOp { expr: inner, .. } => bucket_macro(inner),
+        Expr::Interval(_) | Expr::Cast { data_type: DataType::Interval { .. }, .. } => {
+            Some("time_bucket_shifted")
+        }
+        Expr::Value(value) => {
+            let text = build::text_of(&value.value)?;
+            // A misspelled name gets the error for an unknown time zone.
+            let is_zone = text.parse::<Tz>().is_ok()
+                || text.contains('/') && text.starts_with(char::is_alphabetic);
+            is_zone.then_some("time_bucket_in_zone")
+        }
+        _ => None,
+    }
 }
 
 pub(super) fn missing_part_error(function: &str) -> Error {

@@ -83,14 +83,13 @@ impl Expander<'_> {
 
     fn expand_call(&mut self, expr: &mut Expr) -> Result<()> {
         let Expr::Function(function) = expr else { return Ok(()) };
-        rewrite_ordered_set(function);
-        resolve_variadic_alias(function);
-        rewrite_list_aggregate(function)?;
         if let Some(list) = split_quantile_list(function) {
             *expr = list;
             return Ok(());
         }
-        let Expr::Function(function) = expr else { return Ok(()) };
+        rewrite_ordered_set(function);
+        resolve_variadic_alias(function);
+        rewrite_list_aggregate(function)?;
         let Some((mut args, named)) = plain_args(function) else { return Ok(()) };
         let mut name = function.name.clone();
         let lower = name.to_string().to_lowercase();
@@ -154,9 +153,17 @@ impl Expander<'_> {
             {
                 args.swap(0, 1);
             }
-            ("time_bucket", [width @ Expr::Value(_), ..]) => {
-                let interval = SqlType::Interval { fields: None, precision: None };
-                args[0] = build::cast(width.clone(), interval);
+            ("time_bucket", [width, rest @ ..]) => {
+                if let [_, start] = rest
+                    && let Some(selected) = date_parts::bucket_macro(start)
+                    && !self.own.contains_key(&(function.to_string(), 3))
+                {
+                    *name = build::object_name(selected);
+                }
+                if matches!(width, Expr::Value(_)) {
+                    let interval = SqlType::Interval { fields: None, precision: None };
+                    args[0] = build::cast(width.clone(), interval);
+                }
             }
             _ => {}
         }

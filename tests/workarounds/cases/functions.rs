@@ -48,6 +48,78 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "has_all_null_list",
+        files: &["src/functions/list/set_ops.rs"],
+        defect: "`array_has_all` is true for a NULL list if no list in the batch has an element.",
+        sql: "SELECT array_has_all(a, b) IS NULL FROM (VALUES ([1], NULL::BIGINT[])) t(a, b)",
+        plain: Gives(Rows("false")),
+        right: Rows("true"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "map_computed_key",
+        files: &["src/functions/struct_map/lookup.rs"],
+        defect: "A map subscript must be a constant, and panics if it is a list.",
+        sql: "SELECT map([1, 2], [7, 8])[k] FROM (VALUES (2)) t(k)",
+        plain: Gives(Error(&["scalars"])),
+        right: Rows("8"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "position_of_null_list",
+        files: &["src/sql/desugar/expr/workarounds.rs"],
+        defect: "`array_position` does not find NULL in a list of lists.",
+        sql: "SELECT array_position([[1], NULL], NULL) IS NULL",
+        plain: Gives(Rows("true")),
+        right: Rows("false"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "lag_null_offset",
+        files: &["src/sql/desugar/expr/workarounds.rs"],
+        defect: "`lag` and `lead` take a NULL offset for 0.",
+        sql: "SELECT lag(x, NULL) OVER () IS NULL FROM (VALUES (1)) t(x)",
+        plain: Gives(Rows("false")),
+        right: Rows("true"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "regr_count_distinct",
+        files: &["src/sql/desugar/expr/workarounds.rs"],
+        defect: "`regr_count` ignores DISTINCT.",
+        sql: "SELECT regr_count(DISTINCT y, x) FROM (VALUES (1, 2), (1, 2)) t(y, x)",
+        plain: Gives(Rows("2")),
+        right: Rows("1"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "interval_milliseconds",
+        files: &["src/optimizer/analyzer/interval_extract.rs"],
+        defect: "The milliseconds of an interval lack the fraction of its second.",
+        sql: "SELECT extract(millisecond FROM INTERVAL '2.5 seconds')",
+        plain: Gives(Rows("2000")),
+        right: Rows("2500"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "struct_min_null_field",
+        files: &["src/optimizer/analyzer/nested_comparison.rs"],
+        defect: "`min` and `max` of structs skip NULL fields when they compare.",
+        sql: "SELECT min(s)['k'] IS NULL FROM (VALUES ({'k': NULL::BIGINT}), ({'k': 1})) t(s)",
+        plain: Gives(Rows("true")),
+        right: Rows("false"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "regex_match_all",
+        files: &["src/optimizer/workarounds/regex_match_all.rs"],
+        defect: "A match of the pattern `.*` is false instead of NULL for a NULL string.",
+        sql: "SELECT regexp_like(s, '.*') IS NULL FROM (VALUES (NULL::VARCHAR)) t(s)",
+        plain: Gives(Rows("false")),
+        right: Rows("true"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "grouped_corr_cancellation",
         files: &["src/functions/aggregate/statistical.rs"],
         defect: "Grouped `corr` uses plain sums of squares, which cancel when values are large \

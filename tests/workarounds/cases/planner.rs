@@ -47,8 +47,8 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
-        name: "retry_median_of_dates",
-        files: &["src/engine/planner/logical.rs"],
+        name: "median_of_dates",
+        files: &["src/functions/aggregate/quantile_cont.rs"],
         defect: "`median` and `percentile_cont` reject dates and timestamps.",
         sql: "SELECT median(d)::DATE FROM (VALUES (DATE '2024-01-01'), (DATE '2024-01-03')) t(d)",
         plain: Gives(Error(&["'median'", "Date"])),

@@ -9,6 +9,7 @@
 mod currency;
 mod datetime;
 mod formatted_number;
+mod interval;
 mod month_names;
 mod null_words;
 mod number;
@@ -20,10 +21,11 @@ use datafusion::arrow::datatypes::DataType;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::datetime::{
-    DateOrder, Moment, names_offset, parse_date, parse_time, parts_by, with_all_parts,
+    DateOrder, Moment, names_offset, parse_date, parse_time, with_all_parts,
 };
 use self::datetime::{formatted_date, formatted_moment, parse_timestamp};
 pub(crate) use self::formatted_number::{Features, FormattedNumber, NumberFormat};
+pub(crate) use self::interval::parse_interval;
 pub(crate) use self::month_names::NamedDate;
 pub(crate) use self::null_words::{DUMP_NULL, is_null_word};
 use self::number::ungroup;

@@ -136,7 +136,12 @@ fn rewrite_call(function: &Function, lookups: Lookups<'_>) -> Option<Expr> {
         "list_transform" | "array_transform" | "array_filter" => {
             nested::rewrite_indexed_lambda(function)
         }
-        "lag" | "lead" => window::rewrite_computed_default(function)
+        "array_position" | "array_indexof" | "list_position" | "list_indexof" => {
+            workarounds::position_of_null(function)
+        }
+        "regr_count" => workarounds::count_distinct_pairs(function),
+        "lag" | "lead" => workarounds::shift_by_null(function)
+            .or_else(|| window::rewrite_computed_default(function))
             .or_else(|| workarounds::ignore_nulls_as_lag(function)),
         _ => window::rewrite_sliding_bool_aggregate(function)
             .or_else(|| workarounds::sort_distinct_aggregate(function)),

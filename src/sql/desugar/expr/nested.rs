@@ -4,8 +4,8 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    AccessExpr, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
-    LambdaFunction, Subscript,
+    AccessExpr, BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments,
+    Ident, LambdaFunction, Subscript,
 };
 
 use crate::functions::list::higher_order;
@@ -73,11 +73,19 @@ fn is_half_open(access: &AccessExpr) -> bool {
         if lower_bound.is_none() || upper_bound.is_none())
 }
 
-/// Says where a slice begins and ends.
+/// Fills in the missing bounds of a slice. With a negative step it runs from the last element to
+/// the first.
 fn close(access: &mut AccessExpr) {
-    if let AccessExpr::Subscript(Subscript::Slice { lower_bound, upper_bound, .. }) = access {
-        lower_bound.get_or_insert_with(|| build::number(1));
-        upper_bound.get_or_insert_with(|| build::number(-1));
+    if let AccessExpr::Subscript(Subscript::Slice { lower_bound, upper_bound, stride }) = access {
+        let bound = |forward: i32| match &*stride {
+            Some(step) => {
+                let is_backward = build::binary(step.clone(), BinaryOperator::Lt, build::number(0));
+                build::case([(is_backward, build::number(-forward))], Some(build::number(forward)))
+            }
+            None => build::number(forward),
+        };
+        lower_bound.get_or_insert_with(|| bound(1));
+        upper_bound.get_or_insert_with(|| bound(-1));
     }
 }
 

@@ -4,7 +4,7 @@
 
 use datafusion::sql::sqlparser::ast::{
     Array, BinaryOperator, DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr,
-    FunctionArgumentClause, FunctionArguments, NullTreatment, OrderByExpr, UnaryOperator,
+    FunctionArgumentClause, FunctionArguments, NullTreatment, OrderByExpr, UnaryOperator, Value,
     WindowType,
 };
 
@@ -87,6 +87,55 @@ pub(super) fn array_has_with_nulls(function: &Function, lookups: Lookups<'_>) ->
     let are_known = build::and(build::is_not_null(list.clone()), build::is_not_null(value.clone()));
     let absent = build::case([(are_known, build::boolean(false))], None);
     Some(build::call("coalesce", [Expr::Function(function.clone()), absent]))
+}
+
+/// `array_position(list, NULL)` as a search for the first element that is NULL. DataFusion does not
+/// find it in a list of lists.
+pub(super) fn position_of_null(function: &Function) -> Option<Expr> {
+    const ELEMENT: &str = "swath_element";
+    let [list, Expr::Value(value)] = positional_args(function)[..] else { return None };
+    let is_null_list = matches!(list, Expr::Value(_));
+    (value.value == Value::Null && !is_null_list).then(|| {
+        let is_null = build::lambda(ELEMENT, build::is_null(build::identifier(ELEMENT)));
+        let flags = build::call("list_transform", [list.clone(), is_null]);
+        build::call("array_position", [flags, build::boolean(true)])
+    })
+}
+
+/// `lag` or `lead` with a NULL offset, which gives NULL. DataFusion takes the offset for 0.
+pub(super) fn shift_by_null(function: &Function) -> Option<Expr> {
+    let [value, Expr::Value(offset), ..] = positional_args(function)[..] else { return None };
+    (offset.value == Value::Null && function.over.is_some()).then(|| {
+        let typed_null = build::case([(build::boolean(false), value.clone())], None);
+        Expr::Function(Function {
+            over: function.over.clone(),
+            ..build::function("lag", [typed_null])
+        })
+    })
+}
+
+/// `regr_count(DISTINCT y, x)` as a count of distinct pairs. DataFusion ignores the DISTINCT.
+pub(super) fn count_distinct_pairs(function: &Function) -> Option<Expr> {
+    let FunctionArguments::List(list) = &function.args else { return None };
+    let [y, x] = positional_args(function)[..] else { return None };
+    if list.duplicate_treatment != Some(DuplicateTreatment::Distinct) {
+        return None;
+    }
+    let is_complete = build::conjunction([y, x].map(|value| build::is_not_null(value.clone())));
+    let pair = build::case([(is_complete, build::call("struct", [y.clone(), x.clone()]))], None);
+    let mut list = list.clone();
+    list.args = vec![build::argument(pair)];
+    let (name, args) = (build::object_name("count"), FunctionArguments::List(list));
+    Some(Expr::Function(Function { name, args, ..function.clone() }))
+}
+
+fn positional_args(function: &Function) -> Vec<&Expr> {
+    let FunctionArguments::List(list) = &function.args else { return Vec::new() };
+    let args = list.args.iter().map_while(|arg| match arg {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(arg)) => Some(arg),
+        _ => None,
+    });
+    args.collect()
 }
 
 /// `lag` or `lead` with an offset and IGNORE NULLS, as a `lag` that only looks backward.

@@ -1,0 +1,124 @@
+//! Quantile selection for values of any orderable type, in the order of ORDER BY.
+//!
+//! Times and intervals are interpolated in integer arithmetic, so the result keeps the unit and the
+//! time zone of its input. Other types have no values in between; the lower neighbor is taken.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, DynComparator, Float64Array, Int64Array, IntervalMonthDayNanoArray,
+    UInt64Array, make_array, make_comparator,
+};
+use datafusion::arrow::compute::{SortOptions, cast, take};
+use datafusion::arrow::datatypes::{
+    DataType, Float64Type, Int64Type, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit,
+    TimeUnit,
+};
+use datafusion::common::Result;
+
+use crate::common::error::{Error, ErrorCode};
+use crate::functions::operators::{NANOS_PER_DAY, length, lengths};
+
+/// Compares two rows of an array. Intervals compare by length, and NaN is the largest number.
+pub(super) fn comparator(values: &ArrayRef) -> Result<DynComparator> {
+    let keys: ArrayRef = match values.data_type().is_floating() {
+        true => {
+            let doubles = cast(values, &DataType::Float64)?;
+            let canonical = |value: f64| if value.is_nan() { f64::NAN } else { value };
+            let keys: Float64Array = doubles.as_primitive::<Float64Type>().unary(canonical);
+            Arc::new(keys)
+        }
+        false => lengths(Arc::clone(values))?,
+    };
+    Ok(make_comparator(&keys, &keys, SortOptions { descending: false, nulls_first: false })?)
+}
+
+/// The error for a fraction that is NULL, not constant where it must be, or out of range.
+pub(super) fn invalid_fraction(found: &str) -> Error {
+    Error::sql(format!("the fraction of a quantile must be a number from 0 to 1, got {found}"))
+        .with_code(ErrorCode::InvalidParameterValue)
+        .hint("for the 75th percentile, use 0.75")
+}
+
+/// The interpolated quantile of each group of rows of `values`; NULL for an empty group.
+pub(super) fn continuous_quantiles(
+    values: &ArrayRef,
+    groups: Vec<Vec<usize>>,
+    fraction: f64,
+    is_distinct: bool,
+) -> Result<ArrayRef> {
+    let compare = comparator(values)?;
+    let (mut lows, mut highs, mut weights) = (Vec::new(), Vec::new(), Vec::new());
+    for mut rows in groups {
+        if is_distinct {
+            rows.sort_unstable_by(|a, b| compare(*a, *b));
+            rows.dedup_by(|a, b| compare(*a, *b).is_eq());
+        }
+        let rank = fraction * rows.len().saturating_sub(1) as f64;
+        let neighbors = (!rows.is_empty()).then(|| {
+            let (_, low, above) =
+                rows.select_nth_unstable_by(rank as usize, |a, b| compare(*a, *b));
+            (*low, above.iter().copied().min_by(|a, b| compare(*a, *b)).unwrap_or(*low))
+        });
+        lows.push(neighbors.map(|(low, _)| low as u64));
+        highs.push(neighbors.map(|(_, high)| high as u64));
+        weights.push(rank.fract());
+    }
+    let lows = take(values, &UInt64Array::from(lows), None)?;
+    let highs = take(values, &UInt64Array::from(highs), None)?;
+    interpolate(lows, &highs, &weights)
+}
+
+fn interpolate(lows: ArrayRef, highs: &ArrayRef, weights: &[f64]) -> Result<ArrayRef> {
+    match lows.data_type() {
+        DataType::Timestamp(unit, _) | DataType::Duration(unit) | DataType::Time64(unit) => {
+            let is_nanos = *unit == TimeUnit::Nanosecond;
+            let (from, to) = (cast(&lows, &DataType::Int64)?, cast(highs, &DataType::Int64)?);
+            let pairs = from.as_primitive::<Int64Type>().iter().zip(to.as_primitive::<Int64Type>());
+            let ticks: Int64Array = pairs
+                .zip(weights)
+                .map(|((low, high), weight)| {
+                    i64::try_from(between(low?.into(), high?.into(), *weight, is_nanos)).ok()
+                })
+                .collect();
+            // Unlike a cast, this cannot shift the ticks by the offset of the time zone.
+            let data = ticks.into_data().into_builder().data_type(lows.data_type().clone());
+            Ok(make_array(data.build()?))
+        }
+        DataType::Interval(IntervalUnit::MonthDayNano) => {
+            let from = lows.as_primitive::<IntervalMonthDayNanoType>();
+            let pairs = from.iter().zip(highs.as_primitive::<IntervalMonthDayNanoType>());
+            let intervals: IntervalMonthDayNanoArray = pairs
+                .zip(weights)
+                .map(|((low, high), weight)| Some(interval_between(low?, high?, *weight)))
+                .collect();
+            Ok(Arc::new(intervals))
+        }
+        _ => Ok(lows),
+    }
+}
+
+/// Interpolates between two integers. Nanoseconds that differ by whole microseconds give whole
+/// microseconds, because further digits would only show the rounding error of the weight.
+fn between(low: i128, high: i128, weight: f64, is_nanos: bool) -> i128 {
+    let step = if is_nanos && (high - low) % 1_000 == 0 { 1_000 } else { 1 };
+    let steps = (((high - low) / step) as f64 * weight).round() as i128;
+    (low + steps * step).min(high)
+}
+
+fn interval_between(
+    low: IntervalMonthDayNano,
+    high: IntervalMonthDayNano,
+    weight: f64,
+) -> IntervalMonthDayNano {
+    let nanos = between(length(low), length(high), weight, true);
+    if nanos == length(low) {
+        return low;
+    }
+    let day = i128::from(NANOS_PER_DAY);
+    let (days, time) = (nanos / day, (nanos % day) as i64);
+    match i32::try_from(days) {
+        Ok(days) => IntervalMonthDayNano::new(0, days, time),
+        Err(_) => IntervalMonthDayNano::new((days / 30) as i32, (days % 30) as i32, time),
+    }
+}

@@ -1,0 +1,76 @@
+//! Scalar UDFs with fixed types, made from a function of arrays.
+//!
+//! They compare by name. DataFusion's `create_udf` compares closures by identity, so two copies of
+//! one expression would differ, and an aggregate over them would have duplicate column names.
+
+use std::fmt;
+use std::hash::{Hash, Hasher};
+
+use datafusion::arrow::array::ArrayRef;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::Result;
+use datafusion::logical_expr::{
+    ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
+
+type Kernel = dyn Fn(&[ArrayRef]) -> Result<ArrayRef> + Send + Sync;
+
+/// Creates an immutable scalar UDF. Each name must be used for one kernel only.
+pub(super) fn array_udf(
+    name: &str,
+    arguments: Vec<DataType>,
+    returned: DataType,
+    kernel: impl Fn(&[ArrayRef]) -> Result<ArrayRef> + Send + Sync + 'static,
+) -> ScalarUDF {
+    ScalarUDF::new_from_impl(ArrayFunction {
+        name: name.to_string(),
+        signature: Signature::exact(arguments, Volatility::Immutable),
+        returned,
+        kernel: Box::new(kernel),
+    })
+}
+
+struct ArrayFunction {
+    name: String,
+    signature: Signature,
+    returned: DataType,
+    kernel: Box<Kernel>,
+}
+
+impl fmt::Debug for ArrayFunction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name)
+    }
+}
+
+impl PartialEq for ArrayFunction {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name
+    }
+}
+
+impl Eq for ArrayFunction {}
+
+impl Hash for ArrayFunction {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.name.hash(state);
+    }
+}
+
+impl ScalarUDFImpl for ArrayFunction {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, _: &[DataType]) -> Result<DataType> {
+        Ok(self.returned.clone())
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        (self.kernel)(&ColumnarValue::values_to_arrays(&args.args)?).map(ColumnarValue::Array)
+    }
+}

@@ -1,0 +1,282 @@
+//! Casts from strings, for the notations that Arrow rejects or misreads.
+//!
+//! CAST and TRY_CAST share all of this code, so TRY_CAST gives NULL exactly where CAST fails.
+//! Numbers go through Arrow's kernel first, and only the values that it rejects are examined again.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, BinaryArray, IntervalMonthDayNanoArray, ListArray, StringViewArray,
+    StringViewBuilder, StructArray,
+};
+use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
+use datafusion::arrow::compute::{CastOptions, cast, cast_with_options};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields, IntervalUnit};
+use datafusion::common::{Result, ScalarValue, internal_err};
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    Volatility, lit,
+};
+
+use super::nested_text::{self, Element};
+use super::number_text;
+use crate::common::error::{Error, ErrorCode};
+use crate::common::sql_type::sql_type_name;
+use crate::formats::text::parse::parse_interval;
+use crate::functions::datetime::{clock_of, date_of, instant_of, time_of};
+
+/// A call that casts `value`, a string or a list of strings, to `target`.
+///
+/// The second argument shows the type in printed plans; the third is a NULL that carries it.
+pub(crate) fn call(value: Expr, target: &DataType, is_try: bool) -> Result<Expr> {
+    let typed_null = ScalarValue::try_from(target)?;
+    Ok(function(is_try).call(vec![value, lit(sql_type_name(target)), lit(typed_null)]))
+}
+
+/// Casts a constant, or returns `None` if CAST would fail.
+pub(crate) fn cast_constant(value: &ScalarValue, target: &DataType) -> Option<ScalarValue> {
+    let array = Caster { is_try: false }.cast(&value.to_array().ok()?, target).ok()?;
+    ScalarValue::try_from_array(&array, 0).ok()
+}
+
+/// The function of a name that [`call`] uses.
+pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
+    [false, true].into_iter().map(function).find(|function| function.name() == name)
+}
+
+fn function(is_try: bool) -> ScalarUDF {
+    let signature = Signature::any(3, Volatility::Immutable);
+    ScalarUDF::new_from_impl(StringCast { is_try, signature })
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct StringCast {
+    is_try: bool,
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for StringCast {
+    fn name(&self) -> &str {
+        if self.is_try { "swath_try_cast" } else { "swath_cast" }
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, _: &[DataType]) -> Result<DataType> {
+        internal_err!("{} implements return_field_from_args", self.name())
+    }
+
+    fn return_field_from_args(&self, args: ReturnFieldArgs) -> Result<FieldRef> {
+        let target = args.arg_fields[2].data_type();
+        let is_nullable = self.is_try || target.is_nested() || args.arg_fields[0].is_nullable();
+        Ok(Arc::new(Field::new(self.name(), target.clone(), is_nullable)))
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let values = args.args[0].to_array(args.number_rows)?;
+        Caster { is_try: self.is_try }.cast(&values, args.return_type()).map(ColumnarValue::Array)
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Caster {
+    is_try: bool,
+}
+
+impl Caster {
+    fn cast(self, values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
+        if let (Some(lists), DataType::List(item)) = (values.as_list_opt::<i32>(), target) {
+            let items = self.cast(lists.values(), item.data_type())?;
+            let (offsets, nulls) = (lists.offsets().clone(), lists.nulls().cloned());
+            return Ok(Arc::new(ListArray::try_new(Arc::clone(item), offsets, items, nulls)?));
+        }
+        if !values.data_type().is_string() {
+            return self.cast(&cast(values, &DataType::Utf8View)?, target);
+        }
+        match target {
+            _ if target.is_integer() => {
+                self.retry_rejected(values, target, number_text::as_integer)
+            }
+            _ if target.is_decimal() => {
+                self.retry_rejected(values, target, number_text::as_decimal)
+            }
+            _ if target.is_floating() => self.retry_rejected(values, target, number_text::as_float),
+            DataType::Timestamp(_, Some(_)) => self.retry_rejected(values, target, instant_of),
+            DataType::Timestamp(_, None) => self.normalize_all(values, target, clock_of),
+            DataType::Date32 => self.normalize_all(values, target, date_of),
+            DataType::Time64(_) => self.normalize_all(values, target, time_of),
+            DataType::Interval(IntervalUnit::MonthDayNano) => self.parse_intervals(&views(values)?),
+            DataType::Binary | DataType::LargeBinary | DataType::BinaryView => {
+                let bytes: BinaryArray =
+                    views(values)?.iter().map(|text| text.map(unescape_bytes)).collect();
+                self.arrow_cast(&bytes, target)
+            }
+            DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
+                self.arrow_cast(&self.parse_lists(&views(values)?, item, target)?, target)
+            }
+            DataType::Struct(fields) => self.parse_structs(&views(values)?, fields, target),
+            _ => self.arrow_cast(values, target),
+        }
+    }
+
+    fn arrow_cast(self, values: &dyn Array, target: &DataType) -> Result<ArrayRef> {
+        let options = CastOptions { safe: self.is_try, ..CastOptions::default() };
+        Ok(cast_with_options(values, target, &options)?)
+    }
+
+    /// Casts with Arrow, and again after rewriting the strings that it rejects.
+    fn retry_rejected(
+        self,
+        values: &ArrayRef,
+        target: &DataType,
+        rewrite: fn(&str) -> Option<String>,
+    ) -> Result<ArrayRef> {
+        let mut result = cast(values, target)?;
+        if result.null_count() == values.null_count() {
+            return Ok(result);
+        }
+        let texts = views(values)?;
+        let rewritten: Vec<Option<String>> = texts
+            .iter()
+            .enumerate()
+            .map(|(row, text)| text.filter(|_| result.is_null(row)).and_then(rewrite))
+            .collect();
+        if rewritten.iter().any(Option::is_some) {
+            let merged: StringViewArray =
+                texts.iter().zip(&rewritten).map(|(old, new)| new.as_deref().or(old)).collect();
+            result = cast(&merged, target)?;
+        }
+        if !self.is_try
+            && let Some(row) =
+                (0..texts.len()).find(|&row| texts.is_valid(row) && result.is_null(row))
+        {
+            // Arrow's error names the value as it was written, and gets the usual hints.
+            self.arrow_cast(&texts.slice(row, 1), target)?;
+            return Err(Error::invalid_cast(texts.value(row), &sql_type_name(target)).into());
+        }
+        Ok(result)
+    }
+
+    /// Rewrites every string before Arrow casts it, because Arrow would misread some.
+    fn normalize_all(
+        self,
+        values: &ArrayRef,
+        target: &DataType,
+        normalize: fn(&str) -> Cow<'_, str>,
+    ) -> Result<ArrayRef> {
+        let texts: StringViewArray =
+            views(values)?.iter().map(|text| text.map(normalize)).collect();
+        self.arrow_cast(&texts, target)
+    }
+
+    /// The outcome for a string that is not a value of the type: NULL or an error.
+    fn reject<T>(self, error: impl FnOnce() -> Error) -> Result<Option<T>> {
+        if self.is_try { Ok(None) } else { Err(error().into()) }
+    }
+
+    fn parse_intervals(self, texts: &StringViewArray) -> Result<ArrayRef> {
+        let intervals = texts.iter().map(|text| match (text, text.and_then(parse_interval)) {
+            (Some(text), None) => self.reject(|| {
+                Error::invalid_cast(text, "INTERVAL")
+                    .with_code(ErrorCode::InvalidDatetimeFormat)
+                    .hint("example: INTERVAL '1 year 2 days 03:30:00'")
+            }),
+            (_, interval) => Ok(interval),
+        });
+        Ok(Arc::new(intervals.collect::<Result<IntervalMonthDayNanoArray>>()?))
+    }
+
+    fn parse_lists(
+        self,
+        texts: &StringViewArray,
+        item: &FieldRef,
+        target: &DataType,
+    ) -> Result<ListArray> {
+        let (mut items, mut lengths, mut valid) =
+            (StringViewBuilder::new(), Vec::new(), Vec::new());
+        for text in texts.iter().map(without_json_null) {
+            let list = match (text, text.and_then(nested_text::split_list)) {
+                (Some(text), None) => self.reject(|| {
+                    Error::invalid_cast(text, &sql_type_name(target)).hint(
+                        "a list is written as [1, 2]; \
+                         to split a string without brackets: string_to_array(x, ',')",
+                    )
+                })?,
+                (_, list) => list,
+            };
+            valid.push(list.is_some());
+            let list = list.unwrap_or_default();
+            lengths.push(list.len());
+            list.into_iter().for_each(|element| items.append_option(element));
+        }
+        let items: ArrayRef = Arc::new(items.finish());
+        let items = self.cast(&items, item.data_type())?;
+        let offsets = OffsetBuffer::from_lengths(lengths);
+        Ok(ListArray::try_new(Arc::clone(item), offsets, items, Some(NullBuffer::from(valid)))?)
+    }
+
+    fn parse_structs(
+        self,
+        texts: &StringViewArray,
+        fields: &Fields,
+        target: &DataType,
+    ) -> Result<ArrayRef> {
+        let mut rows = Vec::with_capacity(texts.len());
+        for text in texts.iter().map(without_json_null) {
+            rows.push(match (text, text.and_then(|text| field_values(text, fields))) {
+                (Some(text), None) => self.reject(|| {
+                    Error::invalid_cast(text, &sql_type_name(target))
+                        .hint("a struct is written as {name: value}, with the names of its type")
+                })?,
+                (_, values) => values,
+            });
+        }
+        let columns = fields.iter().enumerate().map(|(index, field)| {
+            let column: StringViewArray =
+                rows.iter().map(|row| row.as_ref().and_then(|row| row[index].as_deref())).collect();
+            self.cast(&(Arc::new(column) as ArrayRef), field.data_type())
+        });
+        let columns = columns.collect::<Result<Vec<_>>>()?;
+        let valid: NullBuffer = rows.iter().map(Option::is_some).collect();
+        Ok(Arc::new(StructArray::try_new(fields.clone(), columns, Some(valid))?))
+    }
+}
+
+fn views(values: &ArrayRef) -> Result<StringViewArray> {
+    Ok(cast(values, &DataType::Utf8View)?.as_string_view().clone())
+}
+
+fn without_json_null(text: Option<&str>) -> Option<&str> {
+    text.filter(|text| !text.trim().eq_ignore_ascii_case("null"))
+}
+
+/// The values of a struct in the order of `fields`. A missing field is NULL; an unknown one would
+/// be lost, so it fails the cast.
+fn field_values<'t>(text: &'t str, fields: &Fields) -> Option<Vec<Element<'t>>> {
+    let mut values = vec![None; fields.len()];
+    for (name, value) in nested_text::split_struct(text)? {
+        let exact = fields.iter().position(|field| *field.name() == *name);
+        let index = exact
+            .or_else(|| fields.iter().position(|field| field.name().eq_ignore_ascii_case(&name)))?;
+        values[index] = value;
+    }
+    Some(values)
+}
+
+/// The bytes of a string in which `\x41` stands for one byte, as BLOB values are written.
+fn unescape_bytes(text: &str) -> Vec<u8> {
+    let mut pieces = text.split("\\x");
+    let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();
+    for piece in pieces {
+        let digits =
+            piece.get(..2).filter(|pair| pair.bytes().all(|byte| byte.is_ascii_hexdigit()));
+        match digits.and_then(|pair| u8::from_str_radix(pair, 16).ok()) {
+            Some(byte) => bytes.extend([byte].iter().chain(&piece.as_bytes()[2..])),
+            None => bytes.extend(b"\\x".iter().chain(piece.as_bytes())),
+        }
+    }
+    bytes
+}

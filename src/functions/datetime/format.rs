@@ -1,0 +1,104 @@
+//! A `strptime` format, compiled once and applied to many strings.
+//!
+//! chrono does the parsing. This file adapts what it does differently from C, Python and DuckDB.
+
+use chrono::format::{Fixed, Item, Numeric, Pad, Parsed, StrftimeItems, parse_and_remainder};
+use chrono::{TimeDelta, Weekday};
+
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::formats::text::parse::names_offset;
+use crate::functions::errors::quote_value;
+
+/// chrono reads `%f` as a count of nanoseconds, not as a fraction.
+const FRACTION: Item<'static> = Item::Numeric(Numeric::Nanosecond, Pad::Zero);
+
+pub(super) struct Format {
+    pub(super) text: String,
+    pub(super) has_offset: bool,
+    items: Vec<Item<'static>>,
+}
+
+impl Format {
+    pub(super) fn new(text: &str) -> Result<Self> {
+        // `%.f` is an optional fraction of any length, and `%#z` an offset with optional minutes.
+        let translate = |piece: &str| {
+            let fractions = piece.replace(".%f", "%.f").replace(".%g", "%.f").replace(".%n", "%.f");
+            fractions.replace("%z", "%#z")
+        };
+        let translated = text.split("%%").map(translate).collect::<Vec<_>>().join("%%");
+        let items = StrftimeItems::new(&translated).parse_to_owned().map_err(|_| {
+            Error::sql(format!("format {} has an unknown % specifier", quote_value(text)))
+                .with_code(ErrorCode::InvalidParameterValue)
+                .hint("example: '%d/%m/%Y %H:%M:%S'; for a percent sign, use %%")
+        })?;
+        // As in C, either specifier for a name accepts the short and the long form.
+        let items = items.into_iter().map(|item| match item {
+            Item::Fixed(Fixed::ShortMonthName) => Item::Fixed(Fixed::LongMonthName),
+            Item::Fixed(Fixed::ShortWeekdayName) => Item::Fixed(Fixed::LongWeekdayName),
+            other => other,
+        });
+        let (text, has_offset) = (text.to_string(), names_offset(&translated));
+        Ok(Format { text, has_offset, items: items.collect() })
+    }
+
+    /// Microseconds since 1970, or `None` if the string does not match.
+    pub(super) fn parse(&self, text: &str) -> Option<i64> {
+        let mut parts = self.parse_parts(text).or_else(|| self.parse_parts(text.trim_start()))?;
+        // chrono accepts a leap second in any minute.
+        if parts.second() == Some(60) {
+            return None;
+        }
+        if parts.timestamp().is_none() {
+            fill_missing_parts(&mut parts)?;
+        }
+        let offset = if self.has_offset { parts.offset()? } else { 0 };
+        let local = parts.to_naive_datetime_with_offset(offset).ok()?;
+        let utc = local.checked_sub_signed(TimeDelta::seconds(offset.into()))?;
+        Some(utc.and_utc().timestamp_micros())
+    }
+
+    fn parse_parts(&self, mut text: &str) -> Option<Parsed> {
+        let mut parts = Parsed::new();
+        for (index, items) in self.items.split(|item| *item == FRACTION).enumerate() {
+            if index > 0 {
+                let len = text.bytes().take(9).take_while(u8::is_ascii_digit).count();
+                let digits: i64 = text[..len].parse().ok()?;
+                parts.set_nanosecond(digits * 10_i64.pow(9 - len as u32)).ok()?;
+                text = &text[len..];
+            }
+            text = parse_and_remainder(&mut parts, text, items.iter()).ok()?;
+        }
+        text.trim_end().is_empty().then_some(parts)
+    }
+}
+
+/// Fields that a format lacks are those of 1900-01-01 00:00, and a week starts on its first day.
+fn fill_missing_parts(parts: &mut Parsed) -> Option<()> {
+    match [parts.year(), parts.year_mod_100(), parts.isoyear(), parts.isoyear_mod_100()] {
+        [None, None, None, None] => parts.set_year(1900).ok()?,
+        // Two digits cover 1969 to 2068, as in POSIX.
+        [None, Some(69), ..] if parts.year_div_100().is_none() => {
+            parts.set_year_div_100(19).ok()?
+        }
+        _ => {}
+    }
+    let week = parts.week_from_mon().or(parts.week_from_sun()).or(parts.isoweek());
+    let has_day = parts.weekday().is_some() || parts.day().is_some();
+    match week {
+        _ if parts.ordinal().is_some() => {}
+        None => {
+            parts.set_month(parts.month().unwrap_or(1).into()).ok()?;
+            parts.set_day(parts.day().unwrap_or(1).into()).ok()?;
+        }
+        Some(_) if has_day => {}
+        Some(0) => parts.set_ordinal(1).ok()?,
+        Some(_) if parts.week_from_sun().is_some() => parts.set_weekday(Weekday::Sun).ok()?,
+        Some(_) => parts.set_weekday(Weekday::Mon).ok()?,
+    }
+    match (parts.hour_mod_12(), parts.hour_div_12()) {
+        (None, _) => parts.set_hour(0).ok()?,
+        (Some(_), None) => parts.set_ampm(false).ok()?,
+        _ => {}
+    }
+    parts.set_minute(parts.minute().unwrap_or(0).into()).ok()
+}

@@ -1,0 +1,62 @@
+//! Map lookup by a key that is computed, or is a list or struct. DataFusion's `get_field` refuses
+//! the former and panics on the latter.
+
+use datafusion::arrow::array::{Array, AsArray, UInt64Array, make_comparator};
+use datafusion::arrow::compute::{SortOptions, cast, take};
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::{Result, internal_err};
+use datafusion::logical_expr::type_coercion::binary::comparison_coercion;
+use datafusion::logical_expr::{
+    ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
+
+/// The name of [`function`].
+pub(crate) const NAME: &str = "swath_map_lookup";
+
+/// `map[key]`: the value of a key, or NULL if the key is absent.
+pub(crate) fn function() -> ScalarUDF {
+    ScalarUDF::new_from_impl(MapLookup { signature: Signature::any(2, Volatility::Immutable) })
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct MapLookup {
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for MapLookup {
+    fn name(&self) -> &str {
+        NAME
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        if let DataType::Map(entries, _) = &types[0]
+            && let DataType::Struct(fields) = entries.data_type()
+            && let [_, value] = &fields[..]
+        {
+            return Ok(value.data_type().clone());
+        }
+        internal_err!("{NAME} requires a map")
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let arrays = ColumnarValue::values_to_arrays(&args.args)?;
+        let maps = arrays[0].as_map();
+        let common = comparison_coercion(maps.key_type(), arrays[1].data_type())
+            .unwrap_or_else(|| maps.key_type().clone());
+        let (keys, wanted) = (cast(maps.keys(), &common)?, cast(&arrays[1], &common)?);
+        let compare = make_comparator(&keys, &wanted, SortOptions::default())?;
+        let offsets = maps.value_offsets();
+        let found: UInt64Array = (0..maps.len())
+            .map(|row| {
+                let mut entries = offsets[row] as usize..offsets[row + 1] as usize;
+                let entry = entries.find(|entry| compare(*entry, row).is_eq())?;
+                (maps.is_valid(row) && wanted.is_valid(row)).then_some(entry as u64)
+            })
+            .collect();
+        Ok(ColumnarValue::Array(take(maps.values(), &found, None)?))
+    }
+}

@@ -1,0 +1,48 @@
+//! Workaround: `simplify_expressions` turns a match of the pattern `.*` into IS NOT NULL, which is
+//! false instead of NULL for a NULL string. The empty pattern matches the same strings and is
+//! simplified correctly, so it takes the place of `.*`.
+
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::{DFSchema, Result};
+use datafusion::logical_expr::{Expr, ExprSchemable, Operator, lit, when};
+
+use crate::optimizer::rule::ExprRule;
+
+/// The rule. It runs before type coercion, which then gives the new pattern its type.
+pub(crate) const RULE: ExprRule =
+    ExprRule { name: "regex_match_all", is_wanted: is_match, change: replace_pattern };
+
+fn is_match(expr: &Expr) -> bool {
+    match expr {
+        Expr::BinaryExpr(both) => matches!(both.op, Operator::RegexMatch | Operator::RegexIMatch),
+        Expr::ScalarFunction(call) => call.name() == "regexp_like" && call.args.len() > 1,
+        _ => false,
+    }
+}
+
+fn replace_pattern(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    if !is_match(&expr) {
+        return Ok(Transformed::no(expr));
+    }
+    let pattern = match &mut expr {
+        Expr::BinaryExpr(both) => both.right.as_mut(),
+        Expr::ScalarFunction(call) => &mut call.args[1],
+        _ => return Ok(Transformed::no(expr)),
+    };
+    *pattern = match &*pattern {
+        Expr::Literal(value, _) if value.try_as_str() == Some(Some(".*")) => lit(""),
+        Expr::Literal(..) => return Ok(Transformed::no(expr)),
+        // Even a column can become a constant when projections are merged.
+        other if can_repeat(other, schema)? => {
+            when(other.clone().eq(lit(".*")), lit("")).otherwise(other.clone())?
+        }
+        _ => return Ok(Transformed::no(expr)),
+    };
+    Ok(Transformed::yes(expr))
+}
+
+fn can_repeat(pattern: &Expr, schema: &DFSchema) -> Result<bool> {
+    Ok(pattern.get_type(schema).is_ok_and(|given| given.is_string())
+        && !pattern.is_volatile()
+        && !pattern.exists(|part| Ok(matches!(part, Expr::ScalarSubquery(_))))?)
+}
