@@ -21,7 +21,7 @@ use datafusion::arrow::datatypes::DataType;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::datetime::{
-    DateOrder, Moment, names_offset, parse_date, parse_time, with_all_parts,
+    DateOrder, Moment, names_offset, parse_date, parse_time, parts_by, with_all_parts,
 };
 use self::datetime::{formatted_date, formatted_moment, parse_timestamp};
 pub(crate) use self::formatted_number::{Features, FormattedNumber, NumberFormat};
