@@ -6,11 +6,11 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, ArrowPrimitiveType, BooleanBuilder, Date32Builder, Decimal128Builder,
-    Float64Builder, Int64Builder, PrimitiveBuilder, StringArray,
+    Array, ArrayRef, ArrowPrimitiveType, AsArray, BooleanBuilder, Date32Builder, Decimal128Builder,
+    Float64Builder, Int64Builder, IntervalMonthDayNanoArray, PrimitiveBuilder, StringArray,
 };
 use datafusion::arrow::compute::{CastOptions, cast_with_options};
-use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
 use datafusion::arrow::error::ArrowError;
 
 use super::simd::fields::{ColumnFields, Lanes, STRIDE, Span};
@@ -460,6 +460,17 @@ fn renewed<T: ArrowPrimitiveType>(builder: &mut PrimitiveBuilder<T>) -> Primitiv
 
 /// A cast that fails where a value does not fit.
 pub(crate) fn strict_cast(array: &dyn Array, wanted: &DataType) -> Result<ArrayRef, ArrowError> {
+    // Arrow cannot read an interval with a time, which is how they are written.
+    if array.data_type().is_string() && *wanted == DataType::Interval(IntervalUnit::MonthDayNano) {
+        let texts = strict_cast(array, &DataType::Utf8View)?;
+        let parse = |text: &str| {
+            parse::parse_interval(text).ok_or_else(|| {
+                ArrowError::ParseError(format!("Invalid input syntax for type interval: {text:?}"))
+            })
+        };
+        let intervals = texts.as_string_view().iter().map(|text| text.map(parse).transpose());
+        return Ok(Arc::new(intervals.collect::<Result<IntervalMonthDayNanoArray, ArrowError>>()?));
+    }
     cast_with_options(array, wanted, &CastOptions { safe: false, ..CastOptions::default() })
 }
 
