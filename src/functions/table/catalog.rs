@@ -9,7 +9,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Reads all the data at a location and lists the problems that it finds.",
         "SELECT * FROM check('testdata/traps/ragged.csv')"),
     function("files(location [, option => value, ...])",
-        "Lists the files of a location with their format and size.",
+        "Lists the files of a location with their format and size, and the data files that were \
+         skipped.",
         "SELECT * FROM files('testdata/hive/sales')"),
     function("generate_series([start, ] stop [, step])",
         "Generates numbers or timestamps up to and including stop: as rows in FROM, and elsewhere \
@@ -18,7 +19,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[Series]),
     function("glob(pattern)", "Lists the paths of the data files that match a pattern.",
         "SELECT * FROM glob('testdata/h2o/*.csv')")
-        .macros(&["glob(pattern) AS TABLE SELECT file FROM files(pattern)"]),
+        .macros(&[
+            "glob(pattern) AS TABLE SELECT file FROM files(pattern, ignore_table_log => true)",
+        ]),
     function("parquet_metadata(location)",
         "Lists the row groups and column chunks of Parquet files with their statistics.",
         "SELECT * FROM parquet_metadata('testdata/formats/data.parquet')"),
