@@ -12,7 +12,7 @@ fn notes_name_the_notation_or_the_option() {
     }
     insta::assert_snapshot!(all.join("\n"), @r"
     `price` is read as DOUBLE with decimal commas, as in '1,5'
-    `count` is read as BIGINT with periods as thousands separators (judging by the other columns), as in '1.299'
+    `count` is read as BIGINT with periods as thousands separators, as in '1.299', judging by the other columns; for the other reading: thousands => ','
     `total` is read as DOUBLE with the currency €, decimal commas and thousands separators, as in '1 250,50 €'
     `share` has percent signs and is read as VARCHAR; to read '5%' as 5, not 0.05: units => ['%']
     `people` has three digits after every period, and '1.299' is read as a fraction; if the period is a thousands separator: decimal => ',', thousands => '.'

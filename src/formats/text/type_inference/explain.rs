@@ -84,15 +84,19 @@ impl Evidence {
             (has(Features::TRAILING_MINUS), "trailing minus signs"),
         ];
         let parts: Vec<&str> = parts.iter().filter(|part| part.0).map(|part| part.1).collect();
-        let mut notation = match &parts[..] {
+        let notation = match &parts[..] {
             [] => "formatted numbers".to_string(),
             [only] => (*only).to_string(),
             [others @ .., last] => format!("{} and {last}", others.join(", ")),
         };
-        if reading.follows_hints {
-            notation += " (judging by the other columns)";
+        if !reading.follows_hints {
+            return with_example(notation, self.number_example());
         }
-        with_example(notation, self.number_example())
+        let described = with_example(notation, self.number_example())?;
+        let other = if format.decimal == b',' { "thousands" } else { "decimal" };
+        Some(format!(
+            "{described}, judging by the other columns; for the other reading: {other} => ','"
+        ))
     }
 
     /// What has led to the decision, in a few words.
