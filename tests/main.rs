@@ -14,6 +14,8 @@ mod column_cache;
 mod column_use;
 mod diagnostics;
 mod docs;
+/// The same rows give the same table however they are split into files, and wherever those are.
+mod file_splits;
 mod json;
 /// Which modules may use which, and where unsafe code may be.
 mod layers;

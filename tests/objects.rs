@@ -548,6 +548,11 @@ fn intercepted(
     (with(Engine::builder(), address).build().expect("an engine"), root)
 }
 
+/// The same for a server that answers every request.
+pub(crate) fn private_store() -> (Engine, tempfile::TempDir) {
+    intercepted(|_, _| None)
+}
+
 const CREATE_SMALL: &str = "CREATE TABLE 's3://test/x.csv' AS SELECT 1 AS n";
 /// One full part, and a last part of two bytes.
 const CREATE_LARGE: &str =
