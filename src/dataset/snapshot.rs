@@ -45,6 +45,9 @@ impl Snapshot {
             request.notes.add(NoteKind::Layout, message);
             listing.remove_table_logs();
         }
+        if let Some(format) = request.options.format.format {
+            listing.skip_other_formats(format, request.locations);
+        }
         let Listing { mut files, mut skipped, notes, .. } = listing;
         notes.into_iter().for_each(|(kind, message)| request.notes.add(kind, message));
         skipped.retain(|entry| entry.reason != SkipReason::NotData);

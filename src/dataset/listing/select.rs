@@ -12,7 +12,7 @@ use super::skip::{
     SkipReason, Verdict, classify, classify_match, extension, file_name, has_data_extension,
     why_hidden,
 };
-use super::{Listing, tables};
+use super::{Listing, Skipped, tables};
 use crate::common::error::Result;
 use crate::dataset::{REQUESTS_MAX, in_parallel};
 use crate::formats::InputFormat;
@@ -108,6 +108,35 @@ impl Listing {
             }
         }
         Ok(())
+    }
+
+    /// Skips what a function such as `read_csv` cannot read, where a mix of formats is usual:
+    /// workbooks beside other files, and the members of archives. Other mixes are errors.
+    pub(in crate::dataset) fn skip_other_formats(
+        &mut self,
+        wanted: InputFormat,
+        locations: &[String],
+    ) {
+        let is_other = |file: &Arc<SourceFile>| {
+            let extension = extension(&file.name);
+            let has_extension =
+                |format: &InputFormat| format.reader().extensions().contains(&extension.as_str());
+            InputFormat::all().find(has_extension).is_some_and(|found| {
+                let formats = [found, wanted];
+                found != wanted
+                    && formats.iter().any(|format| format.capabilities().is_binary)
+                    && (formats.contains(&InputFormat::Excel) || file.archive_entry().is_some())
+                    && !locations.contains(&file.name)
+            })
+        };
+        // If nothing would remain, the error of the reader says more.
+        if self.files.iter().all(is_other) {
+            return;
+        }
+        for file in self.files.extract_if(.., |file| is_other(file)) {
+            self.skipped.push(Skipped { reason: SkipReason::OtherFormat, name: file.name.clone() });
+        }
+        self.skipped.sort();
     }
 }
 

@@ -36,6 +36,8 @@ pub(crate) enum SkipReason {
     Backup,
     /// A format that may hold tables but is not supported.
     UnsupportedFormat,
+    /// A workbook or a member of an archive that the table function cannot read.
+    OtherFormat,
     /// A log file.
     Log,
     /// A manifest, schema or other description of the data.
@@ -64,6 +66,7 @@ impl SkipReason {
             SkipReason::Unfinished => "unfinished or temporary file",
             SkipReason::Backup => "backup copy",
             SkipReason::UnsupportedFormat => "unsupported format",
+            SkipReason::OtherFormat => "not the format that the function reads",
             SkipReason::Log => "log file",
             SkipReason::SideFile => "manifest or metadata",
             SkipReason::Extracted => "the extracted copy is read instead",
