@@ -215,12 +215,16 @@ def polars(question, tables, threads, session):
 
     def scan(path):
         if is_parquet(path):
-            return polars.scan_parquet(files(path))
+            return polars.scan_parquet(files(path), hive_partitioning="/*/" in path or None)
+        if ".ndjson" in path:
+            return polars.scan_ndjson(path)
+        if path.endswith(".json"):
+            return polars.read_json(path).lazy()
         return polars.scan_csv(
             files(path), separator=question.delimiter, try_parse_dates=True
         )
 
-    frames = {name: scan(path) for name, path in tables.items()}
+    frames = {name: scan(path) for name, path in question.uses(tables).items()}
     return question.polars(polars, **frames).collect(engine="streaming").rows()
 
 

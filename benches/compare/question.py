@@ -13,6 +13,13 @@ class Question:
     dialects: dict = field(default_factory=dict)
     polars: Callable | None = None
     delimiter: str = ","
+    # For a statement that writes files: their directory, and DuckDB's query that checks them.
+    output: str | None = None
+    check: str | None = None
+
+    def uses(self, tables):
+        """The tables that the statement names."""
+        return {name: path for name, path in tables.items() if f"{{{name}}}" in self.sql}
 
     def in_dialect(self, dialect):
         return self.dialects.get(dialect, self.sql)

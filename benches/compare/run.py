@@ -5,7 +5,7 @@
     /tmp/peers/bin/pip install duckdb chdb polars datafusion pyarrow tpchgen-cli duckdb-cli
     PATH=/tmp/peers/bin:$PATH python3 benches/compare/run.py clickbench --form parquet --swath target/release/swath
 
-Suites: clickbench, h2o, 1brc, tpch, wide (16 columns), small (10,000 files). The data is made once.
+Suites: clickbench, everyday, h2o, 1brc, tpch, wide (16 columns), small (10,000 files). The data is made once.
 Answers are compared before times are shown.
 
 Modes:
@@ -18,10 +18,14 @@ Modes:
 
 import argparse
 import ast
+import glob
 import math
 import os
 import re
+import shutil
 import statistics
+import subprocess
+import sys
 import tempfile
 import time
 
@@ -68,15 +72,32 @@ def data(suite, size, form):
         return ast.literal_eval(text.read())
 
 
+def files_of(tables):
+    for path in tables.values():
+        yield from glob.glob(os.path.join(path, "*") if os.path.isdir(path) else path)
+
+
 def evict(tables):
     """Takes the files out of the page cache."""
     os.sync()
-    for path in tables.values():
-        names = [os.path.join(path, name) for name in os.listdir(path)] if os.path.isdir(path) else [path]
-        for name in names:
-            file = os.open(name, os.O_RDONLY)
-            os.posix_fadvise(file, 0, 0, os.POSIX_FADV_DONTNEED)
-            os.close(file)
+    for name in files_of(tables):
+        file = os.open(name, os.O_RDONLY)
+        os.posix_fadvise(file, 0, 0, os.POSIX_FADV_DONTNEED)
+        os.close(file)
+
+
+def warm(tables):
+    """Reads the files into the page cache, from which some systems drop idle files."""
+    for name in files_of(tables):
+        with open(name, "rb", buffering=0) as file:
+            while file.read(1 << 20):
+                pass
+
+
+def written(question):
+    """The rows of the query that checks written files. It runs apart, because peers fork this process."""
+    program = "import duckdb, sys; print([list(map(str, row)) for row in duckdb.sql(sys.argv[1]).fetchall()])"
+    return ast.literal_eval(subprocess.check_output([sys.executable, "-c", program, question.check], text=True))
 
 
 def ask(engine, question, tables, mode, repeat):
@@ -85,6 +106,9 @@ def ask(engine, question, tables, mode, repeat):
         return engine.run(question, tables, mode, repeat + 1)[1:]
     if mode == "cold":
         evict(tables)
+    if question.output:
+        shutil.rmtree(question.output, ignore_errors=True)
+        os.makedirs(question.output)
     return engine.run(question, tables, mode)
 
 
@@ -116,8 +140,9 @@ def compare(arguments):
     for question in questions:
         measures = {engine.name: [] for engine in running}
         answers, failures = {}, {}
-        for _ in range(1 if mode == "session" else repeat):
-            for engine in running:
+        for turn in range(1 if mode == "session" else repeat):
+            warm(question.uses(tables))
+            for engine in running[::-1] if turn % 2 else running:
                 if engine.name in failures:
                     continue
                 try:
@@ -126,7 +151,8 @@ def compare(arguments):
                     failures[engine.name] = str(error)
                     continue
                 measures[engine.name] += [run.peak / 1e6 if mode == "memory" else run.seconds for run in runs]
-                answers.setdefault(engine.name, normal(runs[0].rows))
+                if engine.name not in answers:
+                    answers[engine.name] = normal(written(question) if question.check else runs[0].rows)
         medians = {name: statistics.median(values) for name, values in measures.items() if values}
         for name, answer in answers.items():
             if answer != answers.get("swath"):

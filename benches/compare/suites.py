@@ -4,6 +4,8 @@ import os
 import subprocess
 
 import clickbench
+import everyday
+import everyday_data
 from question import Question
 
 
@@ -183,6 +185,7 @@ def make_small(folder, count, form):
 
 SUITES = {
     "clickbench": (clickbench.questions, clickbench.make, 10_000_000),
+    "everyday": (everyday.questions, everyday_data.make, 5_000_000),
     "h2o": (h2o, make_h2o, 10_000_000),
     "1brc": (one_billion, make_one_billion, 100_000_000),
     "tpch": (tpch, make_tpch, 1),
