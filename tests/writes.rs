@@ -66,6 +66,54 @@ fn partitions_come_back_as_they_were() {
     }
 }
 
+/// With this memory limit the rows fill the buffer several times, and only a few files can be open.
+#[test]
+fn each_partition_gets_one_ordered_file_however_many_there_are() {
+    for count in [2, 150] {
+        let dir = tempfile::tempdir().expect("dir");
+        let path = dir.path().join("t").display().to_string();
+        let builder = Engine::builder().threads(3).memory("64MB").expect("a size");
+        let copy = format!(
+            "COPY (SELECT v * 7 % {count} AS k, v, repeat('x', 300) AS s FROM range(60000) t(v) \
+             ORDER BY v DESC) TO '{path}' (PARTITION_BY (k))"
+        );
+        builder.build().expect("an engine").query(&copy).expect("copies");
+        assert_eq!(files(Path::new(&path)).len(), count);
+        let correct = format!(
+            "SELECT count(*) FROM (SELECT k, v, lag(v) OVER (PARTITION BY filename ORDER BY \
+             file_row_number) AS before FROM '{path}') \
+             WHERE k = v * 7 % {count} AND (before IS NULL OR before > v)"
+        );
+        assert_eq!(number(&correct), 60_000);
+    }
+}
+
+#[test]
+fn files_do_not_depend_on_the_number_of_threads() {
+    let dir = tempfile::tempdir().expect("dir");
+    for extension in ["csv", "json", "jsonl", "parquet"] {
+        let [serial, parallel] = [1, 4].map(|threads| {
+            let path = dir.path().join(format!("{threads}.{extension}"));
+            let copy = format!(
+                "COPY (SELECT v, v / 7 AS d, nullif('a,\"' || v % 3, 'a,\"1') AS s, [v] AS l, \
+                 make_timestamp(v * 1000003) AS t FROM range(40000) t(v)) TO '{}'",
+                path.display()
+            );
+            Engine::builder()
+                .threads(threads)
+                .build()
+                .expect("an engine")
+                .query(&copy)
+                .expect("ok");
+            assert_eq!(number(&format!("SELECT count(s) FROM '{}'", path.display())), 26_667);
+            let sorted = format!("FROM '{}' ORDER BY v", path.display());
+            let result = Engine::open().expect("opens").query(&sorted).expect("reads");
+            super::slt::rows(&result)
+        });
+        assert!(serial == parallel, "{extension}");
+    }
+}
+
 #[test]
 fn order_file_sizes_and_statistics_are_as_asked_for() {
     let dir = tempfile::tempdir().expect("dir");

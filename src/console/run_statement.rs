@@ -112,7 +112,11 @@ impl StatementRunner<'_> {
             form => form,
         };
         let bar = Bar::start(progress, &handle);
-        let table = TableOptions { wraps: statement.is_summary(), ..self.table.clone() };
+        let table = TableOptions {
+            wraps: statement.is_summary(),
+            thread_count: self.session.thread_count(),
+            ..self.table.clone()
+        };
         let result = StatementRunner { table, ..*self }.answer(statement, &handle, bar, started);
         interrupt.end();
         if let (Err(_), Some(kept)) = (&result, self.kept) {
@@ -275,7 +279,11 @@ impl StatementRunner<'_> {
         OutputFormat::Parquet.file_writer(
             out,
             schema,
-            &FileOptions { row_group_len_bytes, ..FileOptions::default() },
+            &FileOptions {
+                row_group_len_bytes,
+                thread_count: self.table.thread_count,
+                ..FileOptions::default()
+            },
         )
     }
 

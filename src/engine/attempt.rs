@@ -46,6 +46,8 @@ pub(crate) struct Attempt {
     pub(super) uses_merge_joins: bool,
     /// Whether the plan is one for little memory.
     pub(super) uses_spill_plan: bool,
+    /// Whether a partitioned write sorts its rows, because it cannot keep a file open for each key.
+    pub(super) sorts_partitions: bool,
     /// Which ties are not left to the tasks.
     pub(super) ties: Ties,
     /// Whether rows have gone where they cannot be taken back.
@@ -75,6 +77,7 @@ impl Default for Attempt {
             started: std::time::Instant::now(),
             uses_merge_joins: false,
             uses_spill_plan: false,
+            sorts_partitions: true,
             ties: Ties::OfFirstGroups,
             has_emitted_rows: false,
             clock: PlanningTimer::new(planning_timeout::LIMIT_DEFAULT, Handle::default()),

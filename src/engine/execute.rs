@@ -157,7 +157,7 @@ impl Session {
             }
             attempt.has_emitted_rows = true;
         }
-        let target = target.with_row_groups_of(self.row_group_len_max_bytes());
+        let target = target.with_resources(self.thread_count(), self.row_group_len_max_bytes());
         let written = target.write(schema, attempt, batches).await?;
         self.shared.engine.flush_caches();
         Ok(AnswerStream::finished(written.schema(), kind, vec![written], attempt))

@@ -64,6 +64,7 @@ impl Session {
         let mut mismatch: Option<Error> = None;
         let Settings { frugal: mut uses_spill_plan, repeatable, .. } = self.settings();
         let mut uses_merge_joins = uses_spill_plan;
+        let mut sorts_partitions = false;
         let mut change_count = 0;
         let seen = FileSelection::default();
         let overrides = TypeOverrides::default();
@@ -81,6 +82,7 @@ impl Session {
                 started,
                 uses_merge_joins,
                 uses_spill_plan,
+                sorts_partitions: sorts_partitions || uses_spill_plan,
                 ties: if repeatable { Ties::All } else { Ties::OfFirstGroups },
                 clock,
                 remote,
@@ -97,6 +99,11 @@ impl Session {
                 return Err(attempt.locate_error(error, &self.shared.engine).await);
             }
             if overrides.take_changed() || seen.sees_more_after(&error) {
+                continue;
+            }
+            if error.has_detail(&Detail::TooManyPartitions) && !sorts_partitions {
+                sorts_partitions = true;
+                attempt.stop.handle.watch(None);
                 continue;
             }
             // Retry with a plan that spills. Hash joins stay unless one of them ran out of memory.

@@ -270,6 +270,10 @@ impl Session {
         (self.shared.engine.options.memory_bytes() / 8).max(1 << 20)
     }
 
+    pub(crate) fn thread_count(&self) -> usize {
+        self.shared.engine.options.thread_count()
+    }
+
     /// Where locations are looked up.
     pub(super) fn places(&self) -> &StorageContext {
         &self.shared.engine.options.places

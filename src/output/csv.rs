@@ -1,112 +1,164 @@
 //! CSV and TSV writer: NULL is an empty field and an empty string is `""`, so both round-trip.
 
-use std::borrow::Cow;
 use std::io::{self, Write};
 
-use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringViewArray};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, SchemaRef};
 
 use super::format::{FileOptions, RowWriter};
+use super::parallel_encoder::ParallelEncoder;
+use super::scalar_text::{Scalars, TimestampStyle};
 use super::value::{Values, names};
+
+/// The characters in the text of numbers, dates, timestamps and booleans, besides alphanumerics.
+const SCALAR_PUNCTUATION: &[u8] = b"+-.: ";
 
 /// Writes delimited text with a header.
 pub(super) struct CsvWriter<W> {
     out: W,
-    delimiter: u8,
-    /// What stands for NULL.
-    null_text: String,
-    escapes_formulas: bool,
-    line: Vec<u8>,
+    encoder: ParallelEncoder,
 }
 
 impl<W: Write> CsvWriter<W> {
     pub(super) fn new(
-        out: W,
+        mut out: W,
         delimiter: u8,
         schema: &SchemaRef,
         options: &FileOptions,
     ) -> io::Result<Self> {
-        let delimiter = options.delimiter.unwrap_or(delimiter);
-        let (null_text, escapes_formulas) = (options.null_text.clone(), options.escapes_formulas);
-        let mut new = CsvWriter { out, delimiter, null_text, escapes_formulas, line: Vec::new() };
+        let dialect = Dialect {
+            delimiter: options.delimiter.unwrap_or(delimiter),
+            null_text: options.null_text.clone(),
+            escapes_formulas: options.escapes_formulas,
+        };
         if !options.no_header {
-            for (idx, name) in names(schema).into_iter().enumerate() {
-                if idx > 0 {
-                    new.line.push(delimiter);
-                }
-                let name = if escapes_formulas { escape_formula(name) } else { name.into() };
-                push_field(&mut new.line, &name, delimiter);
-            }
-            new.line.push(b'\n');
-            new.out.write_all(&new.line)?;
+            out.write_all(&dialect.header(schema))?;
         }
-        Ok(new)
+        let encode = move |batch: &RecordBatch, out: &mut Vec<u8>| dialect.write_rows(batch, out);
+        Ok(CsvWriter { out, encoder: ParallelEncoder::new(options.thread_count, encode) })
     }
-}
-
-/// Puts an apostrophe before a string that a spreadsheet would evaluate.
-fn escape_formula(text: &str) -> Cow<'_, str> {
-    match text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']) {
-        true => format!("'{text}").into(),
-        false => text.into(),
-    }
-}
-
-fn push_field(line: &mut Vec<u8>, text: &str, delimiter: u8) {
-    let special = |byte: u8| byte == delimiter || matches!(byte, b'"' | b'\n' | b'\r');
-    let edge_blank = text.starts_with(' ') || text.ends_with(' ');
-    // Unquoted, these would be read as NULL or as a comment.
-    let is_marker = text.is_empty() || text == "\\N" || text.starts_with('#');
-    if !is_marker && !edge_blank && !text.bytes().any(special) {
-        line.extend_from_slice(text.as_bytes());
-        return;
-    }
-    line.push(b'"');
-    for byte in text.bytes() {
-        if byte == b'"' {
-            line.push(b'"');
-        }
-        line.push(byte);
-    }
-    line.push(b'"');
 }
 
 impl<W: Write + Send> RowWriter for CsvWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
-        let columns = Values::of(batch)?;
+        self.encoder.push(batch, &mut |text| self.out.write_all(text))
+    }
+
+    fn finish(mut self: Box<Self>) -> io::Result<()> {
+        let CsvWriter { out, encoder } = &mut *self;
+        encoder.finish(&mut |text| out.write_all(text))?;
+        out.flush()
+    }
+}
+
+#[derive(Clone)]
+struct Dialect {
+    delimiter: u8,
+    null_text: String,
+    escapes_formulas: bool,
+}
+
+/// One column of a batch.
+struct Column<'a> {
+    values: Values<'a>,
+    fast: Option<FastColumn>,
+    is_numeric: bool,
+}
+
+/// The values of a column that can be written without formatting each into a `String`.
+enum FastColumn {
+    /// Values that never need quotes.
+    Scalars(Scalars, ArrayRef),
+    Strings(StringViewArray),
+}
+
+impl Dialect {
+    fn header(&self, schema: &SchemaRef) -> Vec<u8> {
+        // A name that equals the text of NULL needs no quotes.
+        let dialect = Dialect { null_text: String::new(), ..self.clone() };
+        let mut line = Vec::new();
+        for (idx, name) in names(schema).into_iter().enumerate() {
+            line.extend((idx > 0).then_some(self.delimiter));
+            dialect.write_field(name, false, &mut line);
+        }
+        line.push(b'\n');
+        line
+    }
+
+    fn column<'a>(&self, array: &'a ArrayRef) -> io::Result<Column<'a>> {
+        let needs_no_quotes = !self.delimiter.is_ascii_alphanumeric()
+            && !SCALAR_PUNCTUATION.contains(&self.delimiter)
+            && matches!(self.null_text.as_str(), "" | "NULL" | "NA" | "\\N");
+        let fast = if array.data_type().is_string() {
+            let strings = cast(array, &DataType::Utf8View).map_err(io::Error::other)?;
+            Some(FastColumn::Strings(strings.as_string_view().clone()))
+        } else {
+            let scalars = Scalars::new(array, TimestampStyle::Sql).filter(|_| needs_no_quotes);
+            scalars.map(|scalars| FastColumn::Scalars(scalars, array.clone()))
+        };
+        Ok(Column { values: Values::new(array)?, fast, is_numeric: array.data_type().is_numeric() })
+    }
+
+    fn write_rows(&self, batch: &RecordBatch, out: &mut Vec<u8>) -> io::Result<()> {
+        let columns = batch.columns().iter().map(|array| self.column(array));
+        let columns = columns.collect::<io::Result<Vec<_>>>()?;
+        // An empty line would not be a row.
+        let is_blank = columns.len() == 1 && self.null_text.is_empty();
+        let null = if is_blank { b"\"\"" } else { self.null_text.as_bytes() };
         for row in 0..batch.num_rows() {
-            self.line.clear();
             for (idx, column) in columns.iter().enumerate() {
                 if idx > 0 {
-                    self.line.push(self.delimiter);
+                    out.push(self.delimiter);
                 }
-                match column.get(row)? {
-                    // A text that is the same as that of NULL is told from it by its quotes.
-                    Some(text) if *text == *self.null_text => {
-                        self.line.push(b'"');
-                        self.line.extend_from_slice(text.replace('"', "\"\"").as_bytes());
-                        self.line.push(b'"');
+                match &column.fast {
+                    Some(FastColumn::Strings(strings)) if strings.is_valid(row) => {
+                        self.write_field(strings.value(row), false, out);
                     }
-                    Some(text)
-                        if self.escapes_formulas && !batch.column(idx).data_type().is_numeric() =>
-                    {
-                        push_field(&mut self.line, &escape_formula(&text), self.delimiter);
-                    }
-                    Some(text) => push_field(&mut self.line, &text, self.delimiter),
-                    // An empty line would be no row.
-                    None if columns.len() == 1 && self.null_text.is_empty() => {
-                        self.line.extend_from_slice(b"\"\"");
-                    }
-                    None => self.line.extend_from_slice(self.null_text.as_bytes()),
+                    Some(FastColumn::Scalars(scalars, array))
+                        if array.is_valid(row) && scalars.write(row, out) => {}
+                    _ => match column.values.get(row)? {
+                        Some(text) => self.write_field(&text, column.is_numeric, out),
+                        None => out.extend_from_slice(null),
+                    },
                 }
             }
-            self.line.push(b'\n');
-            self.out.write_all(&self.line)?;
+            out.push(b'\n');
         }
         Ok(())
     }
 
-    fn finish(mut self: Box<Self>) -> io::Result<()> {
-        self.out.flush()
+    #[inline]
+    fn write_field(&self, text: &str, is_numeric: bool, out: &mut Vec<u8>) {
+        let is_escaped = self.escapes_formulas && !is_numeric && is_formula(text);
+        let is_quoted = self.needs_quotes(text.as_bytes());
+        if !is_escaped && !is_quoted {
+            return out.extend_from_slice(text.as_bytes());
+        }
+        let is_quoted = is_quoted || self.delimiter == b'\'';
+        out.extend(is_quoted.then_some(b'"'));
+        out.extend(is_escaped.then_some(b'\''));
+        for part in text.as_bytes().split_inclusive(|byte| *byte == b'"') {
+            out.extend_from_slice(part);
+            out.extend(part.ends_with(b"\"").then_some(b'"'));
+        }
+        out.extend(is_quoted.then_some(b'"'));
     }
+
+    #[inline]
+    fn needs_quotes(&self, text: &[u8]) -> bool {
+        // Without branches, so that the loop is vectorized.
+        let is_special = |byte: u8| {
+            (byte == self.delimiter) | (byte == b'"') | (byte == b'\n') | (byte == b'\r')
+        };
+        // Unquoted, these would be trimmed, or read as NULL or as a comment.
+        matches!(text, [] | [b' ' | b'#', ..] | [.., b' '] | b"\\N")
+            || text == self.null_text.as_bytes()
+            || text.iter().fold(false, |found, byte| found | is_special(*byte))
+    }
+}
+
+/// Whether a spreadsheet would evaluate a string.
+fn is_formula(text: &str) -> bool {
+    text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
 }

@@ -80,6 +80,8 @@ pub(crate) struct FileOptions {
     pub null_text: String,
     /// Whether CSV keeps spreadsheets from taking strings for formulas.
     pub escapes_formulas: bool,
+    /// The threads that may encode rows; 0 means only the calling thread.
+    pub thread_count: usize,
 }
 
 /// What packs bytes.
@@ -328,12 +330,22 @@ impl OutputFormat {
                 // No reader could tell two columns of one name apart.
                 let schema = with_unique_names(schema);
                 let properties = properties(options, &schema)?;
-                parquet_lookahead::writer(out, schema, properties, &options.nanosecond_types)
+                parquet_lookahead::writer(
+                    out,
+                    schema,
+                    properties,
+                    &options.nanosecond_types,
+                    options.thread_count,
+                )
             }
             _ => {
                 let header = !options.no_header;
-                let table =
-                    TableOptions { rows_max: usize::MAX, header, ..TableOptions::default() };
+                let table = TableOptions {
+                    rows_max: usize::MAX,
+                    header,
+                    thread_count: options.thread_count,
+                    ..TableOptions::default()
+                };
                 self.writer(out, schema, &table, true)
             }
         }
@@ -363,12 +375,13 @@ impl OutputFormat {
                     no_header: !table.header,
                     null_text: table.null.clone().unwrap_or_default(),
                     escapes_formulas: table.escapes_formulas,
+                    thread_count: table.thread_count,
                     ..FileOptions::default()
                 };
                 Box::new(CsvWriter::new(out, delimiter, schema, &options)?)
             }
-            OutputFormat::Json => Box::new(JsonWriter::array(out)),
-            OutputFormat::Jsonl => Box::new(JsonWriter::lines(out)),
+            OutputFormat::Json => Box::new(JsonWriter::new(out, true, table.thread_count)),
+            OutputFormat::Jsonl => Box::new(JsonWriter::new(out, false, table.thread_count)),
             OutputFormat::Markdown => Box::new(MarkdownWriter::new(out, schema, table.null())?),
             OutputFormat::Line => Box::new(LineWriter::new(out, schema, table.null())),
             OutputFormat::Html => Box::new(HtmlWriter::new(out, schema, table.null())?),
@@ -399,7 +412,13 @@ impl OutputFormat {
             }
             OutputFormat::Parquet => {
                 let options = properties(&FileOptions::default(), schema)?;
-                parquet_lookahead::writer(out, with_unique_names(schema), options, &[])?
+                parquet_lookahead::writer(
+                    out,
+                    with_unique_names(schema),
+                    options,
+                    &[],
+                    table.thread_count,
+                )?
             }
         })
     }

@@ -3,26 +3,31 @@
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringViewArray};
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, RecordBatch, StringViewArray, StructArray,
+};
 use datafusion::arrow::compute::{cast, max, min};
 use datafusion::arrow::datatypes::{
-    DataType, Date32Type, FieldRef, IntervalUnit, Schema, SchemaRef,
+    DataType, Date32Type, Field, FieldRef, IntervalUnit, Schema, SchemaRef,
 };
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::json::writer::{
-    Encoder, EncoderFactory, EncoderOptions, JsonArray, JsonFormat, LineDelimited, NullableEncoder,
-    Writer, WriterBuilder,
+    Encoder, EncoderFactory, EncoderOptions, NullableEncoder, make_encoder,
 };
+use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 
 use super::format::RowWriter;
+use super::parallel_encoder::ParallelEncoder;
+use super::scalar_text::{Scalars, TimestampStyle};
 use super::value::{span_at, span_text};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::unique_names;
 
-pub(super) struct JsonWriter<W: Write, F: JsonFormat>(Writer<W, F>);
-
-fn builder() -> WriterBuilder {
-    WriterBuilder::new().with_explicit_nulls(true).with_encoder_factory(Arc::new(OwnTexts))
+pub(super) struct JsonWriter<W> {
+    out: W,
+    encoder: ParallelEncoder,
+    is_array: bool,
+    has_rows: bool,
 }
 
 /// The only field of a struct that stands for its text: JSON within JSON.
@@ -52,7 +57,25 @@ impl EncoderFactory for OwnTexts {
                 out.extend_from_slice(self.0.value(row).as_bytes());
             }
         }
+        /// The formatter is for years that `Scalars` does not write.
+        struct Dates<'a>(Scalars, ArrayFormatter<'a>);
+        impl Encoder for Dates<'_> {
+            fn encode(&mut self, row: usize, out: &mut Vec<u8>) {
+                out.push(b'"');
+                if !self.0.write(row, out) {
+                    out.extend_from_slice(self.1.value(row).to_string().as_bytes());
+                }
+                out.push(b'"');
+            }
+        }
         match array.data_type() {
+            DataType::Date32 | DataType::Timestamp(..) => {
+                let formatter = ArrayFormatter::try_new(array, &FormatOptions::new())?;
+                Ok(Scalars::new(array, TimestampStyle::Iso).map(|scalars| {
+                    let dates = Box::new(Dates(scalars, formatter));
+                    NullableEncoder::new(dates, array.nulls().cloned())
+                }))
+            }
             DataType::Interval(IntervalUnit::MonthDayNano) | DataType::Duration(_) => {
                 Ok(Some(NullableEncoder::new(Box::new(Spans(array)), array.nulls().cloned())))
             }
@@ -67,15 +90,26 @@ impl EncoderFactory for OwnTexts {
     }
 }
 
-impl<W: Write> JsonWriter<W, LineDelimited> {
-    pub(super) fn lines(out: W) -> Self {
-        JsonWriter(builder().build(out))
+impl<W: Write> JsonWriter<W> {
+    pub(super) fn new(out: W, is_array: bool, thread_count: usize) -> Self {
+        let encode = move |batch: &RecordBatch, out: &mut Vec<u8>| write_rows(batch, is_array, out);
+        let encoder = ParallelEncoder::new(thread_count, encode);
+        JsonWriter { out, encoder, is_array, has_rows: false }
     }
-}
 
-impl<W: Write> JsonWriter<W, JsonArray> {
-    pub(super) fn array(out: W) -> Self {
-        JsonWriter(builder().build(out))
+    /// Writes what the encoder returns for a batch, or for `None` all that remains.
+    fn advance(&mut self, batch: Option<&RecordBatch>) -> io::Result<()> {
+        let JsonWriter { out, encoder, is_array, has_rows } = self;
+        let mut sink = |text: &[u8]| match (std::mem::replace(has_rows, true), text) {
+            (false, [b',', rest @ ..]) if *is_array => {
+                out.write_all(b"[").and_then(|()| out.write_all(rest))
+            }
+            _ => out.write_all(text),
+        };
+        match batch {
+            Some(batch) => encoder.push(batch, &mut sink),
+            None => encoder.finish(&mut sink),
+        }
     }
 }
 
@@ -128,29 +162,42 @@ fn has_text(days: i32) -> bool {
     Date32Type::to_naive_date_opt(days).is_some()
 }
 
-impl<W: Write + Send, F: JsonFormat + Send + 'static> RowWriter for JsonWriter<W, F> {
+/// Writes each row as an object: after a comma in an array, and otherwise as a line.
+fn write_rows(batch: &RecordBatch, is_array: bool, out: &mut Vec<u8>) -> io::Result<()> {
+    // Readers keep one value of a key.
+    let schema = with_unique_names(&batch.schema());
+    let (mut fields, mut columns) = (Vec::new(), Vec::new());
+    for (field, column) in schema.fields().iter().zip(batch.columns()) {
+        let column = with_text_keys(column).map_err(io::Error::other)?;
+        fields.push(Field::new(field.name(), column.data_type().clone(), true));
+        columns.push(column);
+    }
+    let rows = StructArray::try_new_with_length(fields.into(), columns, None, batch.num_rows());
+    let rows = rows.map_err(io::Error::other)?;
+    let field = Arc::new(Field::new("", rows.data_type().clone(), false));
+    let options = EncoderOptions::default()
+        .with_explicit_nulls(true)
+        .with_encoder_factory(Arc::new(OwnTexts));
+    let mut encoder = make_encoder(&field, &rows, &options).map_err(io::Error::other)?;
+    for row in 0..rows.len() {
+        out.extend(is_array.then_some(b','));
+        encoder.encode(row, out);
+        out.extend((!is_array).then_some(b'\n'));
+    }
+    Ok(())
+}
+
+impl<W: Write + Send> RowWriter for JsonWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
         check_dates(batch)?;
-        // Readers keep one value of a key.
-        let schema = with_unique_names(&batch.schema());
-        let (mut fields, mut columns) = (Vec::new(), Vec::new());
-        for (field, column) in schema.fields().iter().zip(batch.columns()) {
-            let column = with_text_keys(column).map_err(io::Error::other)?;
-            fields.push(field.as_ref().clone().with_data_type(column.data_type().clone()));
-            columns.push(column);
-        }
-        let batch = RecordBatch::try_new(Arc::new(Schema::new(fields)), columns);
-        let batch = batch.map_err(io::Error::other)?;
-        self.0.write(&batch).map_err(io::Error::other)
+        self.advance(Some(batch))
     }
 
     fn finish(mut self: Box<Self>) -> io::Result<()> {
-        self.0.finish().map_err(io::Error::other)?;
-        let mut out = self.0.into_inner();
-        // The array writer ends without a newline.
-        if std::any::TypeId::of::<F>() == std::any::TypeId::of::<JsonArray>() {
-            out.write_all(b"\n")?;
+        self.advance(None)?;
+        if self.is_array {
+            self.out.write_all(if self.has_rows { b"]\n" } else { b"[]\n" })?;
         }
-        out.flush()
+        self.out.flush()
     }
 }

@@ -13,11 +13,14 @@ mod inserts;
 mod json;
 mod line;
 mod markdown;
+mod parallel_encoder;
 mod parquet;
 mod parquet_lookahead;
 mod parquet_types;
+mod partition_buffer;
 pub(crate) mod partition_names;
 mod partitioned_writer;
+mod scalar_text;
 mod table;
 pub(crate) mod value;
 #[cfg(feature = "excel")]

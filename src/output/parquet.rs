@@ -34,6 +34,10 @@ use parquet::file::writer::SerializedFileWriter;
 use super::format::RowWriter;
 use super::parquet_types::{has_nanoseconds, storable_column, storable_type};
 use crate::common::error::{Error, ErrorCode};
+use crate::common::parallel::in_parallel;
+
+/// Fewer values are encoded faster than threads are started.
+const PARALLEL_VALUES_MIN: usize = 16_384;
 
 /// Writes rows as one Parquet file.
 pub(super) struct ParquetWriter<W: Write + Send> {
@@ -45,6 +49,7 @@ pub(super) struct ParquetWriter<W: Write + Send> {
     len_max_bytes: Option<usize>,
     group: Option<Group>,
     group_count: usize,
+    thread_count: usize,
 }
 
 /// A row group that is being encoded.
@@ -63,6 +68,7 @@ impl<W: Write + Send> ParquetWriter<W> {
         out: W,
         schema: &SchemaRef,
         properties: WriterProperties,
+        thread_count: usize,
     ) -> io::Result<Self> {
         let is_interval = |field: &&FieldRef| matches!(field.data_type(), DataType::Interval(_));
         if let Some(field) = schema.fields().iter().find(is_interval) {
@@ -98,6 +104,7 @@ impl<W: Write + Send> ParquetWriter<W> {
             len_max_bytes,
             group,
             group_count,
+            thread_count,
         })
     }
 
@@ -120,17 +127,22 @@ impl<W: Write + Send> ParquetWriter<W> {
             None => room,
         };
         let rows = batch.slice(0, room.min(batch.num_rows()));
-        let mut columns = group.columns.iter_mut();
+        let mut leaves = Vec::with_capacity(group.columns.len());
         for (field, array) in self.schema.fields().iter().zip(rows.columns()) {
             let finest = match has_nanoseconds(field.data_type()) {
                 true => TimeUnit::Nanosecond,
                 false => TimeUnit::Microsecond,
             };
             let array = storable_column(array, finest)?;
-            for (leaf, column) in compute_leaves(field, &array)?.iter().zip(&mut columns) {
-                column.write(leaf)?;
-            }
+            leaves.extend(compute_leaves(field, &array)?);
         }
+        let is_large = rows.num_rows() * leaves.len() >= PARALLEL_VALUES_MIN;
+        let columns: Vec<_> = group.columns.iter_mut().map(Mutex::new).collect();
+        let write = |idx: usize| columns[idx].lock().write(&leaves[idx]);
+        let failed = || Err(ParquetError::General("a column encoder failed".into()));
+        in_parallel(leaves.len(), if is_large { self.thread_count } else { 1 }, write)
+            .into_iter()
+            .try_for_each(|result| result.unwrap_or_else(failed))?;
         group.row_count += rows.num_rows();
         let is_full = self.rows_max.is_some_and(|max| group.row_count >= max)
             || self.len_max_bytes.is_some_and(|max| group.len_bytes() >= max);
@@ -415,7 +427,7 @@ mod tests {
             .build();
         let batches = [rows(0, 1000), rows(1000, 1), rows(1001, 1499)];
         let mut bytes = Vec::new();
-        let writer = ParquetWriter::new(&mut bytes, &batches[0].schema(), properties);
+        let writer = ParquetWriter::new(&mut bytes, &batches[0].schema(), properties, 2);
         let mut writer = Box::new(writer.expect("opens"));
         batches.iter().for_each(|batch| writer.write(batch).expect("written"));
         writer.finish().expect("written");

@@ -15,7 +15,7 @@ use parquet::file::properties::WriterProperties;
 use super::format::RowWriter;
 use super::parquet::ParquetWriter;
 use super::parquet_types::{has_nanosecond_digits, has_nanoseconds, storable_type};
-use super::partitioned_writer::own_len_bytes;
+use super::partition_buffer::own_len_bytes;
 use crate::common::error::{Error, ErrorCode};
 
 /// The most that is held back, unless row groups are smaller.
@@ -27,6 +27,7 @@ pub(super) fn writer<'a, W: Write + Send + 'a>(
     schema: SchemaRef,
     properties: WriterProperties,
     kept: &[DataType],
+    thread_count: usize,
 ) -> io::Result<Box<dyn RowWriter + 'a>> {
     let is_narrowed = |idx: &usize| {
         let data_type = schema.field(*idx).data_type();
@@ -34,10 +35,10 @@ pub(super) fn writer<'a, W: Write + Send + 'a>(
     };
     let narrowed: Vec<usize> = (0..schema.fields().len()).filter(is_narrowed).collect();
     if narrowed.is_empty() {
-        return Ok(Box::new(ParquetWriter::new(out, &schema, properties)?));
+        return Ok(Box::new(ParquetWriter::new(out, &schema, properties, thread_count)?));
     }
     let room_bytes = properties.max_row_group_bytes().unwrap_or(usize::MAX).min(HELD_LEN_MAX_BYTES);
-    let held = Some(Held { out, properties, batches: Vec::new(), room_bytes });
+    let held = Some(Held { out, properties, batches: Vec::new(), room_bytes, thread_count });
     Ok(Box::new(Lookahead { schema, narrowed, held, file: None }))
 }
 
@@ -55,6 +56,7 @@ struct Held<W> {
     properties: WriterProperties,
     batches: Vec<RecordBatch>,
     room_bytes: usize,
+    thread_count: usize,
 }
 
 impl<W: Write + Send> Lookahead<W> {
@@ -68,7 +70,12 @@ impl<W: Write + Send> Lookahead<W> {
             fields[*idx] = Arc::new(field.clone().with_data_type(data_type));
         }
         let schema = Arc::new(Schema::new_with_metadata(fields, self.schema.metadata().clone()));
-        let file = self.file.insert(ParquetWriter::new(held.out, &schema, held.properties)?);
+        let file = self.file.insert(ParquetWriter::new(
+            held.out,
+            &schema,
+            held.properties,
+            held.thread_count,
+        )?);
         held.batches.into_iter().try_for_each(|batch| file.write(&batch))
     }
 }

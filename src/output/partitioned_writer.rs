@@ -1,23 +1,37 @@
-//! Hive-partitioned writer: writes rows that arrive sorted by their partition keys to one file
-//! after another.
+//! Hive-partitioned writer: groups rows by partition key and encodes the partitions in parallel.
 //!
-//! Only one file is open at a time, so memory use does not grow with the number of partitions.
+//! Rows are buffered, and each full buffer is appended to the open file of each of its partitions.
+//! Memory use is bounded by the number of open files: an input that needs more of them is refused
+//! with `Detail::TooManyPartitions`, and must be sorted by partition key, after which only the last
+//! file of each buffer stays open.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
-use datafusion::arrow::compute::{CastOptions, cast_with_options, partition};
-use datafusion::arrow::datatypes::{DataType, SchemaRef};
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::arrow::error::ArrowError;
+use parking_lot::Mutex;
 
 use super::atomic_file::OutputFile;
 use super::commit::{Commit, IfExists, Version};
 use super::format::{FileOptions, OutputFormat, RowWriter};
+use super::partition_buffer::{Partition, PartitionBuffer, own_len_bytes};
 use super::partition_names::{self, ExistingPartitions};
 use crate::common::commit_gate::CommitGate;
-use crate::common::error::{Error, Result};
+use crate::common::error::{Detail, Error, ErrorKind, Result};
+use crate::common::parallel::in_parallel;
 use crate::storage::sandbox::Sandbox;
+
+/// Each open file takes two file descriptors.
+const OPEN_FILES_MAX: usize = 128;
+/// The approximate memory that the encoder of one Parquet column needs besides its row group.
+const COLUMN_ENCODER_BYTES: usize = 1 << 20;
+const BUFFER_LEN_MAX_BYTES: usize = 64 << 20;
+/// A file can end only between two slices of a batch, of which it has at least this many.
+const SLICES_PER_FILE: u64 = 16;
 
 /// How rows go into a folder.
 #[derive(Debug, Clone, Default)]
@@ -36,10 +50,14 @@ pub(crate) struct PartitionedWriteOptions {
     pub file_len_bytes: Option<u64>,
     /// Whether partition keys are columns of the files, too.
     pub keeps_keys: bool,
+    /// Whether rows arrive sorted by partition key.
+    pub is_sorted: bool,
+    /// The memory for buffered rows, and likewise for encoders and for row groups.
+    pub memory_bytes: usize,
 }
 
 /// One file that was written.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Written {
     /// Its path.
     pub path: String,
@@ -51,13 +69,9 @@ pub(crate) struct Written {
     pub partition: String,
 }
 
-/// Writes rows into a folder, which shows none of them before the end.
+/// Writes rows into a directory, which shows none of them before the end.
 pub(crate) struct PartitionedWriter {
-    commit: Commit,
-    format: OutputFormat,
-    extension: String,
-    file: FileOptions,
-    options: PartitionedWriteOptions,
+    files: Files,
     schema: SchemaRef,
     /// The positions of the partition keys.
     keys: Vec<usize>,
@@ -65,13 +79,30 @@ pub(crate) struct PartitionedWriter {
     existing: Option<ExistingPartitions>,
     /// The columns that go into files.
     columns: Vec<usize>,
-    open: Option<OpenFile>,
-    written: Vec<Written>,
+    buffer: PartitionBuffer,
+    /// The partitions that may get more rows, by [`Partition::key`].
+    open: BTreeMap<Box<[u8]>, OpenPartition>,
 }
 
-/// The file that is being written.
-struct OpenFile {
+/// Creates and finishes the files of a commit, from any thread.
+struct Files {
+    /// The commit, and an entry for each file that it has created.
+    commit: Mutex<(Commit, Vec<Written>)>,
+    format: OutputFormat,
+    schema: SchemaRef,
+    file: FileOptions,
+    options: PartitionedWriteOptions,
+}
+
+struct OpenPartition {
     folder: String,
+    options: FileOptions,
+    file: OpenFile,
+}
+
+struct OpenFile {
+    /// The position of the file in the commit.
+    number: usize,
     file: OutputFile,
     writer: Box<dyn RowWriter>,
     row_count: u64,
@@ -113,146 +144,195 @@ impl PartitionedWriter {
             OutputFormat::Parquet => partition_names::record_varchar_keys(&schema, &keys),
             _ => schema,
         };
-        let extension = format.extension(&file);
-        let (open, written) = (None, Vec::new());
-        Ok(Some(PartitionedWriter {
-            commit,
+        let key_types = keys.iter().map(|key| schema.field(*key).data_type().clone());
+        let buffer = PartitionBuffer::new(key_types).map_err(data_error)?;
+        let files = Files {
+            commit: Mutex::new((commit, Vec::new())),
             format,
-            extension,
+            schema: Arc::new(schema.project(&columns).map_err(data_error)?),
             file,
             options,
-            schema,
-            keys,
-            existing,
-            columns,
-            open,
-            written,
-        }))
-    }
-
-    /// Takes in rows; those of one partition must follow each other.
-    ///
-    /// # Errors
-    /// When the disk fails, or a value cannot be the name of a folder.
-    pub(crate) fn write(&mut self, batch: &RecordBatch) -> Result<()> {
-        // A file ends between two slices.
-        const SLICES_OF_A_FILE: u64 = 16;
-        let row_count = batch.num_rows();
-        let row_len = (batch.columns().iter().map(own_len_bytes).sum::<usize>() / row_count.max(1))
-            .max(1) as u64;
-        let step = self.options.file_len_bytes.unwrap_or(u64::MAX) / SLICES_OF_A_FILE / row_len;
-        let step = step.min(row_count as u64).max(1) as usize;
-        (0..row_count).step_by(step).try_for_each(|start| {
-            self.write_slice(&batch.slice(start, step.min(row_count - start)))
-        })
-    }
-
-    fn write_slice(&mut self, batch: &RecordBatch) -> Result<()> {
-        let arrow = |error: datafusion::arrow::error::ArrowError| Error::data(error.to_string());
-        let rows = batch.project(&self.columns).map_err(arrow)?;
-        if self.keys.is_empty() {
-            return self.write_run("", &rows);
-        }
-        // A value without a string form must not end up in the partition of NULL.
-        let strict = CastOptions { safe: false, ..CastOptions::default() };
-        let strings = self
-            .keys
-            .iter()
-            .map(|at| cast_with_options(batch.column(*at), &DataType::Utf8, &strict))
-            .collect::<Result<Vec<_>, _>>()
-            .map_err(arrow)?;
-        for run in partition(&strings).map_err(arrow)?.ranges() {
-            let mut names: Vec<String> = Vec::with_capacity(self.keys.len());
-            for (at, strings) in self.keys.iter().zip(&strings) {
-                let key = self.schema.field(*at);
-                let value = strings
-                    .is_valid(run.start)
-                    .then(|| strings.as_string::<i32>().value(run.start));
-                let existing = match (&mut self.existing, value) {
-                    (Some(existing), Some(value)) => existing.find(&names, key, value)?,
-                    _ => None,
-                };
-                names.push(existing.unwrap_or_else(|| partition_names::format(key.name(), value)));
-            }
-            self.write_run(&names.join("/"), &rows.slice(run.start, run.len()))?;
-        }
-        Ok(())
-    }
-
-    /// Writes rows of one partition.
-    fn write_run(&mut self, folder: &str, rows: &RecordBatch) -> Result<()> {
-        let len_max = self.options.file_len_bytes.unwrap_or(u64::MAX);
-        let ends = self.open.as_ref().is_some_and(|open| {
-            open.folder != folder || open.len_bytes.load(Ordering::Relaxed) >= len_max
-        });
-        if ends {
-            self.end_file()?;
-        }
-        let open = match &mut self.open {
-            Some(open) => open,
-            None => self.open.insert(Self::start_file(
-                &mut self.commit,
-                folder,
-                (self.format, &self.extension, &self.file),
-                &Arc::new(
-                    rows.schema().as_ref().clone().with_metadata(self.schema.metadata().clone()),
-                ),
-            )?),
         };
-        open.writer.write(rows).map_err(|error| Error::cannot_write(open.file.target(), &error))?;
-        open.row_count += rows.num_rows() as u64;
+        let open = BTreeMap::new();
+        Ok(Some(PartitionedWriter { files, schema, keys, existing, columns, buffer, open }))
+    }
+
+    /// # Errors
+    /// When the disk fails, a value cannot be the name of a directory, or unsorted rows need too
+    /// many open files.
+    pub(crate) fn write(&mut self, batch: &RecordBatch) -> Result<()> {
+        let rows = batch.project(&self.columns).map_err(data_error)?;
+        if self.keys.is_empty() {
+            let mut only = match self.open.pop_first() {
+                Some((_, only)) => only,
+                None => self.files.open_partition(String::new(), 1)?,
+            };
+            self.files.write(&mut only, &rows)?;
+            self.open.insert(Box::default(), only);
+            return Ok(());
+        }
+        let keys: Vec<_> = self.keys.iter().map(|key| Arc::clone(batch.column(*key))).collect();
+        self.buffer.push(&keys, rows).map_err(data_error)?;
+        if self.buffer.len_bytes() >= self.files.options.memory_bytes.min(BUFFER_LEN_MAX_BYTES) {
+            self.flush(false)?;
+        }
         Ok(())
     }
 
-    fn start_file(
-        commit: &mut Commit,
-        folder: &str,
-        (format, extension, options): (OutputFormat, &str, &FileOptions),
-        schema: &SchemaRef,
-    ) -> Result<OpenFile> {
-        let file = commit.create(folder, extension)?;
-        let handle = file.handle();
-        let len_bytes = handle.len_bytes();
-        let writer = format
-            .file_writer(Box::new(handle), schema, options)
-            .map_err(|error| Error::cannot_write(file.target(), &error))?;
-        Ok(OpenFile { folder: folder.to_string(), file, writer, row_count: 0, len_bytes })
+    /// Appends the buffered rows to their files, and finishes the files that get no more rows.
+    fn flush(&mut self, is_last: bool) -> Result<()> {
+        let (partitions, batches) = self.buffer.take();
+        let is_sorted = self.files.options.is_sorted;
+        let is_new = |partition: &&Partition| !self.open.contains_key(&partition.key);
+        let count = self.open.len() + partitions.iter().filter(is_new).count();
+        if !is_last && !is_sorted && count > self.open_files_max() {
+            return Err(Error::new(ErrorKind::Limit, "too many partitions to write unsorted rows")
+                .with_detail(Detail::TooManyPartitions));
+        }
+        let last_key = partitions.last().map(|partition| &partition.key);
+        let stays_open = |key| !is_last && (!is_sorted || Some(key) == last_key);
+        for group in partitions.chunks(self.open_files_max()) {
+            let mut tasks = Vec::with_capacity(group.len());
+            for partition in group {
+                let open = match self.open.remove(&partition.key) {
+                    Some(open) => open,
+                    None => {
+                        let folder = self.folder_of(partition)?;
+                        self.files.open_partition(folder, count)?
+                    }
+                };
+                tasks.push((partition, open));
+            }
+            let files = &self.files;
+            let kept = run(tasks, files.file.thread_count, |(partition, mut open)| {
+                for rows in partition.gather(&batches) {
+                    files.write(&mut open, &rows.map_err(data_error)?)?;
+                }
+                if stays_open(&partition.key) {
+                    return Ok(Some((partition.key.clone(), open)));
+                }
+                files.finish(open.file).map(|()| None)
+            })?;
+            self.open.extend(kept.into_iter().flatten());
+        }
+        let is_done =
+            |key: &[u8]| is_last || is_sorted && last_key.is_none_or(|last| **last != *key);
+        let done = self.open.extract_if(.., |key, _| is_done(key)).collect();
+        run(done, self.files.file.thread_count, |(_, open)| self.files.finish(open.file)).map(drop)
     }
 
-    fn end_file(&mut self) -> Result<()> {
-        let Some(open) = self.open.take() else { return Ok(()) };
-        let OpenFile { file, writer, row_count, .. } = open;
-        writer.finish().map_err(|error| Error::cannot_write(file.target(), &error))?;
-        let len_bytes = file.check(self.format, row_count)?;
-        file.publish()?;
-        let (path, partition) = (String::new(), String::new());
-        self.written.push(Written { path, row_count, len_bytes, partition });
-        Ok(())
+    fn open_files_max(&self) -> usize {
+        let leaf_count = self.files.schema.flattened_fields().len();
+        let by_memory = self.files.options.memory_bytes / (leaf_count * COLUMN_ENCODER_BYTES);
+        by_memory.clamp(1, OPEN_FILES_MAX)
     }
 
-    /// Makes all files appear and tells which; None if another writer got this batch in.
+    fn folder_of(&mut self, partition: &Partition) -> Result<String> {
+        let mut names: Vec<String> = Vec::with_capacity(self.keys.len());
+        for (at, value) in self.keys.iter().zip(&partition.values) {
+            let (key, value) = (self.schema.field(*at), value.as_deref());
+            let existing = match (&mut self.existing, value) {
+                (Some(existing), Some(value)) => existing.find(&names, key, value)?,
+                _ => None,
+            };
+            names.push(existing.unwrap_or_else(|| partition_names::format(key.name(), value)));
+        }
+        Ok(names.join("/"))
+    }
+
+    /// Publishes all files and returns them; None if another writer committed this batch first.
     ///
     /// # Errors
-    /// When the disk fails; the folder is then as it was.
+    /// When the disk fails; the directory is then unchanged.
     pub(crate) fn finish(mut self) -> Result<Option<Vec<Written>>> {
-        if self.keys.is_empty() && self.written.is_empty() && self.open.is_none() {
-            // No rows: a file that says what their columns would be.
-            let none = RecordBatch::new_empty(Arc::clone(&self.schema));
-            self.write_run("", &none)?;
+        if self.keys.is_empty() && self.open.is_empty() {
+            // Without rows, one file still records the columns.
+            self.write(&RecordBatch::new_empty(Arc::clone(&self.schema)))?;
         }
-        self.end_file()?;
-        for (written, (partition, path)) in self.written.iter_mut().zip(self.commit.paths()) {
+        self.flush(true)?;
+        let (commit, mut written) = self.files.commit.into_inner();
+        for (written, (partition, path)) in written.iter_mut().zip(commit.paths()) {
             written.path = path.display().to_string();
             written.partition = partition.to_string();
         }
-        Ok(self.commit.publish()?.then_some(self.written))
+        Ok(commit.publish()?.then_some(written))
     }
 }
 
-/// About the bytes of a column, without those that it shares with other rows.
-pub(super) fn own_len_bytes(column: &ArrayRef) -> usize {
-    match column.as_string_view_opt() {
-        Some(texts) => texts.lengths().map(|len| len as usize).sum(),
-        None => column.to_data().get_slice_memory_size().unwrap_or_default(),
+impl Files {
+    /// Starts the first file of a partition. `count` partitions share the threads and the memory.
+    fn open_partition(&self, folder: String, count: usize) -> Result<OpenPartition> {
+        let mut options = self.file.clone();
+        let at_once = if self.options.is_sorted { count.min(options.thread_count) } else { count };
+        let share = (self.options.memory_bytes / at_once.clamp(1, OPEN_FILES_MAX)).max(1 << 20);
+        options.row_group_len_bytes = options.row_group_len_bytes.map(|len| len.min(share));
+        // The size of a file is known only as far as its rows have been encoded.
+        let is_sized = self.options.file_len_bytes.is_some() && !self.format.is_binary();
+        options.thread_count = if is_sized { 1 } else { options.thread_count / count };
+        let file = self.create(&folder, &options)?;
+        Ok(OpenPartition { folder, options, file })
     }
+
+    fn create(&self, folder: &str, options: &FileOptions) -> Result<OpenFile> {
+        let (number, file) = {
+            let (commit, written) = &mut *self.commit.lock();
+            let file = commit.create(folder, &self.format.extension(options))?;
+            written.push(Written::default());
+            (written.len() - 1, file)
+        };
+        let handle = file.handle();
+        let len_bytes = handle.len_bytes();
+        let writer = self.format.file_writer(Box::new(handle), &self.schema, options);
+        let writer = writer.map_err(|error| Error::cannot_write(file.target(), &error))?;
+        Ok(OpenFile { number, file, writer, row_count: 0, len_bytes })
+    }
+
+    /// Appends rows to a partition, and starts another file whenever one is large enough.
+    fn write(&self, partition: &mut OpenPartition, rows: &RecordBatch) -> Result<()> {
+        self.options.gate.check()?;
+        let row_count = rows.num_rows();
+        let step = self.options.file_len_bytes.map_or(row_count, |len_max| {
+            let len: usize = rows.columns().iter().map(own_len_bytes).sum();
+            let row_len = (len / row_count.max(1)).max(1) as u64;
+            (len_max / SLICES_PER_FILE / row_len).min(row_count as u64) as usize
+        });
+        for start in (0..row_count).step_by(step.max(1)) {
+            let len_bytes = partition.file.len_bytes.load(Ordering::Relaxed);
+            let is_full = self.options.file_len_bytes.is_some_and(|max| len_bytes >= max);
+            if is_full && partition.file.row_count > 0 {
+                let next = self.create(&partition.folder, &partition.options)?;
+                self.finish(std::mem::replace(&mut partition.file, next))?;
+            }
+            let OpenFile { file, writer, row_count: written, .. } = &mut partition.file;
+            let slice = rows.slice(start, step.clamp(1, row_count - start));
+            writer.write(&slice).map_err(|error| Error::cannot_write(file.target(), &error))?;
+            *written += slice.num_rows() as u64;
+        }
+        Ok(())
+    }
+
+    fn finish(&self, open: OpenFile) -> Result<()> {
+        let OpenFile { number, file, writer, row_count, .. } = open;
+        writer.finish().map_err(|error| Error::cannot_write(file.target(), &error))?;
+        let len_bytes = file.check(self.format, row_count)?;
+        file.publish()?;
+        self.commit.lock().1[number] = Written { row_count, len_bytes, ..Written::default() };
+        Ok(())
+    }
+}
+
+/// Runs a task for each item on several threads. Returns the results in order, or the first error.
+fn run<T: Send, R: Send>(
+    items: Vec<T>,
+    thread_count: usize,
+    task: impl Fn(T) -> Result<R> + Sync,
+) -> Result<Vec<R>> {
+    let items: Vec<_> = items.into_iter().map(|item| Mutex::new(Some(item))).collect();
+    let results = in_parallel(items.len(), thread_count, |idx| items[idx].lock().take().map(&task));
+    let failed = || Err(Error::internal("a writer thread failed"));
+    results.into_iter().map(|result| result.flatten().unwrap_or_else(failed)).collect()
+}
+
+fn data_error(error: ArrowError) -> Error {
+    Error::data(error.to_string())
 }

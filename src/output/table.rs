@@ -63,6 +63,8 @@ pub(crate) struct TableOptions {
     pub null: Option<String>,
     /// Whether CSV and TSV keep spreadsheets from taking strings for formulas.
     pub escapes_formulas: bool,
+    /// The threads that may encode data formats; 0 means only the calling thread.
+    pub thread_count: usize,
 }
 
 /// The lines of a table.
@@ -99,6 +101,7 @@ impl Default for TableOptions {
             header: true,
             null: None,
             escapes_formulas: false,
+            thread_count: 0,
         }
     }
 }

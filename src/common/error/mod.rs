@@ -137,6 +137,8 @@ pub(crate) enum Detail {
     ExpectedStatement,
     /// A cast failed on this string, given without surrounding spaces.
     InvalidValue(String),
+    /// A partitioned write needs its rows sorted by partition key.
+    TooManyPartitions,
 }
 
 /// Around an error in a word.

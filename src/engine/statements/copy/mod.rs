@@ -21,6 +21,7 @@ use crate::dataset::Dataset;
 use crate::dataset::listing::StorageContext;
 use crate::engine::attempt::Attempt;
 use crate::engine::planner::logical::is_query;
+use crate::engine::planner::open::reads_stdin;
 use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
 use crate::formats::InputFormat;
@@ -88,6 +89,10 @@ impl Session {
             return Err(Error::sql("only the result of a query can be written to files"));
         }
         let logical = tie_break::break_ties(logical, attempt.ties)?;
+        if let Some(folder) = &mut target.folder {
+            // A statement that reads stdin cannot start again with a sort.
+            folder.options.is_sorted = attempt.sorts_partitions || reads_stdin(&attempt.sources);
+        }
         let logical = target.shape(logical, columns, bound.headers.as_deref(), &attempt.notes)?;
         let physical = self.runnable(&logical, bound.keeps_order, attempt).await?;
         // Columns that were cast for a directory already have its names.
@@ -231,8 +236,13 @@ impl Target {
         });
     }
 
-    /// Bounds the size of Parquet row groups, unless the user has set their row count.
-    pub(crate) fn with_row_groups_of(mut self, len_max_bytes: usize) -> Self {
+    /// Sets the threads and the memory for encoding. The memory also bounds the size of Parquet row
+    /// groups, unless the user has set their row count.
+    pub(crate) fn with_resources(mut self, thread_count: usize, len_max_bytes: usize) -> Self {
+        self.file.thread_count = thread_count;
+        if let Some(folder) = &mut self.folder {
+            folder.options.memory_bytes = len_max_bytes;
+        }
         if self.file.row_group_rows.is_none() {
             let len = self.file.row_group_len_bytes.get_or_insert(len_max_bytes);
             *len = len_max_bytes.min(*len);

@@ -1,5 +1,5 @@
 //! Adapts the plan of a query to a target directory: casts to its columns, and sorts by partition
-//! key so that one file is open at a time.
+//! key if there are too many partitions to keep a file open for each.
 
 use std::sync::Arc;
 
@@ -15,8 +15,7 @@ use crate::engine::statements::append_check::{are_reordered, cast_to};
 use crate::optimizer::logical::tie_break::last_sort;
 
 impl Target {
-    /// The plan with the directory's columns, sorted by partition key and, within a partition, in
-    /// the order of the query.
+    /// The plan with the directory's columns. Within a partition, rows keep the order of the query.
     pub(super) fn shape(
         &self,
         logical: LogicalPlan,
@@ -40,7 +39,7 @@ impl Target {
             Some(columns) => cast_to(logical, columns, into)?,
             None => logical,
         };
-        if folder.keys.is_empty() {
+        if folder.keys.is_empty() || !folder.options.is_sorted {
             return Ok(logical);
         }
         let headers = if folder.columns.is_some() { None } else { headers };

@@ -1,0 +1,203 @@
+//! Fast formatting of numbers, dates and timestamps, straight into a byte buffer.
+//!
+//! Invariant: the text is the same as that of Arrow's formatter, which allocates and interprets a
+//! format string for each value. Types and years that are not handled here are left to it.
+
+use chrono::{Datelike, NaiveDate};
+use datafusion::arrow::array::{Array, AsArray};
+use datafusion::arrow::buffer::{BooleanBuffer, ScalarBuffer};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{
+    DataType, Date32Type, Decimal128Type, Float64Type, Int64Type, TimeUnit,
+};
+
+/// The days from 0001-01-01, which is day 1, to 1970-01-01.
+const EPOCH_DAYS_FROM_CE: i64 = 719_163;
+const SECONDS_PER_DAY: i64 = 86_400;
+
+/// How timestamps are written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum TimestampStyle {
+    /// `2024-01-31 10:00:00.5+00:00`
+    Sql,
+    /// `2024-01-31T10:00:00.500Z`
+    Iso,
+}
+
+/// The values of a column whose type has a fast formatter.
+pub(super) enum Scalars {
+    Boolean(BooleanBuffer),
+    Integer(ScalarBuffer<i64>),
+    Double(ScalarBuffer<f64>),
+    Decimal { values: ScalarBuffer<i128>, scale: usize },
+    Date(ScalarBuffer<i32>),
+    Timestamp { ticks: ScalarBuffer<i64>, per_second: i64, is_utc: bool, style: TimestampStyle },
+}
+
+impl Scalars {
+    pub(super) fn new(array: &dyn Array, style: TimestampStyle) -> Option<Self> {
+        let integers = || {
+            Some(cast(array, &DataType::Int64).ok()?.as_primitive::<Int64Type>().values().clone())
+        };
+        Some(match array.data_type() {
+            DataType::Boolean => Scalars::Boolean(array.as_boolean().values().clone()),
+            DataType::UInt64 => return None,
+            integer if integer.is_integer() => Scalars::Integer(integers()?),
+            DataType::Float64 => {
+                Scalars::Double(array.as_primitive::<Float64Type>().values().clone())
+            }
+            DataType::Decimal128(_, scale) => Scalars::Decimal {
+                values: array.as_primitive::<Decimal128Type>().values().clone(),
+                scale: usize::try_from(*scale).ok()?,
+            },
+            DataType::Date32 => Scalars::Date(array.as_primitive::<Date32Type>().values().clone()),
+            DataType::Timestamp(unit, zone)
+                if matches!(zone.as_deref(), None | Some("UTC" | "+00:00")) =>
+            {
+                let per_second = match unit {
+                    TimeUnit::Second => 1,
+                    TimeUnit::Millisecond => 1_000,
+                    TimeUnit::Microsecond => 1_000_000,
+                    TimeUnit::Nanosecond => 1_000_000_000,
+                };
+                Scalars::Timestamp { ticks: integers()?, per_second, is_utc: zone.is_some(), style }
+            }
+            _ => return None,
+        })
+    }
+
+    /// Appends a value that is not NULL. Returns false, without writing, if its year does not have
+    /// four digits.
+    #[inline]
+    pub(super) fn write(&self, row: usize, out: &mut Vec<u8>) -> bool {
+        match self {
+            Scalars::Boolean(values) => {
+                out.extend_from_slice(if values.value(row) { b"true" } else { b"false" });
+            }
+            Scalars::Integer(values) => {
+                out.extend_from_slice(itoa::Buffer::new().format(values[row]).as_bytes());
+            }
+            Scalars::Double(values) => {
+                out.extend_from_slice(ryu::Buffer::new().format(values[row]).as_bytes());
+            }
+            Scalars::Decimal { values, scale } => write_decimal(values[row], *scale, out),
+            Scalars::Date(days) => return write_date(i64::from(days[row]), out),
+            Scalars::Timestamp { ticks, per_second, is_utc, style } => {
+                let seconds = ticks[row].div_euclid(*per_second);
+                if !write_date(seconds.div_euclid(SECONDS_PER_DAY), out) {
+                    return false;
+                }
+                let nanos = ticks[row].rem_euclid(*per_second) * (1_000_000_000 / per_second);
+                write_time(seconds.rem_euclid(SECONDS_PER_DAY) as u32, nanos as u32, *style, out);
+                match (is_utc, style) {
+                    (false, _) => {}
+                    (true, TimestampStyle::Sql) => out.extend_from_slice(b"+00:00"),
+                    (true, TimestampStyle::Iso) => out.push(b'Z'),
+                }
+            }
+        }
+        true
+    }
+}
+
+fn write_decimal(value: i128, scale: usize, out: &mut Vec<u8>) {
+    let mut buffer = itoa::Buffer::new();
+    let digits = match u64::try_from(value.unsigned_abs()) {
+        Ok(short) => buffer.format(short),
+        Err(_) => buffer.format(value.unsigned_abs()),
+    };
+    let (integer, fraction) = digits.as_bytes().split_at(digits.len().saturating_sub(scale));
+    if value < 0 {
+        out.push(b'-');
+    }
+    out.extend_from_slice(if integer.is_empty() { b"0" } else { integer });
+    if scale > 0 {
+        out.push(b'.');
+        out.resize(out.len() + scale - fraction.len(), b'0');
+        out.extend_from_slice(fraction);
+    }
+}
+
+#[inline]
+fn two_digits(value: u32) -> [u8; 2] {
+    [b'0' + (value / 10 % 10) as u8, b'0' + (value % 10) as u8]
+}
+
+fn write_date(days: i64, out: &mut Vec<u8>) -> bool {
+    let days = i32::try_from(days + EPOCH_DAYS_FROM_CE).ok();
+    let date = days.and_then(NaiveDate::from_num_days_from_ce_opt);
+    let Some(date) = date.filter(|date| (0..=9999).contains(&date.year())) else { return false };
+    let year = date.year() as u32;
+    let ([y1, y2], [y3, y4]) = (two_digits(year / 100), two_digits(year));
+    let ([m1, m2], [d1, d2]) = (two_digits(date.month()), two_digits(date.day()));
+    out.extend_from_slice(&[y1, y2, y3, y4, b'-', m1, m2, b'-', d1, d2]);
+    true
+}
+
+/// Writes the part of a timestamp that follows the date.
+fn write_time(seconds: u32, nanos: u32, style: TimestampStyle, out: &mut Vec<u8>) {
+    let ([h1, h2], [m1, m2]) = (two_digits(seconds / 3600), two_digits(seconds / 60 % 60));
+    let [s1, s2] = two_digits(seconds % 60);
+    let separator = if style == TimestampStyle::Iso { b'T' } else { b' ' };
+    out.extend_from_slice(&[separator, h1, h2, b':', m1, m2, b':', s1, s2]);
+    if nanos == 0 {
+        return;
+    }
+    // The leading 1 keeps the leading zeros of the fraction.
+    let mut buffer = itoa::Buffer::new();
+    let fraction = &buffer.format(1_000_000_000 + nanos).as_bytes()[1..];
+    let len = fraction.iter().rposition(|digit| *digit != b'0').map_or(0, |last| last + 1);
+    let len = if style == TimestampStyle::Iso { len.next_multiple_of(3) } else { len };
+    out.push(b'.');
+    out.extend_from_slice(&fraction[..len]);
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use datafusion::arrow::array::{ArrayRef, Decimal128Array, Float64Array, Int64Array};
+    use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
+
+    use super::*;
+
+    #[test]
+    fn the_text_is_that_of_arrow() {
+        let mut state = 7u64;
+        let integers = Int64Array::from_iter_values((0..3000).map(|idx| {
+            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            let round = 10i64.pow(idx % 7);
+            ((state as i64) >> (idx % 64)) / round * round
+        }));
+        let values = || integers.values().iter().copied();
+        let mut columns: Vec<ArrayRef> =
+            vec![Arc::new(Float64Array::from_iter_values(values().map(|v| v as f64 / 7e3)))];
+        for scale in [0, 2, 20] {
+            let decimals = Decimal128Array::from_iter_values(values().map(|v| i128::from(v) * 9));
+            columns.push(Arc::new(decimals.with_precision_and_scale(38, scale).expect("valid")));
+        }
+        let types = [
+            DataType::Int64,
+            DataType::Int16,
+            DataType::Boolean,
+            DataType::Date32,
+            DataType::Timestamp(TimeUnit::Second, None),
+            DataType::Timestamp(TimeUnit::Microsecond, Some("UTC".into())),
+            DataType::Timestamp(TimeUnit::Nanosecond, None),
+        ];
+        columns.extend(types.iter().map(|to| cast(&integers, to).expect("a cast")));
+        for column in columns {
+            let scalars = Scalars::new(&column, TimestampStyle::Iso).expect("a fast type");
+            let arrow = ArrayFormatter::try_new(&column, &FormatOptions::new()).expect("a type");
+            let mut count = 0;
+            for row in (0..column.len()).filter(|row| column.is_valid(*row)) {
+                let mut text = Vec::new();
+                if scalars.write(row, &mut text) {
+                    assert_eq!(String::from_utf8_lossy(&text), arrow.value(row).to_string());
+                    count += 1;
+                }
+            }
+            assert!(count > 200, "{}", column.data_type());
+        }
+    }
+}
