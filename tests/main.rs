@@ -54,6 +54,7 @@ mod spreadsheets;
 mod table_formats;
 /// Files that change, break or are truncated while they are read.
 mod trust;
+mod windows;
 mod workarounds;
 /// Writes, and what is left when they fail.
 mod writes;

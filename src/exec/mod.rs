@@ -30,6 +30,7 @@ pub(crate) mod expr;
 pub(crate) mod external_sort;
 pub(crate) mod hash_aggregate;
 pub(crate) mod late_materialization;
+pub(crate) mod normalized_key;
 pub(crate) mod ordered_coalesce;
 pub(crate) mod partitioned_top_n;
 pub(crate) mod progress;
@@ -38,6 +39,7 @@ pub(crate) mod resources;
 pub(crate) mod shared_subplan;
 mod spill_files;
 pub(crate) mod stage_graph;
+pub(crate) mod window;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -37,6 +37,7 @@ use crate::exec::hash_aggregate::{HashAggregateExec, PartialHashAggregateExec};
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::exec::shared_subplan::SharedSubplanExec;
 use crate::exec::stage_graph::Scan;
+use crate::exec::window::HashWindowExec;
 use crate::formats::file_source::{FilePlan, SkippedRanges};
 
 /// How DataFusion shows a filter that another operator has not set yet.
@@ -107,6 +108,8 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
         ("Window".into(), expr::list(window.window_expr().iter().map(|expr| expr.name())))
     } else if let Some(window) = plan.downcast_ref::<WindowAggExec>() {
         ("Window".into(), expr::list(window.window_expr().iter().map(|expr| expr.name())))
+    } else if let Some(window) = plan.downcast_ref::<HashWindowExec>() {
+        ("Hash window".into(), expr::list(window.window_expr().iter().map(|expr| expr.name())))
     } else if let Some(limit) = plan.downcast_ref::<GlobalLimitExec>() {
         let skipped = Some(limit.skip()).filter(|count| *count > 0);
         let parts = [limit.fetch().map(show_rows), skipped.map(|count| format!("offset {count}"))];

@@ -22,6 +22,7 @@ use crate::exec::shared_subplan::SharedTable;
 use crate::optimizer;
 use crate::optimizer::analyzer::normalize_zero;
 use crate::optimizer::logical::common_subplan;
+use crate::optimizer::physical::hash_window::{move_filters_into_arguments, use_hash_windows};
 use crate::optimizer::physical::spill_plan::{make_spilling_plan, replace_top_n_with_sorts};
 use crate::optimizer::workarounds::window_string_view::Windows;
 use crate::optimizer::workarounds::{aggregate_dynamic_filter, window_string_view};
@@ -91,7 +92,7 @@ impl Session {
         // Shared subplans are kept in memory.
         if uses_own_operators && !attempt.uses_spill_plan {
             let shared = with_shared_aggregates(&state, logical).await;
-            logical = shared.map_err(not_decorrelated)?;
+            logical = move_filters_into_arguments(shared.map_err(not_decorrelated)?)?;
         }
         if uses_own_operators {
             let which = if attempt.uses_spill_plan { Windows::Any } else { Windows::OverAllRows };
@@ -104,6 +105,9 @@ impl Session {
             physical = state.query_planner().create_physical_plan(&logical, &state).await;
         }
         let physical = match physical.map_err(not_decorrelated)? {
+            physical if uses_own_operators && !attempt.uses_spill_plan => {
+                use_hash_windows(physical)?
+            }
             physical if !attempt.uses_spill_plan => physical,
             physical if attempt.remote.is_set() => replace_top_n_with_sorts(physical)?,
             physical => make_spilling_plan(physical, &self.shared.engine.environment.disk_manager)?,
@@ -218,7 +222,7 @@ async fn with_shared_aggregates(
     let shared_aggregates = common_subplan::shared_aggregates(&logical)?;
     for (idx, aggregate) in shared_aggregates.iter().enumerate() {
         let inner = state.query_planner().create_physical_plan(aggregate, state).await?;
-        let inner = optimizer::use_hash_aggregates(inner)?;
+        let inner = optimizer::use_hash_aggregates(use_hash_windows(inner)?)?;
         let table = Arc::new(SharedTable::new(idx + 1, inner));
         logical = common_subplan::replace_with_table(logical, aggregate, table)?;
     }

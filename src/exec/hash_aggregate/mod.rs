@@ -38,6 +38,7 @@ use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
 
 mod driver;
+pub(super) mod group_ids;
 mod group_keys;
 mod hash_index;
 mod partitioning;

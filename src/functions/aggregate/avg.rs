@@ -36,7 +36,10 @@ pub(crate) fn groups_accumulator(given: &DataType) -> Box<dyn GroupsAccumulator>
 }
 
 /// Totals and how many values each is of as means; of no value it is NULL.
-fn means(given: &DataType, totals: impl Iterator<Item = (i128, u64)>) -> Result<ArrayRef> {
+pub(crate) fn means(
+    given: &DataType,
+    totals: impl Iterator<Item = (i128, u64)>,
+) -> Result<ArrayRef> {
     let totals = totals.map(|(sum, count)| (count > 0).then_some((sum, count)));
     match given {
         DataType::Timestamp(..) | DataType::Duration(_) => {

@@ -221,6 +221,7 @@ impl Sum {
         sum
     }
 
+    #[inline]
     pub(crate) fn value(self) -> f64 {
         // Past the largest DOUBLE, and with NaN, there is no rest.
         match self.total {
@@ -231,25 +232,28 @@ impl Sum {
     }
 }
 
+/// A sum and the number of its values.
 #[derive(Debug, Clone, Copy, Default)]
-struct Total {
+pub(crate) struct Total {
     sum: Sum,
     count: u64,
 }
 
 impl Total {
     #[inline]
-    fn add(&mut self, value: f64) {
+    pub(crate) fn add(&mut self, value: f64) {
         self.sum.add(value);
         self.count += 1;
     }
 
-    fn merge(&mut self, other: Total) {
+    #[inline]
+    pub(crate) fn merge(&mut self, other: Total) {
         self.sum.merge(other.sum);
         self.count += other.count;
     }
 
-    fn value(&self, statistic: Statistic) -> Option<f64> {
+    #[inline]
+    pub(crate) fn value(&self, statistic: Statistic) -> Option<f64> {
         let sum = self.sum.value();
         (self.count > 0).then_some(match statistic {
             Statistic::Sum => sum,

@@ -462,6 +462,39 @@ fn value_of<S: Sums>(sums: &S, statistic: Statistic) -> Result<Option<f64>> {
     Ok(sums.value(statistic))
 }
 
+/// One of `var`, `var_pop`, `stddev` and `stddev_pop`.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct VarianceKind(Statistic);
+
+impl VarianceKind {
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
+        let (_, statistic) = STATISTICS.into_iter().find(|(known, _)| *known == name)?;
+        matches!(statistic, Statistic::Variance(_) | Statistic::Deviation(_))
+            .then_some(VarianceKind(statistic))
+    }
+}
+
+/// The state of a variance, for operators that aggregate without accumulators.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Variance(UnivariateSums);
+
+impl Variance {
+    #[inline]
+    pub(crate) fn add(&mut self, value: f64) {
+        self.0.add::<false>(value, value);
+    }
+
+    pub(crate) fn merge(&mut self, other: &Variance) {
+        if other.0.count > 0 {
+            self.0.merge(&other.0);
+        }
+    }
+
+    pub(crate) fn value(&self, kind: VarianceKind) -> Result<Option<f64>> {
+        value_of(&self.0, kind.0)
+    }
+}
+
 /// Calls `take` with the values of each row that has all of them and that the filter lets through.
 fn for_each_row(
     values: &[ArrayRef],

@@ -240,7 +240,7 @@ pub(crate) fn for_each_value(
 }
 
 /// Totals as an array of the result's type.
-fn to_result(
+pub(crate) fn to_result(
     result: &DataType,
     sums: impl ExactSizeIterator<Item = Option<i128>>,
 ) -> Result<ArrayRef> {

@@ -2,16 +2,18 @@
 //!
 //! | Rule | Only for speed | Effect |
 //! |---|---|---|
+//! | `hash_window` | yes | Windows partition by hashing and evaluate whole columns |
 //! | `late_materialization` | yes | A top-N reads its other columns only for its rows |
 //! | `memoize_expr` | yes | Expensive functions run once per distinct string |
 //! | `parquet_filter_pushdown` | yes | Selective filters are applied while decoding Parquet |
 //! | `partition_wise_aggregate` | yes | GROUP BY a Hive partition key needs no exchange |
-//! | `partitioned_top_n` | yes | `row_number() <= n` sorts only the top rows of each group |
+//! | `partitioned_top_n` | yes | `rank() <= n` and `row_number() <= n` sort only the top rows of each group |
 //! | `predicate_reorder` | no | Cheap conjuncts run first, and those that can fail last |
 //! | `spill_plan` | no | A statement that exceeded the memory limit sorts and spills |
 //!
-//! The planner calls `spill_plan` directly, after all other rules.
+//! The planner calls `hash_window` and `spill_plan` directly, after all other rules.
 
+pub(crate) mod hash_window;
 pub(crate) mod late_materialization;
 pub(crate) mod memoize_expr;
 pub(crate) mod parquet_filter_pushdown;

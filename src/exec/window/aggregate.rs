@@ -1,0 +1,245 @@
+//! Aggregates over frames, in linear time.
+//!
+//! A frame is kept as two stacks, like in the sliding accumulators of `functions`: nothing is ever
+//! subtracted, so a value that has left the frame leaves no trace, even if it is NaN or huge.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, Float64Array, UInt32Array};
+use datafusion::arrow::buffer::{NullBuffer, ScalarBuffer};
+use datafusion::arrow::compute::{SortOptions, cast};
+use datafusion::arrow::datatypes::{DataType, Float64Type};
+use datafusion::common::{Result, internal_err};
+
+use super::frame::Frames;
+use super::kernels;
+use super::sort::{self, Chunk, KeyPart};
+use crate::exec::normalized_key::native;
+use crate::functions::aggregate::compensated_sum::{Statistic, Total};
+use crate::functions::aggregate::statistical::{Variance, VarianceKind};
+use crate::functions::aggregate::{avg, sum};
+
+#[derive(Debug)]
+pub(super) enum Aggregate {
+    Count,
+    /// `sum` or `avg` of DOUBLE.
+    Compensated(Statistic),
+    /// `sum` of integers, decimals or durations, with its result type.
+    ExactSum(DataType),
+    ExactMean,
+    Variance(VarianceKind),
+    /// `min` or `max`.
+    Extreme {
+        is_max: bool,
+    },
+}
+
+impl Aggregate {
+    /// The kernel of an aggregate function, if it has one.
+    pub(super) fn new(name: &str, argument: &DataType, result: &DataType) -> Option<Aggregate> {
+        use DataType::{Decimal128, Duration, Float64, Int64, UInt64};
+        Some(match (name, argument) {
+            ("count", _) => Aggregate::Count,
+            ("sum", Float64) => Aggregate::Compensated(Statistic::Sum),
+            ("avg", Float64) => Aggregate::Compensated(Statistic::Mean),
+            ("sum", Int64 | UInt64 | Decimal128(..) | Duration(_)) => {
+                Aggregate::ExactSum(result.clone())
+            }
+            ("avg", _) if avg::is_exact(argument) => Aggregate::ExactMean,
+            ("min" | "max", _) if sort::is_supported(argument) && argument == result => {
+                Aggregate::Extreme { is_max: name == "max" }
+            }
+            (_, Float64) => Aggregate::Variance(VarianceKind::from_name(name)?),
+            _ => return None,
+        })
+    }
+
+    /// Aggregates the `values` at the positions of a chunk. For `count` they are the validity of
+    /// the argument, and absent if it has no NULL. `min` and `max` return input rows, or `missing`.
+    pub(super) fn evaluate(
+        &self,
+        chunk: &Chunk,
+        frames: &Frames,
+        values: Option<&ArrayRef>,
+        missing: u32,
+    ) -> Result<ArrayRef> {
+        match (self, values) {
+            (Aggregate::Count, validity) => {
+                Ok(kernels::count(frames, validity.map(|array| array.as_boolean().values())))
+            }
+            (_, None) => internal_err!("a window aggregate requires its argument"),
+            (Aggregate::Compensated(statistic), Some(values)) => {
+                let doubles = values.as_primitive::<Float64Type>().values();
+                let totals = slide(frames, values.nulls(), |total: &mut Total, at| {
+                    total.add(doubles[at]);
+                });
+                Ok(Arc::new(totals.map(|total| total.value(*statistic)).collect::<Float64Array>()))
+            }
+            (Aggregate::Variance(kind), Some(values)) => {
+                let doubles = values.as_primitive::<Float64Type>().values();
+                let states = slide(frames, values.nulls(), |state: &mut Variance, at| {
+                    state.add(doubles[at]);
+                });
+                let results = states.map(|state| state.value(*kind));
+                Ok(Arc::new(results.collect::<Result<Float64Array>>()?))
+            }
+            (Aggregate::ExactSum(result), Some(values)) => exact(frames, values, Some(result)),
+            (Aggregate::ExactMean, Some(values)) => exact(frames, values, None),
+            (Aggregate::Extreme { is_max }, Some(values)) => {
+                let words = comparable_words(values, SortOptions::new(*is_max, false))?;
+                let extremes = slide(frames, values.nulls(), |least: &mut Least, at| {
+                    least.combine(&Least { word: words[at], position: at as u32 });
+                });
+                let rows = chunk.rows.values();
+                let row =
+                    |least: Least| rows.get(least.position as usize).copied().unwrap_or(missing);
+                Ok(Arc::new(UInt32Array::from(extremes.map(row).collect::<Vec<u32>>())))
+            }
+        }
+    }
+}
+
+/// The state of an aggregate; the default is that of no rows.
+trait State: Copy + Default {
+    fn combine(&mut self, other: &Self);
+}
+
+/// The state of each frame. `add` adds the value at a position, which is not NULL.
+fn slide<S: State>(
+    frames: &Frames,
+    nulls: Option<&NullBuffer>,
+    add: impl Fn(&mut S, usize),
+) -> impl ExactSizeIterator<Item = S> {
+    let add = move |state: &mut S, at: usize| {
+        if nulls.is_none_or(|nulls| nulls.is_valid(at)) {
+            add(state, at);
+        }
+    };
+    // `old[i]` covers the last `i + 1` positions before `split`, and `new` covers `split..added`.
+    let (mut old, mut new) = (Vec::<S>::new(), S::default());
+    let (mut split, mut added) = (0, 0);
+    frames.iter().map(move |(start, end)| {
+        if start >= added {
+            (new, split, added) = (S::default(), start, start);
+        }
+        while added < end {
+            add(&mut new, added);
+            added += 1;
+        }
+        if start > split {
+            old.clear();
+            let mut suffix = S::default();
+            for at in (start..added).rev() {
+                add(&mut suffix, at);
+                old.push(suffix);
+            }
+            (new, split) = (S::default(), added);
+        }
+        old.truncate(split - start);
+        let mut state = new;
+        if let Some(older) = old.last() {
+            state.combine(older);
+        }
+        state
+    })
+}
+
+impl State for Total {
+    #[inline]
+    fn combine(&mut self, other: &Self) {
+        self.merge(*other);
+    }
+}
+
+impl State for Variance {
+    #[inline]
+    fn combine(&mut self, other: &Self) {
+        self.merge(other);
+    }
+}
+
+/// The smallest word and its position, which is out of bounds if there is no value.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Least {
+    word: u64,
+    position: u32,
+}
+
+impl Default for Least {
+    fn default() -> Self {
+        Least { word: u64::MAX, position: u32::MAX }
+    }
+}
+
+impl State for Least {
+    #[inline]
+    fn combine(&mut self, other: &Self) {
+        *self = Least::min(*self, *other);
+    }
+}
+
+/// One word for each value that compares like it: its normalized key, or else its rank.
+fn comparable_words(values: &ArrayRef, options: SortOptions) -> Result<Vec<u64>> {
+    let mut key = KeyPart::from_array(values, options)?;
+    if let [KeyPart::Words(words)] = key.as_mut_slice() {
+        return Ok(std::mem::take(words));
+    }
+    let len = values.len() as u32;
+    let sorted = Chunk::sort((0..len).collect(), vec![0, len], &key);
+    let mut ranks = vec![0; values.len()];
+    for (rank, at) in sorted.rows.values().iter().enumerate() {
+        ranks[*at as usize] = rank as u64;
+    }
+    Ok(ranks)
+}
+
+#[derive(Clone, Copy, Default)]
+struct ExactTotal {
+    sum: i128,
+    count: u64,
+    has_overflowed: bool,
+}
+
+impl State for ExactTotal {
+    #[inline]
+    fn combine(&mut self, other: &Self) {
+        let (sum, overflows) = self.sum.overflowing_add(other.sum);
+        self.sum = sum;
+        self.count += other.count;
+        self.has_overflowed |= overflows || other.has_overflowed;
+    }
+}
+
+/// The exact sum of each frame as `sum_type`, or without that type its mean.
+fn exact(frames: &Frames, values: &ArrayRef, sum_type: Option<&DataType>) -> Result<ArrayRef> {
+    enum Integers {
+        Narrow(ScalarBuffer<i64>),
+        Wide(ScalarBuffer<i128>),
+    }
+    let integers = match values.data_type() {
+        DataType::Decimal128(..) => Integers::Wide(native(values.as_ref())),
+        DataType::UInt64 => {
+            Integers::Wide(native(cast(values, &DataType::Decimal128(20, 0))?.as_ref()))
+        }
+        _ => Integers::Narrow(native(values.as_ref())),
+    };
+    let totals = slide(frames, values.nulls(), |total: &mut ExactTotal, at| {
+        let sum = match &integers {
+            Integers::Narrow(integers) => i128::from(integers[at]),
+            Integers::Wide(integers) => integers[at],
+        };
+        total.combine(&ExactTotal { sum, count: 1, has_overflowed: false });
+    });
+    let mut has_overflowed = false;
+    let totals = totals.map(|total| {
+        has_overflowed |= total.has_overflowed;
+        (total.sum, total.count)
+    });
+    let results = match sum_type {
+        Some(result) => {
+            sum::to_result(result, totals.map(|(sum, count)| (count > 0).then_some(sum)))
+        }
+        None => avg::means(values.data_type(), totals),
+    };
+    if has_overflowed { sum::overflow(sum_type.unwrap_or(values.data_type())) } else { results }
+}

@@ -1,0 +1,254 @@
+//! Window frames: the range of positions that each row of a chunk sees.
+//!
+//! Neither the starts nor the ends of the frames ever decrease, which sliding aggregates rely on.
+
+use std::iter::repeat_n;
+
+use datafusion::arrow::array::{Array, ArrayRef};
+use datafusion::arrow::compute::kernels::numeric::{add, sub};
+use datafusion::arrow::datatypes::{DataType, Schema, TimeUnit};
+use datafusion::common::{Result, ScalarValue, internal_err};
+use datafusion::logical_expr::{WindowFrameBound, WindowFrameUnits};
+use datafusion::physical_expr::window::WindowExpr;
+
+use super::function::is_literal;
+use super::sort::{Chunk, Partition};
+use crate::exec::normalized_key::{ascending_words, native};
+
+const NANOSECONDS_PER_DAY: i128 = 86_400_000_000_000;
+
+/// One end of a frame. Negative offsets precede the current row.
+#[derive(Debug, Clone)]
+pub(super) enum Bound {
+    Unbounded,
+    Rows(i64),
+    /// An offset in peer groups; `RANGE CURRENT ROW` has the offset 0.
+    Groups(i64),
+    Range(RangeOffset),
+}
+
+/// A distance in values of the only sort key.
+#[derive(Debug, Clone)]
+pub(super) struct RangeOffset {
+    distance: ScalarValue,
+    is_preceding: bool,
+    is_descending: bool,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Frame {
+    pub(super) start: Bound,
+    pub(super) end: Bound,
+}
+
+/// The frames of all positions of a chunk.
+pub(super) struct Frames {
+    starts: Vec<u32>,
+    ends: Vec<u32>,
+}
+
+impl Frames {
+    /// The start and the exclusive end of each frame.
+    #[inline]
+    pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = (usize, usize)> {
+        let bounds = self.starts.iter().zip(&self.ends);
+        bounds.map(|(start, end)| (*start as usize, u32::max(*start, *end) as usize))
+    }
+}
+
+impl Frame {
+    /// The frame of a function, if it is supported.
+    pub(super) fn new(expr: &dyn WindowExpr, schema: &Schema) -> Option<Frame> {
+        let frame = expr.get_window_frame();
+        let by_count = |offset: i64| match frame.units {
+            WindowFrameUnits::Rows => Bound::Rows(offset),
+            WindowFrameUnits::Range | WindowFrameUnits::Groups => Bound::Groups(offset),
+        };
+        let convert = |bound: &WindowFrameBound| {
+            let (distance, is_preceding) = match bound {
+                WindowFrameBound::CurrentRow => return Some(by_count(0)),
+                WindowFrameBound::Preceding(distance) => (distance, true),
+                WindowFrameBound::Following(distance) => (distance, false),
+            };
+            if distance.is_null() {
+                return Some(Bound::Unbounded);
+            }
+            if frame.units != WindowFrameUnits::Range {
+                let ScalarValue::UInt64(Some(count)) = distance else { return None };
+                let count = i64::from(u32::try_from(*count).unwrap_or(u32::MAX));
+                return Some(by_count(if is_preceding { -count } else { count }));
+            }
+            let [key] = expr.order_by() else { return None };
+            let fits = match key.expr.data_type(schema).ok()? {
+                DataType::Date32 | DataType::Date64 | DataType::Timestamp(..) => {
+                    matches!(distance, ScalarValue::IntervalMonthDayNano(_))
+                }
+                other => other.is_numeric() && other == distance.data_type(),
+            };
+            let (distance, is_descending) = (distance.clone(), key.options.descending);
+            (fits && !is_literal(&key.expr)).then_some(Bound::Range(RangeOffset {
+                distance,
+                is_preceding,
+                is_descending,
+            }))
+        };
+        Some(Frame { start: convert(&frame.start_bound)?, end: convert(&frame.end_bound)? })
+    }
+
+    /// Whether [`Frame::evaluate`] needs the values of the sort key.
+    pub(super) fn has_range_offset(&self) -> bool {
+        matches!(self.start, Bound::Range(_)) || matches!(self.end, Bound::Range(_))
+    }
+
+    /// `sort_key` has the value of the sort key at each position of the chunk.
+    pub(super) fn evaluate(&self, chunk: &Chunk, sort_key: Option<&ArrayRef>) -> Result<Frames> {
+        Ok(Frames {
+            starts: positions(&self.start, false, chunk, sort_key)?,
+            ends: positions(&self.end, true, chunk, sort_key)?,
+        })
+    }
+}
+
+/// The position of a bound for each row of a chunk.
+fn positions(
+    bound: &Bound,
+    is_end: bool,
+    chunk: &Chunk,
+    sort_key: Option<&ArrayRef>,
+) -> Result<Vec<u32>> {
+    let mut positions: Vec<u32> = Vec::with_capacity(chunk.len());
+    match bound {
+        Bound::Unbounded => {
+            for Partition { start, end, .. } in chunk.partitions() {
+                positions
+                    .extend(repeat_n(if is_end { end } else { start }, (end - start) as usize));
+            }
+        }
+        Bound::Rows(offset) => {
+            let offset = offset + i64::from(is_end);
+            for Partition { start, end, .. } in chunk.partitions() {
+                let shift = |at: u32| (i64::from(at) + offset).clamp(start.into(), end.into());
+                positions.extend((start..end).map(|at| shift(at) as u32));
+            }
+        }
+        Bound::Groups(offset) => {
+            let offset = offset + i64::from(is_end);
+            for partition in chunk.partitions() {
+                let last = partition.peers.len() as i64 - 1;
+                for (index, group) in partition.peer_groups().enumerate() {
+                    let position = partition.peers[(index as i64 + offset).clamp(0, last) as usize];
+                    positions.extend(repeat_n(position, group.len()));
+                }
+            }
+        }
+        Bound::Range(offset) => {
+            let Some(values) = sort_key else {
+                return internal_err!("a RANGE frame with an offset requires its sort key");
+            };
+            offset.search(values, is_end, chunk, &mut positions)?;
+        }
+    }
+    Ok(positions)
+}
+
+impl RangeOffset {
+    /// Advances one cursor through each partition. The frame of a NULL ends with its peers.
+    fn search(
+        &self,
+        values: &ArrayRef,
+        is_end: bool,
+        chunk: &Chunk,
+        positions: &mut Vec<u32>,
+    ) -> Result<()> {
+        let keys = self.ordered_keys(values)?;
+        let targets = self.targets(values, &keys)?;
+        let nulls = values.nulls();
+        let is_null = |at: u32| nulls.is_some_and(|nulls| nulls.is_null(at as usize));
+        for partition in chunk.partitions() {
+            let Partition { start, end, peers } = partition;
+            let mut cursor = if is_null(start) { peers[1] } else { start };
+            let limit = if is_null(end - 1) { peers[peers.len() - 2] } else { end };
+            for group in partition.peer_groups() {
+                let position = if is_null(group.start) {
+                    if is_end { group.end } else { group.start }
+                } else {
+                    let target = targets[group.start as usize].saturating_add(is_end.into());
+                    while cursor < limit && keys[cursor as usize] < target {
+                        cursor += 1;
+                    }
+                    cursor
+                };
+                positions.extend(repeat_n(position, group.len()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Integers that rise with the position within a partition.
+    fn ordered_keys(&self, values: &ArrayRef) -> Result<Vec<i128>> {
+        let mut keys: Vec<i128> = match values.data_type() {
+            DataType::Decimal128(..) => native::<i128>(values.as_ref()).to_vec(),
+            _ => ascending_words(values.as_ref())?.into_iter().map(i128::from).collect(),
+        };
+        if self.is_descending {
+            keys.iter_mut().for_each(|key| *key = !*key);
+        }
+        Ok(keys)
+    }
+
+    /// The key at the offset from each row.
+    fn targets(&self, values: &ArrayRef, keys: &[i128]) -> Result<Vec<i128>> {
+        if let Some(distance) = self.fixed_distance(values.data_type())? {
+            let shift = if self.is_preceding { -distance } else { distance };
+            return Ok(keys.iter().map(|key| key.saturating_add(shift)).collect());
+        }
+        let distance = self.distance.to_scalar()?;
+        let shift = |values: &ArrayRef| match self.is_preceding == self.is_descending {
+            true => add(values, &distance),
+            false => sub(values, &distance),
+        };
+        if let Ok(shifted) = shift(values) {
+            return self.ordered_keys(&shifted);
+        }
+        // A target that is out of range lies beyond all rows.
+        let target = |row: usize| -> Result<i128> {
+            Ok(match shift(&values.slice(row, 1)) {
+                Ok(shifted) => self.ordered_keys(&shifted)?[0],
+                Err(_) if self.is_preceding => i128::MIN,
+                Err(_) => i128::MAX,
+            })
+        };
+        (0..values.len()).map(target).collect()
+    }
+
+    /// The distance in units of the key, unless it depends on the calendar or on rounding.
+    fn fixed_distance(&self, key_type: &DataType) -> Result<Option<i128>> {
+        let interval = match &self.distance {
+            ScalarValue::IntervalMonthDayNano(Some(interval)) if interval.months == 0 => interval,
+            ScalarValue::Decimal128(distance, ..) => return Ok(*distance),
+            distance if key_type.is_integer() => {
+                let wide = distance.cast_to(&DataType::Decimal128(20, 0))?.to_array()?;
+                return Ok(Some(native::<i128>(wide.as_ref())[0]));
+            }
+            _ => return Ok(None),
+        };
+        let unit = match key_type {
+            DataType::Date32 => NANOSECONDS_PER_DAY,
+            DataType::Timestamp(unit, zone)
+                if interval.days == 0
+                    || matches!(zone.as_deref(), None | Some("UTC" | "+00:00")) =>
+            {
+                match unit {
+                    TimeUnit::Second => 1_000_000_000,
+                    TimeUnit::Millisecond => 1_000_000,
+                    TimeUnit::Microsecond => 1_000,
+                    TimeUnit::Nanosecond => 1,
+                }
+            }
+            _ => return Ok(None),
+        };
+        let nanoseconds =
+            i128::from(interval.days) * NANOSECONDS_PER_DAY + i128::from(interval.nanoseconds);
+        Ok((nanoseconds % unit == 0).then_some(nanoseconds / unit))
+    }
+}

@@ -1,0 +1,153 @@
+//! Chooses the kernel for each of DataFusion's window expressions.
+//!
+//! DataFusion 55 has no accessors for `IGNORE NULLS`, for reversal and for the `FILTER` of an
+//! aggregate, so they are read from the end of the `Debug` output. An expression whose output is
+//! not recognized is left to DataFusion's evaluator.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, Schema};
+use datafusion::common::ScalarValue;
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
+use datafusion::physical_expr::expressions::Literal;
+use datafusion::physical_expr::window::{
+    PlainAggregateWindowExpr, SlidingAggregateWindowExpr, StandardWindowExpr, WindowExpr,
+};
+use datafusion::physical_plan::windows::WindowUDFExpr;
+
+use super::aggregate::Aggregate;
+use super::frame::{Bound, Frame};
+use super::kernels::Ranking;
+use crate::functions::registry::{Property, has_property};
+use crate::functions::window::non_reversible;
+
+#[derive(Debug)]
+pub(super) enum Function {
+    Ranking(Ranking),
+    /// The nth row of the frame, counted from its end if `n` is negative. This also covers
+    /// `first_value`, `last_value`, `lag` and `lead`.
+    NthValue {
+        value: Arc<dyn PhysicalExpr>,
+        frame: Frame,
+        n: i64,
+        ignores_nulls: bool,
+        default: ScalarValue,
+    },
+    Aggregate {
+        aggregate: Aggregate,
+        value: Arc<dyn PhysicalExpr>,
+        frame: Frame,
+    },
+    /// An aggregate that needs neither order nor frames.
+    WholePartition(Box<AggregateFunctionExpr>),
+    /// Evaluated by DataFusion, one partition at a time.
+    Other(Arc<dyn WindowExpr>),
+}
+
+impl Function {
+    /// Returns `None` if the function is better left to DataFusion's streaming operator.
+    pub(super) fn new(
+        expr: &Arc<dyn WindowExpr>,
+        schema: &Schema,
+        is_streamable: bool,
+    ) -> Option<Function> {
+        let kernel = window_function(expr.as_ref(), schema)
+            .or_else(|| aggregate_function(expr.as_ref(), schema));
+        if kernel.is_some() {
+            return kernel;
+        }
+        // Running lists and strings of a partition have quadratic size.
+        let field = expr.field().ok()?;
+        let is_small = field.data_type().is_primitive() || *field.data_type() == DataType::Boolean;
+        (is_small || !is_streamable).then(|| Function::Other(Arc::clone(expr)))
+    }
+
+    pub(super) fn frame(&self) -> Option<&Frame> {
+        match self {
+            Function::NthValue { frame, .. } | Function::Aggregate { frame, .. } => Some(frame),
+            Function::Ranking(_) | Function::WholePartition(_) | Function::Other(_) => None,
+        }
+    }
+}
+
+pub(super) fn is_literal(expr: &Arc<dyn PhysicalExpr>) -> bool {
+    expr.is::<Literal>()
+}
+
+fn window_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function> {
+    let standard = expr.as_any().downcast_ref::<StandardWindowExpr>()?;
+    let call = standard.get_standard_func_expr().as_any().downcast_ref::<WindowUDFExpr>()?;
+    let debug = format!("{call:?}");
+    let flags = debug.rsplit_once(", is_reversed: ")?.1.strip_suffix(" }")?;
+    let (is_reversed, ignores_nulls) = flags.split_once(", ignore_nulls: ")?;
+    let direction: i64 = if is_reversed.parse::<bool>().ok()? { -1 } else { 1 };
+    let ignores_nulls: bool = ignores_nulls.parse().ok()?;
+
+    let literal = |index: usize| Some(call.args().get(index)?.downcast_ref::<Literal>()?.value());
+    let integer = |index: usize| -> Option<i64> {
+        let value = literal(index).filter(|value| value.data_type().is_integer())?;
+        let value = i64::try_from(value.cast_to(&DataType::Int64).ok()?).ok()?;
+        (value != i64::MIN).then_some(value)
+    };
+    let result_type = expr.field().ok()?.data_type().clone();
+    let nth_value = |frame: Frame, n: i64, default: Option<&ScalarValue>| {
+        let value = expr.expressions().into_iter().next()?;
+        let default = match default.filter(|default| !default.is_null()) {
+            Some(default) => default.cast_to(&result_type).ok()?,
+            None => ScalarValue::try_from(&result_type).ok()?,
+        };
+        let is_supported = n != 0
+            && value.data_type(schema).ok()? == result_type
+            && default.data_type() == result_type;
+        is_supported.then_some(Function::NthValue { value, frame, n, ignores_nulls, default })
+    };
+    let shift = |sign: i64| {
+        let offset = sign * direction * if call.args().len() > 1 { integer(1)? } else { 1 };
+        let default = if call.args().len() > 2 { Some(literal(2)?) } else { None };
+        let frame = match offset < 0 {
+            true => Frame { start: Bound::Unbounded, end: Bound::Rows(-1) },
+            false => Frame { start: Bound::Rows(1), end: Bound::Unbounded },
+        };
+        nth_value(frame, offset, default)
+    };
+    let ranking = match call.fun().name() {
+        "row_number" => Ranking::RowNumber,
+        "rank" => Ranking::Rank,
+        "dense_rank" => Ranking::DenseRank,
+        "percent_rank" => Ranking::PercentRank,
+        "cume_dist" => Ranking::CumeDist,
+        "ntile" => Ranking::Ntile(u32::try_from(integer(0)?).ok().filter(|count| *count > 0)?),
+        "lag" | non_reversible::LAG => return shift(-1),
+        "lead" => return shift(1),
+        // Reversal exchanges these two functions.
+        "first_value" => return nth_value(Frame::new(expr, schema)?, 1, None),
+        "last_value" => return nth_value(Frame::new(expr, schema)?, -1, None),
+        "nth_value" => return nth_value(Frame::new(expr, schema)?, direction * integer(1)?, None),
+        _ => return None,
+    };
+    Some(Function::Ranking(ranking))
+}
+
+fn aggregate_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function> {
+    let (call, debug) = match expr.as_any().downcast_ref::<PlainAggregateWindowExpr>() {
+        Some(plain) => (plain.get_aggregate_expr(), format!("{plain:?}")),
+        None => {
+            let sliding = expr.as_any().downcast_ref::<SlidingAggregateWindowExpr>()?;
+            (sliding.get_aggregate_expr(), format!("{sliding:?}"))
+        }
+    };
+    if call.is_distinct() || !debug.ends_with(", filter: None }") {
+        return None;
+    }
+    let (name, frame) = (call.fun().name(), Frame::new(expr, schema)?);
+    if matches!(frame, Frame { start: Bound::Unbounded, end: Bound::Unbounded })
+        && has_property(name, Property::OrderInsensitive)
+        && call.groups_accumulator_supported()
+    {
+        return Some(Function::WholePartition(Box::new(call.clone())));
+    }
+    let [value] = <[_; 1]>::try_from(call.expressions()).ok()?;
+    let aggregate = Aggregate::new(name, &value.data_type(schema).ok()?, call.field().data_type())?;
+    Some(Function::Aggregate { aggregate, value, frame })
+}

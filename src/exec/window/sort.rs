@@ -1,0 +1,265 @@
+//! Stable sorting of row numbers within partitions, most significant word first.
+//!
+//! Each pass orders the runs of rows that are still tied by one 64-bit word of the key, so no
+//! comparison looks at more than an integer. The runs that remain at the end are the peer groups.
+
+use std::ops::Range;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringViewArray, UInt32Array};
+use datafusion::arrow::compute::SortOptions;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::Result;
+
+use crate::exec::normalized_key::{self, normalize, null_word};
+
+const INSERTION_SORT_ROWS_MAX: usize = 16;
+/// A word of a string has this many of its bytes; the last byte of the word tells how many remain.
+const STRING_BYTES_PER_WORD: usize = 7;
+const STRING_CONTINUES: u8 = STRING_BYTES_PER_WORD as u8 + 2;
+const BUCKETS_MAX: usize = 1024;
+const SAMPLES_PER_BUCKET: usize = 16;
+
+/// Whether [`KeyPart::from_array`] supports a type, once strings are cast to views.
+pub(super) fn is_supported(data_type: &DataType) -> bool {
+    normalized_key::is_supported(data_type) || data_type.is_string()
+}
+
+/// A part of the sort key of all rows.
+pub(super) enum KeyPart {
+    Words(Vec<u64>),
+    Strings(StringViewArray, SortOptions),
+}
+
+impl KeyPart {
+    pub(super) fn from_array(array: &ArrayRef, options: SortOptions) -> Result<Vec<KeyPart>> {
+        Ok(match array.as_string_view_opt() {
+            Some(strings) => vec![KeyPart::Strings(strings.clone(), options)],
+            None => normalize(array.as_ref(), options)?.into_iter().map(KeyPart::Words).collect(),
+        })
+    }
+
+    /// The word of a row; only strings have words at a depth above 0.
+    #[inline]
+    fn word(&self, row: usize, depth: usize) -> u64 {
+        match self {
+            KeyPart::Words(words) => words[row],
+            KeyPart::Strings(strings, options) => string_word(strings, *options, row, depth),
+        }
+    }
+
+    /// Whether rows that share this word may differ at the next depth.
+    #[inline]
+    fn continues_after(&self, word: u64) -> bool {
+        let KeyPart::Strings(_, options) = self else { return false };
+        let word = if options.descending { !word } else { word };
+        word as u8 == STRING_CONTINUES
+    }
+}
+
+/// The last byte is never 0 or 255, so the word differs from that of NULL.
+fn string_word(strings: &StringViewArray, options: SortOptions, row: usize, depth: usize) -> u64 {
+    if strings.is_null(row) {
+        return null_word(options);
+    }
+    let rest = &strings.value(row).as_bytes()[depth * STRING_BYTES_PER_WORD..];
+    let word = match rest.first_chunk::<8>() {
+        Some(bytes) => (u64::from_be_bytes(*bytes) & !0xff) | u64::from(STRING_CONTINUES),
+        None => rest.iter().enumerate().fold(rest.len() as u64 + 1, |word, (index, byte)| {
+            word | (u64::from(*byte) << (56 - 8 * index))
+        }),
+    };
+    if options.descending { !word } else { word }
+}
+
+/// Consecutive partitions in sorted order: the unit of work. A position is an index into `rows`.
+pub(super) struct Chunk {
+    /// The input row at each position.
+    pub(super) rows: UInt32Array,
+    /// The first position of each partition, then the number of rows.
+    partitions: Vec<u32>,
+    /// The same for peer groups.
+    peers: Vec<u32>,
+}
+
+impl Chunk {
+    /// Sorts each partition; `partitions` has their first positions, then the number of rows.
+    pub(super) fn sort(mut rows: Vec<u32>, partitions: Vec<u32>, key: &[KeyPart]) -> Chunk {
+        let mut starts_peers = vec![false; rows.len() + 1];
+        partitions.iter().for_each(|start| starts_peers[*start as usize] = true);
+        let runs = partitions.windows(2).map(|pair| pair[0] as usize..pair[1] as usize);
+        let mut ties: Vec<Range<usize>> = runs.filter(|run| run.len() > 1).collect();
+        let mut words = vec![0; rows.len()];
+        for part in key {
+            let mut pending = std::mem::take(&mut ties);
+            let mut depth = 0;
+            while !pending.is_empty() {
+                // A loop of its own lets the cache misses overlap.
+                for run in &pending {
+                    for (word, row) in words[run.clone()].iter_mut().zip(&rows[run.clone()]) {
+                        *word = part.word(*row as usize, depth);
+                    }
+                }
+                for run in std::mem::take(&mut pending) {
+                    sort_by_words(&mut words[run.clone()], &mut rows[run.clone()]);
+                    let mut start = run.start;
+                    for equal in words[run].chunk_by(|left, right| left == right) {
+                        starts_peers[start] = true;
+                        if equal.len() > 1 {
+                            let continues = part.continues_after(equal[0]);
+                            let runs = if continues { &mut pending } else { &mut ties };
+                            runs.push(start..start + equal.len());
+                        }
+                        start += equal.len();
+                    }
+                }
+                depth += 1;
+            }
+        }
+        let positions = starts_peers.iter().enumerate();
+        let peers = positions.filter(|(_, starts)| **starts).map(|(at, _)| at as u32).collect();
+        Chunk { rows: rows.into(), partitions, peers }
+    }
+
+    /// Joins chunks that hold consecutive key ranges of one partition.
+    pub(super) fn join(chunks: Vec<Chunk>) -> Chunk {
+        let mut rows: Vec<u32> = Vec::with_capacity(chunks.iter().map(Chunk::len).sum());
+        let mut peers = Vec::with_capacity(chunks.iter().map(|chunk| chunk.peers.len()).sum());
+        peers.push(0);
+        for chunk in chunks {
+            let offset = rows.len() as u32;
+            peers.extend(chunk.peers[1..].iter().map(|end| offset + *end));
+            rows.extend_from_slice(chunk.rows.values());
+        }
+        Chunk { partitions: vec![0, rows.len() as u32], rows: rows.into(), peers }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.rows.len()
+    }
+
+    pub(super) fn partitions(&self) -> impl Iterator<Item = Partition<'_>> {
+        let mut first = 0;
+        self.partitions.windows(2).map(move |pair| {
+            let mut last = first;
+            while self.peers[last] < pair[1] {
+                last += 1;
+            }
+            let peers = &self.peers[first..=last];
+            first = last;
+            Partition { start: pair[0], end: pair[1], peers }
+        })
+    }
+}
+
+/// The positions of a partition in its chunk.
+pub(super) struct Partition<'a> {
+    pub(super) start: u32,
+    pub(super) end: u32,
+    /// The first position of each peer group, then `end`.
+    pub(super) peers: &'a [u32],
+}
+
+impl Partition<'_> {
+    #[inline]
+    pub(super) fn peer_groups(&self) -> impl Iterator<Item = Range<u32>> {
+        self.peers.windows(2).map(|pair| pair[0]..pair[1])
+    }
+}
+
+/// Sorts both slices by the words.
+fn sort_by_words(words: &mut [u64], rows: &mut [u32]) {
+    if words.len() <= INSERTION_SORT_ROWS_MAX {
+        for next in 1..words.len() {
+            let (word, row, mut at) = (words[next], rows[next], next);
+            while at > 0 && words[at - 1] > word {
+                (words[at], rows[at]) = (words[at - 1], rows[at - 1]);
+                at -= 1;
+            }
+            (words[at], rows[at]) = (word, row);
+        }
+        return;
+    }
+    if words.is_sorted() {
+        return;
+    }
+    // Plain integers sort fastest, so the leading bits of a word are packed with its index.
+    let (min, max) =
+        words.iter().fold((u64::MAX, 0), |(min, max), word| (min.min(*word), u64::max(max, *word)));
+    let bits = |value: u64| u64::BITS - value.leading_zeros();
+    let index_bits = bits(words.len() as u64);
+    let dropped_bits = (bits(max - min) + index_bits).saturating_sub(u64::BITS);
+    let pack = |(index, word): (usize, &u64)| {
+        (((*word - min) >> dropped_bits) << index_bits) | index as u64
+    };
+    let mut packed: Vec<u64> = words.iter().enumerate().map(pack).collect();
+    // Unlike the unstable sort, this one merges runs that are already in order.
+    packed.sort();
+    let (old_words, old_rows) = (words.to_vec(), rows.to_vec());
+    for ((word, row), entry) in words.iter_mut().zip(rows.iter_mut()).zip(&packed) {
+        let index = (*entry & ((1 << index_bits) - 1)) as usize;
+        (*word, *row) = (old_words[index], old_rows[index]);
+    }
+    drop((old_words, old_rows));
+    if dropped_bits > 0 {
+        let mut start = 0;
+        for equal in packed.chunk_by(|left, right| (left ^ right) >> index_bits == 0) {
+            let end = start + equal.len();
+            if equal.len() > 1 {
+                sort_by_words(&mut words[start..end], &mut rows[start..end]);
+            }
+            start = end;
+        }
+    }
+}
+
+/// Counting sort: returns the row numbers in the order of their ids, and the first position of each
+/// id that occurs, followed by the number of rows.
+pub(super) fn group_by_id(ids: &[u32], id_count: usize) -> (Vec<u32>, Vec<u32>) {
+    let mut next = vec![0_u32; id_count];
+    ids.iter().for_each(|id| next[*id as usize] += 1);
+    let mut starts = Vec::with_capacity(id_count + 1);
+    let mut position = 0;
+    for slot in &mut next {
+        let count = std::mem::replace(slot, position);
+        if count > 0 {
+            starts.push(position);
+        }
+        position += count;
+    }
+    starts.push(position);
+    let mut rows = vec![0; ids.len()];
+    for (row, id) in ids.iter().enumerate() {
+        let slot = &mut next[*id as usize];
+        rows[*slot as usize] = row as u32;
+        *slot += 1;
+    }
+    (rows, starts)
+}
+
+/// Sample sort: assigns rows to key ranges of about `bucket_rows` rows, which can be sorted
+/// independently. Returns the bucket of each row and the number of buckets.
+pub(super) fn range_buckets(
+    part: &KeyPart,
+    row_count: usize,
+    bucket_rows: usize,
+) -> (Vec<u32>, usize) {
+    let sample_count = (row_count / bucket_rows).min(BUCKETS_MAX) * SAMPLES_PER_BUCKET;
+    let mut sample: Vec<u64> =
+        (0..sample_count).map(|index| part.word(index * row_count / sample_count, 0)).collect();
+    sample.sort();
+    // The first word of each bucket.
+    let mut lows = vec![0];
+    lows.extend(sample.into_iter().step_by(SAMPLES_PER_BUCKET).skip(1));
+    lows.dedup();
+    let (mut bucket, mut low, mut high) = (0, u64::MAX, 0);
+    let buckets = (0..row_count).map(|row| {
+        let word = part.word(row, 0);
+        // Input is often nearly sorted, so the previous bucket is tried first.
+        if !(low..high).contains(&word) {
+            bucket = lows.partition_point(|first| *first <= word) - 1;
+            (low, high) = (lows[bucket], lows.get(bucket + 1).copied().unwrap_or(u64::MAX));
+        }
+        bucket as u32
+    });
+    (buckets.collect(), lows.len())
+}
