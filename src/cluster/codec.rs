@@ -27,7 +27,7 @@ use prost::Message;
 use serde::{Deserialize, Serialize};
 
 use super::scan_codec;
-use crate::exec::partitioned_top_n::PartitionedTopNExec;
+use crate::exec::partitioned_top_n::{GroupLimit, PartitionedTopNExec};
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::functions;
 use crate::functions::list::higher_order;
@@ -52,6 +52,7 @@ struct SentTop {
     descending: bool,
     nulls_first: bool,
     count: usize,
+    keeps_ties: bool,
     is_final: bool,
 }
 
@@ -76,7 +77,8 @@ impl PhysicalExtensionCodec for Codec {
                 order: expr(&top.order().expr)?,
                 descending: top.order().options.descending,
                 nulls_first: top.order().options.nulls_first,
-                count: top.count(),
+                count: top.limit().count,
+                keeps_ties: top.limit().keeps_ties,
                 is_final: top.is_final(),
             };
             bytes.push(GROUP_TOP);
@@ -124,7 +126,7 @@ impl PhysicalExtensionCodec for Codec {
                     input,
                     keys,
                     order,
-                    sent.count,
+                    GroupLimit { count: sent.count, keeps_ties: sent.keeps_ties },
                     sent.is_final,
                 )))
             }

@@ -4,22 +4,24 @@
 //! output are unordered; the operators above sort and number the rows that are kept. Like an
 //! aggregate, the operator runs both before and after the exchange.
 //!
+//! Only the `n` smallest normalized keys of each group are tracked. Batches are buffered, and from
+//! time to time filtered by the last of those keys.
+//!
 //! Keeping more than `n` rows is correct, because the filter above decides. So the operator passes
 //! all rows through when memory is short or when it removes hardly any.
 
 use std::fmt;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
-use datafusion::arrow::compute::{SortOptions, cast, interleave_record_batch};
-use datafusion::arrow::datatypes::{DataType, Field, Float64Type, Int64Type, Schema, UInt64Type};
+use datafusion::arrow::array::{BooleanArray, RecordBatch};
+use datafusion::arrow::buffer::BooleanBuffer;
+use datafusion::arrow::compute::{concat_batches, filter_record_batch};
 use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::utils::memory::get_record_batch_memory_size;
 use datafusion::common::{Result, internal_err};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr, PhysicalSortExpr};
-use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
-use datafusion::physical_plan::aggregates::order::GroupOrdering;
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
 use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
@@ -29,14 +31,16 @@ use datafusion::physical_plan::{
 };
 use futures::{StreamExt, TryStreamExt};
 
+use super::hash_aggregate::group_ids::GroupIds;
+use super::normalized_key::normalize;
 use crate::common::string_view;
 
-/// Of so many rows at least, some must be left out.
-const TRIAL_ROWS: usize = 128 * 1024;
-/// If more than this share is kept, all go through.
+/// After this many rows, the operator must be selective. Until then most rows may start a group.
+const TRIAL_ROWS: usize = 1 << 20;
+/// If more than this share of the rows is kept, all are passed through.
 const KEPT_SHARE_MAX: f64 = 0.7;
-/// Rows that may be held beyond four times those that are kept.
-const HELD_ROWS_MIN: usize = 1 << 19;
+/// Rows that may be buffered beyond four times those that are kept.
+const BUFFERED_ROWS_MIN: usize = 1 << 19;
 
 /// The operator.
 #[derive(Debug)]
@@ -44,30 +48,29 @@ pub(crate) struct PartitionedTopNExec {
     input: Arc<dyn ExecutionPlan>,
     keys: Vec<Arc<dyn PhysicalExpr>>,
     order: PhysicalSortExpr,
-    count: usize,
-    /// Behind the exchange: all rows of a group come to one task.
+    limit: GroupLimit,
+    /// After the exchange: all rows of a group come to one task.
     is_final: bool,
     properties: Arc<PlanProperties>,
     metrics: ExecutionPlanMetricsSet,
 }
 
-/// Whether values of a type have the order of numbers of 64 bits.
-pub(crate) fn is_ordered_by_bits(data_type: &DataType) -> bool {
-    data_type.is_integer()
-        || data_type.is_floating()
-        || matches!(
-            data_type,
-            DataType::Boolean | DataType::Date32 | DataType::Date64 | DataType::Timestamp(..)
-        )
+/// Which rows of a group are kept.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct GroupLimit {
+    pub(crate) count: usize,
+    /// Whether all rows that tie with the last of these are kept too: for `rank`, and if further
+    /// sort keys decide between them.
+    pub(crate) keeps_ties: bool,
 }
 
 impl PartitionedTopNExec {
-    /// Keeps the first `count` rows of each group.
+    /// Keeps the first rows of each group.
     pub(crate) fn new(
         input: Arc<dyn ExecutionPlan>,
         keys: Vec<Arc<dyn PhysicalExpr>>,
         order: PhysicalSortExpr,
-        count: usize,
+        limit: GroupLimit,
         is_final: bool,
     ) -> Self {
         let properties = PlanProperties::new(
@@ -80,7 +83,7 @@ impl PartitionedTopNExec {
             input,
             keys,
             order,
-            count,
+            limit,
             is_final,
             properties: Arc::new(properties),
             metrics: ExecutionPlanMetricsSet::new(),
@@ -97,9 +100,9 @@ impl PartitionedTopNExec {
         &self.order
     }
 
-    /// How many rows of a group are kept.
-    pub(crate) fn count(&self) -> usize {
-        self.count
+    /// Which rows of a group are kept.
+    pub(crate) fn limit(&self) -> GroupLimit {
+        self.limit
     }
 
     /// Whether all rows of a group come to one task.
@@ -114,9 +117,10 @@ impl DisplayAs for PartitionedTopNExec {
         let mode = if self.is_final { "final" } else { "partial" };
         write!(
             f,
-            "Partitioned top-N ({mode}): {}, top {} by {}",
+            "Partitioned top-N ({mode}): {}, top {}{} by {}",
             self.order,
-            self.count,
+            self.limit.count,
+            if self.limit.keeps_ties { " with ties" } else { "" },
             keys.join(", ")
         )
     }
@@ -157,7 +161,7 @@ impl ExecutionPlan for PartitionedTopNExec {
             return internal_err!("PartitionedTopNExec requires one input");
         };
         let (keys, order) = (self.keys.clone(), self.order.clone());
-        Ok(Arc::new(PartitionedTopNExec::new(input, keys, order, self.count, self.is_final)))
+        Ok(Arc::new(PartitionedTopNExec::new(input, keys, order, self.limit, self.is_final)))
     }
 
     fn execute(
@@ -168,8 +172,9 @@ impl ExecutionPlan for PartitionedTopNExec {
         let schema = self.schema();
         let metrics = BaselineMetrics::new(&self.metrics, partition);
         let input = self.input.execute(partition, Arc::clone(&context))?;
-        let booked = MemoryConsumer::new("PartitionedTopNExec").register(context.memory_pool());
-        let top = TopNState::new(self, booked, context.session_config().batch_size())?;
+        let reservation =
+            MemoryConsumer::new("PartitionedTopNExec").register(context.memory_pool());
+        let top = TopNState::new(self, reservation, context.session_config().batch_size())?;
         let rows =
             futures::stream::try_unfold((Some(input), Some(top), metrics), step).try_flatten();
         Ok(Box::pin(RecordBatchStreamAdapter::new(schema, rows)))
@@ -200,12 +205,12 @@ async fn step((input, top, metrics): Work) -> Result<Option<(Batches, Work)>> {
                 match input.next().await.transpose()? {
                     Some(batch) => {
                         let _timer = metrics.elapsed_compute().timer();
-                        goes_on = top.take(batch)?;
+                        goes_on = top.push(batch)?;
                     }
                     None => has_ended = true,
                 }
             }
-            top.give()?
+            top.finish()?
         }
     };
     given.iter().for_each(|batch| {
@@ -216,204 +221,181 @@ async fn step((input, top, metrics): Work) -> Result<Option<(Batches, Work)>> {
     Ok(Some((futures::stream::iter(given), (rest, None, metrics))))
 }
 
-/// A row that is kept.
-#[derive(Debug, Clone, Copy)]
-struct RowRef {
-    order: u128,
-    batch: u32,
-    row: u32,
+/// Buffered rows, with the group and the normalized key of each.
+struct Candidates {
+    batch: RecordBatch,
+    groups: Vec<u32>,
+    words: Vec<u64>,
 }
 
-/// The first rows of each group so far.
+impl Candidates {
+    fn size(&self) -> usize {
+        get_record_batch_memory_size(&self.batch) + self.words.len() * size_of::<(u32, u64)>()
+    }
+
+    /// Copies rows into one batch, so that the strings of other rows are released.
+    fn concat(parts: &[Candidates]) -> Result<Candidates> {
+        let batch = concat_batches(&parts[0].batch.schema(), parts.iter().map(|part| &part.batch))?;
+        Ok(Candidates {
+            batch: string_view::compact_batch(&batch)?,
+            groups: parts.iter().flat_map(|part| &part.groups).copied().collect(),
+            words: parts.iter().flat_map(|part| &part.words).copied().collect(),
+        })
+    }
+}
+
+/// The smallest keys of each group so far, and the rows that may have them.
 struct TopNState {
-    keys: Vec<Arc<dyn PhysicalExpr>>,
     order: PhysicalSortExpr,
-    count: usize,
+    limit: GroupLimit,
     batch_size: usize,
-    groups: Box<dyn GroupValues>,
-    /// For each group `count` places, of which the first are taken, in order.
-    kept: Vec<RowRef>,
-    kept_counts: Vec<u32>,
-    /// What a row must be below to be kept.
-    bounds: Vec<u128>,
-    batches: Vec<RecordBatch>,
-    held_rows: usize,
-    held_bytes: usize,
+    groups: GroupIds,
+    /// `limit.count` words for each group, in ascending order, padded with the largest word.
+    smallest: Vec<u64>,
+    candidates: Vec<Candidates>,
+    buffered_rows: usize,
+    buffered_bytes: usize,
+    /// An estimate of the number of rows that pruning would keep.
     kept_rows: usize,
     seen_rows: usize,
-    group_of_row: Vec<usize>,
-    booked: MemoryReservation,
+    reservation: MemoryReservation,
 }
-
-const NOTHING: RowRef = RowRef { order: u128::MAX, batch: 0, row: 0 };
 
 impl TopNState {
     fn new(
         plan: &PartitionedTopNExec,
-        booked: MemoryReservation,
+        reservation: MemoryReservation,
         batch_size: usize,
     ) -> Result<Self> {
-        let schema = plan.input.schema();
-        let fields = plan
-            .keys
-            .iter()
-            .map(|key| Ok(Field::new(key.to_string(), key.data_type(&schema)?, true)))
-            .collect::<Result<Vec<_>>>()?;
         Ok(TopNState {
-            keys: plan.keys.clone(),
             order: plan.order.clone(),
-            count: plan.count,
+            limit: plan.limit,
             batch_size,
-            groups: new_group_values(Arc::new(Schema::new(fields)), &GroupOrdering::None)?,
-            kept: Vec::new(),
-            kept_counts: Vec::new(),
-            bounds: Vec::new(),
-            batches: Vec::new(),
-            held_rows: 0,
-            held_bytes: 0,
+            groups: GroupIds::new(&plan.keys, &plan.input.schema())?,
+            smallest: Vec::new(),
+            candidates: Vec::new(),
+            buffered_rows: 0,
+            buffered_bytes: 0,
             kept_rows: 0,
             seen_rows: 0,
-            group_of_row: Vec::new(),
-            booked,
+            reservation,
         })
     }
 
-    /// Takes a batch; false if all further rows may as well go through.
-    fn take(&mut self, batch: RecordBatch) -> Result<bool> {
-        let rows = batch.num_rows();
-        let keys = self
-            .keys
-            .iter()
-            .map(|key| key.evaluate(&batch)?.into_array(rows))
-            .collect::<Result<Vec<_>>>()?;
-        let order = self.order.expr.evaluate(&batch)?.into_array(rows)?;
-        let order = in_order(&order, self.order.options)?;
-        self.group_of_row.clear();
-        self.groups.intern(&keys, &mut self.group_of_row)?;
-        let group_count = self.groups.len();
-        self.kept.resize(group_count * self.count, NOTHING);
-        self.kept_counts.resize(group_count, 0);
-        self.bounds.resize(group_count, u128::MAX);
-        let number = self.batches.len() as u32;
-        let mut is_held = false;
-        for (row, (group, order)) in self.group_of_row.iter().zip(order).enumerate() {
-            let taken = self.kept_counts[*group] as usize;
-            if taken == self.count && order >= self.bounds[*group] {
+    /// Adds a batch. Returns false if all further rows should be passed through.
+    fn push(&mut self, batch: RecordBatch) -> Result<bool> {
+        if batch.num_rows() > 0 {
+            self.insert(batch)?;
+        }
+        if self.buffered_rows > BUFFERED_ROWS_MIN + 4 * self.kept_rows {
+            self.prune()?;
+        }
+        let is_selective = self.seen_rows < TRIAL_ROWS
+            || (self.kept_rows as f64) < self.seen_rows as f64 * KEPT_SHARE_MAX;
+        // A large count with many small groups leaves most words unused.
+        let is_dense = self.smallest.len() <= 4 * self.seen_rows.max(TRIAL_ROWS);
+        Ok(is_selective && is_dense && self.reservation.try_resize(self.size()).is_ok())
+    }
+
+    fn insert(&mut self, batch: RecordBatch) -> Result<()> {
+        let values = self.order.expr.evaluate(&batch)?.into_array(batch.num_rows())?;
+        let mut key = normalize(values.as_ref(), self.order.options)?;
+        // Equal words no longer mean equal values, so rows that share a word must all be kept.
+        self.limit.keeps_ties |= key.len() > 1;
+        let words = key.swap_remove(0);
+        let (groups, group_count) = self.groups.assign(&batch)?;
+        let count = self.limit.count;
+        self.smallest.resize(group_count * count, u64::MAX);
+        let mut has_candidates = false;
+        for (group, word) in groups.iter().zip(&words) {
+            let smallest = &mut self.smallest[group * count..][..count];
+            let bound = smallest[count - 1];
+            if *word > bound {
                 continue;
             }
-            let places = &mut self.kept[group * self.count..(group + 1) * self.count];
-            let last = taken.min(self.count - 1);
-            let mut place = last;
-            while place > 0 && places[place - 1].order > order {
-                places[place] = places[place - 1];
-                place -= 1;
+            has_candidates = true;
+            self.kept_rows += usize::from(bound == u64::MAX && *word < bound);
+            let mut at = count - 1;
+            while at > 0 && smallest[at - 1] > *word {
+                smallest[at] = smallest[at - 1];
+                at -= 1;
             }
-            places[place] = RowRef { order, batch: number, row: row as u32 };
-            if taken < self.count {
-                self.kept_counts[*group] += 1;
-                self.kept_rows += 1;
-            }
-            self.bounds[*group] = places[self.count - 1].order;
-            is_held = true;
+            smallest[at] = *word;
         }
-        self.seen_rows += rows;
-        if is_held {
-            self.held_rows += rows;
-            self.held_bytes += batch.get_array_memory_size();
-            self.batches.push(batch);
-        }
-        if self.held_rows > HELD_ROWS_MIN + 4 * self.kept_rows {
-            self.compact()?;
-        }
-        let has_use = self.seen_rows < TRIAL_ROWS
-            || (self.kept_rows as f64) < self.seen_rows as f64 * KEPT_SHARE_MAX;
-        Ok(has_use && self.booked.try_resize(self.size()).is_ok())
-    }
-
-    fn size(&self) -> usize {
-        self.held_bytes
-            + self.groups.size()
-            + self.kept.capacity() * size_of::<RowRef>()
-            + self.bounds.capacity() * size_of::<u128>()
-            + self.kept_counts.capacity() * size_of::<u32>()
-    }
-
-    /// Where the rows that are kept stand.
-    fn places(&self) -> Vec<(usize, usize)> {
-        let groups = self.kept.chunks(self.count).zip(&self.kept_counts);
-        groups
-            .flat_map(|(places, count)| &places[..*count as usize])
-            .map(|kept| (kept.batch as usize, kept.row as usize))
-            .collect()
-    }
-
-    /// Copies the rows that are kept, so that batches with few of them can go.
-    fn compact(&mut self) -> Result<()> {
-        let places = self.places();
-        if places.is_empty() {
-            return Ok(());
-        }
-        let copied = interleave_record_batch(&self.batches.iter().collect::<Vec<_>>(), &places)?;
-        let columns =
-            copied.columns().iter().map(|column| string_view::compact(column, 1.0)).collect();
-        let copied = RecordBatch::try_new(copied.schema(), columns)?;
-        self.held_rows = places.len();
-        self.held_bytes = copied.get_array_memory_size();
-        self.batches = vec![copied];
-        let mut row = 0;
-        for (places, count) in self.kept.chunks_mut(self.count).zip(&self.kept_counts) {
-            for kept in &mut places[..*count as usize] {
-                (kept.batch, kept.row) = (0, row);
-                row += 1;
-            }
+        self.seen_rows += batch.num_rows();
+        if has_candidates {
+            let groups = groups.iter().map(|group| *group as u32).collect();
+            self.buffer(Candidates { batch, groups, words });
         }
         Ok(())
     }
 
-    fn give(self) -> Result<Vec<RecordBatch>> {
-        let batches: Vec<&RecordBatch> = self.batches.iter().collect();
-        let places = self.places();
-        let given = places.chunks(self.batch_size.max(1));
-        Ok(given
-            .map(|places| interleave_record_batch(&batches, places))
-            .collect::<Result<_, _>>()?)
+    fn buffer(&mut self, candidates: Candidates) {
+        self.buffered_rows += candidates.words.len();
+        self.buffered_bytes += candidates.size();
+        self.candidates.push(candidates);
     }
-}
 
-/// Values as numbers in the order that is asked for; NULLs before or behind them.
-fn in_order(values: &ArrayRef, options: SortOptions) -> Result<Vec<u128>> {
-    const SIGN: u64 = 1 << 63;
-    let (data_type, nulls) = (values.data_type(), values.nulls().cloned());
-    let bits: Vec<u64> = if data_type.is_floating() {
-        let values = cast(values, &DataType::Float64)?;
-        let values = values.as_primitive::<Float64Type>().values();
-        // The order of `f64::total_cmp`.
-        let bits = values.iter().map(|value| value.to_bits());
-        bits.map(|bits| if bits & SIGN == 0 { bits ^ SIGN } else { !bits }).collect()
-    } else if data_type.is_unsigned_integer() || *data_type == DataType::Boolean {
-        cast(values, &DataType::UInt64)?.as_primitive::<UInt64Type>().values().to_vec()
-    } else {
-        let values = cast(values, &DataType::Int64)?;
-        let values = values.as_primitive::<Int64Type>().values();
-        values.iter().map(|value| *value as u64 ^ SIGN).collect()
-    };
-    let bits =
-        bits.into_iter().map(|bits| u128::from(if options.descending { !bits } else { bits }));
-    let (above, null) = if options.nulls_first { (1 << 64, 0) } else { (0, 1 << 64) };
-    Ok(match nulls {
-        Some(nulls) => bits
-            .enumerate()
-            .map(|(row, bits)| if nulls.is_null(row) { null } else { above | bits })
-            .collect(),
-        None => bits.map(|bits| above | bits).collect(),
-    })
+    fn size(&self) -> usize {
+        size_of::<Self>()
+            + self.buffered_bytes
+            + self.groups.size()
+            + self.smallest.capacity() * size_of::<u64>()
+    }
+
+    /// Drops the buffered rows that are not among the first of their groups.
+    fn prune(&mut self) -> Result<()> {
+        let GroupLimit { count, keeps_ties } = self.limit;
+        // How many rows with the last word of each group are still needed.
+        let mut open_ties: Vec<u32> = self
+            .smallest
+            .chunks_exact(count)
+            .map(|words| words.iter().filter(|word| **word == words[count - 1]).count() as u32)
+            .collect();
+        (self.buffered_rows, self.buffered_bytes) = (0, 0);
+        let (mut parts, mut part_rows) = (Vec::new(), 0);
+        for Candidates { batch, groups, words } in std::mem::take(&mut self.candidates) {
+            let is_kept = BooleanBuffer::collect_bool(words.len(), |row| {
+                let group = groups[row] as usize;
+                let bound = self.smallest[group * count + count - 1];
+                if words[row] != bound || keeps_ties {
+                    return words[row] <= bound;
+                }
+                let is_needed = open_ties[group] > 0;
+                open_ties[group] -= u32::from(is_needed);
+                is_needed
+            });
+            let groups: Vec<u32> = is_kept.set_indices().map(|row| groups[row]).collect();
+            if groups.is_empty() {
+                continue;
+            }
+            if !parts.is_empty() && part_rows + groups.len() > self.batch_size {
+                self.buffer(Candidates::concat(&std::mem::take(&mut parts))?);
+                part_rows = 0;
+            }
+            part_rows += groups.len();
+            let words = is_kept.set_indices().map(|row| words[row]).collect();
+            let batch = filter_record_batch(&batch, &BooleanArray::new(is_kept, None))?;
+            parts.push(Candidates { batch, groups, words });
+        }
+        if !parts.is_empty() {
+            self.buffer(Candidates::concat(&parts)?);
+        }
+        self.kept_rows = self.buffered_rows;
+        Ok(())
+    }
+
+    fn finish(mut self) -> Result<Vec<RecordBatch>> {
+        self.prune()?;
+        Ok(self.candidates.into_iter().map(|candidates| candidates.batch).collect())
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use datafusion::arrow::array::{BooleanArray, Float64Array, Int32Array};
-    use datafusion::arrow::compute::sort_to_indices;
+    use datafusion::arrow::array::Int32Array;
+    use datafusion::arrow::datatypes::{DataType, Field, Schema};
     use datafusion::catalog::memory::MemorySourceConfig;
     use datafusion::execution::runtime_env::RuntimeEnvBuilder;
     use datafusion::physical_expr::expressions::col;
@@ -431,7 +413,9 @@ mod tests {
         let input = MemorySourceConfig::try_new_exec(&[batches], Arc::clone(&schema), None);
         let key = || col("key", &schema).expect("a column");
         let order = PhysicalSortExpr::new_default(key());
-        let top = PartitionedTopNExec::new(input.expect("a source"), vec![key()], order, 2, false);
+        let limit = GroupLimit { count: 2, keeps_ties: false };
+        let top =
+            PartitionedTopNExec::new(input.expect("a source"), vec![key()], order, limit, false);
         let row_count = |limit: usize| {
             let runtime = RuntimeEnvBuilder::new().with_memory_limit(limit, 1.0).build_arc();
             let context = TaskContext::default().with_runtime(runtime.expect("a runtime"));
@@ -439,7 +423,7 @@ mod tests {
                 Arc::clone(&top.input),
                 top.keys.clone(),
                 top.order.clone(),
-                top.count,
+                top.limit,
                 false,
             );
             let batches = futures::executor::block_on(collect(Arc::new(top), Arc::new(context)));
@@ -447,39 +431,5 @@ mod tests {
         };
         assert_eq!(row_count(1 << 20), 6);
         assert_eq!(row_count(1), 42);
-    }
-
-    #[test]
-    fn numbers_have_the_order_of_the_values() {
-        let arrays: [ArrayRef; 3] = [
-            Arc::new(Float64Array::from(vec![
-                Some(1.5),
-                None,
-                Some(-2.0),
-                Some(f64::NAN),
-                Some(f64::NEG_INFINITY),
-                Some(0.0),
-            ])),
-            Arc::new(Int32Array::from(vec![
-                Some(3),
-                Some(i32::MIN),
-                None,
-                Some(-1),
-                Some(i32::MAX),
-            ])),
-            Arc::new(BooleanArray::from(vec![Some(true), None, Some(false)])),
-        ];
-        for array in &arrays {
-            for (descending, nulls_first) in
-                [(false, false), (false, true), (true, false), (true, true)]
-            {
-                let options = SortOptions { descending, nulls_first };
-                let numbers = in_order(array, options).expect("numbers");
-                let sorted = sort_to_indices(array, Some(options), None).expect("sorted");
-                let numbers: Vec<u128> =
-                    sorted.values().iter().map(|row| numbers[*row as usize]).collect();
-                assert!(numbers.is_sorted(), "{array:?} {options:?}");
-            }
-        }
     }
 }

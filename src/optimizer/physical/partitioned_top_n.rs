@@ -1,5 +1,5 @@
-//! Per-group top-N: `row_number() ... <= n` keeps only the first rows of each group before sorting.
-//! The operator is in [`crate::exec::partitioned_top_n`].
+//! Per-group top-N: `row_number() ... <= n` and `rank() ... <= n` keep only the first rows of each
+//! group before sorting. The operator is in [`crate::exec::partitioned_top_n`].
 //!
 //! DataFusion has a rule for this, which is off by default and must stay off. It mistakes any
 //! column after those of the window's input for the row number (55.2: an index is not mapped
@@ -20,7 +20,8 @@ use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowUDFExpr};
 
-use crate::exec::partitioned_top_n::{PartitionedTopNExec, is_ordered_by_bits};
+use crate::exec::normalized_key;
+use crate::exec::partitioned_top_n::{GroupLimit, PartitionedTopNExec};
 use crate::optimizer::rule::OperatorRule;
 
 /// More rows than this of each group are better sorted.
@@ -79,25 +80,29 @@ fn limited(
     let input = window.input();
     // Another function of this window may look at any row.
     let [function] = window.window_expr() else { return Ok(None) };
-    if column != input.schema().fields().len() || !is_row_number(function.as_any()) {
+    let is_rank = match function_name(function.as_any()) {
+        Some("rank") => true,
+        Some("row_number") => false,
+        _ => return Ok(None),
+    };
+    let (keys, [order, further @ ..]) = (function.partition_by(), function.order_by()) else {
+        return Ok(None);
+    };
+    if column != input.schema().fields().len()
+        || keys.is_empty()
+        || !normalized_key::is_supported(&order.expr.data_type(&input.schema())?)
+    {
         return Ok(None);
     }
-    let (keys, [order]) = (function.partition_by(), function.order_by()) else { return Ok(None) };
-    if keys.is_empty() || !is_ordered_by_bits(&order.expr.data_type(&input.schema())?) {
-        return Ok(None);
-    }
+    let limit = GroupLimit { count, keeps_ties: is_rank || !further.is_empty() };
     let top = |input, is_final| -> Arc<dyn ExecutionPlan> {
-        Arc::new(PartitionedTopNExec::new(input, keys.to_vec(), order.clone(), count, is_final))
+        Arc::new(PartitionedTopNExec::new(input, keys.to_vec(), order.clone(), limit, is_final))
     };
     let input = top(top(Arc::clone(input), false), true);
     replace_children_if_necessary(Arc::clone(plan), vec![input]).map(Some)
 }
 
-fn is_row_number(function: &dyn std::any::Any) -> bool {
-    function
-        .downcast_ref::<StandardWindowExpr>()
-        .and_then(|function| {
-            function.get_standard_func_expr().as_any().downcast_ref::<WindowUDFExpr>()
-        })
-        .is_some_and(|function| function.fun().name() == "row_number")
+fn function_name(function: &dyn std::any::Any) -> Option<&str> {
+    let function = function.downcast_ref::<StandardWindowExpr>()?.get_standard_func_expr();
+    Some(function.as_any().downcast_ref::<WindowUDFExpr>()?.fun().name())
 }
