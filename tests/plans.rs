@@ -136,6 +136,14 @@ const QUESTIONS: &[&str] = &[
     "SELECT n, count(*) FROM (SELECT a, b, x, count(*) AS n FROM facts GROUP BY a, b, x) GROUP BY n",
     "SELECT a, sum(CAST(id AS DECIMAL(38, 0)) * 10000000000000), sum(-id * 10000000000)
          FROM facts GROUP BY a",
+    // Ordered and distinct aggregates, with few groups and many, and lists of which a part is read.
+    "SELECT a, arg_max(text, id), first(x ORDER BY text), last(id ORDER BY x, id), max(x, 3),
+         arg_min(id, text, 2), string_agg(left(text, 3), '' ORDER BY b DESC, id) FROM facts GROUP BY a",
+    "SELECT id % 50000 AS k, list(id ORDER BY a NULLS FIRST, id DESC)[2], list(DISTINCT b), mode(b),
+         count(DISTINCT text), count(DISTINCT x), quantile_cont(x, 0.25) FROM facts GROUP BY k",
+    "SELECT b, list(text ORDER BY a DESC, id)[2:4], min(id, 5) FILTER (WHERE a > 490),
+         histogram(a % 5) FROM facts GROUP BY b",
+    "SELECT arg_max(text, id, 3), list(id ORDER BY text)[7], list(id ORDER BY x, id)[-1] FROM facts",
     // What comes out of groups meets rows that were exchanged otherwise.
     "SELECT count(*), sum(n), sum(facts.id) FROM (SELECT id, text, count(*) AS n FROM facts GROUP BY id, text) AS sums
          JOIN facts ON sums.id = facts.id AND sums.text = facts.text",

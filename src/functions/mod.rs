@@ -97,6 +97,7 @@ pub(crate) fn register(context: &mut SessionContext) {
     to_timestamp::register(context);
     statistical::register(context);
     quantile_cont::register(context);
+    aggregate::grouped::register(context);
     list::aggregate::register(context);
     sliding_aggregate::register(context);
     window::shift::register(context);

@@ -43,6 +43,8 @@ pub(crate) enum Property {
     /// An aggregate whose state does not depend on the order of its input, so that partial states
     /// can be merged in any order and cached.
     OrderInsensitive,
+    /// An aggregate whose partial states can also be merged in any order, but grow with its input.
+    Holistic,
     /// An aggregate or window function whose result depends on the order of its input.
     OrderSensitive,
     /// A function of strings that is slow enough to memoize for repeated values.

@@ -31,7 +31,7 @@ use analyzer::{
     literal_precision, nested_comparison, normalize_intervals, normalize_nan, normalize_zero,
     string_casts, time_zones, volatile_calls,
 };
-use logical::{distinct_to_group_by, eliminate_group_keys, join_reorder};
+use logical::{distinct_to_group_by, eliminate_group_keys, join_reorder, list_limit_pushdown};
 use physical::{
     late_materialization, memoize_expr, parquet_filter_pushdown, partition_wise_aggregate,
     partitioned_top_n, predicate_reorder,
@@ -122,6 +122,7 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
         rules.insert(position, Arc::new(distinct_to_group_by::RULE));
         rules.push(Arc::new(eliminate_group_keys::RULE));
         rules.push(Arc::new(join_reorder::JoinReorder));
+        rules.push(Arc::new(list_limit_pushdown::ListLimitPushdown));
     }
     rules.push(Arc::new(aggregate_order_by::RULE));
     rules.push(Arc::new(recursive_nullability::RecursiveNullability));

@@ -103,6 +103,9 @@ impl ReductionStats {
 /// How much of what comes has its group in the table of a task that no longer grows.
 struct Frequent {
     are_asked_for: bool,
+    /// The lookups never stop, because rows that bypass the table would be merged before the earlier
+    /// rows in it.
+    keeps_row_order: bool,
     rows: usize,
     found: usize,
 }
@@ -117,7 +120,7 @@ impl Frequent {
         let others = table.groups.update_known(rows)?;
         self.rows += count;
         self.found += count - others.len();
-        if self.rows >= ROWS_DEALT {
+        if self.rows >= ROWS_DEALT && !self.keeps_row_order {
             self.are_asked_for = self.found * 100 >= self.rows * FREQUENT_MIN_PERCENT;
             (self.rows, self.found) = (0, 0);
         }
@@ -310,7 +313,8 @@ impl Aggregation {
         let mut table = Table::new(&self.context.spec, &self.context.memory)?;
         let mut trial = ReductionStats { due: GROUPS_NEAR, rows: 0, groups: 0 };
         let mut passes = false;
-        let mut frequent = Frequent { are_asked_for: true, rows: 0, found: 0 };
+        let keeps_row_order = self.context.spec.has_sort_keys();
+        let mut frequent = Frequent { are_asked_for: true, keeps_row_order, rows: 0, found: 0 };
         let mut waiting = Vec::new();
         let mut pace = YieldTimer::new();
         while let Some(batch) = input.try_next().await? {

@@ -20,6 +20,8 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{DataFusionError, Result, internal_err};
 use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::logical_expr::utils::AggregateOrderSensitivity;
+use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_expr::{Partitioning, PhysicalExpr};
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coop::cooperative;
@@ -48,6 +50,7 @@ mod string_interner;
 mod table;
 
 use super::{YieldTimer, phase};
+use crate::functions::aggregate::grouped;
 use crate::functions::registry::{Property, has_property};
 use driver::{Aggregation, Done};
 use group_keys::GroupKeys;
@@ -196,12 +199,22 @@ fn can_group(aggregate: &AggregateExec) -> bool {
     let mut aggregates = aggregate.aggr_expr().iter();
     is_plain(aggregate)
         && GroupKeys::can_hold(&types)
-        && aggregates.all(|one| {
-            (has_property(one.fun().name(), Property::OrderInsensitive)
-                || one.fun().name() == "median")
-                && one.order_bys().is_empty()
-                && one.groups_accumulator_supported()
-        })
+        && aggregates.all(|call| accepts_any_order(call) && grouped::has_accumulator(call))
+}
+
+/// Whether rows and states may reach an aggregate in any order. With ORDER BY, their order only
+/// breaks ties.
+fn accepts_any_order(call: &AggregateFunctionExpr) -> bool {
+    let has = |property| has_property(call.fun().name(), property);
+    if has(Property::Holistic) {
+        return true;
+    }
+    match call.order_bys() {
+        [] => {
+            has(Property::OrderInsensitive) || call.is_distinct() && has(Property::CollectsValues)
+        }
+        _ => call.order_sensitivity() != AggregateOrderSensitivity::HardRequirement,
+    }
 }
 
 /// An operator of DataFusion over another input.

@@ -29,6 +29,7 @@ use super::partitioning::Exchange;
 use crate::exec::expr::memoize::memoize_expensive_parts;
 use crate::formats::column_cache::ColumnCache;
 use crate::formats::column_cache::dictionary::Codes;
+use crate::functions::aggregate::grouped;
 
 /// A table that is smaller is not worth a place on disk.
 const SMALL_BYTES: usize = 1 << 18;
@@ -133,7 +134,11 @@ impl GroupingSpec {
         };
         let (arguments, widened): (Vec<Vec<_>>, Vec<Vec<_>>) = aggregates
             .iter()
-            .map(|aggregate| aggregate.expressions().iter().map(argument).unzip())
+            .map(|aggregate| {
+                let mut exprs = aggregate.expressions();
+                exprs.extend(aggregate.order_bys().iter().map(|key| Arc::clone(&key.expr)));
+                exprs.iter().map(argument).unzip()
+            })
             .unzip();
         let filters = partial.filter_expr().iter();
         let filters = filters.map(|filter| filter.as_ref().map(once)).collect();
@@ -174,6 +179,11 @@ impl GroupingSpec {
         self.has_texts
     }
 
+    /// Whether an aggregate has sort keys, between which the order of the rows breaks ties.
+    pub(super) fn has_sort_keys(&self) -> bool {
+        self.aggregates.iter().any(|call| !call.order_bys().is_empty())
+    }
+
     /// The hashes of the keys of rows.
     pub(super) fn hashes(&self, rows: &Rows) -> Result<Vec<u64>> {
         self.exchange.hash(&rows.keys)
@@ -185,7 +195,7 @@ impl GroupingSpec {
         let types = self.states.fields()[..key_count].iter();
         let types: Vec<_> = types.map(|field| field.data_type().clone()).collect();
         let widths = self.aggregates.iter().map(|one| Ok(one.state_fields()?.len()));
-        let accumulators = self.aggregates.iter().map(|one| one.create_groups_accumulator());
+        let accumulators = self.aggregates.iter().map(|one| grouped::create_accumulator(one));
         Ok(Groups {
             keys: GroupKeys::new(&types)?,
             accumulators: accumulators.collect::<Result<_>>()?,

@@ -1,8 +1,8 @@
 //! Registry entries for the aggregate functions, in alphabetical order.
 
 use crate::functions::registry::Property::{
-    CollectsValues, ComparesArguments, IgnoresNanBits, KeepsCanonicalNan, OrderInsensitive,
-    OrderSensitive, Quantile,
+    CollectsValues, ComparesArguments, Holistic, IgnoresNanBits, KeepsCanonicalNan,
+    OrderInsensitive, OrderSensitive, Quantile,
 };
 use crate::functions::registry::{Entry, function};
 
@@ -149,7 +149,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns a bit mask with a 1 for each column that the current grouping set omits.",
         "SELECT x, grouping(x) FROM range(2) t(x) GROUP BY ROLLUP (x) ORDER BY x"),
     function("histogram(x)", "Returns a map from each distinct value to its count.",
-        "SELECT histogram(x) FROM (VALUES (1), (2), (2)) t(x)"),
+        "SELECT histogram(x) FROM (VALUES (1), (2), (2)) t(x)")
+        .properties(&[Holistic]),
     function("last(x [ORDER BY key])", "Returns the last value, even if it is NULL.",
         "SELECT last(x ORDER BY x DESC) FROM range(1, 5) t(x)")
         .macros(&["last(x) AS last_value(x)"]),
@@ -170,7 +171,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         ]),
     function("median(x)",
         "Returns the middle value, or the mean of the two middle numbers, times or intervals.",
-        "SELECT median(x) FROM range(1, 5) t(x)"),
+        "SELECT median(x) FROM range(1, 5) t(x)")
+        .properties(&[Holistic]),
     function("min(x [, n])", "Returns the smallest value, or a list of the n smallest.",
         "SELECT min(x), min(x, 2) FROM range(1, 5) t(x)")
         .properties(&[ComparesArguments, OrderInsensitive, KeepsCanonicalNan])
@@ -180,12 +182,12 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         ]),
     function("mode(x)", "Returns the most frequent value.",
         "SELECT mode(x) FROM (VALUES (1), (2), (2)) t(x)")
-        .properties(&[KeepsCanonicalNan])
+        .properties(&[Holistic, KeepsCanonicalNan])
         .macros(&["mode_from_above(x) AS array_element(approx_top_k(x, 1), 1)"]),
     function("percentile_cont(fraction) WITHIN GROUP (ORDER BY x)",
         "Returns an exact percentile, interpolating between adjacent values.",
         "SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY x) FROM range(1, 5) t(x)")
-        .properties(&[Quantile]),
+        .properties(&[Holistic, Quantile]),
     function("percentile_disc(fraction) WITHIN GROUP (ORDER BY x)",
         "Returns the first value at or beyond a fraction of the sorted values.",
         "SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY x) FROM range(1, 5) t(x)")

@@ -12,8 +12,10 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::utils::format_state_name;
 use datafusion::logical_expr::{
-    Accumulator, AggregateUDF, AggregateUDFImpl, Signature, Volatility,
+    Accumulator, AggregateUDF, AggregateUDFImpl, GroupsAccumulator, Signature, Volatility,
 };
+
+use super::grouped::value_counts::{Summary, ValueCounts};
 
 /// `mode(x)`.
 pub(crate) fn mode() -> AggregateUDF {
@@ -44,7 +46,7 @@ struct FrequencyAggregate {
 }
 
 /// The fields of a map from values to counts.
-fn entries(value: &DataType) -> Fields {
+pub(super) fn entries(value: &DataType) -> Fields {
     let value = Field::new("key", value.clone(), false);
     Fields::from(vec![value, Field::new("value", DataType::Int64, true)])
 }
@@ -85,17 +87,37 @@ impl AggregateUDFImpl for FrequencyAggregate {
         Ok(Box::new(FrequencyAccumulator {
             statistic: self.statistic,
             data_type,
-            count_max: if args.is_distinct { 1 } else { u64::MAX },
+            count_max: count_max(&args),
             counts: HashMap::new(),
         }))
     }
+
+    fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool {
+        ValueCounts::supports(args.expr_fields[0].data_type())
+    }
+
+    fn create_groups_accumulator(
+        &self,
+        args: AccumulatorArgs,
+    ) -> Result<Box<dyn GroupsAccumulator>> {
+        let count_max = count_max(&args);
+        let summary = match self.statistic {
+            Statistic::Mode => Summary::Mode { count_max },
+            Statistic::Histogram => Summary::Histogram { count_max },
+        };
+        Ok(Box::new(ValueCounts::try_new(summary, args.expr_fields[0].data_type())?))
+    }
+}
+
+/// With DISTINCT, each value counts once.
+fn count_max(args: &AccumulatorArgs) -> u64 {
+    if args.is_distinct { 1 } else { u64::MAX }
 }
 
 #[derive(Debug)]
 struct FrequencyAccumulator {
     statistic: Statistic,
     data_type: DataType,
-    /// With DISTINCT, each value counts once.
     count_max: u64,
     counts: HashMap<ScalarValue, u64>,
 }
