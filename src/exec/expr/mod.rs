@@ -2,4 +2,5 @@
 
 pub(crate) mod adaptive_filter;
 pub(crate) mod conjunction;
+pub(crate) mod date_cast;
 pub(crate) mod memoize;

@@ -26,6 +26,7 @@ use futures::stream::BoxStream;
 use super::group_keys::GroupKeys;
 use super::hash_index::UNKNOWN;
 use super::partitioning::Exchange;
+use crate::exec::expr::date_cast;
 use crate::exec::expr::memoize::memoize_expensive_parts;
 use crate::formats::column_cache::ColumnCache;
 use crate::formats::column_cache::dictionary::Codes;
@@ -153,8 +154,7 @@ impl GroupingSpec {
 
     /// Evaluates keys and arguments; columns that stay in memory may have codes.
     pub(super) fn look_at(&self, batch: &RecordBatch, kept: Option<&ColumnCache>) -> Result<Rows> {
-        let evaluate =
-            |expr: &Arc<dyn PhysicalExpr>| expr.evaluate(batch)?.into_array(batch.num_rows());
+        let evaluate = |expr: &Arc<dyn PhysicalExpr>| date_cast::evaluate(expr, batch);
         let argument = |expr: &Arc<dyn PhysicalExpr>| match expr.downcast_ref::<Literal>() {
             Some(constant) => Ok(ColumnarValue::Scalar(constant.value().clone())),
             None => evaluate(expr).map(ColumnarValue::Array),
