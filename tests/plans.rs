@@ -313,6 +313,10 @@ fn groups_that_outgrow_the_memory_are_the_same_groups() {
         ("id", "count(*) AS n, sum(x) AS s, min(text) AS t"),
         ("text", "count(*) AS n, sum(id) AS s, max(b) AS t"),
         ("id, text, a", "count(a) AS n, sum(id) AS s, max(b) AS t"),
+        (
+            "id % 50000",
+            "count(DISTINCT x) + mode(b) AS n, list(id ORDER BY x, id)[-1] AS s, arg_max(text, id) AS t",
+        ),
     ] {
         let sql = format!(
             "SELECT count(*), sum(n), sum(s), min(t), max(t) FROM
@@ -354,6 +358,16 @@ fn frequent_and_rare_groups_are_the_same_groups() {
             assert_eq!(lines(&session(false, threads), &sql), expected, "{keys}, {threads}");
         }
     }
+}
+
+/// Also when the table of the task has stopped growing, and has few of the groups.
+#[test]
+fn earlier_rows_win_ties_in_ordered_aggregates() {
+    let sql = "SELECT count(*) FILTER (WHERE best = k AND all_of = [k, k + 300000]) FROM
+        (SELECT value % 300000 AS k, arg_max(value, value // 1000000) AS best,
+             list(value ORDER BY value // 1000000) AS all_of
+         FROM range(600000) GROUP BY k)";
+    assert_eq!(lines(&session(false, 1), sql), ["300000"]);
 }
 
 /// What files say of their bounds, and what one aggregate needs no more, hides no row from another.
