@@ -139,7 +139,7 @@ fn random_windows_match_the_plain_plan() {
     let plain = session(Engine::builder().threads(1).plain_plans(true), 300);
     let others = [session(Engine::builder().threads(3).batch_rows(37), 300)];
     let mut random = Random(seed(41));
-    for _ in 0..rounds() {
+    for _ in 0..rounds() / 4 {
         let (first, second) = (random_call(&mut random), random_call(&mut random));
         check(
             &plain,

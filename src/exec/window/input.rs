@@ -6,7 +6,9 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, ArrayRef, RecordBatch};
 use datafusion::arrow::compute::{self, interleave};
 use datafusion::common::Result;
+use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Column;
 
 use crate::common::string_view;
 use crate::exec::YieldTimer;
@@ -19,11 +21,13 @@ pub(super) struct Input {
     /// The first row of each batch, then the number of rows, then a sentinel.
     starts: Vec<u32>,
     block_batches: Vec<u32>,
+    /// Covers the batches and what is computed from them.
+    reservation: MemoryReservation,
 }
 
 impl Input {
     /// There must be at least one batch, and no batch may be empty.
-    pub(super) fn new(batches: Vec<RecordBatch>) -> Self {
+    pub(super) fn new(batches: Vec<RecordBatch>, reservation: MemoryReservation) -> Self {
         let (mut starts, mut block_batches) = (vec![0], Vec::new());
         let mut row_count = 0;
         for (index, batch) in batches.iter().enumerate() {
@@ -32,7 +36,7 @@ impl Input {
             block_batches.resize((row_count >> BLOCK_BITS) + 1, index as u32);
         }
         starts.push(u32::MAX);
-        Input { batches, starts, block_batches }
+        Input { batches, starts, block_batches, reservation }
     }
 
     pub(super) fn batches(&self) -> &[RecordBatch] {
@@ -74,7 +78,12 @@ impl Input {
         let mut timer = YieldTimer::new();
         let mut arrays = Vec::with_capacity(self.batches.len());
         for batch in &self.batches {
-            arrays.push(expr.evaluate(batch)?.into_array(batch.num_rows())?);
+            let array = expr.evaluate(batch)?.into_array(batch.num_rows())?;
+            // The estimate for each row covers only values of a fixed width.
+            if !expr.is::<Column>() && !array.data_type().is_primitive() {
+                self.reservation.try_grow(array.get_array_memory_size())?;
+            }
+            arrays.push(array);
             timer.rest().await;
         }
         Ok(arrays)

@@ -30,7 +30,7 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
-use datafusion::common::{Result, internal_err};
+use datafusion::common::{DataFusionError, Result, internal_err};
 use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::window::WindowExpr;
@@ -246,18 +246,22 @@ impl HashWindowExec {
             return spill::evaluate(&self, all, context);
         }
         drop(unread);
-        let input = Arc::new(Input::new(batches));
+        let input = Arc::new(Input::new(batches, reservation));
         let timer = compute_time.timer();
-        let output = evaluate::evaluate(&self.window, &self.order, &input).await?;
+        let output = evaluate::evaluate(&self.window, &self.order, &input).await;
         timer.done();
+        let output = match output {
+            Err(error) if matches!(error.find_root(), DataFusionError::ResourcesExhausted(_)) => {
+                None
+            }
+            other => other?,
+        };
         let Some(output) = output else {
             let all = stream::iter(input.batches().to_vec().into_iter().map(Ok)).boxed();
             return spill::evaluate(&self, all, context);
         };
         let batch_size = context.session_config().batch_size().max(1);
         let batches = (0..output.batch_count(batch_size)).map(move |index| {
-            // The memory stays reserved until the stream is dropped.
-            let _reserved = &reservation;
             let _timer = compute_time.timer();
             output.batch(index, batch_size)
         });
