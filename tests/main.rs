@@ -39,6 +39,8 @@ mod partition_keys;
 mod plans;
 /// The statements in `queries/`.
 mod queries;
+/// Range joins and ASOF joins give the same rows as joins that filter all pairs.
+mod range_joins;
 mod release;
 /// The cache of partial aggregates.
 mod reuse;

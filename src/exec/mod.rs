@@ -35,6 +35,7 @@ pub(crate) mod ordered_coalesce;
 pub(crate) mod partitioned_top_n;
 pub(crate) mod progress;
 pub(crate) mod property_barrier;
+pub(crate) mod range_join;
 pub(crate) mod resources;
 pub(crate) mod shared_subplan;
 mod spill_files;

@@ -27,6 +27,8 @@ use datafusion::physical_plan::{
 };
 use futures::{StreamExt, TryStreamExt, stream};
 
+use super::range_join::RangeJoinExec;
+
 /// Makes a plan emit its partitions one after another wherever it coalesces them.
 ///
 /// # Errors
@@ -61,7 +63,7 @@ pub(crate) fn preserve_partition_order(
 /// Whether a partition may wait for the others to begin, as those of a hash join do before they tell scans what they
 /// look for.
 fn waits_for_all(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
-    plan.exists(|node| Ok(node.is::<HashJoinExec>()))
+    plan.exists(|node| Ok(node.is::<HashJoinExec>() || node.is::<RangeJoinExec>()))
 }
 
 /// Preserves file order where DataFusion would take whichever rows arrive first: under a LIMIT, and

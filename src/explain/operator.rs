@@ -35,6 +35,7 @@ use crate::exec::aggregate_cache::AggregateCacheExec;
 use crate::exec::external_sort::ExternalSortExec;
 use crate::exec::hash_aggregate::{HashAggregateExec, PartialHashAggregateExec};
 use crate::exec::property_barrier::PropertyBarrierExec;
+use crate::exec::range_join::{JoinSpec, RangeJoinExec, SpillingRangeJoinExec};
 use crate::exec::shared_subplan::SharedSubplanExec;
 use crate::exec::stage_graph::Scan;
 use crate::exec::window::HashWindowExec;
@@ -102,6 +103,10 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
             format!("Sort-merge join ({})", join.join_type()),
             joined_on(join.on(), join.filter().as_ref()),
         )
+    } else if let Some(join) = plan.downcast_ref::<RangeJoinExec>() {
+        describe_range_join("Range join", join.spec())
+    } else if let Some(join) = plan.downcast_ref::<SpillingRangeJoinExec>() {
+        describe_range_join("External range join", join.spec())
     } else if let Some(join) = plan.downcast_ref::<NestedLoopJoinExec>() {
         (format!("Nested loop join ({})", join.join_type()), joined_on(&[], join.filter()))
     } else if let Some(window) = plan.downcast_ref::<BoundedWindowAggExec>() {
@@ -156,6 +161,10 @@ pub(crate) fn skip_wrappers(plan: &Arc<dyn ExecutionPlan>) -> &Arc<dyn Execution
         [input] if is_idle => skip_wrappers(input),
         _ => plan,
     }
+}
+
+fn describe_range_join(name: &str, spec: &JoinSpec) -> (String, String) {
+    (format!("{name} ({})", spec.join_type), joined_on(&spec.on, Some(&spec.filter)))
 }
 
 fn joined_on(on: JoinOnRef<'_>, filter: Option<&JoinFilter>) -> String {

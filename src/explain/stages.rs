@@ -33,6 +33,7 @@ use crate::common::units::{format_bytes, format_counted};
 use crate::exec::aggregate_cache::{AggregateCacheExec, FILES_REUSED};
 use crate::exec::hash_aggregate::HashAggregateExec;
 use crate::exec::ordered_coalesce;
+use crate::exec::range_join::RangeJoinExec;
 use crate::exec::shared_subplan::SharedSubplanExec;
 use crate::exec::stage_graph::{Exchange, Measured, Scan, Stage, StageGraph};
 use crate::formats::file_source::READ_BYTES;
@@ -122,7 +123,8 @@ impl StageSplitter {
         }
         let broadcasts = node
             .downcast_ref::<HashJoinExec>()
-            .is_some_and(|join| *join.partition_mode() == PartitionMode::CollectLeft);
+            .is_some_and(|join| *join.partition_mode() == PartitionMode::CollectLeft)
+            || node.downcast_ref::<RangeJoinExec>().is_some_and(RangeJoinExec::broadcasts);
         for (idx, child) in children.iter().enumerate() {
             self.walk(child, draft, broadcasts && idx == 0);
         }

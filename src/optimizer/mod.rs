@@ -190,7 +190,7 @@ pub(crate) fn apply_executor_rules(
     for rule in rules {
         plan = rule.optimize(plan, &ConfigOptions::default())?;
     }
-    Ok(plan)
+    physical::range_join::use_range_joins(plan, false)
 }
 
 /// Replaces aggregates by our hash aggregation where it supports them. This runs last, because no

@@ -23,6 +23,7 @@ use crate::optimizer;
 use crate::optimizer::analyzer::normalize_zero;
 use crate::optimizer::logical::common_subplan;
 use crate::optimizer::physical::hash_window::{move_filters_into_arguments, use_hash_windows};
+use crate::optimizer::physical::range_join::use_range_joins;
 use crate::optimizer::physical::spill_plan::{make_spilling_plan, replace_top_n_with_sorts};
 use crate::optimizer::workarounds::window_string_view::Windows;
 use crate::optimizer::workarounds::{aggregate_dynamic_filter, window_string_view};
@@ -111,6 +112,10 @@ impl Session {
             physical if !attempt.uses_spill_plan => physical,
             physical if attempt.remote.is_set() => replace_top_n_with_sorts(physical)?,
             physical => make_spilling_plan(physical, &self.shared.engine.environment.disk_manager)?,
+        };
+        let physical = match attempt.remote.is_set() || self.shared.engine.options.plain_plans {
+            true => physical,
+            false => use_range_joins(physical, attempt.uses_merge_joins)?,
         };
         match cache {
             Some(cache) => {
@@ -222,7 +227,8 @@ async fn with_shared_aggregates(
     let shared_aggregates = common_subplan::shared_aggregates(&logical)?;
     for (idx, aggregate) in shared_aggregates.iter().enumerate() {
         let inner = state.query_planner().create_physical_plan(aggregate, state).await?;
-        let inner = optimizer::use_hash_aggregates(use_hash_windows(inner)?)?;
+        let inner = use_range_joins(use_hash_windows(inner)?, false)?;
+        let inner = optimizer::use_hash_aggregates(inner)?;
         let table = Arc::new(SharedTable::new(idx + 1, inner));
         logical = common_subplan::replace_with_table(logical, aggregate, table)?;
     }

@@ -25,7 +25,7 @@ const UPPER: u64 = !(u32::MAX as u64);
 
 /// A hash table with open addressing; at most half of the slots are taken, of few ones a quarter.
 #[derive(Debug, Default)]
-pub(super) struct HashIndex {
+pub(crate) struct HashIndex {
     /// The upper half is that of a hash, the lower one the number of an entry and one. 0 is an empty
     /// slot.
     slots: Vec<u64>,
@@ -37,7 +37,7 @@ pub(super) type Candidates = [u32; STRIDE];
 
 impl HashIndex {
     /// Bytes that are held.
-    pub(super) fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         self.slots.capacity() * size_of::<u64>()
     }
 
@@ -47,7 +47,7 @@ impl HashIndex {
     }
 
     /// Makes sure that there is a slot.
-    pub(super) fn prepare(&mut self) {
+    pub(crate) fn prepare(&mut self) {
         if self.slots.is_empty() {
             self.slots = vec![0; COUNT_MIN];
         }
@@ -84,7 +84,7 @@ impl HashIndex {
     }
 
     /// The entry of that hash which is the one.
-    pub(super) fn find(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Option<u32> {
+    pub(crate) fn find(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Option<u32> {
         let mut at = (hash >> self.shift()) as usize;
         loop {
             let slot = self.slots[at];
@@ -102,7 +102,7 @@ impl HashIndex {
     ///
     /// # Errors
     /// If there are too many.
-    pub(super) fn add(&mut self, hash: u64, number: usize) -> Result<()> {
+    pub(crate) fn add(&mut self, hash: u64, number: usize) -> Result<()> {
         // Of a hash there is no more than 32 bits to say where its slot is.
         let Some(entry) = u32::try_from(number + 1).ok().filter(|_| self.slots.len() <= COUNT_MAX)
         else {

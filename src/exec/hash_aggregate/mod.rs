@@ -42,7 +42,7 @@ use parking_lot::Mutex;
 mod driver;
 pub(super) mod group_ids;
 mod group_keys;
-mod hash_index;
+pub(super) mod hash_index;
 mod partitioning;
 mod perfect_hash;
 mod spill;

@@ -9,9 +9,10 @@
 //! | `partition_wise_aggregate` | yes | GROUP BY a Hive partition key needs no exchange |
 //! | `partitioned_top_n` | yes | `rank() <= n` and `row_number() <= n` sort only the top rows of each group |
 //! | `predicate_reorder` | no | Cheap conjuncts run first, and those that can fail last |
+//! | `range_join` | yes | A join on inequalities searches a sorted index |
 //! | `spill_plan` | no | A statement that exceeded the memory limit sorts and spills |
 //!
-//! The planner calls `hash_window` and `spill_plan` directly, after all other rules.
+//! The planner calls `hash_window`, `spill_plan` and `range_join` directly, after all other rules.
 
 pub(crate) mod hash_window;
 pub(crate) mod late_materialization;
@@ -20,4 +21,5 @@ pub(crate) mod parquet_filter_pushdown;
 pub(crate) mod partition_wise_aggregate;
 pub(crate) mod partitioned_top_n;
 pub(crate) mod predicate_reorder;
+pub(crate) mod range_join;
 pub(crate) mod spill_plan;

@@ -8,6 +8,8 @@
 //! t POSITIONAL JOIN u
 //!   (SELECT *, row_number() OVER () AS p FROM t) t FULL JOIN (SELECT *, ... AS q FROM u) u ON t.p = u.q
 //! ```
+//!
+//! Each row of `u` is then valid for an interval, which the range join finds by binary search.
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;
@@ -22,7 +24,7 @@ use super::syntax::factors;
 use super::{Rewriter, row_values};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build::{self, alias};
-use crate::sql::ast::visit::walk_mut;
+use crate::sql::ast::visit::{visit_expressions, walk_mut};
 use crate::sql::binder::identifiers::mentioned_in;
 use crate::sql::parser::token_rewrite::{ASOF_INNER, POSITIONAL};
 
@@ -121,13 +123,13 @@ impl Rewriter<'_> {
     fn as_of(&self, right: &mut TableFactor, conditions: &[Expr], end: &str) -> Result<Expr> {
         let wrong = || {
             Error::sql(
-                "ASOF JOIN requires equalities and one inequality, each comparing a column of one table with a column of the other",
+                "ASOF JOIN requires equalities and one inequality, each comparing an expression over one table with an expression over the other",
             )
             .hint("use ASOF JOIN u ON t.key = u.key AND t.time >= u.time")
         };
         let own = name_of(right).ok_or_else(wrong)?;
         let columns = self.columns_of_table(right)?;
-        let is_own = |expr: &Expr| match expr {
+        let is_own_column = |expr: &Expr| match expr {
             Expr::CompoundIdentifier(parts) => {
                 parts.first().is_some_and(|part| part.value.eq_ignore_ascii_case(&own.value))
             }
@@ -136,6 +138,17 @@ impl Rewriter<'_> {
                     || columns.iter().any(|column| column.eq_ignore_ascii_case(&name.value))
             }
             _ => false,
+        };
+        // Whether an expression uses columns, and only those of the right table.
+        let is_own = |expr: &Expr| {
+            let mut columns = Vec::new();
+            let _: ControlFlow<()> = visit_expressions(expr, |part| {
+                if matches!(part, Expr::Identifier(_) | Expr::CompoundIdentifier(_)) {
+                    columns.push(is_own_column(part));
+                }
+                ControlFlow::Continue(())
+            });
+            !columns.is_empty() && !columns.contains(&false)
         };
         let (mut keys, mut order) = (Vec::new(), None);
         for condition in conditions {
@@ -146,7 +159,7 @@ impl Rewriter<'_> {
                 _ => return Err(wrong()),
             };
             match op {
-                BinaryOperator::Eq => keys.push(plain(mine)),
+                BinaryOperator::Eq => keys.push(mine.clone()),
                 BinaryOperator::Gt
                 | BinaryOperator::GtEq
                 | BinaryOperator::Lt
@@ -162,7 +175,7 @@ impl Rewriter<'_> {
             }
         }
         let (mine, theirs, is_before, is_strict) = order.ok_or_else(wrong)?;
-        let column = plain(mine);
+        let column = build::nested(mine.clone());
         let (function, beyond) = match (is_before, is_strict) {
             (true, false) => ("lead", BinaryOperator::Lt),
             (true, true) => ("lead", BinaryOperator::LtEq),
@@ -172,7 +185,7 @@ impl Rewriter<'_> {
         let next = build::function(function, [column.clone()]);
         let next = build::over(next, keys, vec![build::sort_key(column.clone())]);
         let items = [build::wildcard(), build::item(next, Ident::new(end))];
-        let mut select = build::select(items, [without_alias(right)]);
+        let mut select = build::select(items, [right.clone()]);
         select.selection = Some(build::is_not_null(column));
         *right = build::derived(build::select_query(select), Some(alias(own)));
         let is_last = build::is_null(build::identifier(end));
@@ -191,16 +204,6 @@ pub(crate) fn split(condition: &Expr, parts: &mut Vec<Expr>) {
         }
         Expr::Nested(inner) => split(inner, parts),
         other => parts.push(other.clone()),
-    }
-}
-
-/// A column without the name of its table.
-fn plain(expr: &Expr) -> Expr {
-    match expr {
-        Expr::CompoundIdentifier(parts) => {
-            parts.last().map_or_else(|| expr.clone(), |name| Expr::Identifier(name.clone()))
-        }
-        other => other.clone(),
     }
 }
 

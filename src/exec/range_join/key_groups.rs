@@ -1,0 +1,172 @@
+//! The equality keys of a range join, as dense group numbers.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, DynComparator, RecordBatch, UInt32Array, make_comparator,
+};
+use datafusion::arrow::buffer::BooleanBuffer;
+use datafusion::arrow::compute::{SortOptions, take_arrays};
+use datafusion::arrow::datatypes::{Int64Type, StringViewType};
+use datafusion::common::hash_utils::{RandomState, create_hashes};
+use datafusion::common::{JoinSide, NullEquality, Result};
+
+use super::condition::JoinSpec;
+use crate::exec::hash_aggregate::hash_index::HashIndex;
+
+/// The group of a row that cannot match.
+pub(super) const NO_GROUP: u32 = u32::MAX;
+/// How many rows [`estimate_rows_per_key`] looks at.
+const SAMPLE_ROWS: usize = 1 << 14;
+/// Strings up to this length lie within their view.
+const INLINE_LEN_BYTES: u32 = 12;
+
+/// The distinct keys of the build side. Without keys, all rows are in group 0.
+#[derive(Default)]
+pub(super) struct KeyGroups {
+    table: HashIndex,
+    distinct: Vec<ArrayRef>,
+}
+
+impl KeyGroups {
+    /// Numbers the keys of the `valid` rows, and returns the group of every row.
+    pub(super) fn new(
+        keys: &[ArrayRef],
+        mut valid: BooleanBuffer,
+        null_equality: NullEquality,
+    ) -> Result<(Self, Vec<u32>)> {
+        if keys.is_empty() {
+            return Ok((KeyGroups::default(), single_group(&valid)));
+        }
+        if null_equality == NullEquality::NullEqualsNothing {
+            for nulls in keys.iter().filter_map(|key| key.logical_nulls()) {
+                valid = &valid & nulls.inner();
+            }
+        }
+        let (hashes, columns) = (hash_keys(keys, valid.len())?, KeyEquality::all(keys, keys)?);
+        let mut groups = vec![NO_GROUP; valid.len()];
+        let (mut table, mut first_rows) = (HashIndex::default(), Vec::<u32>::new());
+        table.prepare();
+        for row in valid.set_indices() {
+            let is_equal = |group: usize| {
+                columns.iter().all(|column| column.holds(first_rows[group] as usize, row))
+            };
+            groups[row] = match table.find(hashes[row], is_equal) {
+                Some(group) => group,
+                None => {
+                    table.add(hashes[row], first_rows.len())?;
+                    first_rows.push(row as u32);
+                    first_rows.len() as u32 - 1
+                }
+            };
+        }
+        let distinct = take_arrays(keys, &UInt32Array::from(first_rows), None)?;
+        Ok((KeyGroups { table, distinct }, groups))
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.distinct.first().map_or(1, |key| key.len())
+    }
+
+    /// The group of each `valid` row of the probe side.
+    pub(super) fn find(&self, keys: &[ArrayRef], valid: &BooleanBuffer) -> Result<Vec<u32>> {
+        if keys.is_empty() {
+            return Ok(single_group(valid));
+        }
+        let hashes = hash_keys(keys, valid.len())?;
+        let columns = KeyEquality::all(&self.distinct, keys)?;
+        let mut groups = vec![NO_GROUP; valid.len()];
+        for row in valid.set_indices() {
+            let is_equal = |group: usize| columns.iter().all(|column| column.holds(group, row));
+            groups[row] = self.table.find(hashes[row], is_equal).unwrap_or(NO_GROUP);
+        }
+        Ok(groups)
+    }
+
+    /// Bytes that are held, apart from string data, which is shared with the build side.
+    pub(super) fn size(&self) -> usize {
+        self.table.size() + self.count() * self.distinct.len() * size_of::<u128>()
+    }
+}
+
+fn single_group(valid: &BooleanBuffer) -> Vec<u32> {
+    match valid.count_set_bits() == valid.len() {
+        true => vec![0; valid.len()],
+        false => valid.iter().map(|is_valid| if is_valid { 0 } else { NO_GROUP }).collect(),
+    }
+}
+
+fn hash_keys(keys: &[ArrayRef], row_count: usize) -> Result<Vec<u64>> {
+    let mut hashes = vec![0; row_count];
+    create_hashes(keys, &RandomState::default(), &mut hashes)?;
+    Ok(hashes)
+}
+
+/// Compares rows of two key columns. NULL equals NULL.
+enum KeyEquality<'a> {
+    Integers(&'a [i64], &'a [i64]),
+    Views(&'a [u128], &'a [u128], DynComparator),
+    Other(DynComparator),
+}
+
+impl<'a> KeyEquality<'a> {
+    fn all(left: &'a [ArrayRef], right: &'a [ArrayRef]) -> Result<Vec<Self>> {
+        left.iter().zip(right).map(|(left, right)| Self::new(left, right)).collect()
+    }
+
+    fn new(left: &'a ArrayRef, right: &'a ArrayRef) -> Result<Self> {
+        let compare = make_comparator(left.as_ref(), right.as_ref(), SortOptions::default())?;
+        let integers = |array: &'a ArrayRef| array.as_primitive_opt::<Int64Type>();
+        let views = |array: &'a ArrayRef| array.as_byte_view_opt::<StringViewType>();
+        Ok(if left.null_count() + right.null_count() > 0 {
+            KeyEquality::Other(compare)
+        } else if let Some((left, right)) = integers(left).zip(integers(right)) {
+            KeyEquality::Integers(left.values(), right.values())
+        } else if let Some((left, right)) = views(left).zip(views(right)) {
+            KeyEquality::Views(left.views(), right.views(), compare)
+        } else {
+            KeyEquality::Other(compare)
+        })
+    }
+
+    #[inline]
+    fn holds(&self, left_row: usize, right_row: usize) -> bool {
+        match self {
+            KeyEquality::Integers(left, right) => left[left_row] == right[right_row],
+            KeyEquality::Views(left, right, _) if left[left_row] as u32 <= INLINE_LEN_BYTES => {
+                left[left_row] == right[right_row]
+            }
+            KeyEquality::Views(_, _, compare) | KeyEquality::Other(compare) => {
+                compare(left_row, right_row).is_eq()
+            }
+        }
+    }
+}
+
+/// Estimates how many build rows share the key of a random one, from the pairs of equal keys in a
+/// sample. That is how many pairs a hash join would filter for each probe row.
+pub(super) fn estimate_rows_per_key(spec: &JoinSpec, batches: &[RecordBatch]) -> Result<f64> {
+    let row_count: usize = batches.iter().map(RecordBatch::num_rows).sum();
+    if spec.on.is_empty() || row_count < 2 {
+        return Ok(row_count as f64);
+    }
+    // Random gaps, because equal keys may be adjacent or recur at a fixed distance.
+    let gap_max = 2 * row_count.div_ceil(SAMPLE_ROWS) - 1;
+    let (mut hashes, mut next, mut random) = (Vec::new(), 0, 1_u64);
+    for batch in batches {
+        let mut rows = Vec::new();
+        while next < batch.num_rows() {
+            rows.push(next as u32);
+            random = random.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(1);
+            next += 1 + (random >> 33) as usize % gap_max;
+        }
+        next -= batch.num_rows();
+        let rows: ArrayRef = Arc::new(UInt32Array::from(rows));
+        let keys = take_arrays(&spec.keys(JoinSide::Left, batch)?, rows.as_ref(), None)?;
+        hashes.extend(hash_keys(&keys, rows.len())?);
+    }
+    hashes.sort_unstable();
+    let pairs: usize = hashes.chunk_by(|a, b| a == b).map(|run| run.len() * (run.len() - 1)).sum();
+    let sampled = hashes.len() as f64;
+    Ok(1.0 + pairs as f64 * row_count as f64 / (sampled * sampled))
+}
