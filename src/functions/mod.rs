@@ -137,6 +137,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         datetime::date_trunc(),
         datetime::make_timestamp(),
         datetime::strptime(),
+        datetime::to_char(),
         datetime::try_strptime(),
     ];
     operators::functions()

@@ -8,6 +8,7 @@ mod format;
 mod normalize;
 mod parse;
 mod time_zone;
+mod to_char;
 pub(crate) mod to_timestamp;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
@@ -17,6 +18,7 @@ pub(crate) use bucket::{date_bin, date_trunc};
 pub(crate) use normalize::{clock_of, date_of, instant_of, time_of};
 pub(crate) use parse::{strptime, try_strptime};
 pub(crate) use time_zone::{AT_ROW_ZONE, at_row_zone, at_time_zone};
+pub(crate) use to_char::to_char;
 
 /// The Arrow type of the SQL type TIMESTAMP.
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);

@@ -8,7 +8,9 @@ pub(crate) mod format;
 mod hex;
 mod json;
 pub(crate) mod regexp;
+mod regexp_cache;
 pub(crate) mod regexp_catalog;
+mod regexp_extract;
 pub(crate) mod regexp_fast_path;
 mod reverse;
 mod shift_left;
@@ -35,6 +37,7 @@ const TEXT: DataType = DataType::Utf8View;
 pub(crate) fn functions() -> Vec<ScalarUDF> {
     let mut all =
         vec![bar::bar(), hex::hex(), reverse::reverse(), shift_left(), split::split_text()];
+    all.push(regexp_extract::function());
     all.extend(byte_size::functions());
     all.extend(encoding::functions());
     all.extend(json::functions());

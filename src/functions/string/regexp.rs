@@ -1,7 +1,6 @@
 //! Regular expression functions: `regexp_extract_all` returns all matches, `regexp_split_to_array`
 //! returns the parts between them, and `regexp_replace` has a fast path.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, ListBuilder, StringViewBuilder};
@@ -17,6 +16,7 @@ use regex::Regex;
 use regex_syntax::ast::Ast;
 use regex_syntax::ast::parse::Parser;
 
+use super::regexp_cache::Patterns;
 use super::regexp_fast_path::Steps;
 use crate::common::error::Error;
 use crate::functions::errors::quote_value;
@@ -131,7 +131,7 @@ impl ScalarUDFImpl for RegexpList {
         let (texts, patterns) =
             (as_string_view_array(&arrays[0])?, as_string_view_array(&arrays[1])?);
         let groups = arrays.get(2).map(|groups| as_int64_array(groups)).transpose()?;
-        let mut compiled: HashMap<&str, Regex> = HashMap::new();
+        let mut compiled = Patterns::new(self.name());
         let mut lists = ListBuilder::new(StringViewBuilder::new());
         for row in 0..texts.len() {
             let group =
@@ -142,15 +142,7 @@ impl ScalarUDFImpl for RegexpList {
                 continue;
             };
             let pattern = patterns.value(row);
-            if !compiled.contains_key(pattern) {
-                let regex = Regex::new(pattern).map_err(|error| {
-                    let (name, pattern) = (self.name(), quote_value(pattern));
-                    Error::sql(format!("invalid regular expression {pattern} in `{name}`: {error}"))
-                        .hint("to match a special character, escape it with a backslash: '\\('")
-                })?;
-                compiled.insert(pattern, regex);
-            }
-            let regex = &compiled[pattern];
+            let regex = compiled.get(pattern)?;
             let group = usize::try_from(group).ok().filter(|group| *group < regex.captures_len());
             let group = group.ok_or_else(|| {
                 let count = regex.captures_len() - 1;
@@ -164,6 +156,8 @@ impl ScalarUDFImpl for RegexpList {
             if self.are_between {
                 let pieces = between(regex, text).into_iter();
                 pieces.for_each(|piece| lists.values().append_value(piece));
+            } else if group == 0 {
+                regex.find_iter(text).for_each(|found| lists.values().append_value(found.as_str()));
             } else {
                 for found in regex.captures_iter(text) {
                     lists.values().append_option(found.get(group).map(|piece| piece.as_str()));

@@ -16,13 +16,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns the first match or one of its groups ('' if there is none); with a list of \
          names, a struct of the groups.",
         "SELECT regexp_extract('id=42', '([a-z]+)=([0-9]+)', 2)")
-        .properties(&[Expensive])
-        .macros(&[
-            "regexp_extract(x, pattern) AS CASE WHEN x IS NOT NULL AND pattern IS NOT NULL THEN \
-             coalesce(regexp_match(x, concat('(', pattern, ')'))[1], '') END",
-            "regexp_extract(x, pattern, part) AS CASE WHEN x IS NOT NULL AND pattern IS NOT NULL \
-             THEN coalesce(regexp_match(x, concat('(', pattern, ')'))[part + 1], '') END",
-        ]),
+        .properties(&[Expensive]),
     function("regexp_extract_all(string, pattern [, group])",
         "Returns a list of all matches, or of one group of each.",
         "SELECT regexp_extract_all('a1b22', '[0-9]+')")

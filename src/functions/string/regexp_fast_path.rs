@@ -1,5 +1,4 @@
-//! Regular expression fast path for anchored patterns that can be matched in one left-to-right
-//! pass.
+//! Regular expression fast path for patterns that can be matched in one left-to-right pass.
 //!
 //! `^https?://(?:www\.)?([^/]+)/.*$` is a sequence of literals, optional literals, and runs of
 //! characters that end at whatever may follow. Only an optional literal leaves a choice, so a
@@ -12,6 +11,9 @@ use regex_syntax::hir::{Class, Hir, HirKind, Look, Repetition};
 
 /// Each text that may be missing doubles what may have to be tried.
 const OPTIONAL_MAX: usize = 4;
+
+/// A search that fails at this many positions is left to the regex engine, which takes linear time.
+const ATTEMPTS_MAX: usize = 8;
 
 /// A pattern as steps, with one group.
 #[derive(Debug)]
@@ -27,8 +29,15 @@ enum Step {
         set: Set,
         may_be_empty: bool,
     },
+    /// A fixed number of characters of a set.
+    Count {
+        set: Set,
+        count: usize,
+    },
     GroupStart,
     GroupEnd,
+    /// The end of the string.
+    End,
 }
 
 /// Characters by their bytes: those beyond ASCII are all in it, or none.
@@ -39,14 +48,19 @@ enum Set {
 }
 
 impl Set {
-    fn new(class: &Class) -> Option<Set> {
+    /// With `is_ascii`, the set is only used for ASCII strings, so any class can be represented.
+    fn new(class: &Class, is_ascii: bool) -> Option<Set> {
         let Class::Unicode(class) = class else { return None };
         let mut bytes = [false; 256];
         for range in class.ranges() {
             let (start, end) = (range.start() as usize, range.end() as usize);
             let has_others = end >= 0x80;
             if has_others && (start > 0x80 || end != char::MAX as usize) {
-                return None;
+                if !is_ascii {
+                    return None;
+                }
+                bytes[start.min(0x80)..0x80].fill(true);
+                continue;
             }
             bytes[start..=end.min(0xff)].fill(true);
         }
@@ -94,14 +108,10 @@ impl Steps {
             *start.kind() == HirKind::Look(Look::Start) && *end.kind() == HirKind::Look(Look::End);
         let mut steps = Vec::new();
         for part in parts {
-            add(&mut steps, part, group)?;
+            add(&mut steps, part, group, false)?;
         }
-        let optional_count =
-            steps.iter().filter(|step| matches!(step, Step::OptionalText(_))).count();
-        let has_group = steps.iter().any(|step| matches!(step, Step::GroupStart));
-        let is_decided = (0..steps.len()).all(|idx| ends_where_next_starts(&steps[idx..]));
-        let can_follow = is_whole && has_group && is_decided && optional_count <= OPTIONAL_MAX;
-        can_follow.then_some(Steps(steps))
+        steps.push(Step::End);
+        (is_whole && can_follow(&steps)).then_some(Steps(steps))
     }
 
     /// Where the group is in a text that fits.
@@ -111,18 +121,91 @@ impl Steps {
     }
 }
 
-fn add(steps: &mut Vec<Step>, part: &Hir, group: u32) -> Option<()> {
+/// The steps of a pattern that may match anywhere in an ASCII string.
+#[derive(Debug)]
+pub(super) struct Search {
+    steps: Vec<Step>,
+    is_anchored: bool,
+}
+
+impl Search {
+    /// Returns `None` if the pattern needs the regex engine. Group 0 is the whole match.
+    pub(super) fn new(pattern: &str, group: u32) -> Option<Search> {
+        let parsed = regex_syntax::parse(pattern).ok()?;
+        let mut parts = match parsed.kind() {
+            HirKind::Concat(parts) => parts.as_slice(),
+            _ => std::slice::from_ref(&parsed),
+        };
+        let is_anchored = *parts.first()?.kind() == HirKind::Look(Look::Start);
+        parts = &parts[usize::from(is_anchored)..];
+        let has_end = *parts.last()?.kind() == HirKind::Look(Look::End);
+        parts = &parts[..parts.len() - usize::from(has_end)];
+        let mut steps = Vec::new();
+        steps.extend((group == 0).then_some(Step::GroupStart));
+        parts.iter().try_for_each(|part| add(&mut steps, part, group, true))?;
+        steps.extend((group == 0).then_some(Step::GroupEnd));
+        steps.extend(has_end.then_some(Step::End));
+        can_follow(&steps).then_some(Search { steps, is_anchored })
+    }
+
+    /// The group of the first match, if there is one. The outer `None` means that the string needs
+    /// the regex engine.
+    pub(super) fn group(&self, text: &str) -> Option<Option<Range<usize>>> {
+        if !text.is_ascii() {
+            return None;
+        }
+        let (text, mut group) = (text.as_bytes(), 0..0);
+        if self.is_anchored {
+            return Some(follow(&self.steps, text, 0, &mut group).then_some(group));
+        }
+        let first = self.steps.iter().find(|step| !matches!(step, Step::GroupStart))?;
+        let mut at = 0;
+        for _ in 0..ATTEMPTS_MAX {
+            let rest = &text[at..];
+            let skipped = match first {
+                Step::Text(literal) => memchr::memchr(literal[0], rest),
+                Step::Run { set, may_be_empty: false } | Step::Count { set, .. } => {
+                    rest.iter().position(|byte| set.contains(*byte))
+                }
+                _ => (at == 0).then_some(Some(0))?,
+            };
+            let Some(skipped) = skipped else { return Some(None) };
+            at += skipped;
+            if follow(&self.steps, text, at, &mut group) {
+                return Some(Some(group));
+            }
+            // A later start within a run reaches the same end, and fails in the same way.
+            let failed = match first {
+                Step::Run { set, .. } => set.run_len(&text[at..]).max(1),
+                _ => 1,
+            };
+            at = Some(at + failed).filter(|next| *next <= text.len())?;
+        }
+        None
+    }
+}
+
+/// Whether the steps have the group, and leave few enough choices.
+fn can_follow(steps: &[Step]) -> bool {
+    let optional_count = steps.iter().filter(|step| matches!(step, Step::OptionalText(_))).count();
+    optional_count <= OPTIONAL_MAX
+        && steps.iter().any(|step| matches!(step, Step::GroupStart))
+        && (0..steps.len()).all(|idx| ends_where_next_starts(&steps[idx..]))
+}
+
+fn add(steps: &mut Vec<Step>, part: &Hir, group: u32, is_ascii: bool) -> Option<()> {
     let step = match part.kind() {
         HirKind::Literal(text) => Step::Text(text.0.clone()),
         HirKind::Concat(parts) => {
-            return parts.iter().try_for_each(|part| add(steps, part, group));
+            return parts.iter().try_for_each(|part| add(steps, part, group, is_ascii));
         }
         HirKind::Capture(capture) if capture.index == group => {
             steps.push(Step::GroupStart);
-            add(steps, &capture.sub, group)?;
+            add(steps, &capture.sub, group, is_ascii)?;
             Step::GroupEnd
         }
-        HirKind::Capture(capture) => return add(steps, &capture.sub, group),
+        HirKind::Capture(capture) => return add(steps, &capture.sub, group, is_ascii),
+        HirKind::Class(class) if is_ascii => Step::Count { set: Set::new(class, true)?, count: 1 },
         HirKind::Repetition(Repetition { min, max, greedy: true, sub }) => {
             let may_be_empty = *min == 0;
             match (sub.kind(), min, max) {
@@ -131,7 +214,10 @@ fn add(steps: &mut Vec<Step>, part: &Hir, group: u32) -> Option<()> {
                     Step::Run { set: Set::of_byte(text.0[0]), may_be_empty }
                 }
                 (HirKind::Class(class), 0 | 1, None) => {
-                    Step::Run { set: Set::new(class)?, may_be_empty }
+                    Step::Run { set: Set::new(class, is_ascii)?, may_be_empty }
+                }
+                (HirKind::Class(class), 1.., Some(max)) if is_ascii && min == max => {
+                    Step::Count { set: Set::new(class, true)?, count: *min as usize }
                 }
                 _ => return None,
             }
@@ -150,7 +236,8 @@ fn ends_where_next_starts(steps: &[Step]) -> bool {
             Step::Text(text) => (set.contains(text[0]), false),
             Step::OptionalText(text) => (set.contains(text[0]), true),
             Step::Run { set: other, may_be_empty } => (set.overlaps(other), *may_be_empty),
-            Step::GroupStart | Step::GroupEnd => (false, true),
+            Step::Count { set: other, .. } => (set.overlaps(other), false),
+            Step::GroupStart | Step::GroupEnd | Step::End => (false, true),
         };
         if overlaps || !may_be_missing {
             return !overlaps;
@@ -159,7 +246,7 @@ fn ends_where_next_starts(steps: &[Step]) -> bool {
     true
 }
 
-/// Whether steps lead from here to the end of a text.
+/// Whether the steps match at a position.
 fn follow(steps: &[Step], text: &[u8], mut at: usize, group: &mut Range<usize>) -> bool {
     for (idx, step) in steps.iter().enumerate() {
         let rest = &text[at..];
@@ -181,9 +268,16 @@ fn follow(steps: &[Step], text: &[u8], mut at: usize, group: &mut Range<usize>) 
             }
             Step::GroupStart => group.start = at,
             Step::GroupEnd => group.end = at,
+            Step::Count { set, count } => {
+                if rest.get(..*count).is_none_or(|part| set.run_len(part) < *count) {
+                    return false;
+                }
+                at += count;
+            }
+            Step::End => return rest.is_empty(),
         }
     }
-    at == text.len()
+    true
 }
 
 #[cfg(test)]
@@ -227,6 +321,41 @@ mod tests {
             }
         }
         assert_eq!(found, 8);
+    }
+
+    #[test]
+    fn searches_agree_with_the_regex_engine() {
+        let patterns = [
+            "//([^/]+)/",
+            r"(\d+)",
+            r"(\w+)/(\d{2})",
+            "([^/]*)$",
+            "^([ab]+)1?",
+            "(?i)A(b*)",
+            "a?(b+)/",
+            "(a*)1",
+            "([^a]+)a(.*)",
+            r"/(.)\d$",
+            "(?:ab)?(b*)",
+            "b+(?:a1)?(/*)",
+        ];
+        let letters = ["a", "b", "1", "/", "\n", "ü"];
+        let mut texts = vec![String::new()];
+        for start in 0..6_usize.pow(5) / 5 {
+            texts.extend(letters.map(|letter| texts[start].clone() + letter));
+        }
+        texts.push("/".repeat(20) + "a/");
+        for pattern in patterns {
+            let regex = Regex::new(pattern).expect("a pattern");
+            for group in 0..regex.captures_len() {
+                let search = Search::new(pattern, group as u32).expect(pattern);
+                for text in &texts {
+                    let Some(found) = search.group(text) else { continue };
+                    let expected = regex.captures(text).and_then(|groups| groups.get(group));
+                    assert_eq!(found, expected.map(|found| found.range()), "{pattern} in {text:?}");
+                }
+            }
+        }
     }
 
     #[test]

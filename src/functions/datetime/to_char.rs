@@ -1,0 +1,215 @@
+//! `to_char`, which also serves `strftime`: DataFusion's function, with a fast path for a constant
+//! format. DataFusion parses the format again for every row.
+
+use std::sync::Arc;
+
+use chrono::{Datelike, NaiveDate};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringArray};
+use datafusion::arrow::buffer::OffsetBuffer;
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, Int64Type, TimeUnit};
+use datafusion::common::Result;
+use datafusion::functions::datetime::to_char::ToCharFunc;
+use datafusion::logical_expr::{
+    ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+};
+
+const NANOS_PER_SECOND: i64 = 1_000_000_000;
+const SECONDS_PER_DAY: i64 = 86_400;
+/// 1970-01-01 as a day of the common era.
+const EPOCH_DAY: i64 = 719_163;
+const WEEKDAYS: [&str; 7] =
+    ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
+#[rustfmt::skip]
+const MONTHS: [&str; 12] = [
+    "January", "February", "March", "April", "May", "June", "July", "August", "September",
+    "October", "November", "December",
+];
+
+/// `to_char(time, format)`, under the name of the function that it replaces.
+pub(crate) fn to_char() -> ScalarUDF {
+    ScalarUDF::new_from_impl(ToChar { inner: ToCharFunc::new() })
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct ToChar {
+    inner: ToCharFunc,
+}
+
+impl ScalarUDFImpl for ToChar {
+    as_inner! {
+        fn name(&self) -> &str;
+        fn aliases(&self) -> &[String];
+        fn signature(&self) -> &Signature;
+        fn return_type(&self, types: &[DataType]) -> Result<DataType>;
+        fn documentation(&self) -> Option<&Documentation>;
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if let [ColumnarValue::Array(times), ColumnarValue::Scalar(format)] = &args.args[..]
+            && let Some(Some(format)) = format.try_as_str()
+            && let Some(strings) = compile(format).and_then(|items| format_all(times, &items))
+        {
+            return Ok(ColumnarValue::Array(Arc::new(strings)));
+        }
+        self.inner.invoke_with_args(args)
+    }
+}
+
+/// A date and a time of day.
+struct Parts {
+    date: NaiveDate,
+    second: u32,
+    nanosecond: u32,
+}
+
+enum Item {
+    Byte(u8),
+    /// A number, padded with zeros to this many digits, which it never exceeds.
+    Number(usize, fn(&Parts) -> u32),
+    Name(fn(&Parts) -> &'static str),
+}
+
+/// Returns `None` for a format with a rare or invalid specifier.
+fn compile(format: &str) -> Option<Vec<Item>> {
+    let (mut items, mut bytes) = (Vec::new(), format.bytes());
+    while let Some(byte) = bytes.next() {
+        if byte != b'%' {
+            items.push(Item::Byte(byte));
+            continue;
+        }
+        let item = match bytes.next()? {
+            b'%' => Item::Byte(b'%'),
+            b'Y' => Item::Number(4, |parts| parts.date.year() as u32),
+            b'y' => Item::Number(2, |parts| parts.date.year() as u32 % 100),
+            b'm' => Item::Number(2, |parts| parts.date.month()),
+            b'd' => Item::Number(2, |parts| parts.date.day()),
+            b'j' => Item::Number(3, |parts| parts.date.ordinal()),
+            b'G' => Item::Number(4, |parts| parts.date.iso_week().year() as u32),
+            b'V' => Item::Number(2, |parts| parts.date.iso_week().week()),
+            b'u' => Item::Number(1, |parts| parts.date.weekday().number_from_monday()),
+            b'w' => Item::Number(1, |parts| parts.date.weekday().num_days_from_sunday()),
+            b'W' => {
+                Item::Number(2, |parts| week(parts, parts.date.weekday().num_days_from_monday()))
+            }
+            b'U' => {
+                Item::Number(2, |parts| week(parts, parts.date.weekday().num_days_from_sunday()))
+            }
+            b'H' => Item::Number(2, |parts| parts.second / 3600),
+            b'I' => Item::Number(2, |parts| (parts.second / 3600 + 11) % 12 + 1),
+            b'M' => Item::Number(2, |parts| parts.second / 60 % 60),
+            b'S' => Item::Number(2, |parts| parts.second % 60),
+            b'3' if bytes.next()? == b'f' => Item::Number(3, |parts| parts.nanosecond / 1_000_000),
+            b'6' if bytes.next()? == b'f' => Item::Number(6, |parts| parts.nanosecond / 1000),
+            b'p' => Item::Name(|parts| if parts.second < 12 * 3600 { "AM" } else { "PM" }),
+            b'B' => Item::Name(month_name),
+            b'b' => Item::Name(|parts| &month_name(parts)[..3]),
+            b'A' => Item::Name(weekday_name),
+            b'a' => Item::Name(|parts| &weekday_name(parts)[..3]),
+            short @ (b'F' | b'T') => {
+                items.extend(compile(if short == b'F' { "%Y-%m-%d" } else { "%H:%M:%S" })?);
+                continue;
+            }
+            _ => return None,
+        };
+        items.push(item);
+    }
+    Some(items)
+}
+
+/// The week of the year for a 0-based day of the week; days before the first full week are week 0.
+fn week(parts: &Parts, day_of_week: u32) -> u32 {
+    (parts.date.ordinal() + 6 - day_of_week) / 7
+}
+
+fn month_name(parts: &Parts) -> &'static str {
+    MONTHS[parts.date.month0() as usize]
+}
+
+fn weekday_name(parts: &Parts) -> &'static str {
+    WEEKDAYS[parts.date.weekday().num_days_from_monday() as usize]
+}
+
+/// Returns `None` for a time zone other than UTC, or a year that does not have four digits.
+fn format_all(times: &ArrayRef, items: &[Item]) -> Option<StringArray> {
+    let (per_day, nanos_per_unit) = match times.data_type() {
+        DataType::Date32 => (1, 0),
+        DataType::Timestamp(unit, zone)
+            if matches!(zone.as_deref(), None | Some("UTC" | "+00:00")) =>
+        {
+            let per_second = match unit {
+                TimeUnit::Second => 1,
+                TimeUnit::Millisecond => 1000,
+                TimeUnit::Microsecond => 1_000_000,
+                TimeUnit::Nanosecond => NANOS_PER_SECOND,
+            };
+            (per_second * SECONDS_PER_DAY, NANOS_PER_SECOND / per_second)
+        }
+        _ => return None,
+    };
+    let numbers = cast(times, &DataType::Int64).ok()?;
+    let mut bytes = Vec::with_capacity(times.len() * items.len() * 2);
+    let mut offsets = Vec::with_capacity(times.len() + 1);
+    offsets.push(0_i32);
+    // Consecutive rows are often of the same day.
+    let (mut date, mut day) = (NaiveDate::MIN, 0..0);
+    for time in numbers.as_primitive::<Int64Type>() {
+        if let Some(time) = time {
+            if !day.contains(&time) {
+                let number = time.div_euclid(per_day);
+                let of_era = i32::try_from(number.checked_add(EPOCH_DAY)?).ok()?;
+                date = NaiveDate::from_num_days_from_ce_opt(of_era)
+                    .filter(|date| (1000..9999).contains(&date.year()))?;
+                day = number.checked_mul(per_day)?..(number + 1).checked_mul(per_day)?;
+            }
+            let nanos = (time - day.start) * nanos_per_unit;
+            let second = (nanos / NANOS_PER_SECOND) as u32;
+            let nanosecond = (nanos % NANOS_PER_SECOND) as u32;
+            write(&Parts { date, second, nanosecond }, items, &mut bytes);
+        }
+        offsets.push(i32::try_from(bytes.len()).ok()?);
+    }
+    let offsets = OffsetBuffer::new(offsets.into());
+    StringArray::try_new(offsets, bytes.into(), times.nulls().cloned()).ok()
+}
+
+fn write(parts: &Parts, items: &[Item], bytes: &mut Vec<u8>) {
+    for item in items {
+        match item {
+            Item::Byte(byte) => bytes.push(*byte),
+            Item::Name(name) => bytes.extend_from_slice(name(parts).as_bytes()),
+            Item::Number(width, number) => {
+                let (start, mut rest) = (bytes.len(), number(parts));
+                bytes.extend_from_slice(&[0; 8]);
+                bytes.truncate(start + width);
+                for digit in bytes[start..].iter_mut().rev() {
+                    *digit = b'0' + (rest % 10) as u8;
+                    rest /= 10;
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use chrono::DateTime;
+    use datafusion::arrow::array::TimestampMicrosecondArray;
+
+    use super::*;
+
+    #[test]
+    fn strings_are_those_of_chrono() {
+        let format =
+            "%Y %y %m %d %j %G %V %u %w %W %U %H %I %M %S %3f %6f %p %B %b %A %a %F %T ü%%";
+        let times =
+            (-9000..9000).map(|step: i64| (step % 17 != 0).then_some(step * 61_234_567_891));
+        let times: TimestampMicrosecondArray = times.collect();
+        let column: ArrayRef = Arc::new(times.clone());
+        let strings = format_all(&column, &compile(format).expect("supported")).expect("in range");
+        for (time, string) in times.iter().zip(&strings) {
+            let time = time.and_then(DateTime::from_timestamp_micros);
+            assert_eq!(string, time.map(|time| time.format(format).to_string()).as_deref());
+        }
+    }
+}
