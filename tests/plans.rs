@@ -164,6 +164,24 @@ const QUESTIONS: &[&str] = &[
     "WITH RECURSIVE steps(n, total) AS (SELECT 1, 0 UNION ALL
          SELECT n + 1, (SELECT max(c) FROM (SELECT b, count(*) AS c FROM tiny GROUP BY b)) + total FROM steps WHERE n < 5)
          SELECT n, max(total) FROM steps GROUP BY n",
+    // Grouping sets from the finest groups: few, nearly unique, none, repeated, and without them.
+    "SELECT a, b, grouping(b, a), count(*), count(a), sum(x / 3), avg(x / 7), avg(id * 1.5), min(text), max(a),
+         sum(id) FILTER (WHERE b > 5), min(id) FILTER (WHERE a < 0), bool_or(a = 3), bit_xor(id) FROM facts GROUP BY CUBE (a, b)",
+    "SELECT count(*), sum(n), sum(s) FROM (SELECT count(*) AS n, max(x) AS s FROM facts GROUP BY ROLLUP (b, left(text, 1), id))",
+    "SELECT b, count(*), sum(id), min(id), avg(x), max(text) FROM facts WHERE id + b < 0 GROUP BY ROLLUP (b)",
+    "SELECT b, a % 3 AS c, sum(id) FROM facts GROUP BY GROUPING SETS ((b, c), (c), (c), (), ()) HAVING grouping(b) = 1",
+    "SELECT a, b, sum(a), round(stddev(id), 3) FROM facts GROUP BY GROUPING SETS ((a), (b))",
+    "SELECT b, a > 7 AS c FROM facts GROUP BY b, ROLLUP (c)",
+    // Pivots: filters on constants of one key or two, and CASE.
+    "PIVOT facts ON b USING sum(x), count(*), min(id), max(text), avg(a) GROUP BY a",
+    "PIVOT (SELECT id % 30000 AS g, repeat('ab', 4 + a % 6) AS k, b, id FROM facts) ON k, b USING sum(id) GROUP BY g",
+    "SELECT id % 3500 AS g, sum(CASE WHEN b = 0 THEN a ELSE 0 END), sum(CASE WHEN b = 1 THEN x END),
+         sum(CASE WHEN a = 2 THEN 1 ELSE 0 END), count(CASE WHEN b = 3 AND a = 3 THEN text END), max(CASE WHEN b = 9 THEN id END),
+         sum(CASE WHEN b = 4 THEN id ELSE 1 END), count(*) FROM facts WHERE a IS NULL OR b = 1 GROUP BY g",
+    // A top-N of many rows, with NULLs and ties in its first key.
+    "SELECT id, a FROM facts ORDER BY a DESC NULLS LAST, id LIMIT 700",
+    "SELECT id, a FROM facts ORDER BY a NULLS FIRST, id DESC LIMIT 12000",
+    "SELECT id, x FROM facts ORDER BY x, text LIMIT 600 OFFSET 100",
     // Sums of a column and numbers.
     "SELECT sum(small_b(b) + 1), sum(small_b(b) + 2), sum(small_b(b) - 3), sum(4 + small_b(b)), sum(small_b(b) * 2)
          FROM facts",
@@ -237,6 +255,11 @@ fn small_inputs_are_joined_first_and_sums_are_shared() {
     assert_eq!(once.matches("Shared subplan 1, computed once").count(), 2, "{once}");
     assert_eq!(once.matches("Scan parquet").count(), 1, "{once}");
     assert_eq!(plan(&plain, &twice).matches("Scan parquet").count(), 2);
+    let rollup = format!("SELECT sum(x) FROM '{}' GROUP BY ROLLUP (a, b)", path("facts"));
+    let rollup = plan(&tuned, &rollup);
+    assert_eq!(rollup.matches("Shared subplan 1, computed once").count(), 3, "{rollup}");
+    let sample = plan(&tuned, &format!("FROM '{}' USING SAMPLE 1000 ROWS", path("facts")));
+    assert!(sample.contains("Top-N filter"), "{sample}");
     let sums = (0..9).map(|add| format!("sum(CAST(b AS INTEGER) + {add})")).collect::<Vec<_>>();
     let sums = plan(&tuned, &format!("SELECT {} FROM '{}'", sums.join(", "), path("facts")));
     assert!(sums.contains("count("), "{sums}");

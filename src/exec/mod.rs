@@ -40,6 +40,7 @@ pub(crate) mod resources;
 pub(crate) mod shared_subplan;
 mod spill_files;
 pub(crate) mod stage_graph;
+pub(crate) mod top_n_filter;
 pub(crate) mod window;
 
 use std::sync::Arc;

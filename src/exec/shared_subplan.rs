@@ -14,6 +14,7 @@ use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::common::{DataFusionError, Result, exec_datafusion_err};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -178,8 +179,10 @@ async fn compute(
             let booked = consumer();
             SpawnedTask::spawn(async move {
                 let mut batches = Vec::new();
+                // The batches of an aggregate are slices of the same buffers.
+                let mut counter = RecordBatchMemoryCounter::new();
                 while let Some(batch) = stream.try_next().await? {
-                    if booked.try_grow(batch.get_array_memory_size()).is_err() {
+                    if booked.try_grow(counter.count_batch(&batch)).is_err() {
                         return Ok(None);
                     }
                     batches.push(batch);

@@ -38,6 +38,7 @@ use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::exec::range_join::{JoinSpec, RangeJoinExec, SpillingRangeJoinExec};
 use crate::exec::shared_subplan::SharedSubplanExec;
 use crate::exec::stage_graph::Scan;
+use crate::exec::top_n_filter::TopNFilterExec;
 use crate::exec::window::HashWindowExec;
 use crate::formats::file_source::{FilePlan, SkippedRanges};
 
@@ -90,6 +91,8 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
     } else if let Some(sort) = plan.downcast_ref::<SortExec>() {
         let top = sort.fetch().map_or_else(String::new, |count| format!(", top {count}"));
         ("Sort".into(), expr::order(sort.expr()) + &top)
+    } else if let Some(filter) = plan.downcast_ref::<TopNFilterExec>() {
+        return filter.describe();
     } else if let Some(sort) = plan.downcast_ref::<ExternalSortExec>() {
         ("External sort".into(), expr::order(sort.order()))
     } else if let Some(sort) = plan.downcast_ref::<PartialSortExec>() {

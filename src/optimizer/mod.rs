@@ -31,10 +31,12 @@ use analyzer::{
     literal_precision, nested_comparison, normalize_intervals, normalize_nan, normalize_zero,
     string_casts, time_zones, volatile_calls,
 };
-use logical::{distinct_to_group_by, eliminate_group_keys, join_reorder, list_limit_pushdown};
+use logical::{
+    case_to_filter, distinct_to_group_by, eliminate_group_keys, join_reorder, list_limit_pushdown,
+};
 use physical::{
     late_materialization, memoize_expr, parquet_filter_pushdown, partition_wise_aggregate,
-    partitioned_top_n, predicate_reorder,
+    partitioned_top_n, predicate_reorder, top_n_filter,
 };
 use workarounds::{
     aggregate_order_by, constant_equivalence, constant_not_in, disabled_rules,
@@ -120,6 +122,7 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
         let position = rules.iter().position(|rule| rule.name() == single);
         let position = position.unwrap_or(rules.len());
         rules.insert(position, Arc::new(distinct_to_group_by::RULE));
+        rules.push(Arc::new(case_to_filter::RULE));
         rules.push(Arc::new(eliminate_group_keys::RULE));
         rules.push(Arc::new(join_reorder::JoinReorder));
         rules.push(Arc::new(list_limit_pushdown::ListLimitPushdown));
@@ -170,6 +173,7 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
         let position = last.map_or(rules.len(), |position| position + 1);
         rules.insert(position, Arc::new(normalize_nan::PRUNING_RULE));
         rules.insert(position + 1, Arc::new(parquet_filter_pushdown::RULE));
+        rules.insert(position + 2, Arc::new(top_n_filter::RULE));
         rules.push(Arc::new(predicate_reorder::PredicateReorder));
         rules.push(Arc::new(memoize_expr::RULE));
     }

@@ -21,7 +21,7 @@ use crate::exec::ordered_coalesce::{preserve_order_where_observable, preserve_pa
 use crate::exec::shared_subplan::SharedTable;
 use crate::optimizer;
 use crate::optimizer::analyzer::normalize_zero;
-use crate::optimizer::logical::common_subplan;
+use crate::optimizer::logical::{common_subplan, grouping_sets};
 use crate::optimizer::physical::hash_window::{move_filters_into_arguments, use_hash_windows};
 use crate::optimizer::physical::range_join::use_range_joins;
 use crate::optimizer::physical::spill_plan::{make_spilling_plan, replace_top_n_with_sorts};
@@ -220,22 +220,36 @@ fn reconfigured(state: SessionState, config: SessionConfig) -> SessionState {
 }
 
 /// Moves aggregates that a plan uses more than once, or that are very wide, into shared subplans.
+/// The finest groups of grouping sets are used once for each set.
 async fn with_shared_aggregates(
     state: &SessionState,
-    mut logical: LogicalPlan,
+    logical: LogicalPlan,
 ) -> datafusion::error::Result<LogicalPlan> {
-    let shared_aggregates = common_subplan::shared_aggregates(&logical)?;
-    for (idx, aggregate) in shared_aggregates.iter().enumerate() {
-        let inner = state.query_planner().create_physical_plan(aggregate, state).await?;
-        let inner = use_range_joins(use_hash_windows(inner)?, false)?;
-        let inner = optimizer::use_hash_aggregates(inner)?;
-        let table = Arc::new(SharedTable::new(idx + 1, inner));
-        logical = common_subplan::replace_with_table(logical, aggregate, table)?;
-    }
+    let repeated = common_subplan::shared_aggregates(&logical)?;
+    let logical = share(state, logical, &repeated, 1).await?;
+    let (logical, finest) = grouping_sets::derive_from_finest(logical)?;
+    let logical = share(state, logical, &finest, repeated.len() + 1).await?;
     // All columns of a wide aggregate are used, so there is nothing to prune.
-    if shared_aggregates.iter().all(common_subplan::is_wide) {
+    if finest.is_empty() && repeated.iter().all(common_subplan::is_wide) {
         Ok(logical)
     } else {
         state.optimize(&logical)
     }
+}
+
+/// Replaces aggregates by shared subplans, which are numbered from `first_id`.
+async fn share(
+    state: &SessionState,
+    mut logical: LogicalPlan,
+    aggregates: &[LogicalPlan],
+    first_id: usize,
+) -> datafusion::error::Result<LogicalPlan> {
+    for (idx, aggregate) in aggregates.iter().enumerate() {
+        let inner = state.query_planner().create_physical_plan(aggregate, state).await?;
+        let inner = use_range_joins(use_hash_windows(inner)?, false)?;
+        let inner = optimizer::use_hash_aggregates(inner)?;
+        let table = Arc::new(SharedTable::new(first_id + idx, inner));
+        logical = common_subplan::replace_with_table(logical, aggregate, table)?;
+    }
+    Ok(logical)
 }

@@ -40,6 +40,7 @@ use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
 
 mod driver;
+mod filters;
 pub(super) mod group_ids;
 mod group_keys;
 pub(super) mod hash_index;
@@ -51,6 +52,7 @@ mod table;
 
 use super::{YieldTimer, phase};
 use crate::functions::aggregate::grouped;
+use crate::functions::aggregate::partial_state::is_combinator;
 use crate::functions::registry::{Property, has_property};
 use driver::{Aggregation, Done};
 use group_keys::GroupKeys;
@@ -206,7 +208,7 @@ fn can_group(aggregate: &AggregateExec) -> bool {
 /// breaks ties.
 fn accepts_any_order(call: &AggregateFunctionExpr) -> bool {
     let has = |property| has_property(call.fun().name(), property);
-    if has(Property::Holistic) {
+    if has(Property::Holistic) || is_combinator(call.fun()) {
         return true;
     }
     match call.order_bys() {

@@ -1,12 +1,13 @@
 //! The aggregate hash table: group keys, their accumulator states, and the memory reserved for
 //! them.
 
+use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, RecordBatch, UInt32Array};
 use datafusion::arrow::buffer::BooleanBuffer;
-use datafusion::arrow::compute::{and, cast, concat, prep_null_mask_filter, take};
+use datafusion::arrow::compute::{cast, concat, take};
 use datafusion::arrow::datatypes::{
     DataType, Float64Type, Int8Type, Int16Type, Int32Type, Int64Type, Schema, SchemaRef, UInt8Type,
     UInt16Type, UInt32Type,
@@ -23,6 +24,7 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 
+use super::filters::{Filters, passing};
 use super::group_keys::GroupKeys;
 use super::hash_index::UNKNOWN;
 use super::partitioning::Exchange;
@@ -46,7 +48,7 @@ pub(super) struct GroupingSpec {
     arguments: Vec<Vec<Arc<dyn PhysicalExpr>>>,
     /// What arguments are made of when they are added up: rows that wait are as narrow as they came.
     widened: Vec<Vec<Option<DataType>>>,
-    filters: Vec<Option<Arc<dyn PhysicalExpr>>>,
+    filters: Filters,
     /// Keys and states.
     states: SchemaRef,
     exchange: Exchange,
@@ -142,7 +144,8 @@ impl GroupingSpec {
             })
             .unzip();
         let filters = partial.filter_expr().iter();
-        let filters = filters.map(|filter| filter.as_ref().map(once)).collect();
+        let filters =
+            Filters::new(filters.map(|filter| filter.as_ref().map(once)).collect(), &input);
         let is_fixed = |expr: &Arc<dyn PhysicalExpr>| {
             expr.data_type(&input).is_ok_and(|data_type| data_type.is_primitive())
         };
@@ -160,16 +163,12 @@ impl GroupingSpec {
             None => evaluate(expr).map(ColumnarValue::Array),
         };
         let arguments = |exprs: &Vec<_>| exprs.iter().map(argument).collect();
-        let filters = self.filters.iter().map(|filter| {
-            let Some(filter) = filter else { return Ok(None) };
-            Ok(Some(as_boolean_array(&evaluate(filter)?)?.clone()))
-        });
         let keys = self.keys.iter().map(evaluate).collect::<Result<Vec<_>>>()?;
         let codes = kept.into_iter().flat_map(|kept| keys.iter().map(|key| kept.codes_of(key)));
         Ok(Rows {
             codes: codes.collect(),
             keys,
-            filters: filters.collect::<Result<_>>()?,
+            filters: self.filters.evaluate(batch)?,
             arguments: self.arguments.iter().map(arguments).collect::<Result<_>>()?,
         })
     }
@@ -399,21 +398,33 @@ impl Groups {
     fn add_up(&mut self, rows: &Rows, known: Option<&BooleanArray>) -> Result<()> {
         let each = self.accumulators.iter_mut().zip(&rows.arguments).zip(&rows.filters);
         for (((accumulator, arguments), filter), widened) in each.zip(&self.widened) {
-            let (groups, count) = (&self.row_groups, self.keys.len());
+            let mut mask = match (filter.as_ref().map(passing), known) {
+                (Some(filter), Some(known)) => Some(&filter & known.values()),
+                (filter, known) => filter.or_else(|| known.map(|known| known.values().clone())),
+            };
+            let mut groups = Cow::Borrowed(&self.row_groups[..]);
+            // Accumulators test a filter row by row, so the rows of a selective one are gathered.
+            let mut gathered = None;
+            if let Some(sparse) = mask.take_if(|mask| mask.count_set_bits() * 2 <= mask.len()) {
+                let rows: Vec<u32> = sparse.set_indices_u32().collect();
+                groups = rows.iter().map(|row| self.row_groups[*row as usize]).collect();
+                // Without any filter, accumulators assume that every new group has a row.
+                mask = Some(BooleanBuffer::new_set(rows.len()));
+                gathered = Some(UInt32Array::from(rows));
+            }
             let columns = arguments.iter().zip(widened).map(|(argument, widened)| {
-                let column = argument.to_array(groups.len())?;
+                let column = match (argument, &gathered) {
+                    (ColumnarValue::Array(column), Some(rows)) => take(column, rows, None)?,
+                    _ => argument.to_array(groups.len())?,
+                };
                 Ok(match widened {
                     Some(to) => widen(&column, to)?,
                     None => column,
                 })
             });
             let columns = columns.collect::<Result<Vec<_>>>()?;
-            let both = match (filter, known) {
-                (Some(filter), Some(known)) => Some(and(&prep_null_mask_filter(filter), known)?),
-                _ => None,
-            };
-            let filter = both.as_ref().or(known).or(filter.as_ref());
-            accumulator.update_batch(&columns, groups, filter, count)?;
+            let filter = mask.map(BooleanArray::from);
+            accumulator.update_batch(&columns, &groups, filter.as_ref(), self.keys.len())?;
         }
         Ok(())
     }

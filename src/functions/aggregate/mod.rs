@@ -8,6 +8,7 @@ pub(crate) mod grouped;
 pub(crate) mod min_max;
 pub(crate) mod mode_histogram;
 mod order_statistics;
+pub(crate) mod partial_state;
 pub(crate) mod percentile;
 pub(crate) mod percentile_external;
 pub(crate) mod quantile_cont;

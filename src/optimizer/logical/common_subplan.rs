@@ -60,7 +60,7 @@ pub(crate) fn shared_aggregates(plan: &LogicalPlan) -> Result<Vec<LogicalPlan>> 
 }
 
 /// Whether a plan gives other rows when it is asked again, or elsewhere.
-fn depends_on_its_place(plan: &LogicalPlan) -> Result<bool> {
+pub(super) fn depends_on_its_place(plan: &LogicalPlan) -> Result<bool> {
     any_node(plan, |node| {
         // Calls of one table function have one name, whatever their arguments: `range()`.
         let is_call =

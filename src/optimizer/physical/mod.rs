@@ -11,6 +11,7 @@
 //! | `predicate_reorder` | no | Cheap conjuncts run first, and those that can fail last |
 //! | `range_join` | yes | A join on inequalities searches a sorted index |
 //! | `spill_plan` | no | A statement that exceeded the memory limit sorts and spills |
+//! | `top_n_filter` | yes | A top-N of many rows, such as a sample, sees only candidates |
 //!
 //! The planner calls `hash_window`, `spill_plan` and `range_join` directly, after all other rules.
 
@@ -23,3 +24,4 @@ pub(crate) mod partitioned_top_n;
 pub(crate) mod predicate_reorder;
 pub(crate) mod range_join;
 pub(crate) mod spill_plan;
+pub(crate) mod top_n_filter;

@@ -5,9 +5,9 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    Distinct, Expr, ExprWithAlias, FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr,
-    Ident, NullInclusion, PivotValueSource, SelectItem, SetExpr, SetOperator, SetQuantifier,
-    TableFactor,
+    BinaryOperator, Expr, ExprWithAlias, FunctionArg, FunctionArgExpr, FunctionArguments,
+    GroupByExpr, Ident, NullInclusion, PivotValueSource, SelectItem, SetExpr, SetOperator,
+    SetQuantifier, TableFactor,
 };
 use datafusion::sql::sqlparser::tokenizer::Token;
 
@@ -167,8 +167,10 @@ impl Rewriter<'_> {
     fn values_of_key(&self, table: &TableFactor, key: &Expr) -> Result<Vec<ExprWithAlias>> {
         let limit = VALUES_MAX + 1;
         let mut select = build::select([SelectItem::UnnamedExpr(key.clone())], [table.clone()]);
-        select.distinct = Some(Distinct::Distinct);
-        select.selection = Some(build::is_not_null(key.clone()));
+        // With DISTINCT, the LIMIT would select DataFusion's top-k aggregation, which is far slower.
+        select.group_by = GroupByExpr::Expressions(vec![build::number(1)], Vec::new());
+        let count = build::call("count", [key.clone()]);
+        select.having = Some(build::binary(count, BinaryOperator::Gt, build::number(0)));
         let distinct = first_rows(select, build::number(1), build::number(limit));
         let values = (self.lookups.values)(self.in_context(distinct))?;
         if values.len() == limit {
