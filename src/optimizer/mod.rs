@@ -39,9 +39,8 @@ use physical::{
 use workarounds::{
     aggregate_order_by, constant_equivalence, constant_not_in, disabled_rules,
     dynamic_filter_deadlock, filter_below_global_aggregate, filter_pushdown_by_name,
-    functional_dependencies, in_list_simplify, join_literal_order, leaf_projection_names,
-    null_equality, range_ordering, recursive_nullability, regex_match_all, sort_pushdown,
-    unwrap_lossy_cast, zero_column_sort,
+    functional_dependencies, in_list_simplify, join_literal_order, null_equality, range_ordering,
+    recursive_nullability, regex_match_all, sort_pushdown, unwrap_lossy_cast, zero_column_sort,
 };
 
 pub(crate) mod analyzer;
@@ -109,7 +108,6 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
             "replace_distinct_aggregate" => functional_dependencies::distinct,
             "eliminate_cross_join" | "extract_equijoin_predicate" => null_equality::rewrite,
             "decorrelate_predicate_subquery" => constant_not_in::rewrite,
-            "push_down_leaf_projections" => leaf_projection_names::rewrite,
             _ => continue,
         };
         *rule = Arc::new(rule::GuardedRule { rule: Arc::clone(rule), rewrite });

@@ -12,7 +12,7 @@ use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, SortExpr};
 
-use crate::functions::registry::{Property, has_property};
+use crate::functions::registry::{Property, has_property, is_cacheable};
 use crate::optimizer::rule::AggregateRule;
 
 /// The rule. It runs last, because simplification and the rewrite of DISTINCT ON make such keys.
@@ -47,7 +47,9 @@ fn effective_keys(call: &AggregateFunction) -> Vec<SortExpr> {
         return call.params.order_by.clone();
     }
     let mut keys: Vec<SortExpr> = Vec::new();
-    if has_property(call.func.name(), Property::OrderInsensitive) {
+    let name = call.func.name();
+    // A UDF that the registry does not know may depend on the order.
+    if is_cacheable(name) && !has_property(name, Property::OrderSensitive) {
         return keys;
     }
     for key in &call.params.order_by {

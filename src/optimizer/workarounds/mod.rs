@@ -16,7 +16,6 @@ pub(crate) mod filter_pushdown_by_name;
 pub(crate) mod functional_dependencies;
 pub(crate) mod in_list_simplify;
 pub(crate) mod join_literal_order;
-pub(crate) mod leaf_projection_names;
 pub(crate) mod null_equality;
 pub(crate) mod range_ordering;
 pub(crate) mod recursive_nullability;

@@ -2,11 +2,11 @@
 //! column of VALUES that contains doubles. DataFusion would make that column a DECIMAL(30, 15),
 //! which holds neither 1e-20 nor 1e30.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use datafusion::sql::sqlparser::ast::{
-    ArrayElemTypeDef, BinaryOperator, DataType as SqlType, ExactNumberInfo, Expr, SelectItem,
-    Value, Values,
+    ArrayElemTypeDef, BinaryOperator, DataType as SqlType, DictionaryField, ExactNumberInfo, Expr,
+    SelectItem, Value, Values,
 };
 
 use super::syntax::text_in;
@@ -21,27 +21,39 @@ impl Rewriter<'_> {
             return;
         }
         for column in 0..width {
-            let mut cells: Vec<&mut Expr> =
-                values.rows.iter_mut().filter_map(|row| row.content.get_mut(column)).collect();
-            if !cells.iter().any(|cell| has(&**cell, is_decimal)) {
-                continue;
-            }
-            // Cells that differ only in their digits are asked about once.
-            let mut shapes = HashSet::new();
-            let candidates = cells.iter().filter(|cell| {
-                has(&***cell, may_be_double)
-                    && shapes.insert(cell.to_string().replace(|c: char| c.is_ascii_digit(), ""))
-            });
-            let candidates: Vec<Expr> = candidates.map(|cell| (**cell).clone()).collect();
-            let Some(target) = candidates.iter().find_map(|cell| self.double_type_of(cell)) else {
-                continue;
-            };
+            let cells = values.rows.iter_mut().filter_map(|row| row.content.get_mut(column));
+            self.coerce_cells(cells.collect());
+        }
+    }
+
+    fn coerce_cells(&self, mut cells: Vec<&mut Expr>) {
+        if !cells.iter().any(|cell| has(&**cell, is_decimal)) {
+            return;
+        }
+        // Cells that differ only in their digits are asked about once.
+        let mut shapes = HashSet::new();
+        let candidates = cells.iter().filter(|cell| {
+            has(&***cell, may_be_double)
+                && shapes.insert(cell.to_string().replace(|c: char| c.is_ascii_digit(), ""))
+        });
+        let candidates: Vec<Expr> = candidates.map(|cell| (**cell).clone()).collect();
+        if let Some(target) = candidates.iter().find_map(|cell| self.double_type_of(cell)) {
             for cell in cells.iter_mut().filter(|cell| has(&***cell, is_decimal)) {
                 if !make_double(cell) {
                     **cell = build::cast((**cell).clone(), target.clone());
                 }
             }
+            return;
         }
+        // Each field of struct literals is a column of its own.
+        let mut columns: BTreeMap<&str, Vec<&mut Expr>> = BTreeMap::new();
+        for cell in cells {
+            let Expr::Dictionary(fields) = cell else { continue };
+            for DictionaryField { key, value } in fields {
+                columns.entry(key.value.as_str()).or_default().push(value.as_mut());
+            }
+        }
+        columns.into_values().for_each(|cells| self.coerce_cells(cells));
     }
 
     /// DOUBLE for a floating-point value, and a list of DOUBLE for a list of them.

@@ -53,18 +53,18 @@ pub(super) const CASES: &[Workaround] = &[
         files: &["src/optimizer/workarounds/sort_pushdown.rs"],
         defect: "A top-N is pushed below an aggregate of sorted input, where it counts rows \
                  instead of groups.",
-        sql: "WITH s(x) AS (VALUES (0), (1), (2) ORDER BY 1 LIMIT 3) SELECT count(*) FROM \
-              (SELECT DISTINCT x FROM (SELECT * FROM s UNION ALL SELECT * FROM s UNION ALL \
-              SELECT * FROM s) ORDER BY x LIMIT 3)",
-        plain: Gives(Rows("2")),
-        right: Rows("3"),
+        sql: "WITH s(x) AS (VALUES (0), (1), (2) ORDER BY 1 LIMIT 3), t AS (SELECT * FROM s UNION \
+              ALL SELECT * FROM s UNION ALL SELECT * FROM s) SELECT DISTINCT x FROM t ORDER BY x \
+              LIMIT 3",
+        plain: Gives(Rows("0; 2")),
+        right: Rows("0; 1; 2"),
         ..DEFAULT
     },
     Workaround {
         name: "limited_distinct_over_window",
         files: &["src/optimizer/workarounds/disabled_rules/limited_distinct.rs"],
         defect: "SELECT DISTINCT with a window function and a LIMIT ends in an internal error.",
-        sql: "SELECT DISTINCT g, count(*) O55.2.0 (PARTITION BY g) FROM (VALUES (1), (1)) t(g) \
+        sql: "SELECT DISTINCT g, count(*) OVER (PARTITION BY g) FROM (VALUES (1), (1)) t(g) \
               LIMIT 5",
         plain: Gives(Error(&["Ordering direction required"])),
         right: Rows("1 2"),
@@ -72,10 +72,10 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "leaf_projection_names",
-        files: &["src/optimizer/workarounds/leaf_projection_names.rs"],
+        files: &["src/optimizer/analyzer/decorrelate/mod.rs"],
         defect: "Moving a field access through `t.x AS x` builds a schema with ambiguous names.",
-        sql: "SELECT s['f'], k FROM (SELECT t.k AS k, t.s AS s FROM (SELECT x AS k, \
-              named_struct('f', x) AS s FROM range(1) r(x) LIMIT 5) t) WHERE k >= 0",
+        sql: "SELECT max(p['a']), k FROM (SELECT z.k AS k, p FROM (SELECT x AS k, \
+              unnest([named_struct('a', x)]) AS p FROM range(1) r(x)) z) GROUP BY k",
         plain: Gives(Error(&["ambiguous"])),
         right: Rows("0 0"),
         ..DEFAULT
@@ -85,7 +85,7 @@ pub(super) const CASES: &[Workaround] = &[
         files: &["src/optimizer/workarounds/recursive_nullability.rs"],
         defect: "A recursive CTE is rejected if a NOT NULL column comes from a window function.",
         sql: "WITH RECURSIVE c AS (SELECT 1 AS n, 1 AS r UNION ALL SELECT n + 1, row_number() \
-              O55.2.0 () FROM c WHERE n < 2) SELECT n, r FROM c",
+              OVER () FROM c WHERE n < 2) SELECT n, r FROM c",
         plain: Gives(Error(&["nullability differs"])),
         right: Rows("1 1; 2 1"),
         ..DEFAULT
@@ -95,7 +95,7 @@ pub(super) const CASES: &[Workaround] = &[
         files: &["src/functions/window/shift.rs"],
         defect: "The streaming evaluator of `lead` with IGNORE NULLS loses the rows after a \
                  NULL.",
-        sql: "SELECT lead(y, 2) IGNORE NULLS O55.2.0 () FROM (VALUES (5), (1), (5), (3), (2), (1), \
+        sql: "SELECT lead(y, 2) IGNORE NULLS OVER () FROM (VALUES (5), (1), (5), (3), (2), (1), \
               (NULL), (4)) t(y)",
         plain: Gives(Rows("5; 3; 2; 1; NULL; NULL; NULL; NULL")),
         right: Rows("5; 3; 2; 1; 4; NULL; NULL; NULL"),
@@ -106,7 +106,7 @@ pub(super) const CASES: &[Workaround] = &[
         files: &["src/functions/window/shift.rs"],
         defect: "A LIMIT is pushed below a `lag` with a negative offset, which needs later \
                  rows.",
-        sql: "SELECT x, lag(x, -2) O55.2.0 (ORDER BY x ROWS UNBOUNDED PRECEDING) FROM (VALUES (3), \
+        sql: "SELECT x, lag(x, -2) OVER (ORDER BY x ROWS UNBOUNDED PRECEDING) FROM (VALUES (3), \
               (1), (2)) t(x) ORDER BY x LIMIT 1",
         plain: Gives(Rows("1 NULL")),
         right: Rows("1 3"),

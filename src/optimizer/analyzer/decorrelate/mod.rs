@@ -281,7 +281,7 @@ impl Decorrelator {
         let domain = self.domain(&given, &join.left)?;
         let mut right = self.dependent(plan, &domain)?;
         if let Some(alias) = alias {
-            right = aliased(right, alias, &domain)?;
+            right = aliased(right, alias, &domain, &self.name("key"))?;
         }
         let schema = Arc::clone(&join.schema);
         let mut conditions = domain.conditions();
@@ -360,7 +360,8 @@ impl Decorrelator {
         let rows = match plan {
             LogicalPlan::Subquery(subquery) => return self.dependent(&subquery.subquery, domain),
             LogicalPlan::SubqueryAlias(named) => {
-                return aliased(self.dependent(&named.input, domain)?, &named.alias, domain);
+                let rows = self.dependent(&named.input, domain)?;
+                return aliased(rows, &named.alias, domain, &self.name("key"));
             }
             LogicalPlan::Projection(projection) => {
                 let mut items =
@@ -699,19 +700,30 @@ fn with_defaults(of_all: &Aggregate, grouped: LogicalPlan, domain: &Domain) -> R
     projected(rows, results)
 }
 
-/// A table by another name; the values from outside have none.
-fn aliased(rows: LogicalPlan, alias: &TableReference, domain: &Domain) -> Result<LogicalPlan> {
-    let rows = LogicalPlan::SubqueryAlias(SubqueryAlias::try_new(Arc::new(rows), alias.clone())?);
-    let key = |name: &str| domain.keys.iter().any(|(_, key)| key == name);
-    let items = columns_of(rows.schema()).into_iter().map(|item| match &item {
-        Expr::Column(column) if key(&column.name) => {
-            let name = column.name.clone();
-            item.alias(name)
-        }
-        _ => item,
-    });
-    let items = items.collect();
-    projected(rows, items)
+/// Gives a plan an alias, which does not qualify the columns of the domain. Below the alias they
+/// have `prefix`, because DataFusion (55) cannot push a field access through `t.x AS x`.
+fn aliased(
+    rows: LogicalPlan,
+    alias: &TableReference,
+    domain: &Domain,
+    prefix: &str,
+) -> Result<LogicalPlan> {
+    let rename = |rows: LogicalPlan, from: &str, to: &str| {
+        let items = rows.schema().columns().into_iter().map(|own| {
+            let key = domain
+                .keys
+                .iter()
+                .find(|(_, key)| own.name.strip_prefix(from) == Some(key.as_str()));
+            match key {
+                Some((_, key)) => Expr::Column(own).alias(format!("{to}{key}")),
+                None => Expr::Column(own),
+            }
+        });
+        let items = items.collect();
+        projected(rows, items)
+    };
+    let rows = SubqueryAlias::try_new(Arc::new(rename(rows, "", prefix)?), alias.clone())?;
+    rename(LogicalPlan::SubqueryAlias(rows), prefix, "")
 }
 
 /// The columns of a plan, and then the values from outside.
