@@ -197,7 +197,9 @@ impl Records {
             return Ok(Next::End);
         }
         let is_element = self.state.is_in_array();
-        self.state = if is_element { State::AfterElement } else { State::Sequence };
+        if is_element {
+ self.state = State::AfterElement;
+}
         if !is_element && self.unread()[0] != b'{' {
             self.look_ahead()?;
             return self.skip_invalid(self.not_an_object_error(), 0, true);
@@ -214,6 +216,10 @@ impl Records {
         }
         if !is_element && let Some(at) = self.find_trailing_text(len) {
             return self.skip_invalid(self.trailing_text_error(at), at, true);
+        }
+        // Invalid lines do not start a sequence, so an array may still follow them.
+        if !is_element {
+            self.state = State::Sequence;
         }
         self.start += len;
         Ok(Next::Record)
