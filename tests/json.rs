@@ -5,10 +5,10 @@ use std::io::Cursor;
 use swath::{Answer, Engine};
 
 const ROW_COUNT: usize = 9000;
-const LATE_ROW: &str = r#"{"id":0.5,"user":{"name":"a","late":7},"extra":true}"#;
+pub(crate) const LATE_ROW: &str = r#"{"id":0.5,"user":{"name":"a","late":7},"extra":true}"#;
 
 /// About 9 MB of rows, which is more than a sample and than two chunks, and then one more line.
-fn rows_ending_with(last: &str) -> String {
+pub(crate) fn rows_ending_with(last: &str) -> String {
     let padding = "x".repeat(1000);
     let row = |id| format!("{{\"id\":{id},\"user\":{{\"name\":\"{padding}\"}}}}\n");
     (0..ROW_COUNT).map(row).collect::<String>() + last
@@ -29,8 +29,11 @@ fn late_keys_and_types_count_in_a_split_file() {
     let engine = Engine::builder().threads(3).build().expect("an engine");
     std::fs::write(&path, rows_ending_with(LATE_ROW)).expect("written");
     let values = "count(*), sum(id), max(t.user.late), count(extra)";
-    let answer = engine.query(&format!("SELECT concat_ws(' ', {values}) FROM '{path}' t"));
-    assert_contains(&answer.expect("a result"), "9001 40495500.5 7 1");
+    let sql = format!("SELECT concat_ws(' ', {values}) FROM '{path}' t");
+    let cluster = Engine::builder().threads(3).cluster(super::cluster::address());
+    for engine in [&engine, &cluster.expect("an address").build().expect("an engine")] {
+        assert_contains(&engine.query(&sql).expect("a result"), "9001 40495500.5 7 1");
+    }
 
     std::fs::write(&path, rows_ending_with("{\"id\":x}\n")).expect("written");
     let error = engine.query(&format!("FROM '{path}'")).expect_err("an invalid line");
@@ -48,4 +51,11 @@ fn what_the_sample_of_a_stream_lacks_is_reported() {
     assert!(error.expect_err("a late fraction").hints()[0].contains("sample_size => -1"));
     let sql = "SELECT sum(id) + max(t.user.late) FROM read_json('stdin', sample_size => -1) t";
     assert_contains(&query_stdin(rows_ending_with(LATE_ROW), sql).expect("a result"), "40495507.5");
+}
+
+#[test]
+fn the_dates_of_a_stream_are_dates_and_can_be_used_as_strings() {
+    let query = |sql| query_stdin("{\"day\":\"2024-01-15\"}".into(), sql).expect("a result");
+    assert_contains(&query("SELECT typeof(day) FROM stdin"), "DATE");
+    assert_contains(&query("SELECT day LIKE '2024%' FROM stdin"), "true");
 }

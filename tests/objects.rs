@@ -643,3 +643,15 @@ fn a_read_checks_few_parents_and_tolerates_a_store_that_refuses() {
     engine.query(&format!("FROM 's3://{key}/a.parquet'")).expect("read");
     assert_eq!(listings.load(Ordering::Relaxed), 12);
 }
+
+#[test]
+fn json_values_after_the_sample_widen_their_columns_or_get_a_note() {
+    use super::json::{LATE_ROW, rows_ending_with};
+    let last = format!("{LATE_ROW}\n{{\"user\":[1]}}");
+    put("late/t.jsonl", rows_ending_with(&last).as_bytes());
+    let sql = "SELECT sum(id)::VARCHAR, count(t.user) FROM 's3://test/late/t.jsonl' t";
+    let answer = engine().query(sql).expect("a result");
+    assert_eq!(super::slt::rows(&answer), [["40495500.5", "9002"]]);
+    let notes = format!("{:?}", answer.notes());
+    assert!(notes.contains("key `extra`") && notes.contains("read as JSON strings"), "{notes}");
+}

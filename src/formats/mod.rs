@@ -197,6 +197,16 @@ impl FileLayout {
         self.compression == Compression::None && self.format.reader().is_splittable(self)
     }
 
+    /// The type that a column has if this file is read alone.
+    pub(crate) fn column_type(&self, idx: usize) -> DataType {
+        let shape = self.json().and_then(|json| json.members.get(idx)).map(|key| &key.shape);
+        match (&self.columns[idx].found, shape) {
+            (_, Some(shape)) if shape.is_nested() => shape.data_type(),
+            (Found::Sniffed(evidence), _) => evidence.decide().data_type,
+            (Found::Typed(data_type), _) => data_type.clone(),
+        }
+    }
+
     /// The position in the file of a wanted column.
     fn source_of(&self, wanted: &Wanted) -> Option<usize> {
         let Wanted::Column(spec) = wanted else { return None };

@@ -68,10 +68,14 @@ pub(crate) fn merge_schemas(
         .into_iter()
         .map(|column| column.decide(options, misfits, notes))
         .collect::<Result<_>>()?;
+    let is_json_stream =
+        files.iter().any(|(_, layout)| layout.json().is_some_and(|json| json.is_stream));
     for ((spec, matched), has_json_shape) in specs.iter_mut().zip(matched).zip(has_json_shape) {
         if has_json_shape && !options.types.contains_key(&spec.name.to_lowercase()) {
             spec.guessed = matched.sources.iter().all(|source| source.evidence(files).is_some());
         }
+        // For compatibility, statements may use the dates of a JSON stream as strings.
+        spec.is_converted |= is_json_stream && spec.guessed && spec.data_type.is_temporal();
         spec.source_name = matched.source_name;
     }
     let notation = &options.format.csv.notation;

@@ -65,7 +65,7 @@ pub(super) fn inspect(
         format: InputFormat::Json,
         compression,
         columns,
-        details: FormatDetails::Json(JsonLayout::new(findings, options)),
+        details: FormatDetails::Json(JsonLayout::new(file, findings, options)),
         notes: Vec::new(),
     })
 }

@@ -130,6 +130,8 @@ impl FileFormat for JsonFormat {
 pub struct JsonLayout {
     /// The top-level keys, in the order of the columns of the file.
     pub(crate) members: Vec<Member>,
+    /// Whether the file is a stream, such as standard input.
+    pub(crate) is_stream: bool,
     /// Whether only the first objects were inspected.
     is_sample: bool,
     /// Positions of records at which a task can start to read, in ascending order.
@@ -142,9 +144,10 @@ pub struct JsonLayout {
 }
 
 impl JsonLayout {
-    fn new(findings: inspect::Findings, options: &CsvOptions) -> Self {
+    fn new(file: &SourceFile, findings: inspect::Findings, options: &CsvOptions) -> Self {
         JsonLayout {
             members: findings.members,
+            is_stream: file.is_stream(),
             is_sample: findings.is_sample,
             checkpoints: findings.checkpoints,
             encoding: options.encoding,

@@ -198,8 +198,8 @@ impl Records {
         }
         let is_element = self.state.is_in_array();
         if is_element {
- self.state = State::AfterElement;
-}
+            self.state = State::AfterElement;
+        }
         if !is_element && self.unread()[0] != b'{' {
             self.look_ahead()?;
             return self.skip_invalid(self.not_an_object_error(), 0, true);

@@ -104,7 +104,7 @@ fn read(text: &str, chunk_len: u64, on_error: OnError) -> Result<(Vec<Value>, us
     let file = SourceFile::from_bytes("t.json".into(), text.as_bytes().to_vec().into());
     let options = CsvOptions { on_error, ..CsvOptions::default() };
     let findings = chunks::inspect(&file, &options, chunk_len)?;
-    let layout = JsonLayout::new(findings, &options);
+    let layout = JsonLayout::new(&file, findings, &options);
     let specs = layout.members.iter().map(|key| ColumnSpec::new(&key.name, key.shape.data_type()));
     let fields = specs.clone().map(|spec| Field::new(spec.name, spec.data_type, true));
     let request = Arc::new(ReadRequest {
