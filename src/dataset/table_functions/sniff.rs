@@ -134,12 +134,8 @@ fn notes_of(layout: Result<&FileLayout, &crate::common::error::Error>) -> String
 
 /// Names and types by the file's own values: `a BIGINT, b VARCHAR`.
 fn columns_of(layout: &FileLayout) -> String {
-    let columns = layout.columns.iter().map(|column| {
-        let data_type = match &column.found {
-            Found::Typed(data_type) => data_type.clone(),
-            Found::Sniffed(evidence) => evidence.decide().data_type,
-        };
-        format!("{} {}", column.name, sql_type_name(&data_type))
+    let columns = layout.columns.iter().enumerate().map(|(idx, column)| {
+        format!("{} {}", column.name, sql_type_name(&layout.column_type(idx)))
     });
     columns.collect::<Vec<_>>().join(", ")
 }
