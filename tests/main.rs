@@ -12,6 +12,7 @@ mod cluster;
 mod column_cache;
 /// Notes, standard input and appends that depend on how a statement uses its columns.
 mod column_use;
+mod csv_shape;
 mod diagnostics;
 mod docs;
 /// The same rows give the same table however they are split into files, and wherever those are.

@@ -4,9 +4,11 @@
 //! types only if every row was inspected, because later rows may widen a type inferred from a
 //! sample.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, BooleanArray, Int64Array, RecordBatch, StringArray};
+use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
 
 use crate::common::notes::NoteKind;
@@ -16,6 +18,7 @@ use crate::dataset::Dataset;
 use crate::formats::csv::CsvLayout;
 use crate::formats::csv::dialect::{CsvOptions, Ragged};
 use crate::formats::csv::reject::OnError;
+use crate::formats::text::parse::DateOrder;
 use crate::formats::{FileLayout, Found};
 
 /// The table: one row for each file, in path order; what does not apply to a format is NULL.
@@ -140,6 +143,30 @@ fn columns_of(layout: &FileLayout) -> String {
     columns.collect::<Vec<_>>().join(", ")
 }
 
+/// The format of the file's dates that start with the day or the month. The order may have been
+/// inferred from other files, so the file alone does not reproduce it. `None` if the columns
+/// differ, because the option applies to all of them.
+fn inferred_date_format(layout: &FileLayout, dataset: &Dataset) -> Option<String> {
+    let formats = dataset.columns.iter().filter_map(|spec| {
+        let column = &layout.columns[layout.position_of_column(spec)?];
+        let Found::Sniffed(evidence) = &column.found else { return None };
+        let separator = evidence.date_separator()?;
+        let parts = match spec.order {
+            _ if spec.data_type != DataType::Date32 => None,
+            DateOrder::DayFirst => Some(["%d", "%m", "%Y"]),
+            DateOrder::MonthFirst => Some(["%m", "%d", "%Y"]),
+            DateOrder::DayFirstShort => Some(["%d", "%m", "%y"]),
+            DateOrder::MonthFirstShort => Some(["%m", "%d", "%y"]),
+            _ => None,
+        };
+        // A timestamp column infers its own order whatever `dateformat` says.
+        let is_timestamp = matches!(spec.data_type, DataType::Timestamp(..));
+        (!is_timestamp).then(|| parts.map(|parts| parts.join(&separator.to_string())))
+    });
+    let mut formats: BTreeSet<Option<String>> = formats.collect();
+    formats.pop_first().filter(|_| formats.is_empty())?
+}
+
 fn list_literal<'a>(items: impl Iterator<Item = &'a String>) -> String {
     format!("[{}]", items.map(|item| quote_literal(item)).collect::<Vec<_>>().join(", "))
 }
@@ -208,9 +235,10 @@ fn call(name: &str, layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> 
     if !notation.units.is_empty() {
         options.push(format!("units => {}", list_literal(notation.units.iter())));
     }
-    for (option, format) in
-        [("dateformat", &notation.date_format), ("timestampformat", &notation.timestamp_format)]
-    {
+    let date_format = notation.date_format.as_deref().map(String::from);
+    let date_format = date_format.or_else(|| inferred_date_format(layout, dataset));
+    let timestamp_format = notation.timestamp_format.as_deref().map(String::from);
+    for (option, format) in [("dateformat", &date_format), ("timestampformat", &timestamp_format)] {
         if let Some(format) = format {
             options.push(format!("{option} => {}", quote_literal(format)));
         }
@@ -218,7 +246,7 @@ fn call(name: &str, layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> 
     let types: Vec<_> = dataset
         .columns
         .iter()
-        .filter(|spec| layout.position_of(&spec.name).is_some())
+        .filter(|spec| layout.position_of_column(spec).is_some())
         .filter(|spec| {
             csv.all_seen
                 || spec.is_converted

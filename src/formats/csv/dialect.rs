@@ -21,6 +21,8 @@ pub struct Dialect {
     pub delimiter_rest: Vec<u8>,
     /// Which spaces next to a delimiter belong to no field.
     pub padding: Padding,
+    /// If the columns have a fixed width and no delimiter: the character at which each one starts.
+    pub column_starts: Vec<usize>,
     /// Byte around a field that holds delimiters or newlines.
     pub quote: Option<u8>,
     /// Byte before a quote inside a quoted field, where quotes are not doubled.
@@ -59,6 +61,7 @@ impl Default for Dialect {
             delimiter: Some(b','),
             delimiter_rest: Vec::new(),
             padding: Padding::None,
+            column_starts: Vec::new(),
             quote: Some(b'"'),
             escape: None,
             comment: None,
@@ -85,12 +88,15 @@ impl Dialect {
 
     /// Whether fields are separated by one byte and nothing else.
     pub(crate) fn has_plain_delimiter(&self) -> bool {
-        self.delimiter_rest.is_empty() && self.padding == Padding::None
+        self.delimiter_rest.is_empty()
+            && self.padding == Padding::None
+            && self.column_starts.is_empty()
     }
 
     /// Whether the CSV writer, which takes a single byte, can write files with this delimiter.
     pub(crate) fn is_writable(&self) -> bool {
-        self.has_plain_delimiter() || self.delimiter_rest.is_empty() && self.delimiter != Some(b' ')
+        self.has_plain_delimiter()
+            || self.delimiter_rest.is_empty() && self.delimiter.is_some_and(|it| it != b' ')
     }
 
     pub(crate) fn delimiter_bytes(&self) -> Vec<u8> {

@@ -348,7 +348,7 @@ pub fn open(
 ) -> Result<Rows> {
     let mut sources: Vec<_> =
         request.columns.iter().map(|wanted| layout.source_of(wanted)).collect();
-    sources.extend(request.checked.iter().map(|spec| layout.position_of(&spec.name)));
+    sources.extend(request.checked.iter().map(|spec| layout.position_of_column(spec)));
     let plain =
         layout.compression == Compression::None && csv.dialect.encoding == encoding_rs::UTF_8;
     let (start, end) = match piece {

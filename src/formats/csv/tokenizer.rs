@@ -57,6 +57,7 @@ pub(crate) struct Tokenizer {
     newline: u8,
     strict: bool,
     padding: Padding,
+    column_starts: Vec<usize>,
     /// How many fields a record should have, to tell what a stray quote means.
     width: usize,
 }
@@ -71,6 +72,7 @@ impl Tokenizer {
             newline: dialect.newline,
             strict: dialect.strict,
             padding: dialect.padding,
+            column_starts: dialect.column_starts.clone(),
             width: 0,
         }
     }
@@ -147,7 +149,35 @@ impl Tokenizer {
         if used.is_some() && matches!(self.padding, Padding::Around | Padding::Bordered) {
             self.trim_ends(bytes, fields);
         }
+        if used.is_some() && !self.column_starts.is_empty() {
+            self.split_columns(bytes, fields);
+        }
         Ok(used)
+    }
+
+    /// Splits a line into columns of a fixed width, and trims them. A line in which a value runs
+    /// into the next column stays one field, so that it is reported instead of being misread.
+    fn split_columns(&self, bytes: &[u8], fields: &mut Vec<Field>) {
+        let [line] = fields[..] else { return };
+        if is_blank_line(bytes, fields) {
+            return;
+        }
+        fields.clear();
+        let mut characters = (line.start..line.end).filter(|at| bytes[*at] & 0xc0 != 0x80).skip(1);
+        let mut widths = self.column_starts.windows(2).map(|pair| pair[1] - pair[0]);
+        let mut start = line.start;
+        for _ in &self.column_starts {
+            let next = widths.next().and_then(|width| characters.nth(width - 1));
+            if next.is_some_and(|next| bytes[next - 1] != b' ') {
+                *fields = vec![line];
+                return;
+            }
+            let end = next.unwrap_or(line.end);
+            let text = bytes[start..end].trim_ascii_start();
+            let first = end - text.len();
+            fields.push(Field { start: first, end: first + text.trim_ascii_end().len(), ..line });
+            start = end;
+        }
     }
 
     /// Removes the spaces before each delimiter, and the empty fields outside the borders.

@@ -60,7 +60,8 @@ impl Sample<'_> {
         // Later pages of a report repeat the subheaders along with the header.
         rows.retain(|row| !candidates.iter().any(|candidate| candidate.values == row.values));
         if width > 1 {
-            self.choose_subtotals(&rows, &mut filter, notes);
+            let body_len = rows.len() - footer::count_candidates(&rows, width);
+            self.choose_subtotals(&rows[..body_len], &mut filter, notes);
         }
         if filter.needs_fields() {
             rows.retain(|row| filter.keeps(row, text));

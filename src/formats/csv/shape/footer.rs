@@ -286,6 +286,12 @@ pub(super) fn count_candidates(rows: &[&Record], width: usize) -> usize {
 /// The footer starts at the first candidate that cannot be data, and includes the rules before it.
 pub(super) fn find_ending(rows: &[&Record], width: usize, is_complete: bool) -> Ending {
     let first_candidate = rows.len() - count_candidates(rows, width);
+    if first_candidate == rows.len()
+        && let Some((last, others)) = rows.split_last()
+        && judge_total(last, others, is_complete) == Verdict::Data
+    {
+        return Ending::default();
+    }
     // A total without a label looks like data, so the last data row is judged as well.
     let first_judged = first_candidate.saturating_sub(1);
     let is_labeled = |row: &&Record| find_label(row).is_some_and(|(_, it)| it != Label::Affixed);
@@ -341,11 +347,17 @@ fn judge_remark(
     let has_gap = find_gap(row, data).is_some();
     let is_short = row.values.len() < width;
     let word_count = first.split_whitespace().count();
+    let number_count =
+        first.split_whitespace().filter(|word| word.contains(|c: char| c.is_ascii_digit())).count();
     let is_remark = match kind {
         Kind::Statistic => breaks_type && width > 1,
         Kind::Footnote => {
             let has_values = row.filled().skip(1).any(|(_, cell)| is_typed_value(cell));
             breaks_type || is_short || has_gap && !has_values
+        }
+        // A row that lost its delimiters has many numbers, or starts with one.
+        _ if !is_apart && (number_count > 2 || first.starts_with(|c: char| c.is_ascii_digit())) => {
+            false
         }
         _ if breaks_type => width > 1 && (word_count >= 3 || is_apart),
         _ => is_apart && (has_gap || is_short) && word_count >= 3,

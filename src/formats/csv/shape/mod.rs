@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 pub(super) use self::columns::is_mostly_typed;
 use self::footer::Footer;
 use self::row_filter::RowFilter;
-pub(super) use self::subheader::is_units_row;
+pub(super) use self::subheader::{is_dash_row, is_units_row};
 use super::reader::shorten;
 use crate::common::notes::{FileNote, NoteKind};
 use crate::common::units::quote_literal;

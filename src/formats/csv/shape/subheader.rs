@@ -8,7 +8,7 @@ use crate::formats::csv::sniff::sample::Record;
 const ROWS_MAX: usize = 3;
 
 /// Whether every value of a record is made of dashes.
-pub(super) fn is_dash_row(row: &Record) -> bool {
+pub(in crate::formats::csv) fn is_dash_row(row: &Record) -> bool {
     !row.is_empty() && row.filled().all(|(_, cell)| is_dashes(cell))
 }
 
@@ -39,7 +39,12 @@ pub(super) fn judge_subheader(row: &Record, data: &[&Record]) -> Verdict {
     let cells = row.filled().filter(|(_, cell)| !is_vacant(cell));
     let (over_typed, over_strings): (Vec<_>, Vec<_>) =
         cells.partition(|(idx, _)| is_typed(data, *idx));
-    if over_typed.is_empty() || over_typed.iter().any(|(_, cell)| is_missing(cell)) {
+    // A value that is merely malformed has digits, and a row that lost its delimiters is short.
+    let is_value = |cell: &str| {
+        is_missing(cell) || cell.contains(|c: char| c.is_ascii_digit()) && !is_unit(cell)
+    };
+    let is_ragged = data.first().is_some_and(|first| first.values.len() != row.values.len());
+    if is_ragged || over_typed.is_empty() || over_typed.iter().any(|(_, cell)| is_value(cell)) {
         return Verdict::Data;
     }
     let unit_count = over_typed.iter().filter(|(_, cell)| is_unit(cell)).count();

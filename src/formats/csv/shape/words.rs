@@ -23,7 +23,10 @@ pub(crate) enum Label {
 
 /// The kind of total that a cell announces, if any.
 pub(super) fn total_label(cell: &str) -> Option<Label> {
-    if cell.len() > LABEL_LEN_MAX_BYTES {
+    // Numbers, dates and times are the most common cells, and the fastest to rule out.
+    if cell.len() > LABEL_LEN_MAX_BYTES
+        || matches!(cell.as_bytes(), [] | [_] | [b'0'..=b'9' | b'-', .., b'0'..=b'9'])
+    {
         return None;
     }
     let cell = cell.trim_matches(|c: char| !c.is_alphanumeric());
@@ -115,8 +118,12 @@ pub(super) fn is_dashes(text: &str) -> bool {
 
 /// Whether a cell stands for a missing value, as it may in a column of any type.
 pub(in crate::formats::csv) fn is_missing(cell: &str) -> bool {
-    const WORDS: &str = "unknown none missing nan nil tbd tba pending error absent n.a. n/k k.a. ?";
-    NULL_WORDS.contains(&cell) || cell.starts_with('#') && cell.len() > 1 || is_listed(cell, WORDS)
+    const WORDS: &str = "unknown none missing nan nil tbd tba pending error absent n.a. n/k k.a.";
+    let is_mark = cell.bytes().all(|byte| matches!(byte, b'*' | b'.' | b'?'));
+    is_mark
+        || NULL_WORDS.contains(&cell)
+        || cell.starts_with('#') && cell.len() > 1
+        || is_listed(cell, WORDS)
 }
 
 /// Whether a cell names a unit of measurement or a data type, or labels a row of them.

@@ -7,7 +7,7 @@ use super::dialect::{DELIMITERS, Score, score};
 use super::header::{begins_with_names, is_no_name};
 use super::sample::{Record, evidence_for, is_text, read_records, walk_records};
 use crate::formats::csv::dialect::{Dialect, Padding};
-use crate::formats::csv::shape::is_mostly_typed;
+use crate::formats::csv::shape::{is_dash_row, is_mostly_typed};
 use crate::formats::csv::tokenizer::Field;
 
 /// A candidate comes before those that it contains.
@@ -35,6 +35,28 @@ impl Usual<'_> {
 
     fn records(&self, dialect: &Dialect) -> Vec<Record> {
         read_records(dialect, self.body, self.cut, RECORDS_MAX)
+    }
+
+    /// Columns of a fixed width, which a row of dashes below the header marks, as sqlcmd and
+    /// SQL*Plus print them. Their values may contain spaces and any delimiter.
+    pub(super) fn find_fixed_widths(&self) -> Option<Dialect> {
+        let lines = self.body.split(|byte| *byte == self.dialect.newline);
+        let mut lines = lines.map(<[u8]>::trim_ascii_end).filter(|line| !line.is_empty());
+        let (header, rule) = (lines.next()?, lines.next()?);
+        if !rule.starts_with(b"-") || !rule.iter().all(|byte| matches!(byte, b'-' | b' ')) {
+            return None;
+        }
+        let gaps = rule.windows(2).enumerate().filter(|(_, pair)| *pair == b" -");
+        let column_starts: Vec<usize> = [0].into_iter().chain(gaps.map(|(at, _)| at + 1)).collect();
+        let width = column_starts.len();
+        let unsplit = self.dialect.with_delimiter(b"", Padding::None);
+        let dialect = Dialect { column_starts, quote: None, escape: None, ..unsplit };
+        let records = self.records(&dialect);
+        // psql indents a single column. Other dashes below a single line underline a title.
+        let is_table = width > 1 || header.starts_with(b" ") && !self.fits_well();
+        let is_even = records.iter().all(|row| row.values.len() == width);
+        let has_names = records.first()?.filled().count() == width;
+        (is_table && is_even && has_names && is_dash_row(records.get(1)?)).then_some(dialect)
     }
 
     /// A delimiter such as `::`, `||` or `§`.
@@ -116,7 +138,12 @@ impl Usual<'_> {
         let is_table = match has_names {
             _ if typed_count == width => true,
             true if typed_count == 0 => has_runs && width > 2 && records.len() > 2,
-            true => width > 2 || has_runs || !file.to_lowercase().contains(".csv"),
+            true => {
+                width > 2
+                    || has_runs
+                    || self.score.is_none()
+                    || !file.to_lowercase().contains(".csv")
+            }
             false if is_no_name(&line(first)) && !has_runs => {
                 let is_split = self.score.is_none_or(|it| it.width > 1);
                 return is_split.then_some(Dialect { delimiter: None, ..self.dialect.clone() });

@@ -74,15 +74,21 @@ pub(super) fn sniff_dialect(
         cut,
     };
     let unusual = match options.delimiter {
-        None => usual.find_rare_delimiter().or_else(|| usual.find_space_delimiter(file_name)),
+        None => usual
+            .find_fixed_widths()
+            .or_else(|| usual.find_rare_delimiter())
+            .or_else(|| usual.find_space_delimiter(file_name)),
         Some(_) => usual.find_space_runs(),
     };
     let is_unusual = unusual.is_some();
     let unusual = unusual.and_then(|dialect| {
         Some(Choice { score: score(&dialect, &body[start..], cut, false)?, dialect, rival: None })
     });
-    let Some(Choice { mut dialect, score, rival }) = unusual.or(choice) else { return base };
-    if score.width > 1 {
+    let Some(Choice { mut dialect, mut score, rival }) = unusual.or(choice) else { return base };
+    if options.delimiter.is_none() && is_decimal_column(&dialect, score, &body[start..]) {
+        score = Score { width: 1, preamble: 0, ..score };
+    }
+    if score.width > 1 && score.even > 0.6 && dialect.delimiter.is_some() {
         dialect.padding = choose_padding(&dialect, &body[start..], cut, directives);
     }
     if is_unusual && options.delimiter.is_none() {
@@ -131,6 +137,10 @@ fn report_unusual_delimiter(dialect: &Dialect, file_name: &str) -> FileNote {
             "detected the delimiter {}; to read each line as one value: delim => '\\t'",
             units::quote_literal(&option)
         ),
+        None if !dialect.column_starts.is_empty() => {
+            "detected columns of a fixed width; to read each line as one value: delim => '\\t'"
+                .to_string()
+        }
         None => "detected a log file; read as one column; to split it: delim => ' '".to_string(),
     };
     FileNote::new(NoteKind::Dialect, format!("{file_name}: {message}"))
@@ -247,6 +257,15 @@ fn report_dialect(
             ),
         ));
     }
+}
+
+/// Whether the sample is one name above numbers such as `1,5`, not a title above two columns.
+fn is_decimal_column(dialect: &Dialect, score: Score, body: &[u8]) -> bool {
+    let values = &body[skip_lines(body, 1, dialect.newline)..];
+    dialect.delimiter == Some(b',')
+        && (score.width, score.preamble) == (2, 1)
+        && values.iter().all(|byte| byte.is_ascii_digit() || b",-\r\n".contains(byte))
+        && has_decimal_commas_only(values)
 }
 
 /// Whether each comma has a digit on both sides.

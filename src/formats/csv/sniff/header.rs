@@ -1,6 +1,8 @@
 //! CSV header detection: decides whether the first record contains column names, by comparing it
 //! with the records below it, and makes the names non-empty and unique.
 
+use std::collections::HashSet;
+
 use datafusion::arrow::datatypes::DataType;
 
 use super::sample::{Record, evidence_for, gather_evidence, is_text, values_of};
@@ -90,7 +92,7 @@ pub(super) fn has_header(records: &[Record]) -> bool {
         // A long list of different words has the name among them by chance.
         let is_list = width == 1 && rows.len() >= 100 && {
             let values = rows.iter().filter_map(|row| row.values.first());
-            values.collect::<std::collections::HashSet<_>>().len() == rows.len()
+            values.collect::<HashSet<_>>().len() == rows.len()
         };
         let again_count = first.values.iter().enumerate().filter(comes_again).count();
         let repeats = again_count * 2 > width && !is_list;
@@ -158,8 +160,9 @@ fn is_line_of_data(records: &[Record]) -> bool {
     let is_sentence = |text: &str| has_words(text, SENTENCE_WORDS_MIN);
     let kinds: [&dyn Fn(&str) -> bool; 5] =
         [&has_time, &is_path, &is_id, &is_message, &is_sentence];
-    // A survey question can be a name.
+    // A survey question can be a name, and so can words above lines with numbers.
     !line.ends_with(['?', ':'])
+        && (has_digit(line) || is_path(line) || !most(&has_digit))
         && kinds.into_iter().any(|kind| kind(line) && most(kind))
         && most(&|text| is_text(&evidence_for(text)))
 }
@@ -242,38 +245,42 @@ pub(super) fn is_no_name(text: &str) -> bool {
         || first.split_once('@').is_some_and(|(name, host)| !name.is_empty() && host.contains('.'))
 }
 
-/// Names for all columns, none twice, also not when case is ignored.
+/// Names every column and renames exact duplicates. Names that differ only by case stay, because
+/// schema merging matches them across files by their spelling.
 pub(super) fn unique_names(
     names: Vec<String>,
     header: bool,
     file_name: &str,
     notes: &mut Vec<FileNote>,
 ) -> Vec<String> {
-    let wanted = names.iter().enumerate().map(|(idx, name)| match name.is_empty() {
-        true => format!("column{}", idx + 1),
-        false => name.clone(),
+    let mut taken = HashSet::new();
+    let unique = names.iter().enumerate().map(|(idx, name)| {
+        let wanted = if name.is_empty() { format!("column{}", idx + 1) } else { name.clone() };
+        let suffixed = (1..).map(|suffix| format!("{wanted}_{suffix}"));
+        let mut candidates = std::iter::once(wanted.clone()).chain(suffixed);
+        candidates.find(|candidate| taken.insert(candidate.clone())).unwrap_or_default()
     });
-    let unique = units::unique_names(wanted);
+    let unique: Vec<String> = unique.collect();
     let renamed = names.iter().zip(&unique).enumerate();
     let renamed = renamed.filter(|(_, (name, candidate))| header && candidate != name);
     let (nameless, doubled): (Vec<_>, Vec<_>) = renamed.partition(|(_, (name, _))| name.is_empty());
-    let mut note =
-        |text: String| notes.push(FileNote::new(NoteKind::Renamed, format!("{file_name}: {text}")));
-    match &nameless[..] {
-        [] => {}
-        [(idx, (_, candidate))] => {
-            note(format!("column {} has no name; named it `{candidate}`", idx + 1));
-        }
-        [(_, (_, first)), .., (_, (_, last))] => note(format!(
+    let note = |text: String| FileNote::new(NoteKind::Renamed, format!("{file_name}: {text}"));
+    let message = match &nameless[..] {
+        [] => None,
+        [(idx, (_, name))] => Some(format!("column {} has no name; named it `{name}`", idx + 1)),
+        [(_, (_, first)), .., (_, (_, last))] => Some(format!(
             "{} columns have no name; named them `{first}` to `{last}`",
             nameless.len()
         )),
-    }
+    };
+    let invented = nameless.iter().map(|(_, (_, name))| name.as_str());
+    notes.extend(message.map(|message| note(message).about(invented)));
     for (idx, (name, candidate)) in doubled {
-        note(format!(
+        let message = format!(
             "column {} has the duplicate name `{name}`; renamed it to `{candidate}`",
             idx + 1
-        ));
+        );
+        notes.push(note(message).about([name.as_str(), candidate.as_str()]));
     }
     unique
 }

@@ -112,7 +112,13 @@ pub(super) fn merge_header_rows(records: &[Record]) -> Option<Vec<String>> {
         if !label.is_empty() {
             group = label;
         }
+        let is_alone = !label.is_empty()
+            && label != groups.cell(idx + 1)
+            && (idx + 1 == width || !groups.cell(idx + 1).is_empty())
+            && (idx == 0 || label != groups.cell(idx - 1));
         match name {
+            // Surveys write `Response` below each question.
+            _ if is_alone && repeated.contains(name) => label.to_string(),
             "" => label.to_string(),
             _ if repeated.contains(name) && !group.is_empty() => format!("{group}_{name}"),
             _ => name.to_string(),
