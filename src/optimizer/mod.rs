@@ -31,7 +31,7 @@ use analyzer::{
     literal_precision, nested_comparison, normalize_intervals, normalize_nan, normalize_zero,
     string_casts, time_zones, volatile_calls,
 };
-use logical::{distinct_to_group_by, eliminate_group_keys, join_reorder};
+use logical::{distinct_to_group_by, eliminate_group_keys, join_reorder, recursive_nullability};
 use physical::{
     late_materialization, memoize_expr, parquet_filter_pushdown, partition_wise_aggregate,
     partitioned_top_n, predicate_reorder,
@@ -40,7 +40,7 @@ use workarounds::{
     aggregate_order_by, constant_equivalence, constant_not_in, disabled_rules,
     dynamic_filter_deadlock, filter_below_global_aggregate, filter_pushdown_by_name,
     functional_dependencies, in_list_simplify, join_literal_order, null_equality, range_ordering,
-    recursive_nullability, regex_match_all, sort_pushdown, unwrap_lossy_cast, zero_column_sort,
+    regex_match_all, sort_pushdown, unwrap_lossy_cast, zero_column_sort,
 };
 
 pub(crate) mod analyzer;

@@ -18,7 +18,6 @@ pub(crate) mod in_list_simplify;
 pub(crate) mod join_literal_order;
 pub(crate) mod null_equality;
 pub(crate) mod range_ordering;
-pub(crate) mod recursive_nullability;
 pub(crate) mod regex_match_all;
 pub(crate) mod sort_pushdown;
 pub(crate) mod unwrap_lossy_cast;

@@ -74,20 +74,10 @@ pub(super) const CASES: &[Workaround] = &[
         name: "leaf_projection_names",
         files: &["src/optimizer/analyzer/decorrelate/mod.rs"],
         defect: "Moving a field access through `t.x AS x` builds a schema with ambiguous names.",
-        sql: "SELECT max(p['a']), k FROM (SELECT z.k AS k, p FROM (SELECT x AS k, \
-              unnest([named_struct('a', x)]) AS p FROM range(1) r(x)) z) GROUP BY k",
-        plain: Gives(Error(&["ambiguous"])),
-        right: Rows("0 0"),
-        ..DEFAULT
-    },
-    Workaround {
-        name: "recursive_nullability",
-        files: &["src/optimizer/workarounds/recursive_nullability.rs"],
-        defect: "A recursive CTE is rejected if a NOT NULL column comes from a window function.",
-        sql: "WITH RECURSIVE c AS (SELECT 1 AS n, 1 AS r UNION ALL SELECT n + 1, row_number() \
-              OVER () FROM c WHERE n < 2) SELECT n, r FROM c",
-        plain: Gives(Error(&["nullability differs"])),
-        right: Rows("1 1; 2 1"),
+        plain: ByHand {
+            version: "55.2.0",
+            how: "keep the names of the domain columns in `aliased`, and run sql/unnest.slt",
+        },
         ..DEFAULT
     },
     Workaround {

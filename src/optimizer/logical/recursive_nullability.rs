@@ -1,8 +1,8 @@
-//! Workaround: a recursive CTE fails if a column is NOT NULL only in the logical plan.
+//! Makes all columns of a recursive CTE nullable.
 //!
-//! In DataFusion 55 the operators of some expressions, such as `row_number()`, declare a nullable
-//! column where the logical plan does not, and the recursion rejects it. The rule makes all columns
-//! of a recursive CTE nullable. It runs last, because other rules recompute the schema.
+//! Its schema is derived before rules rewrite its terms. If a column of a term is nullable after
+//! that, as with a cast of `row_number()`, the operator would reject it. The rule runs last, because
+//! other rules recompute the schema.
 
 use std::sync::Arc;
 
