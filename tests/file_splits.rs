@@ -152,14 +152,15 @@ fn columns(engine: &Engine, table: &str) -> Vec<String> {
     column.collect()
 }
 
-/// Compares one plain file of the first format with other ways to store the same rows.
-fn check(kinds: &[&str], formats: [Format; 2]) {
+/// Compares one plain file with other ways to store the same rows. Each seed uses one mix of formats.
+fn check(kinds: &[&str], mixes: &[[Format; 2]]) {
     let seed_count =
         std::env::var("SWATH_SEEDS").map_or(SEED_COUNT, |n| n.parse().expect("a count"));
     let (engine, root) = super::objects::private_store();
     let mut differences = Vec::new();
     for seed in 0..seed_count {
         let random = &mut Random(seed);
+        let formats = mixes[seed as usize % mixes.len()];
         let rows = random_rows(kinds, random);
         let whole = root.path().join(format!("test/{seed}.{}", formats[0].extension()));
         fs::write(&whole, formats[0].write(&rows)).expect("written");
@@ -190,10 +191,11 @@ fn check(kinds: &[&str], formats: [Format; 2]) {
 
 #[test]
 fn csv_rows_give_the_same_table_however_they_are_stored() {
-    check(&CSV_COLUMNS, [Format::Csv, Format::Tsv]);
+    // Delimiters are not mixed, because they are evidence for the meaning of `1,234`.
+    check(&CSV_COLUMNS, &[[Format::Csv; 2], [Format::Tsv; 2]]);
 }
 
 #[test]
 fn json_rows_give_the_same_table_however_they_are_stored() {
-    check(&JSON_COLUMNS, [Format::JsonLines, Format::Json]);
+    check(&JSON_COLUMNS, &[[Format::JsonLines, Format::Json]]);
 }
