@@ -4,6 +4,7 @@ pub(crate) mod commit_gate;
 pub(crate) mod error;
 #[cfg(test)]
 pub(crate) mod generated_docs;
+pub(crate) mod nested_types;
 pub(crate) mod notes;
 pub(crate) mod parallel;
 pub(crate) mod sql_type;

@@ -6,7 +6,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use datafusion::arrow::datatypes::{DataType, Field};
+use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
 
 use super::duplicates::report_duplicates;
 use super::hive_partitions::{KeyTyping, Partitions};
@@ -20,6 +20,7 @@ use super::{
     is_worth_caching, options_key, provider, schema_merge,
 };
 use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::nested_types::map_scalar_types;
 use crate::common::notes::{Counts, FileNote, NoteKind, Notes};
 use crate::common::units::show_count;
 use crate::formats::FileLayout;
@@ -172,7 +173,12 @@ fn merge_columns(
         request.notes,
     )?;
     for column in &mut columns {
-        // The same instants, under the clock that the session names.
+        // SQL's TIME has nanoseconds, and DataFusion cannot compare times of different units.
+        column.data_type = map_scalar_types(&column.data_type, &|scalar| match scalar {
+            DataType::Time32(_) | DataType::Time64(_) => DataType::Time64(TimeUnit::Nanosecond),
+            other => other.clone(),
+        });
+        // The same instants, displayed in the session time zone.
         if let (DataType::Timestamp(unit, Some(_)), Some(zone)) = (&column.data_type, &request.zone)
         {
             column.data_type = DataType::Timestamp(*unit, Some(Arc::clone(zone)));

@@ -8,30 +8,21 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayData, ArrayRef};
 use datafusion::arrow::compute::{CastOptions, cast_with_options};
-use datafusion::arrow::datatypes::{DataType, FieldRef, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::arrow::error::ArrowError;
+
+use crate::common::nested_types::map_scalar_types;
 
 /// The type in which a column is written, with `finest` in place of nanoseconds.
 pub(super) fn storable_type(data_type: &DataType, finest: TimeUnit) -> DataType {
-    let field = |field: &FieldRef| {
-        Arc::new(field.as_ref().clone().with_data_type(storable_type(field.data_type(), finest)))
-    };
-    match data_type {
+    map_scalar_types(data_type, &|scalar| match scalar {
         DataType::Timestamp(unit, zone) => {
             DataType::Timestamp((*unit).clamp(TimeUnit::Millisecond, finest), zone.clone())
         }
         DataType::Time32(_) => DataType::Time32(TimeUnit::Millisecond),
         DataType::Time64(unit) => DataType::Time64((*unit).min(finest)),
-        DataType::List(item) => DataType::List(field(item)),
-        DataType::LargeList(item) => DataType::LargeList(field(item)),
-        DataType::FixedSizeList(item, len) => DataType::FixedSizeList(field(item), *len),
-        DataType::Map(entries, is_sorted) => DataType::Map(field(entries), *is_sorted),
-        DataType::Struct(fields) => DataType::Struct(fields.iter().map(field).collect()),
-        DataType::Dictionary(keys, values) => {
-            DataType::Dictionary(keys.clone(), Box::new(storable_type(values, finest)))
-        }
         other => other.clone(),
-    }
+    })
 }
 
 /// Converts a column to its [`storable_type`]. An overflow is an error, but digits beyond `finest`

@@ -11,6 +11,7 @@ use datafusion::logical_expr::{
 };
 
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::nested_types::map_scalar_types;
 use crate::common::sql_type::sql_type_name;
 use crate::dataset::listing::is_hidden;
 use crate::dataset::schema_merge::widen;
@@ -144,11 +145,15 @@ pub(crate) fn check_keys(folder: &Path, keys: &[String], format: OutputFormat) -
 
 /// The types of the columns that have nanoseconds because their files do.
 pub(crate) fn nanosecond_types(dataset: &Dataset) -> impl Iterator<Item = DataType> {
-    // An inferred TIME has nanoseconds whatever its values.
-    let is_default =
-        |column: &ColumnSpec| column.guessed && matches!(column.data_type, DataType::Time64(_));
-    let columns = dataset.columns.iter().filter(move |column| !is_default(column));
-    columns.map(|column| column.data_type.clone()).filter(has_nanoseconds)
+    // TIME is read in nanoseconds whatever its unit in the files.
+    let without_times = |data_type: &DataType| {
+        map_scalar_types(data_type, &|scalar| match scalar {
+            DataType::Time64(_) => DataType::Null,
+            other => other.clone(),
+        })
+    };
+    let types = dataset.columns.iter().map(|column| column.data_type.clone());
+    types.filter(move |data_type| has_nanoseconds(&without_times(data_type)))
 }
 
 /// Refuses columns that have no common type with those of the first Parquet file in a directory.

@@ -35,6 +35,7 @@ impl ParquetLayout {
                 {
                     found
                 }
+                (DataType::Time32(_) | DataType::Time64(_), DataType::Time64(_)) => found,
                 (from, to) if viewed(from) == *to => field.as_ref(),
                 _ => return None,
             };
