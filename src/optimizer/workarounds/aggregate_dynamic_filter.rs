@@ -1,20 +1,23 @@
 //! Workaround: aggregate dynamic filter pushdown skips rows that other aggregates need.
 //!
 //! DataFusion 55 lets a scan skip rows that cannot change `min(a)` or `max(b)` of the columns a and
-//! b. It also does so next to `max(abs(c))`, which needs those rows. The planner switches the
-//! feature off for such plans.
+//! b. It also does so next to `max(abs(c))`, which needs those rows, and next to an aggregate whose
+//! bound is NULL because a task has seen only NULLs. The planner switches the feature off unless
+//! each aggregation has a single function.
 
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 
-/// Whether every aggregate without group keys reads a plain column, so that its bounds are safe.
+/// Whether every aggregation without group keys is one function of a plain column, so that its
+/// bound is safe.
 ///
 /// # Errors
 /// None of its own.
 pub(crate) fn are_bounds(plan: &LogicalPlan) -> Result<bool> {
     let has_others = crate::optimizer::any_node(plan, |node| {
         Ok(matches!(node, LogicalPlan::Aggregate(aggregate)
-            if aggregate.group_expr.is_empty() && !aggregate.aggr_expr.iter().all(aggregates_one_column)))
+            if aggregate.group_expr.is_empty()
+                && !matches!(&aggregate.aggr_expr[..], [only] if aggregates_one_column(only))))
     })?;
     Ok(!has_others)
 }
