@@ -103,7 +103,11 @@ fn type_key(
         ),
         None if csv.all_varchar || options.string_partitions => None,
         None => match partition_types::infer(values) {
-            Some(key) if key.is_converted && was_varchar(name) => None,
+            Some(key)
+                if key.is_converted && !key.is_date_part(name, values) && was_varchar(name) =>
+            {
+                None
+            }
             key => {
                 let note = partition_types::describe(name, values, key.as_ref());
                 note.iter().for_each(|note| notes.add_file_note(note));
@@ -210,7 +214,8 @@ mod tests {
     fn check(paths: &[&str], expected: &str) {
         let (notes, options) = (Notes::default(), ReadOptions::default());
         let mut partitions = find(paths, &notes);
-        let typing = KeyTyping { options: &options, zone: None, was_varchar: &|key| key == "s" };
+        let typing =
+            KeyTyping { options: &options, zone: None, was_varchar: &|key| key.starts_with('s') };
         partitions.assign_types(paths, &typing, &notes).expect("no type is given");
         let describe = |field: &Field| {
             let mark = if partitions.is_converted(field.name()) { "*" } else { "" };
@@ -270,6 +275,8 @@ mod tests {
     fn strings_are_not_converted_if_the_files_record_their_type() {
         check(&["s=01/a", "s=1/a"], "s VARCHAR: 01, 1; 0");
         check(&["s=true/a"], "s VARCHAR: true; 0");
+        check(&["state=01/a"], "state VARCHAR: 01; 0");
+        check(&["sale_month=01/a"], "sale_month BIGINT*: 1; 0");
         check(&["s=2024/a"], "s BIGINT: 2024; 0");
     }
 }

@@ -25,6 +25,17 @@ pub(super) struct TypedKey {
 }
 
 impl TypedKey {
+    /// Whether this is a key such as `month=01`. It is usually written from a formatted date, and
+    /// must stay usable as a number.
+    pub(super) fn is_date_part(&self, name: &str, values: &[&str]) -> bool {
+        const PARTS: [&str; 10] =
+            ["quarter", "month", "week", "day", "hour", "minute", "mm", "dd", "hh", "hr"];
+        let is_part = |word: &str| PARTS.iter().any(|part| part.eq_ignore_ascii_case(word));
+        *self.values.data_type() == DataType::Int64
+            && name.split('_').any(is_part)
+            && values.iter().all(|value| value.len() == "01".len())
+    }
+
     /// The same instants in the session time zone.
     pub(super) fn in_zone(mut self, zone: Option<&Arc<str>>) -> Self {
         if let (DataType::Timestamp(unit, Some(_)), Some(zone)) = (self.values.data_type(), zone)
