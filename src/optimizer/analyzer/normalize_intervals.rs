@@ -269,9 +269,12 @@ fn normalize_expr(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         }
         Expr::WindowFunction(mut call) => {
             let mut is_changed = keys_by_length(&mut call.params.order_by, schema);
-            // A frame knows no distance between such keys.
+            // DataFusion has no RANGE frames over these types, not even the default frame.
             for key in &mut call.params.order_by {
-                if matches!(key.expr.get_type(schema), Ok(DataType::Duration(_))) {
+                if matches!(
+                    key.expr.get_type(schema),
+                    Ok(DataType::Duration(_) | DataType::Time64(_))
+                ) {
                     key.expr = cast(std::mem::take(&mut key.expr), DataType::Int64);
                     is_changed = true;
                 }

@@ -105,7 +105,7 @@ pub(super) const CASES: &[Workaround] = &[
         name: "struct_min_null_field",
         files: &["src/optimizer/analyzer/nested_comparison.rs"],
         defect: "`min` and `max` of structs skip NULL fields when they compare.",
-        sql: "SELECT min(s)['k'] IS NULL FROM (VALUES ({'k': NULL::BIGINT}), ({'k': 1})) t(s)",
+        sql: "SELECT get_field(min(s), 'k') IS NULL FROM (VALUES ({'k': NULL::BIGINT}), ({'k': 1})) t(s)",
         plain: Gives(Rows("true")),
         right: Rows("false"),
         ..DEFAULT

@@ -140,7 +140,7 @@ fn rewrite_call(function: &Function, lookups: Lookups<'_>) -> Option<Expr> {
             workarounds::position_of_null(function)
         }
         "regr_count" => workarounds::count_distinct_pairs(function),
-        "lag" | "lead" => workarounds::shift_by_null(function)
+        "lag" | "lead" => workarounds::shift_without_offset(function)
             .or_else(|| window::rewrite_computed_default(function))
             .or_else(|| workarounds::ignore_nulls_as_lag(function)),
         _ => window::rewrite_sliding_bool_aggregate(function)

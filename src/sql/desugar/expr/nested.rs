@@ -12,7 +12,7 @@ use crate::functions::list::higher_order;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::visit_expressions_mut;
 use crate::sql::desugar::FunctionTest;
-use crate::sql::desugar::syntax::{is_aggregate, is_called};
+use crate::sql::desugar::syntax::{is_aggregate, is_called, text_in};
 
 /// A chain of subscripts, slices and field names.
 pub(super) fn rewrite_access(
@@ -27,7 +27,9 @@ pub(super) fn rewrite_access(
     }
     match access_chain {
         // The planner would turn it into `nth_value`, and drop a DISTINCT and the order of other calls.
-        [AccessExpr::Subscript(Subscript::Index { index })] if is_aggregate(root, known) => {
+        [AccessExpr::Subscript(Subscript::Index { index })]
+            if is_aggregate(root, known) && text_in(index).is_none() =>
+        {
             Some(build::call("array_element", [root.clone(), index.clone()]))
         }
         _ => with_fields(root, access_chain),

@@ -102,16 +102,17 @@ pub(super) fn position_of_null(function: &Function) -> Option<Expr> {
     })
 }
 
-/// `lag` or `lead` with a NULL offset, which gives NULL. DataFusion takes the offset for 0.
-pub(super) fn shift_by_null(function: &Function) -> Option<Expr> {
+/// `lag` or `lead` with the offset 0 or NULL, which are the current row and no row. DataFusion
+/// takes NULL for 0, and with IGNORE NULLS returns the default for a current row that is NULL.
+pub(super) fn shift_without_offset(function: &Function) -> Option<Expr> {
     let [value, Expr::Value(offset), ..] = positional_args(function)[..] else { return None };
-    (offset.value == Value::Null && function.over.is_some()).then(|| {
-        let typed_null = build::case([(build::boolean(false), value.clone())], None);
-        Expr::Function(Function {
-            over: function.over.clone(),
-            ..build::function("lag", [typed_null])
-        })
-    })
+    let value = match &offset.value {
+        Value::Null => build::case([(build::boolean(false), value.clone())], None),
+        Value::Number(digits, _) if digits == "0" => value.clone(),
+        _ => return None,
+    };
+    let call = build::function("lag", [value, build::number(0)]);
+    Some(Expr::Function(Function { over: Some(function.over.clone()?), ..call }))
 }
 
 /// `regr_count(DISTINCT y, x)` as a count of distinct pairs. DataFusion ignores the DISTINCT.
