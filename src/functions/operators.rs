@@ -262,6 +262,13 @@ fn compared(mut expr: RawBinaryExpr, schema: &DFSchema) -> Result<PlannerResult<
     if let Some(literal) = as_met(&expr.left, &right) {
         return Ok(PlannerResult::Original(RawBinaryExpr { left: literal, ..expr }));
     }
+    // DataFusion has no common type for times of day in different units.
+    let is_time = |given: &DataType| matches!(given, DataType::Time32(_) | DataType::Time64(_));
+    if is_time(&left) && is_time(&right) && left != right {
+        let nanoseconds = |side: Expr| cast(side, DataType::Time64(TimeUnit::Nanosecond));
+        (expr.left, expr.right) = (nanoseconds(expr.left), nanoseconds(expr.right));
+        return Ok(PlannerResult::Original(expr));
+    }
     let may_be = |given: &DataType| is_span(given) || given.is_string() || given.is_null();
     if !(is_interval(&left) && may_be(&right) || may_be(&left) && is_interval(&right)) {
         return Ok(PlannerResult::Original(expr));

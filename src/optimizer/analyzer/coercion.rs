@@ -116,7 +116,25 @@ fn as_met<'a>(expr: &Expr, others: impl Iterator<Item = &'a mut Expr>, schema: &
 
 /// Gives expressions one type, where DataFusion's choice would lose something; says whether it did.
 fn agree(parts: &mut [&mut Expr], schema: &DFSchema) -> bool {
-    as_doubles(parts, schema) || as_timestamps(parts, schema)
+    as_doubles(parts, schema) || as_timestamps(parts, schema) || as_times(parts, schema)
+}
+
+/// Casts times of day in different units to nanoseconds; DataFusion has no common type for them.
+fn as_times(parts: &mut [&mut Expr], schema: &DFSchema) -> bool {
+    const TIME: DataType = DataType::Time64(TimeUnit::Nanosecond);
+    if !parts.iter().any(|part| part.get_type(schema).is_ok_and(|given| given == TIME)) {
+        return false;
+    }
+    let mut changed = false;
+    for part in parts {
+        if let Ok(DataType::Time32(_) | DataType::Time64(TimeUnit::Microsecond)) =
+            part.get_type(schema)
+        {
+            **part = cast(std::mem::take(*part), TIME);
+            changed = true;
+        }
+    }
+    changed
 }
 
 /// Turns dates among expressions into timestamps, if there is a timestamp.
