@@ -84,11 +84,16 @@ pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
             }
             return;
         }
-        Inference::AsWritten { inferred, sorts_differently: true } if has(Use::Ordered) => format!(
-            "`{}` was read as VARCHAR instead of {} because the statement uses it as a string",
-            column.name(),
-            sql_type_name(inferred)
-        ),
+        Inference::AsWritten { inferred, sorts_differently }
+            if *sorts_differently && has(Use::Ordered)
+                || column.is_compared_as(inferred, usage) =>
+        {
+            format!(
+                "`{}` was read as VARCHAR instead of {} because the statement uses it as a string",
+                column.name(),
+                sql_type_name(inferred)
+            )
+        }
         _ => return,
     };
     let message = format!("values are compared alphabetically: {cause}");

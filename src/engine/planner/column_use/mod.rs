@@ -11,9 +11,9 @@
 //! A column has one type in a statement. If only the inferred type works, it stays, with a note.
 
 mod explain;
+mod key_spellings;
 mod literals;
 mod overrides;
-mod padded_keys;
 mod probe;
 mod untyped_sum;
 
@@ -119,9 +119,30 @@ impl InferredColumn {
         self.spec().is_none() && self.field().data_type().is_integer()
     }
 
-    /// Whether its strings neither sort like its values nor can be cast to them.
+    /// Whether its strings do not sort like its values. Converted timestamps may mix time zones.
     fn needs_conversion(&self) -> bool {
-        self.spec().is_some_and(|spec| spec.data_type.is_numeric() || spec.order != DateOrder::Iso)
+        self.spec().is_some_and(|spec| {
+            spec.data_type.is_numeric()
+                || spec.order != DateOrder::Iso
+                || matches!(spec.data_type, DataType::Timestamp(..))
+        })
+    }
+
+    /// Whether it is compared with a standard literal of a date or time type. Its strings may
+    /// spell the same value differently.
+    fn is_compared_as(&self, data_type: &DataType, usage: &Usage) -> bool {
+        data_type.is_temporal()
+            && usage.uses(self.origin).any(|how| {
+                matches!(how, Use::ComparedWithLiteral(text)
+                    if literals::is_standard(text, data_type, None))
+            })
+    }
+
+    /// Whether it is a partition key that keeps its type while string operations look up its
+    /// spelling. Other keys are read as VARCHAR, which is cheaper to plan.
+    fn has_lookup(&self, usage: &Usage) -> bool {
+        self.is_padded_key()
+            || self.spec().is_none() && self.is_compared_as(self.field().data_type(), usage)
     }
 
     /// Whether a use is only meaningful with the strings as they are written.
@@ -134,7 +155,7 @@ impl InferredColumn {
                 !self.is_padded_key()
                     && !literals::is_standard(text, self.field().data_type(), self.spec())
             }
-            Use::Typed | Use::Cast | Use::Ordered => false,
+            Use::ComparedWithLiteral(_) | Use::Typed | Use::Cast | Use::Ordered => false,
         }
     }
 
@@ -198,7 +219,7 @@ impl Inputs {
         // SUMMARIZE itself casts the minimum and the maximum of each column to VARCHAR.
         let mut usage = Usage::of(&plan, &traced, self.is_summary);
         attempt.insert_columns.record_uses(&plan, &mut usage);
-        let respelled = padded_keys::restore_padding(&plan, &self.columns, &usage)?;
+        let respelled = key_spellings::restore_spellings(&plan, &self.columns, &usage)?;
         for column in &self.columns {
             self.check_string_uses(column, &usage, respelled.is_some());
         }
@@ -220,18 +241,19 @@ impl Inputs {
     }
 
     /// Asks for the strings of a converted column if the statement needs them, or says why not.
-    fn check_string_uses(&self, column: &InferredColumn, usage: &Usage, is_padded: bool) {
+    fn check_string_uses(&self, column: &InferredColumn, usage: &Usage, is_respelled: bool) {
         let Inference::Converted { is_final } = column.inference else { return };
-        let is_served = |how: &Use| *how == Use::String && is_padded && column.is_padded_key();
+        let is_served = |how: &Use| *how == Use::String && is_respelled && column.has_lookup(usage);
         let uses = usage.uses(column.origin);
         let uses: Vec<&Use> =
             uses.filter(|how| column.is_string_use(how) && !is_served(how)).collect();
         if uses.is_empty() {
             return;
         }
-        // With strings, `price > 5` would be planned but then fail on the first value.
+        // With strings, `price > 5` would fail, and `day > '2024-02-01'` would be wrong.
         let needs_values = column.needs_conversion()
-            && usage.has(column.origin, &Use::Typed)
+            && (usage.has(column.origin, &Use::Typed)
+                || column.is_compared_as(column.field().data_type(), usage))
             && uses.iter().all(|how| **how == Use::String);
         match is_final || needs_values {
             true => explain::report_both_ways(column),

@@ -353,7 +353,9 @@ impl Tracer<'_> {
             for (_, other) in
                 partners.filter(|(at, other)| *at != idx && !other.data_type.is_null())
             {
-                for how in uses_next_to(own, other, meeting) {
+                let literals = other.flow.literals.iter().flatten().filter(|_| is_comparison);
+                let comparisons = literals.cloned().map(Use::ComparedWithLiteral);
+                for how in comparisons.chain(uses_next_to(own, other, meeting)) {
                     self.usage.record(&own.flow.values, &how);
                 }
             }

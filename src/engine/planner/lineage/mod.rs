@@ -38,6 +38,8 @@ pub(super) enum Use {
     ComparedWithString,
     /// They meet a string literal, which SQL converts to their type.
     Literal(String),
+    /// They are compared with a string literal, whether they are strings or not.
+    ComparedWithLiteral(String),
     /// An operation needs a number, a date or a BOOLEAN: `x + 1`, `x > 5`, `WHERE x`.
     Typed,
     /// They are cast explicitly to a type that is not a string.

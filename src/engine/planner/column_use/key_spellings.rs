@@ -1,27 +1,27 @@
-//! Zero-padded partition keys: `month=01` is the number 1, but a string operation reads `01`.
+//! Spellings of partition keys: `month=01` is the number 1, but a string operation reads `01`.
 //!
 //! The spellings are known from the directory names, so the operand of each string operation is
-//! replaced by a lookup. The key stays a number everywhere else in the statement.
+//! replaced by a lookup. The key keeps its type everywhere else in the statement.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Case, Expr, LogicalPlan, cast, lit, try_cast};
 
 use super::InferredColumn;
 use crate::dataset::hive_partitions::keys_in;
 use crate::engine::planner::lineage::{Origin, StringOperand, Usage};
 
-/// The plan in which string operations read padded keys as they are written. None if there are no
+/// The plan in which string operations read keys as they are written. None if there are no
 /// such operations, or if any of them cannot be rewritten.
-pub(super) fn restore_padding(
+pub(super) fn restore_spellings(
     plan: &LogicalPlan,
     columns: &[InferredColumn],
     usage: &Usage,
 ) -> Result<Option<LogicalPlan>> {
-    let keys = columns.iter().filter(|column| column.is_padded_key());
+    let keys = columns.iter().filter(|column| column.has_lookup(usage));
     let keys: BTreeMap<Origin, &InferredColumn> = keys.map(|key| (key.origin, key)).collect();
     let mut lookups: Vec<(&StringOperand, Expr)> = Vec::new();
     for site in &usage.string_operands {
@@ -64,15 +64,17 @@ pub(super) fn restore_padding(
 fn spellings_of(
     origins: &BTreeSet<Origin>,
     keys: &BTreeMap<Origin, &InferredColumn>,
-) -> Option<BTreeMap<i64, String>> {
-    let mut spellings: BTreeMap<i64, String> = BTreeMap::new();
+) -> Option<HashMap<ScalarValue, String>> {
+    let mut spellings: HashMap<ScalarValue, String> = HashMap::new();
     for origin in origins {
         let key = keys.get(origin)?;
+        let position = origin.column.checked_sub(key.dataset.columns.len())?;
         for file in &key.dataset.files {
             let mut pairs = keys_in(&file.source.name).into_iter();
             let pair = pairs.rfind(|(name, _)| name.eq_ignore_ascii_case(key.name()));
             let Some(text) = pair.and_then(|(_, text)| text) else { continue };
-            if *spellings.entry(text.parse().ok()?).or_insert_with(|| text.clone()) != text {
+            let value = file.partition_values.get(position)?.clone();
+            if *spellings.entry(value).or_insert_with(|| text.clone()) != text {
                 return None;
             }
         }
@@ -81,17 +83,21 @@ fn spellings_of(
 }
 
 /// `CASE month WHEN 1 THEN '01' ... ELSE month::VARCHAR END`.
-fn build_lookup(operand: &Expr, spellings: BTreeMap<i64, String>) -> Expr {
-    let padded = spellings.into_iter().filter(|(value, text)| value.to_string() != *text);
-    let branches: Vec<_> =
-        padded.map(|(value, text)| (Box::new(lit(value)), Box::new(lit(text)))).collect();
+fn build_lookup(operand: &Expr, spellings: HashMap<ScalarValue, String>) -> Expr {
+    let is_standard = |(value, text): &(ScalarValue, String)| {
+        value.data_type().is_integer() && value.to_string() == *text
+    };
+    let mut spellings: Vec<_> = spellings.into_iter().filter(|pair| !is_standard(pair)).collect();
+    spellings.sort_by(|(_, one), (_, other)| one.cmp(other));
+    let branch = |(value, text): (ScalarValue, String)| (Box::new(lit(value)), Box::new(lit(text)));
+    let branches: Vec<_> = spellings.into_iter().map(branch).collect();
     // No statement writes this cast, so it is not taken for another string operation.
-    let unpadded = cast(try_cast(operand.clone(), DataType::LargeUtf8), DataType::Utf8);
+    let standard = cast(try_cast(operand.clone(), DataType::LargeUtf8), DataType::Utf8);
     let lookup = match branches.is_empty() {
-        true => unpadded,
+        true => standard,
         false => {
             let operand = Box::new(operand.clone());
-            Expr::Case(Case::new(Some(operand), branches, Some(Box::new(unpadded))))
+            Expr::Case(Case::new(Some(operand), branches, Some(Box::new(standard))))
         }
     };
     // Plan nodes refer to the expressions below them by name, so the name must not change.
