@@ -130,7 +130,7 @@ fn widened_types_are_known_to_the_next_process() {
     let second = engine(&cache, |builder| builder).query(&sql).expect("answers");
     assert_eq!(first.to_string(), second.to_string());
     let says = |answer: &swath::Answer, what: &str| {
-        answer.notes().len() == 1 && answer.notes()[0].message.contains(what)
+        answer.notes().iter().any(|note| note.message.contains(what))
     };
     assert!(says(&first, "widened the type of `a`: found \"odd\""), "{:?}", first.notes());
     assert!(says(&second, "widened the type of `a`: found \"odd\""), "{:?}", second.notes());

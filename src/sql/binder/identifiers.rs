@@ -458,7 +458,11 @@ mod tests {
             &["x"],
             "SELECT sum(x) AS \"Total\" FROM t ORDER BY \"Total\"",
         );
-        check("SELECT sum(total) AS Total FROM t", &["total"], "SELECT sum(total) AS Total FROM t");
+        check(
+            "SELECT sum(total) AS Total FROM t",
+            &["total"],
+            "SELECT sum(total) AS Total FROM t |> RENAME \"total\" AS \"Total\"",
+        );
         check("SELECT region.a FROM region", &["Region"], "SELECT region.a FROM region");
     }
 }

@@ -70,6 +70,20 @@ pub(super) fn report_both_ways(column: &InferredColumn) {
     column.dataset.notes.add(NoteKind::Widened, message);
 }
 
+/// Says that a table gets the strings of a column that queries see converted.
+pub(super) fn report_stored(column: &InferredColumn, usage: &Usage) {
+    if let Inference::AsWritten { inferred, .. } = &column.inference
+        && column.is_only_stored(usage)
+    {
+        let (name, call) = (column.name(), column.read_call(inferred, ""));
+        let message = format!(
+            "`{name}` is stored as VARCHAR, as it is written; to store it as {}: {call}",
+            sql_type_name(inferred)
+        );
+        column.dataset.notes.add(NoteKind::Widened, message);
+    }
+}
+
 /// Says that a column of numbers or dates is sorted or compared as strings.
 pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
     let has = |how: Use| usage.has(column.origin, &how);

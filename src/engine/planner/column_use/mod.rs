@@ -159,6 +159,13 @@ impl InferredColumn {
         }
     }
 
+    /// Whether it is a column of the files that CREATE TABLE AS copies without using its values.
+    fn is_only_stored(&self, usage: &Usage) -> bool {
+        self.spec().is_some()
+            && usage.stored.contains(&self.origin)
+            && usage.uses(self.origin).next().is_none()
+    }
+
     /// The override that makes the next attempt read the strings.
     fn as_written(&self) -> Override {
         let inferred = self.field().data_type().clone();
@@ -235,7 +242,10 @@ impl Inputs {
         }
         // Finding a stray value reads files.
         let _paused = attempt.clock.pause();
-        self.columns.iter().for_each(|column| explain::report_order(column, &usage));
+        for column in &self.columns {
+            explain::report_order(column, &usage);
+            explain::report_stored(column, &usage);
+        }
         self.usage.get_or_init(|| usage);
         Ok(respelled.unwrap_or(plan))
     }
@@ -248,6 +258,11 @@ impl Inputs {
         let uses: Vec<&Use> =
             uses.filter(|how| column.is_string_use(how) && !is_served(how)).collect();
         if uses.is_empty() {
+            // Later statements may use the column as a string, and could not get it as written.
+            let is_inferred = column.spec().is_some_and(|spec| spec.guessed);
+            if !is_final && is_inferred && column.is_only_stored(usage) {
+                self.overrides.set(column.source, column.name(), column.as_written());
+            }
             return;
         }
         // With strings, `price > 5` would fail, and `day > '2024-02-01'` would be wrong.

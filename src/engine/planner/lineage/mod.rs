@@ -14,7 +14,9 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Column, DFSchema, DFSchemaRef};
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::utils::{grouping_set_to_exprlist, merge_schema};
-use datafusion::logical_expr::{Distinct, Expr, ExprSchemable, LogicalPlan, SortExpr, TableScan};
+use datafusion::logical_expr::{
+    DdlStatement, Distinct, Expr, ExprSchemable, LogicalPlan, SortExpr, TableScan,
+};
 
 use self::expr::{Meeting, Operand};
 use crate::dataset::provider::DatasetTable;
@@ -65,6 +67,8 @@ pub(super) struct Usage {
     pub(super) string_operands: Vec<StringOperand>,
     /// For each column of the result, the traced columns whose values it returns unchanged.
     pub(super) outputs: Vec<BTreeSet<Origin>>,
+    /// The traced columns whose values CREATE TABLE AS stores unchanged in memory.
+    pub(super) stored: BTreeSet<Origin>,
     uses: BTreeMap<Origin, BTreeSet<Use>>,
 }
 
@@ -229,6 +233,11 @@ impl Tracer<'_> {
             }
             LogicalPlan::SubqueryAlias(_) | LogicalPlan::Subquery(_) | LogicalPlan::Limit(_) => {
                 inherited()
+            }
+            LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(_)) => {
+                self.usage.stored = scope.flows().flat_map(|flow| flow.values.clone()).collect();
+                scope.flows().for_each(|flow| self.require(flow));
+                Vec::new()
             }
             // Statements such as INSERT and EXPLAIN consume all columns of their query.
             _ => {

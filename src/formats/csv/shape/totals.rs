@@ -191,6 +191,8 @@ impl Sums {
             return false;
         }
         let tolerance = total.last_digit / 2.0 + magnitude * 1e-12;
+        // One huge value, such as a sentinel, would equal any sum that contains it.
+        let count = if magnitude - max <= magnitude * 1e-12 { 1 } else { count };
         let error = (total.value - sum).abs();
         self.is_close |= count >= 3 && error <= sum.abs() * ROUNDING_SHARE;
         self.reaches_sum |= total.value.abs() + tolerance >= magnitude;
