@@ -258,6 +258,8 @@ fn files_that_their_paths_rule_out_are_not_looked_at() {
     assert_eq!(cells, [["0"]]);
     let (cells, notes) = shown("SELECT max(value) AS v FROM 'DAYS' WHERE id = 1");
     assert_eq!(cells, [["none"]]);
+    assert!(notes.contains("day=203/part.csv:2") && !notes.contains("`extra`"), "{notes}");
+    let (_, notes) = shown("SELECT max(extra) AS v FROM 'DAYS' WHERE id = 1");
     assert!(notes.contains("`extra` missing in 399 of 400 files"), "{notes}");
     // Two scans of one location want different files; an aggregate over paths wants all.
     let both = "SELECT a.value, b.value AS other FROM 'DAYS' AS a JOIN 'DAYS' AS b ON a.id = b.id

@@ -170,7 +170,7 @@ fn files_of_the_csv_crate_are_read_as_it_reads_them() {
             if delimiter == b'\t' { r"\t".into() } else { char::from(delimiter).to_string() };
         let call = format!(
             "read_csv('{}', delim => '{delimiter}', quote => '\"', escape => '', comment => '', \
-             header => true, skip => 0, encoding => 'utf-8', all_varchar => true)",
+             header => true, skip => 0, skip_footer => 0, encoding => 'utf-8', all_varchar => true)",
             path.display()
         );
         for engine in &engines {
