@@ -136,6 +136,11 @@ fn damage_statistics(
         Statistics::Int64(known) => {
             Statistics::Int64(damage_values(known, false, is_legacy, random))
         }
+        // Inverted bounds, in a file that declares the order of the type.
+        Statistics::Int32(known) if !is_signed_only && random.below(4) == 0 => {
+            let (min, max) = (known.max_opt().copied(), known.min_opt().copied());
+            Statistics::Int32(ValueStatistics::new(min, max, None, known.null_count_opt(), false))
+        }
         Statistics::Int32(known) => {
             assert_eq!(chunk.column_descr().sort_order(), SortOrder::UNSIGNED);
             Statistics::Int32(damage_values(known, is_signed_only, is_legacy, random))

@@ -65,6 +65,7 @@ fn usable_bounds(file: &FileMetaData, leaf: usize, chunk: &ColumnChunkMetaData) 
         _ => column.sort_order() == SortOrder::SIGNED && !is_byte_array(chunk),
     };
     match chunk.column_type() {
+        _ if has_inverted_bounds(chunk) => Bounds::Neither,
         _ if !is_ordered || column.logical_type_ref() == Some(&LogicalType::Float16) => {
             Bounds::Neither
         }
@@ -72,6 +73,23 @@ fn usable_bounds(file: &FileMetaData, leaf: usize, chunk: &ColumnChunkMetaData) 
         PhysicalType::FLOAT | PhysicalType::DOUBLE => Bounds::MinOnly,
         _ => Bounds::Both,
     }
+}
+
+/// Whether the minimum of an integer column exceeds its maximum. Old versions of Polars compared
+/// unsigned integers as signed, although their files declare the order of the type.
+fn has_inverted_bounds(chunk: &ColumnChunkMetaData) -> bool {
+    let (min, max) = match chunk.statistics() {
+        Some(Statistics::Int32(known)) => {
+            (known.min_opt().copied().map(i64::from), known.max_opt().copied().map(i64::from))
+        }
+        Some(Statistics::Int64(known)) => (known.min_opt().copied(), known.max_opt().copied()),
+        _ => return false,
+    };
+    // Sign extension preserves the unsigned order of 32-bit values.
+    min.zip(max).is_some_and(|(min, max)| match chunk.column_descr().sort_order() {
+        SortOrder::UNSIGNED => min as u64 > max as u64,
+        _ => min > max,
+    })
 }
 
 /// Before Arrow 4.0, when it took the name `parquet-cpp-arrow`, the C++ writer compared decimals
