@@ -123,6 +123,14 @@ fn errors_name_the_line() {
     }
 }
 
+#[test]
+fn no_hint_skips_rows_as_a_footer() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = write(dir.path(), "t.csv", b"a,b,c\n1,2,3\nconnection lost\n4,5,6\n");
+    let run = swath(&[&format!("FROM '{path}'")]);
+    assert!(run.code != 0 && !run.stderr.contains("skip_footer"), "{}", run.stderr);
+}
+
 /// A table whose second half repeats the header, followed by a total and a footnote.
 fn long_report(row_count: u64, padding: &str) -> String {
     let rows = |range: std::ops::Range<u64>| -> String {

@@ -62,7 +62,17 @@ impl CsvReader {
         let has_words = first.iter().any(u8::is_ascii_alphabetic)
             && (self.fields.len() == 1 || first.contains(&b' '));
         let skipped_count = self.input.shape.footer.line_count()?;
-        (is_near_end && has_words && count <= FOOTER_LINES_MAX).then_some(count + skipped_count)
+        let is_footer =
+            is_near_end && has_words && count <= FOOTER_LINES_MAX && !self.has_later_row(rest);
+        is_footer.then_some(count + skipped_count)
+    }
+
+    /// Whether a line after the first has enough fields for a row, which `skip_footer` would lose.
+    fn has_later_row(&self, text: &[u8]) -> bool {
+        let dialect = &self.input.dialect;
+        let Some(delimiter) = dialect.delimiter else { return false };
+        let mut later = text.split(|byte| *byte == dialect.newline).skip(1);
+        later.any(|line| memchr::memchr_iter(delimiter, line).count() + 1 >= self.input.width)
     }
 
     /// Refuses a `#Fields:` comment that changes the columns in the middle of a log.
