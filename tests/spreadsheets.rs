@@ -33,6 +33,12 @@ fn a_value_that_does_not_fit_leaves_no_workbook() {
 }
 
 #[test]
+fn a_missing_column_names_the_other_sheets() {
+    let run = swath(&["SELECT absent FROM 'testdata/excel/report.xlsx'"]);
+    assert!(run.code != 0 && run.stderr.contains("but not 'Ratios'"), "{}", run.stderr);
+}
+
+#[test]
 fn notes_say_what_a_sheet_does_not_show() {
     let cases = [
         ("'testdata/excel/report.xlsx'", "sheet 'Sales' was read, but not 'Ratios';"),

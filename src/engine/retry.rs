@@ -126,6 +126,7 @@ impl Session {
                         attempt.locate_error(error, &self.shared.engine).await,
                         mismatch,
                     );
+                    let error = with_sheet_hint(error, &attempt.notes);
                     return Err(with_string_column_hints(error, &attempt.notes));
                 }
             }
@@ -189,6 +190,14 @@ impl Session {
             cache.store_mismatch(file, &options, &misfit.column, &misfit.text);
         }
         file
+    }
+}
+
+/// Adds to an error about a missing column that it may be in a sheet that was not read.
+fn with_sheet_hint(error: Error, notes: &Notes) -> Error {
+    match notes.tagged(&NoteTag::OtherSheets).into_iter().next() {
+        Some(note) if error.code() == ErrorCode::UndefinedColumn => error.hint(note.message),
+        _ => error,
     }
 }
 

@@ -123,6 +123,8 @@ pub(crate) enum NoteTag {
     TypeMismatch(String),
     /// This delimiter fits the file as well as the one that was chosen.
     OtherDelimiter(Option<u8>),
+    /// A workbook has sheets that were not read. Like `Routine`, this is not a problem.
+    OtherSheets,
 }
 
 /// A note that inspecting a file produced. It is cached with the file's layout.

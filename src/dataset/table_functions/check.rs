@@ -104,6 +104,7 @@ pub(crate) fn findings_table(
         // Rejected rows are listed one by one, and NULL words are not a problem.
         !matches!(note.kind, NoteKind::Rejected | NoteKind::NullWord)
             && !tags.contains(&NoteTag::Routine)
+            && !tags.contains(&NoteTag::OtherSheets)
             && !repeats_strays
     };
     let notes = dataset.notes.scoped().into_iter().filter(is_finding);

@@ -236,7 +236,7 @@ fn other_sheets_note(sheet: &str, others: &[String]) -> Option<FileNote> {
         names.join(", "),
         names.first()?
     );
-    Some(FileNote::tagged(NoteKind::Layout, NoteTag::Routine, message))
+    Some(FileNote::tagged(NoteKind::Layout, NoteTag::OtherSheets, message))
 }
 
 fn uncomputed_note(sheet: &str, positions: &[(u32, u32)]) -> Option<FileNote> {
