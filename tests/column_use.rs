@@ -41,6 +41,16 @@ fn a_note_about_a_file_needs_a_statement_that_reads_it() {
 }
 
 #[test]
+fn numbers_in_json_strings_can_be_summed_and_sorting_them_gives_a_note() {
+    let file = "'testdata/column_use/quoted_numbers.jsonl'";
+    let run =
+        swath(&["--format", "csv", &format!("SELECT sum(p) AS s FROM {file} WHERE id <> 'x'")]);
+    assert_eq!(run.stdout, "s\n20.0\n", "{}", run.stderr);
+    check(&format!("SELECT max(p) FROM {file}"), "numbers that are written as strings", true);
+    check(&format!("FROM {file}"), "numbers that are written as strings", false);
+}
+
+#[test]
 fn sorting_a_column_with_a_stray_value_names_it() {
     let phrase = "the value 'about 2' at testdata/column_use/stray.csv:3";
     for (query, is_sorted) in [

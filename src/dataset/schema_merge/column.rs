@@ -170,6 +170,7 @@ impl Column {
         if is_string && spec.guessed && !csv.all_varchar {
             column_notes.report_ambiguity(&decision);
             spec.has_no_values = self.evidence.is_empty();
+            spec.has_quoted_numbers = self.evidence.has_only_quoted_numbers();
             let majority = self.evidence.decide_for_majority();
             spec.majority = majority.map(|majority| Arc::new(self.spec_from(&majority, csv)));
             if !decision.ambiguous_order && !has_mismatches {

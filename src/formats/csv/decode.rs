@@ -45,6 +45,8 @@ pub struct ColumnSpec {
     pub majority: Option<Arc<ColumnSpec>>,
     /// The column is VARCHAR only because no value was found in it.
     pub has_no_values: bool,
+    /// The column is VARCHAR because its numbers are written as strings, as `"9.5"` is in JSON.
+    pub has_quoted_numbers: bool,
 }
 
 impl ColumnSpec {
@@ -62,6 +64,7 @@ impl ColumnSpec {
             is_converted: false,
             majority: None,
             has_no_values: false,
+            has_quoted_numbers: false,
         }
     }
 

@@ -91,6 +91,11 @@ pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
         Inference::MostlyTyped(majority) if has(Use::Ordered) => {
             format!("{}; {}", column.describe_cause(), column.hint_stray_values(majority))
         }
+        Inference::QuotedNumbers if has(Use::Ordered) => format!(
+            "`{}` holds numbers that are written as strings; to read them as numbers: {}",
+            column.name(),
+            column.read_call(&DataType::Float64, "")
+        ),
         Inference::MostlyTyped(_) if has(Use::Typed) || has(Use::Cast) => {
             // A cast may fail later, when a stream can no longer be searched.
             if column.dataset.files.iter().any(|file| file.source.is_stream()) {
@@ -133,7 +138,7 @@ pub(super) fn explain_type_error(error: Error, column: &InferredColumn) -> Error
         {
             error.without_hints().hint(column.hint_both_ways(column.field().data_type()))
         }
-        Inference::Converted { .. } | Inference::NoValues => error,
+        Inference::Converted { .. } | Inference::NoValues | Inference::QuotedNumbers => error,
     }
 }
 

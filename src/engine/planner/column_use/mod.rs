@@ -73,6 +73,8 @@ enum Inference {
     MostlyTyped(DataType),
     /// It is VARCHAR because it has no values.
     NoValues,
+    /// It is VARCHAR because its numbers are written as strings.
+    QuotedNumbers,
 }
 
 /// The columns of the files that an INSERT adds rows to.
@@ -287,6 +289,7 @@ fn inference_of(dataset: &Dataset, column: usize, known: Option<Override>) -> Op
         (Some(Override::Assumed(_)), _) => None,
         (None, Some(spec)) if spec.is_converted => converted(false),
         (None, Some(spec)) if spec.has_no_values => Some(Inference::NoValues),
+        (None, Some(spec)) if spec.has_quoted_numbers => Some(Inference::QuotedNumbers),
         (None, Some(spec)) => {
             Some(Inference::MostlyTyped(spec.majority.as_ref()?.data_type.clone()))
         }

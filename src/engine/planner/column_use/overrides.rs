@@ -18,7 +18,7 @@ pub(super) enum Override {
     AsWritten { inferred: DataType, sorts_differently: bool },
     /// With the inferred type after all, because the statement failed with VARCHAR.
     Converted,
-    /// With the type that the statement needs, because the column has no values.
+    /// With the type that the statement needs, because the column has no values or quoted numbers.
     Assumed(DataType),
 }
 

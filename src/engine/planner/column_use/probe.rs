@@ -31,6 +31,7 @@ impl InferredColumn {
             Inference::AsWritten { inferred: other, .. } | Inference::MostlyTyped(other) => {
                 vec![other.clone()]
             }
+            Inference::QuotedNumbers => vec![DataType::Float64, DataType::Int64],
             Inference::NoValues => vec![
                 DataType::Float64,
                 DataType::Int64,
@@ -68,7 +69,9 @@ impl Session {
             let how = match (&column.inference, data_type) {
                 (Inference::Converted { .. }, Some(_)) => column.as_written(),
                 (Inference::AsWritten { .. }, Some(_)) => Override::Converted,
-                (Inference::NoValues, Some(other)) => Override::Assumed(other.clone()),
+                (Inference::NoValues | Inference::QuotedNumbers, Some(other)) => {
+                    Override::Assumed(other.clone())
+                }
                 _ => continue,
             };
             inputs.overrides.set(column.source, column.name(), how);

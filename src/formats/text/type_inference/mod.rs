@@ -46,6 +46,8 @@ pub struct Evidence {
     value_count: u64,
     /// Values that no type but VARCHAR reads.
     string_count: u64,
+    /// Those of the strings that spell a number, such as `"9.5"` in JSON.
+    quoted_number_count: u64,
     time_count: u64,
     true_count: u64,
     false_count: u64,
@@ -139,6 +141,10 @@ impl Evidence {
     /// Observes a value that is known to be a string, as in JSON. It may be a date or a time, but
     /// never a number, a boolean or NULL.
     pub fn observe_text(&mut self, text: &str, notation: &Notation) {
+        if self.quoted_number_count == self.value_count {
+            let is_number = parse::number_shape(text.as_bytes(), b'.').is_some();
+            self.quoted_number_count += u64::from(is_number);
+        }
         if self.is_mostly_strings()
             || !(self.dates.observe(text, notation) || self.observe_time(text))
         {
@@ -199,6 +205,7 @@ impl Evidence {
     pub fn merge(&mut self, other: &Evidence) {
         self.value_count += other.value_count;
         self.string_count += other.string_count;
+        self.quoted_number_count += other.quoted_number_count;
         self.time_count += other.time_count;
         self.true_count += other.true_count;
         self.false_count += other.false_count;
@@ -329,6 +336,11 @@ impl Evidence {
     /// Whether no value has been seen, apart from NULL words.
     pub fn is_empty(&self) -> bool {
         self.value_count == 0
+    }
+
+    /// Whether all values are strings that spell numbers.
+    pub(crate) fn has_only_quoted_numbers(&self) -> bool {
+        !self.is_empty() && self.quoted_number_count == self.value_count
     }
 
     /// Whether the values are plain strings: not of another type, and not numbers or dates with two
