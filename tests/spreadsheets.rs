@@ -33,6 +33,12 @@ fn a_value_that_does_not_fit_leaves_no_workbook() {
 }
 
 #[test]
+fn a_missing_column_names_the_other_sheets() {
+    let run = swath(&["SELECT absent FROM 'testdata/excel/report.xlsx'"]);
+    assert!(run.code != 0 && run.stderr.contains("but not 'Ratios'"), "{}", run.stderr);
+}
+
+#[test]
 fn notes_say_what_a_sheet_does_not_show() {
     let cases = [
         ("'testdata/excel/report.xlsx'", "sheet 'Sales' was read, but not 'Ratios';"),
@@ -65,7 +71,7 @@ fn a_workbook_that_expands_beyond_the_limit_is_refused() {
 #[test]
 fn csv_output_can_escape_formulas() {
     let query = "SELECT '=1+1' AS \"@a\", ' -x' AS b, -1 AS c, 'a=b' AS d";
-    let expected = "'@a,b,c,d\n'=1+1,' -x,-1,a=b\n";
+    let expected = "'@a,b,c,d\n'=1+1,\"' -x\",-1,a=b\n";
     assert_eq!(swath(&["--format", "csv", "--escape-formulas", query]).stdout, expected);
     let copy = format!("COPY ({query}) TO '/dev/stdout' (FORMAT csv, ESCAPE_FORMULAS)");
     assert_eq!(swath(&[&copy]).stdout, expected);

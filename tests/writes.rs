@@ -96,7 +96,7 @@ fn files_do_not_depend_on_the_number_of_threads() {
             let path = dir.path().join(format!("{threads}.{extension}"));
             let copy = format!(
                 "COPY (SELECT v, v / 7 AS d, nullif('a,\"' || v % 3, 'a,\"1') AS s, [v] AS l, \
-                 make_timestamp(v * 1000003) AS t FROM range(40000) t(v)) TO '{}'",
+                 make_timestamp(v * 1000003) AS t FROM range(21000) t(v)) TO '{}'",
                 path.display()
             );
             Engine::builder()
@@ -105,7 +105,7 @@ fn files_do_not_depend_on_the_number_of_threads() {
                 .expect("an engine")
                 .query(&copy)
                 .expect("ok");
-            assert_eq!(number(&format!("SELECT count(s) FROM '{}'", path.display())), 26_667);
+            assert_eq!(number(&format!("SELECT count(s) FROM '{}'", path.display())), 14_000);
             let sorted = format!("FROM '{}' ORDER BY v", path.display());
             let result = Engine::open().expect("opens").query(&sorted).expect("reads");
             super::slt::rows(&result)

@@ -33,6 +33,7 @@ use analyzer::{
 };
 use logical::{
     case_to_filter, distinct_to_group_by, eliminate_group_keys, join_reorder, list_limit_pushdown,
+    recursive_nullability,
 };
 use physical::{
     late_materialization, memoize_expr, parquet_filter_pushdown, partition_wise_aggregate,
@@ -41,9 +42,8 @@ use physical::{
 use workarounds::{
     aggregate_order_by, constant_equivalence, constant_not_in, disabled_rules,
     dynamic_filter_deadlock, filter_below_global_aggregate, filter_pushdown_by_name,
-    functional_dependencies, in_list_simplify, join_literal_order, leaf_projection_names,
-    null_equality, range_ordering, recursive_nullability, regex_match_all, sort_pushdown,
-    unwrap_lossy_cast, zero_column_sort,
+    functional_dependencies, in_list_simplify, join_literal_order, null_equality, range_ordering,
+    regex_match_all, sort_pushdown, unwrap_lossy_cast, zero_column_sort,
 };
 
 pub(crate) mod analyzer;
@@ -111,7 +111,6 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
             "replace_distinct_aggregate" => functional_dependencies::distinct,
             "eliminate_cross_join" | "extract_equijoin_predicate" => null_equality::rewrite,
             "decorrelate_predicate_subquery" => constant_not_in::rewrite,
-            "push_down_leaf_projections" => leaf_projection_names::rewrite,
             _ => continue,
         };
         *rule = Arc::new(rule::GuardedRule { rule: Arc::clone(rule), rewrite });
@@ -240,7 +239,7 @@ mod tests {
         let guarded = |rule: &&Arc<dyn OptimizerRule + Send + Sync>| {
             format!("{rule:?}").starts_with("GuardedRule")
         };
-        assert_eq!(logical.iter().filter(guarded).count(), 6);
+        assert_eq!(logical.iter().filter(guarded).count(), 7);
         let physical = physical(PlanTarget::Local);
         let names: Vec<&str> = physical.iter().map(|rule| rule.name()).collect();
         let pushed = |name: &&&str| name.starts_with("FilterPushdown");

@@ -9,6 +9,7 @@
 //! | `grouping_sets` | yes | ROLLUP and CUBE derive their sets from the finest groups |
 //! | `join_reorder` | yes | Inner and semi joins are ordered by estimated size |
 //! | `list_limit_pushdown` | yes | An ordered list keeps only the items that are read |
+//! | `recursive_nullability` | no | A recursive CTE accepts nullable columns from its terms |
 //! | `tie_break` | no | The groups that a LIMIT returns do not depend on scheduling |
 //!
 //! The planner calls three of them directly: `tie_break` before all other rules, and
@@ -21,4 +22,5 @@ pub(crate) mod eliminate_group_keys;
 pub(crate) mod grouping_sets;
 pub(crate) mod join_reorder;
 pub(crate) mod list_limit_pushdown;
+pub(crate) mod recursive_nullability;
 pub(crate) mod tie_break;

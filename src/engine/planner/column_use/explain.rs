@@ -70,6 +70,20 @@ pub(super) fn report_both_ways(column: &InferredColumn) {
     column.dataset.notes.add(NoteKind::Widened, message);
 }
 
+/// Says that a table gets the strings of a column that queries see converted.
+pub(super) fn report_stored(column: &InferredColumn, usage: &Usage) {
+    if let Inference::AsWritten { inferred, .. } = &column.inference
+        && column.is_only_stored(usage)
+    {
+        let (name, call) = (column.name(), column.read_call(inferred, ""));
+        let message = format!(
+            "`{name}` is stored as VARCHAR, as it is written; to store it as {}: {call}",
+            sql_type_name(inferred)
+        );
+        column.dataset.notes.add(NoteKind::Widened, message);
+    }
+}
+
 /// Says that a column of numbers or dates is sorted or compared as strings.
 pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
     let has = |how: Use| usage.has(column.origin, &how);
@@ -77,6 +91,11 @@ pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
         Inference::MostlyTyped(majority) if has(Use::Ordered) => {
             format!("{}; {}", column.describe_cause(), column.hint_stray_values(majority))
         }
+        Inference::QuotedNumbers if has(Use::Ordered) => format!(
+            "`{}` holds numbers that are written as strings; to read them as numbers: {}",
+            column.name(),
+            column.read_call(&DataType::Float64, "")
+        ),
         Inference::MostlyTyped(_) if has(Use::Typed) || has(Use::Cast) => {
             // A cast may fail later, when a stream can no longer be searched.
             if column.dataset.files.iter().any(|file| file.source.is_stream()) {
@@ -84,11 +103,16 @@ pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
             }
             return;
         }
-        Inference::AsWritten { inferred, sorts_differently: true } if has(Use::Ordered) => format!(
-            "`{}` was read as VARCHAR instead of {} because the statement uses it as a string",
-            column.name(),
-            sql_type_name(inferred)
-        ),
+        Inference::AsWritten { inferred, sorts_differently }
+            if *sorts_differently && has(Use::Ordered)
+                || column.is_compared_as(inferred, usage) =>
+        {
+            format!(
+                "`{}` was read as VARCHAR instead of {} because the statement uses it as a string",
+                column.name(),
+                sql_type_name(inferred)
+            )
+        }
         _ => return,
     };
     let message = format!("values are compared alphabetically: {cause}");
@@ -114,7 +138,7 @@ pub(super) fn explain_type_error(error: Error, column: &InferredColumn) -> Error
         {
             error.without_hints().hint(column.hint_both_ways(column.field().data_type()))
         }
-        Inference::Converted { .. } | Inference::NoValues => error,
+        Inference::Converted { .. } | Inference::NoValues | Inference::QuotedNumbers => error,
     }
 }
 
