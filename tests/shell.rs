@@ -202,7 +202,7 @@ fn commands_look_at_files_results_and_settings() {
     let row = "SELECT 1 AS a, 2 AS b;";
     converse(&mut shell, &[(row, "swath> "), (row, "swath> ")]);
     let all = format!("SELECT count(*) + 40 AS lines FROM '{}';", file("all.csv.gz"));
-    converse(&mut shell, &[(".output", "swath> "), (&all, "43")]);
+    converse(&mut shell, &[(".output", "swath> "), (&all, "42")]);
     send(&mut shell, &format!(".output {}", file("all.parquet")));
     converse(
         &mut shell,

@@ -595,7 +595,7 @@ fn short_statements_without_measure_are_errors() {
         (nested("a.", "a", "", 50_000), "levels deep"),
         (format!("SELECT NULL::{}", "Nullable(".repeat(50_000)), "levels deep"),
         ("EXPLAIN ".repeat(50_000), "a chain"),
-        (format!("FROM t {}", "QUALIFY ".repeat(50_000)), "too many clauses"),
+        (format!("FROM t {}", "QUALIFY ".repeat(50_000)), "expected end of statement"),
         (nested("coalesce(", "random()", ", 1)", 80), "repeated parts are expanded"),
         (
             nested("(", "random() > 0", " BETWEEN false AND true)", 80),

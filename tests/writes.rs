@@ -588,7 +588,7 @@ fn partitions_that_are_read_as_one_are_named() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().display();
     let sql = format!(
-        "COPY (FROM (VALUES ('01', 1), ('1', 2)) t(k, v)) TO '{path}' (PARTITION_BY (k)); FROM '{path}'"
+        "COPY (FROM (VALUES ('01', 1), ('1', 2)) t(k, v)) TO '{path}' (FORMAT csv, PARTITION_BY (k)); FROM '{path}'"
     );
     let answer = Engine::open().and_then(|engine| engine.query(&sql)).expect("answers");
     assert!(format!("{:?}", answer.notes()).contains("k=01 and k=1"), "{:?}", answer.notes());
