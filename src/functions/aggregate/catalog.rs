@@ -4,7 +4,7 @@ use crate::functions::registry::Property::{
     CollectsValues, ComparesArguments, Holistic, IgnoresNanBits, KeepsCanonicalNan,
     OrderInsensitive, OrderSensitive, Quantile,
 };
-use crate::functions::registry::{Entry, function};
+use crate::functions::registry::{Entry, function, unlisted};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[
@@ -273,4 +273,5 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "weighted_avg(x, w) AS sum(x * w) / sum(w) FILTER (WHERE x IS NOT NULL)",
             "wavg(x, w) AS sum(x * w) / sum(w) FILTER (WHERE x IS NOT NULL)",
         ]),
+    unlisted("swath_list_head").properties(&[OrderSensitive]),
 ];
