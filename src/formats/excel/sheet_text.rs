@@ -11,7 +11,6 @@ use crate::formats::source_file::SourceFile;
 
 /// The cells of one sheet. There is one record for each row from the top of the sheet, empty if the
 /// row has no values, and all other records have the same number of fields.
-#[cfg_attr(not(feature = "excel"), expect(dead_code, reason = "no workbook is read"))]
 pub(super) struct SheetText {
     pub(super) file_name: String,
     pub(super) name: String,
