@@ -63,6 +63,14 @@ impl AggregateUDFImpl for ListHead {
         &self.signature
     }
 
+    /// It sorts its rows whether or not the input is ordered.
+    fn with_beneficial_ordering(
+        self: Arc<Self>,
+        _: bool,
+    ) -> Result<Option<Arc<dyn AggregateUDFImpl>>> {
+        Ok(Some(self))
+    }
+
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         Ok(Box::new(SingleGroup::new(call(&args)?)))
     }
