@@ -103,6 +103,9 @@ impl Sample<'_> {
         let Some(first) = self.header.last().or(records.first()).filter(|_| width > 1) else {
             return filter;
         };
+        if !self.cut && !records.iter().any(Record::is_empty) {
+            return filter;
+        }
         if are_empty_rows_spacing(records, width) {
             filter.empty_rows = Some(EmptyRows::new(self.dialect, width, &self.line_of(first)));
         } else if let Some(row) = records.iter().find(|row| row.is_empty()) {

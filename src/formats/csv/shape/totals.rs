@@ -168,7 +168,9 @@ impl Sums {
         let mut sums = Sums::default();
         for (idx, cell) in row.filled() {
             // The notation is not known yet: `1.200` is tried as 1.2 and as 1200.
-            let is_equal = ['.', ','].into_iter().any(|decimal| {
+            let has_mark = |cell: &str| cell.contains(['.', ',']);
+            let has_marks = has_mark(cell) || others.iter().any(|other| has_mark(other.cell(idx)));
+            let is_equal = ['.', ','].into_iter().take(1 + usize::from(has_marks)).any(|decimal| {
                 let terms =
                     others.iter().filter_map(|other| parse_amount(other.cell(idx), decimal));
                 parse_amount(cell, decimal).is_some_and(|total| sums.add_column(total, terms))

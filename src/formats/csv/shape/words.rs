@@ -85,10 +85,10 @@ pub(super) fn is_row_count(line: &str) -> bool {
     let mut words = line.trim_matches(['(', '.']).split_whitespace();
     let (Some(count), Some(noun)) = (words.next(), words.next()) else { return false };
     let is_count = count.bytes().all(|byte| byte.is_ascii_digit() || byte == b',');
-    let is_noun = is_listed(noun, NOUNS) || is_listed(noun.trim_end_matches(')'), NOUNS);
+    let is_noun = || is_listed(noun, NOUNS) || is_listed(noun.trim_end_matches(')'), NOUNS);
     let is_in_parentheses = line.starts_with('(') && line.ends_with(')');
     is_count
-        && is_noun
+        && is_noun()
         && (is_in_parentheses || words.next().is_some_and(|verb| is_listed(verb, VERBS)))
 }
 

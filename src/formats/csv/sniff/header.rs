@@ -30,6 +30,33 @@ pub(super) fn begins_with_names(records: &[Record]) -> bool {
         && kinds.iter().zip(&below).any(is_over_values)
 }
 
+/// Whether the values of `first` are short, not all the same, and not repeated in their columns.
+fn are_distinct_names(first: &Record, records: &[Record]) -> bool {
+    let distinct: std::collections::BTreeSet<_> =
+        first.values.iter().map(|value| value.as_str()).collect();
+    let short = first.values.iter().all(|value| value.len() <= NAME_LEN_MAX_BYTES);
+    // Names that come again as values in their own columns are none; one of many may be (`from,to`
+    // over `Rome,to`), and a whole header that comes again (files put together) is still one.
+    let width = first.values.len();
+    let is_header_again = |record: &&Record| {
+        let pairs = first.values.iter().zip(&record.values);
+        pairs.filter(|(name, value)| name == value).count() * 2 > width.max(2)
+    };
+    let rows: Vec<&Record> =
+        records[1..].iter().filter(|record| !is_header_again(record)).collect();
+    let comes_again = |(idx, name): &(usize, &String)| {
+        !name.is_empty() && rows.iter().any(|row| row.values.get(*idx) == Some(name))
+    };
+    // A long list of different words has the name among them by chance.
+    let is_list = width == 1 && rows.len() >= 100 && {
+        let values = rows.iter().filter_map(|row| row.values.first());
+        values.collect::<HashSet<_>>().len() == rows.len()
+    };
+    let again_count = first.values.iter().enumerate().filter(comes_again).count();
+    let repeats = again_count * 2 > width && !is_list;
+    short && !repeats && (distinct.len() > 1 || first.values.len() == 1)
+}
+
 /// Whether the first record names the columns.
 ///
 /// Its values must all be text; that is a header if a typed column stands below one of them, or if
@@ -61,6 +88,11 @@ pub(super) fn has_header(records: &[Record]) -> bool {
                 .all(|pair| (1500..2200).contains(&pair[0]) && pair[0] + 1 == pair[1]);
         return text_count == first.values.len() || are_years;
     }
+    // The usual case, which needs no type inference of the rows below.
+    let are_all_text = text_count == first.values.len();
+    if are_all_text && are_distinct_names(first, records) {
+        return true;
+    }
     let below = gather_evidence(&records[1..], first.values.len(), &CsvOptions::default());
     let contrast = first_kinds.iter().zip(&below).any(is_over_values);
     // `state,2018` over `Alabama,R+27`: a number over a column that holds none.
@@ -73,30 +105,8 @@ pub(super) fn has_header(records: &[Record]) -> bool {
     if number_over_text && text_count > 0 {
         return true;
     }
-    if text_count == first.values.len() {
-        let distinct: std::collections::BTreeSet<_> =
-            first.values.iter().map(|value| value.as_str()).collect();
-        let short = first.values.iter().all(|value| value.len() <= NAME_LEN_MAX_BYTES);
-        // Names that come again as values in their own columns are none; one of many may be (`from,to`
-        // over `Rome,to`), and a whole header that comes again (files put together) is still one.
-        let width = first.values.len();
-        let is_header_again = |record: &&Record| {
-            let pairs = first.values.iter().zip(&record.values);
-            pairs.filter(|(name, value)| name == value).count() * 2 > width.max(2)
-        };
-        let rows: Vec<&Record> =
-            records[1..].iter().filter(|record| !is_header_again(record)).collect();
-        let comes_again = |(idx, name): &(usize, &String)| {
-            !name.is_empty() && rows.iter().any(|row| row.values.get(*idx) == Some(name))
-        };
-        // A long list of different words has the name among them by chance.
-        let is_list = width == 1 && rows.len() >= 100 && {
-            let values = rows.iter().filter_map(|row| row.values.first());
-            values.collect::<HashSet<_>>().len() == rows.len()
-        };
-        let again_count = first.values.iter().enumerate().filter(comes_again).count();
-        let repeats = again_count * 2 > width && !is_list;
-        return contrast || (short && !repeats && (distinct.len() > 1 || first.values.len() == 1));
+    if are_all_text {
+        return contrast;
     }
     // `Country,2024-01-01` over `Italy,3`: a date over numbers.
     let is_date = |evidence: &Evidence| {

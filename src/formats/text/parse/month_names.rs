@@ -177,7 +177,14 @@ impl<'a> Cursor<'a> {
 
     /// The index of the one entry that the next word names, in full or abbreviated.
     fn name(&mut self, entries: &[&[&str]]) -> Option<usize> {
-        let word = self.word().to_lowercase();
+        let word = self.word();
+        // Most strings are not dates, so the first letters are tested before anything is allocated.
+        let start = word.as_bytes().first_chunk::<3>()?.map(|byte| byte.to_ascii_lowercase());
+        let may_match = |name: &&str| name.as_bytes().first_chunk() == Some(&start);
+        if start.is_ascii() && !entries.iter().any(|names| names.iter().any(may_match)) {
+            return None;
+        }
+        let word = word.to_lowercase();
         let is_abbreviation = (3..=5).contains(&word.chars().count());
         let matches = |name: &&str| *name == word || is_abbreviation && name.starts_with(&word);
         let mut found = (0..entries.len()).filter(|idx| entries[*idx].iter().any(matches));
