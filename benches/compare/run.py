@@ -96,7 +96,10 @@ def warm(tables):
 
 def written(question):
     """The rows of the query that checks written files. It runs apart, because peers fork this process."""
-    program = "import duckdb, sys; print([list(map(str, row)) for row in duckdb.sql(sys.argv[1]).fetchall()])"
+    program = (
+        "import duckdb, sys; duckdb.sql('SET enable_progress_bar = false');"
+        "print([list(map(str, row)) for row in duckdb.sql(sys.argv[1]).fetchall()])"
+    )
     return ast.literal_eval(subprocess.check_output([sys.executable, "-c", program, question.check], text=True))
 
 
