@@ -411,6 +411,17 @@ fn what_is_added_is_read_back_as_it_was_given() {
 }
 
 #[test]
+fn numbers_with_periods_are_not_added_to_decimal_commas() {
+    let files = [("a.csv", "k;v\na;1.200,50\nb;2,25\n")];
+    let refused = in_folder(&files, "INSERT INTO '$' VALUES ('c', 1.125)");
+    assert!(refused.contains("its files have decimal commas"), "{refused}");
+    let script = "INSERT INTO '$' SELECT 'c', replace(1.125::VARCHAR, '.', ','); \
+                  SELECT sum(v) FROM '$'";
+    let total = in_folder(&files, script);
+    assert!(total.contains("1203.875"), "{total}");
+}
+
+#[test]
 fn what_would_be_lost_or_changed_is_refused() {
     let files = [("y=1/m=1/a.csv", "v;day\n1;2024-01-01\n"), ("y=1/.git/HEAD", "")];
     let copy = |how: &str| format!("COPY (SELECT 9 AS v, 1 AS y, 1 AS m) TO '$' ({how})");

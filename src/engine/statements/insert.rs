@@ -55,7 +55,7 @@ impl Session {
                 check_outside_table(path.as_ref(), &places.objects, &places.roots)?;
             }
         }
-        let opened = self.open_target(source, attempt).await?;
+        let (opened, with_decimal_commas) = self.open_target(source, attempt).await?;
         let table = opened.as_dataset().ok_or_else(internal)?;
         let [location] = &source.locations[..] else {
             return Err(
@@ -66,26 +66,36 @@ impl Session {
         self.places().roots.check(&path)?;
         let target = Target::from_dataset(path, table.dataset(), self.places())?;
         let columns: Vec<String> = insert.columns.iter().map(written_name).collect();
-        attempt.insert_columns = insert_columns(&table.dataset().schema, &columns);
+        attempt.insert_columns = InsertColumns {
+            with_decimal_commas,
+            ..insert_columns(&table.dataset().schema, &columns)
+        };
         self.plan_write(query, target, &columns, request, attempt).await
     }
 
     /// Opens the target with its converted columns as VARCHAR. Writers cannot produce notations
-    /// such as `$1,200`, so strings are added as they are given.
-    async fn open_target(&self, source: &Source, attempt: &Attempt) -> Result<OpenTable> {
+    /// such as `$1,200`, so strings are added as they are given. Also returns the names of the
+    /// converted columns that have decimal commas.
+    async fn open_target(
+        &self,
+        source: &Source,
+        attempt: &Attempt,
+    ) -> Result<(OpenTable, Vec<String>)> {
         let (mentioned, spelling) = (HashSet::new(), HashMap::new());
         let opened = self.open_source(&mentioned, source, &spelling, attempt).await?;
         let dataset = opened.as_dataset().ok_or_else(internal)?.dataset();
         let (converted, others): (Vec<_>, Vec<_>) =
             dataset.columns.iter().partition(|column| column.is_converted);
         if converted.is_empty() {
-            return Ok(opened);
+            return Ok((opened, Vec::new()));
         }
+        let with_commas = converted.iter().filter(|column| column.notation.decimal == b',');
+        let with_commas = with_commas.map(|column| column.name.clone()).collect();
         dataset.notes.use_columns(others.iter().map(|column| column.name.as_str()));
         let mut source = source.clone();
         let types = converted.iter().map(|column| (column.name.to_lowercase(), DataType::Utf8View));
         source.options.types.extend(types);
-        self.open_source(&mentioned, &source, &spelling, attempt).await
+        Ok((self.open_source(&mentioned, &source, &spelling, attempt).await?, with_commas))
     }
 }
 
@@ -96,7 +106,7 @@ fn insert_columns(schema: &Schema, listed: &[String]) -> InsertColumns {
     let named = |name: &String| all().find(|field| field.name().eq_ignore_ascii_case(name));
     let fields: Vec<Field> =
         if are_listed { listed.iter().map_while(named).collect() } else { all().collect() };
-    InsertColumns { fields, are_listed }
+    InsertColumns { fields, are_listed, ..InsertColumns::default() }
 }
 
 fn internal() -> Error {

@@ -84,17 +84,39 @@ pub(in crate::engine) struct InsertColumns {
     pub(in crate::engine) fields: Vec<Field>,
     /// Whether the statement lists them, so that the names in the query do not matter.
     pub(in crate::engine) are_listed: bool,
+    /// The names of those that have decimal commas in the files.
+    pub(in crate::engine) with_decimal_commas: Vec<String>,
 }
 
 impl InsertColumns {
-    /// Records which columns of a query are written to VARCHAR columns.
-    fn record_uses(&self, plan: &LogicalPlan, usage: &mut Usage) {
+    /// The column that each column of a query is written to.
+    fn targets(&self, plan: &LogicalPlan) -> Vec<&Field> {
         let named = |name: &str| self.fields.iter().find(|f| f.name().eq_ignore_ascii_case(name));
         let by_name: Option<Vec<&Field>> =
             plan.schema().fields().iter().map(|field| named(field.name())).collect();
         let targets = by_name.filter(|_| !self.are_listed);
-        let targets = targets.unwrap_or_else(|| self.fields.iter().collect());
-        for (origins, target) in usage.outputs.clone().iter().zip(targets) {
+        targets.unwrap_or_else(|| self.fields.iter().collect())
+    }
+
+    /// Refuses fractional numbers for a column with decimal commas: 1.125 would read back as 1125.
+    pub(in crate::engine) fn check_numbers(&self, plan: &LogicalPlan) -> Result<()> {
+        for (field, target) in plan.schema().fields().iter().zip(self.targets(plan)) {
+            let is_fractional = field.data_type().is_floating() || field.data_type().is_decimal();
+            if is_fractional && self.with_decimal_commas.contains(target.name()) {
+                return Err(Error::sql(format!(
+                    "cannot insert numbers into `{}`: its files have decimal commas, but numbers \
+                     are written with periods",
+                    target.name()
+                ))
+                .hint("insert strings in the same notation: replace(x::VARCHAR, '.', ',')"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Records which columns of a query are written to VARCHAR columns.
+    fn record_uses(&self, plan: &LogicalPlan, usage: &mut Usage) {
+        for (origins, target) in usage.outputs.clone().iter().zip(self.targets(plan)) {
             if target.data_type().is_string() {
                 usage.record(origins, &Use::MergedWithString);
             }

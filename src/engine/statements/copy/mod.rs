@@ -88,6 +88,7 @@ impl Session {
         if !is_query(&logical) {
             return Err(Error::sql("only the result of a query can be written to files"));
         }
+        attempt.insert_columns.check_numbers(&logical)?;
         let logical = tie_break::break_ties(logical, attempt.ties)?;
         if let Some(folder) = &mut target.folder {
             // A statement that reads stdin cannot start again with a sort.
