@@ -413,8 +413,21 @@ fn what_is_added_is_read_back_as_it_was_given() {
 #[test]
 fn numbers_with_periods_are_not_added_to_decimal_commas() {
     let files = [("a.csv", "k;v\na;1.200,50\nb;2,25\n")];
-    let refused = in_folder(&files, "INSERT INTO '$' VALUES ('c', 1.125)");
-    assert!(refused.contains("its files have decimal commas"), "{refused}");
+    for statement in [
+        "INSERT INTO '$' VALUES ('c', 1.125)",
+        "COPY (SELECT 'c' AS k, 1.125 AS v) TO '$' (APPEND)",
+        "COPY (SELECT 1.125::DOUBLE AS V, 'c' AS k) TO '$' (APPEND, DELIMITER ';')",
+    ] {
+        let refused = in_folder(&files, statement);
+        assert!(refused.contains("its files have decimal commas"), "{statement}: {refused}");
+    }
+    let script = "COPY (SELECT 'c' AS k, 7 AS v, 1.125 AS w) TO '$' (APPEND); \
+                  SELECT sum(v) FROM '$'";
+    let total = in_folder(&files, script);
+    assert!(total.contains("1209.75"), "{total}");
+    // Another program may add such a file.
+    let mixed = in_folder(&[files[0], ("b.csv", "k,v\nc,1.125\n")], "FROM '$' WHERE k = 'c'");
+    assert!(mixed.contains("c 1.125"), "{mixed}");
     let script = "INSERT INTO '$' SELECT 'c', replace(1.125::VARCHAR, '.', ','); \
                   SELECT sum(v) FROM '$'";
     let total = in_folder(&files, script);

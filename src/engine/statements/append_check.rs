@@ -1,6 +1,7 @@
 //! Checks that appended rows fit the existing files of a directory, so that they are read back as
 //! they were written.
 
+use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -14,8 +15,13 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::nested_types::map_scalar_types;
 use crate::common::sql_type::sql_type_name;
 use crate::dataset::listing::is_hidden;
+use crate::dataset::options::ReadOptions;
 use crate::dataset::schema_merge::widen;
 use crate::dataset::{Dataset, hive_partitions};
+use crate::engine::attempt::Attempt;
+use crate::engine::planner::column_use::decimal_comma_error;
+use crate::engine::planner::open::OpenTable;
+use crate::engine::session::Session;
 use crate::formats::compression::Compression;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::parquet;
@@ -23,6 +29,7 @@ use crate::formats::source_file::SourceFile;
 use crate::formats::text::parse::{DateOrder, Notation};
 use crate::functions::cast::lossless;
 use crate::output::{OutputFormat, has_nanoseconds};
+use crate::sql::binder::tables::{Purpose, Source};
 use crate::storage::sandbox::Sandbox;
 
 /// A column that the rows of a folder have.
@@ -228,6 +235,46 @@ pub(crate) fn check_notation(path: &Path, dataset: &Dataset) -> Result<()> {
     };
     Err(Error::sql(message)
         .hint("convert it first: COPY (FROM 'directory') TO 'new/' (FORMAT parquet)"))
+}
+
+impl Session {
+    /// Refuses fractional numbers for a CSV column with decimal commas: 1.125 would read back as
+    /// 1125. `names` are the names under which the columns of the plan are written.
+    pub(super) async fn check_appended_numbers(
+        &self,
+        directory: &Path,
+        plan: &LogicalPlan,
+        names: &[String],
+        attempt: &Attempt,
+    ) -> Result<()> {
+        let fields = plan.schema().fields().iter().zip(names);
+        let fractional: Vec<&String> = fields
+            .filter(|(field, _)| field.data_type().is_floating() || field.data_type().is_decimal())
+            .map(|(_, name)| name)
+            .collect();
+        if fractional.is_empty() {
+            return Ok(());
+        }
+        let source = Source {
+            id: 0,
+            table: String::new(),
+            locations: vec![directory.to_string_lossy().into_owned()],
+            options: ReadOptions::default(),
+            purpose: Purpose::Read,
+        };
+        // The notes about these files do not concern the statement.
+        let quiet = Attempt { clock: attempt.clock.clone(), ..Attempt::default() };
+        let opened = self.open_source(&HashSet::new(), &source, &HashMap::new(), &quiet).await;
+        // A directory that cannot be read, such as an empty one, has no notation to conflict with.
+        let Some(table) = opened.as_ref().ok().and_then(OpenTable::as_dataset) else {
+            return Ok(());
+        };
+        let conflict = table.dataset().columns.iter().find(|column| {
+            column.notation.decimal == b','
+                && fractional.iter().any(|name| name.eq_ignore_ascii_case(&column.name))
+        });
+        conflict.map_or(Ok(()), |column| Err(decimal_comma_error(&column.name)))
+    }
 }
 
 /// Whether names are those of the columns, but stand elsewhere.

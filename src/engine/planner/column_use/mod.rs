@@ -103,12 +103,7 @@ impl InsertColumns {
         for (field, target) in plan.schema().fields().iter().zip(self.targets(plan)) {
             let is_fractional = field.data_type().is_floating() || field.data_type().is_decimal();
             if is_fractional && self.with_decimal_commas.contains(target.name()) {
-                return Err(Error::sql(format!(
-                    "cannot insert numbers into `{}`: its files have decimal commas, but numbers \
-                     are written with periods",
-                    target.name()
-                ))
-                .hint("insert strings in the same notation: replace(x::VARCHAR, '.', ',')"));
+                return Err(decimal_comma_error(target.name()));
             }
         }
         Ok(())
@@ -122,6 +117,15 @@ impl InsertColumns {
             }
         }
     }
+}
+
+/// The error for fractional numbers that are added to a column with decimal commas.
+pub(in crate::engine) fn decimal_comma_error(column: &str) -> Error {
+    Error::sql(format!(
+        "cannot add numbers to `{column}`: its files have decimal commas, but numbers are written \
+         with periods"
+    ))
+    .hint("write strings in the same notation: replace(x::VARCHAR, '.', ',')")
 }
 
 impl InferredColumn {

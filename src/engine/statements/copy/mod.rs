@@ -89,6 +89,10 @@ impl Session {
             return Err(Error::sql("only the result of a query can be written to files"));
         }
         attempt.insert_columns.check_numbers(&logical)?;
+        if target.adds_unchecked_csv() {
+            let names = shape::names(&logical, bound.headers.as_deref());
+            self.check_appended_numbers(&target.path, &logical, &names, attempt).await?;
+        }
         let logical = tie_break::break_ties(logical, attempt.ties)?;
         if let Some(folder) = &mut target.folder {
             // A statement that reads stdin cannot start again with a sort.
@@ -260,6 +264,17 @@ impl Target {
         self.is_stdout()
             || self.path != Path::new("/dev/null")
                 && self.path.metadata().is_ok_and(|there| !there.is_file() && !there.is_dir())
+    }
+
+    /// Whether COPY adds CSV files to a directory whose columns it has not looked at.
+    fn adds_unchecked_csv(&self) -> bool {
+        let adds = |folder: &Directory| {
+            matches!(folder.options.if_exists, IfExists::Append | IfExists::ReplacePartitions)
+        };
+        matches!(self.format, OutputFormat::Csv | OutputFormat::Tsv)
+            && self.folder.as_ref().is_some_and(adds)
+            && !self.has_columns()
+            && self.path.is_dir()
     }
 
     /// Whether rows are cast to the columns of an existing directory.

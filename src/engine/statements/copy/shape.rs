@@ -92,7 +92,7 @@ fn sorted(logical: &LogicalPlan, keys: Vec<Expr>) -> datafusion::error::Result<L
 }
 
 /// The column names of a plan as the user knows them.
-fn names(logical: &LogicalPlan, headers: Option<&[Option<String>]>) -> Vec<String> {
+pub(super) fn names(logical: &LogicalPlan, headers: Option<&[Option<String>]>) -> Vec<String> {
     let fields = logical.schema().fields();
     let header = |at: usize| headers.filter(|headers| headers.len() == fields.len())?[at].clone();
     (0..fields.len()).map(|at| header(at).unwrap_or_else(|| fields[at].name().clone())).collect()

@@ -352,7 +352,12 @@ impl NumberEvidence {
                 && tally.features.has_any(Features::LONE_GROUP)
                 && !tally.features.has_any(Features::CLEAR_GROUPS)
                 && !(decimal == b'.' && tally.features.has_any(Features::POINT_CURRENCY));
-            return (!is_doubtful).then_some(decimal);
+            // `1.125` may come from a comma-delimited file, in which it is a fraction.
+            let mixes_dialects = decimal == b','
+                && hints.comma_delimited
+                && hints.semicolon_delimited
+                && self.three_decimals.count > 0;
+            return (!is_doubtful && !mixes_dialects).then_some(decimal);
         }
         if point.count < self.count() {
             // As many values need a decimal point as need a decimal comma.
