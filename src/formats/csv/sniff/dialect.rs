@@ -287,6 +287,9 @@ fn is_log(body: &[u8]) -> bool {
     let begins =
         |line: &&[u8]| line.len() >= START.len() && line.iter().zip(START).all(is_digit_or);
     let lines = body.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
+    if !lines.clone().next().is_some_and(|line| begins(&line)) {
+        return false;
+    }
     let lines: Vec<&[u8]> = lines.take(LINES_MAX).collect();
     let cuts = |line: &[u8], delimiter: u8| memchr::memchr_iter(delimiter, line).count();
     // Another delimiter may part the fields of each line.
@@ -298,8 +301,7 @@ fn is_log(body: &[u8]) -> bool {
         return false;
     }
     // Messages may go on behind their first line.
-    lines.first().is_some_and(begins)
-        && lines.iter().filter(|line| begins(line)).count() * 2 > lines.len()
+    lines.iter().filter(|line| begins(line)).count() * 2 > lines.len()
 }
 
 /// The dialects to try, each with its handicap: all but the most usual must earn their place.

@@ -29,6 +29,15 @@ pub(super) fn is_currency(unit: &str) -> bool {
     }
 }
 
+/// Whether three ASCII letters may be the start of a currency.
+pub(super) fn may_start_currency(start: [u8; 3]) -> bool {
+    let starts = |name: &&str| name.as_bytes().first_chunk() == Some(&start);
+    match start.iter().all(u8::is_ascii_uppercase) {
+        true => CODES.iter().any(starts),
+        false => SIGNS.iter().any(starts),
+    }
+}
+
 /// Whether a comma in an amount after this sign is a thousands separator, as in `$1,200`.
 pub(super) fn uses_decimal_point(unit: &str) -> bool {
     matches!(unit, "$" | "US$" | "£" | "¥" | "￥" | "₹" | "₩" | "Rs" | "Rs.")

@@ -139,6 +139,19 @@ impl Notation {
     }
 }
 
+/// Whether a value starts with a word that no number, date or boolean starts with. This rules out
+/// most strings without trying each parser.
+pub(crate) fn starts_with_plain_word(text: &str) -> bool {
+    let Some(start) = text.as_bytes().first_chunk::<3>() else { return false };
+    if !start.iter().all(u8::is_ascii_alphabetic) {
+        return false;
+    }
+    let lower = start.map(|byte| byte.to_ascii_lowercase());
+    !matches!(&lower, b"tru" | b"fal" | b"nan" | b"inf")
+        && !month_names::may_start_date(lower)
+        && !currency::may_start_currency(*start)
+}
+
 /// `true` and `false` in three spellings; where the user named the type, all words that SQL casts.
 pub(crate) fn parse_boolean(text: &[u8], guessed: bool) -> Option<bool> {
     match text {
@@ -165,6 +178,32 @@ pub(crate) fn parse_boolean_letter(text: &[u8]) -> Option<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn typed_values_do_not_start_with_a_plain_word() {
+        for text in [
+            "true",
+            "FALSE",
+            "NaN",
+            "Infinity",
+            "USD 5",
+            "USD -",
+            "lei 3",
+            "Rs. 4",
+            "kr 2",
+            "US$5",
+            "Jan 15 2024",
+            "März 15 2024",
+            "mrz 1 2024",
+            "Mon, 15 Jan 2024",
+            "miércoles 3 enero 2024",
+        ] {
+            assert!(!starts_with_plain_word(text), "{text}");
+        }
+        for text in ["row 1", "Berlin", "user7@mail.example", "https://example.org"] {
+            assert!(starts_with_plain_word(text), "{text}");
+        }
+    }
 
     #[test]
     fn groups_have_three_digits() {

@@ -7,6 +7,7 @@
 //! ```
 
 use std::borrow::Cow;
+use std::sync::LazyLock;
 
 use super::datetime::{Moment, clock_prefix, days_of, full_year, number_prefix, parse_offset};
 
@@ -38,6 +39,25 @@ const WEEKDAYS: [&[&str]; 7] = [
     &["tuesday", "dienstag", "mardi", "martes"],
     &["wednesday", "mittwoch", "mercredi", "miércoles"],
 ];
+
+/// For each pair of lower-case ASCII letters, the set of letters that follow it at the start of a
+/// month or weekday name.
+static NAME_STARTS: LazyLock<[[u32; 26]; 26]> = LazyLock::new(|| {
+    let mut starts = [[0; 26]; 26];
+    let names = MONTHS.iter().chain(&WEEKDAYS).copied().flatten();
+    for start in names.filter_map(|name| name.as_bytes().first_chunk::<3>()) {
+        if start.is_ascii() {
+            let [first, second, third] = start.map(|letter| usize::from(letter - b'a'));
+            starts[first][second] |= 1 << third;
+        }
+    }
+    starts
+});
+
+/// Whether three lower-case ASCII letters start the name of a month or a weekday.
+pub(super) fn may_start_date([first, second, third]: [u8; 3]) -> bool {
+    NAME_STARTS[usize::from(first - b'a')][usize::from(second - b'a')] >> (third - b'a') & 1 == 1
+}
 
 /// A parsed date with its optional time of day.
 #[derive(Debug, Clone, Copy)]
@@ -180,8 +200,7 @@ impl<'a> Cursor<'a> {
         let word = self.word();
         // Most strings are not dates, so the first letters are tested before anything is allocated.
         let start = word.as_bytes().first_chunk::<3>()?.map(|byte| byte.to_ascii_lowercase());
-        let may_match = |name: &&str| name.as_bytes().first_chunk() == Some(&start);
-        if start.is_ascii() && !entries.iter().any(|names| names.iter().any(may_match)) {
+        if start.is_ascii() && !may_start_date(start) {
             return None;
         }
         let word = word.to_lowercase();

@@ -127,6 +127,10 @@ impl Evidence {
             return self.force_text();
         }
         self.value_count += 1;
+        if !has_formats && !notation.adorns_numbers() && parse::starts_with_plain_word(text) {
+            self.string_count += 1;
+            return self.observe_word(text);
+        }
         let trimmed = text.trim_matches(' ');
         let is_number = self.numbers.observe(trimmed, notation);
         // In the user's format, `20240131` is a date as well.
@@ -346,6 +350,9 @@ impl Evidence {
     /// Whether the values are plain strings: not of another type, and not numbers or dates with two
     /// readings either.
     pub fn is_text(&self) -> bool {
+        if self.string_count > 0 {
+            return true;
+        }
         let decision = self.decide();
         let ambiguity = self.reading_of_all_numbers().and_then(|reading| reading.ambiguity);
         decision.data_type == DataType::Utf8View
