@@ -6,6 +6,7 @@ import subprocess
 import clickbench
 import everyday
 import everyday_data
+import tpcds
 from question import Question
 
 
@@ -188,6 +189,7 @@ SUITES = {
     "everyday": (everyday.questions, everyday_data.make, 5_000_000),
     "h2o": (h2o, make_h2o, 10_000_000),
     "1brc": (one_billion, make_one_billion, 100_000_000),
+    "tpcds": (tpcds.questions, tpcds.make, 1),
     "tpch": (tpch, make_tpch, 1),
     "wide": (wide, make_wide, 1),
     "small": (small, make_small, 10_000),
