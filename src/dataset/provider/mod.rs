@@ -278,7 +278,9 @@ fn is_parquet(file: &DatasetFile) -> bool {
 fn distribute_files(files: Vec<PartitionedFile>, task_count: usize) -> Vec<FileGroup> {
     let total: u64 = files.iter().map(PartitionedFile::effective_size).sum();
     let task_count = task_count.clamp(1, files.len().max(1)) as u64;
-    let mut groups: Vec<Vec<PartitionedFile>> = vec![Vec::new(); task_count as usize];
+    let mut groups: Vec<Vec<PartitionedFile>> = (0..task_count)
+        .map(|_| Vec::with_capacity(files.len() / task_count as usize * 9 / 8 + 1))
+        .collect();
     let mut before: u64 = 0;
     for (idx, file) in files.into_iter().enumerate() {
         let len = file.effective_size();

@@ -60,11 +60,16 @@ pub(super) fn match_columns(
     notes: &Notes,
 ) -> Result<Vec<MatchedColumn>> {
     let mut groups: HashMap<String, Vec<Source>> = HashMap::new();
-    for (file, (_, layout)) in files.iter().enumerate() {
-        for (position, column) in layout.columns.iter().enumerate() {
-            groups.entry(column.name.to_lowercase()).or_default().push(Source { file, position });
+    // Most files have the same names as the one before, so names are looked up once for each run.
+    let mut start = 0;
+    for run in files.chunk_by(|(_, one), (_, other)| have_same_names(one, other)) {
+        for (position, column) in run[0].1.columns.iter().enumerate() {
+            let sources = (start..start + run.len()).map(|file| Source { file, position });
+            groups.entry(column.name.to_lowercase()).or_default().extend(sources);
         }
+        start += run.len();
     }
+    groups.values_mut().for_each(|sources| sources.sort_unstable());
     let mut taken: HashSet<String> = groups.keys().cloned().collect();
     let mut groups: Vec<_> = groups.into_iter().collect();
     groups.sort_by_key(|(_, sources)| sources[0]);
@@ -89,6 +94,11 @@ pub(super) fn match_columns(
         }
     }
     Ok(columns)
+}
+
+fn have_same_names(one: &FileLayout, other: &FileLayout) -> bool {
+    one.columns.len() == other.columns.len()
+        && one.columns.iter().zip(&other.columns).all(|(one, other)| one.name == other.name)
 }
 
 /// Whether some row has two of these columns, whose names are equal apart from case.

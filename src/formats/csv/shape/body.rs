@@ -19,13 +19,13 @@ pub(in crate::formats::csv) struct Sample<'a> {
     pub(in crate::formats::csv) cut: bool,
     pub(in crate::formats::csv) dialect: &'a Dialect,
     /// The records that name the columns.
-    pub(in crate::formats::csv) header: &'a [Record],
+    pub(in crate::formats::csv) header: &'a [Record<'a>],
     pub(in crate::formats::csv) names: &'a [String],
 }
 
 /// The data of a sample.
-pub(in crate::formats::csv) struct Body {
-    pub(in crate::formats::csv) rows: Vec<Record>,
+pub(in crate::formats::csv) struct Body<'a> {
+    pub(in crate::formats::csv) rows: Vec<Record<'a>>,
     /// The offset in the excerpt at which the reader starts.
     pub(in crate::formats::csv) start: usize,
     pub(in crate::formats::csv) shape: Shape,
@@ -33,13 +33,13 @@ pub(in crate::formats::csv) struct Body {
 
 impl Sample<'_> {
     /// Finds the data among the records below the header. The excerpt starts at `file_offset`.
-    pub(in crate::formats::csv) fn find_body(
+    pub(in crate::formats::csv) fn find_body<'r>(
         &self,
-        mut records: Vec<Record>,
+        mut records: Vec<Record<'r>>,
         file_offset: u64,
         options: &CsvOptions,
         notes: &mut Vec<FileNote>,
-    ) -> Body {
+    ) -> Body<'r> {
         let (text, width) = (self.excerpt.text, self.names.len());
         let mut start = self.header.last().map_or(0, |record| record.end);
         if options.skip_footer == Some(0) {
@@ -53,10 +53,11 @@ impl Sample<'_> {
             records.retain(|record| record.start < end);
         }
         let mut filter = self.choose_filter(&records, notes);
-        let mut rows: Vec<&Record> = records.iter().filter(|row| filter.keeps(row, text)).collect();
+        let mut rows: Vec<&Record<'_>> =
+            records.iter().filter(|row| filter.keeps(row, text)).collect();
         let candidate_count =
             if self.header.is_empty() { 0 } else { subheader::count_candidates(&rows) };
-        let candidates: Vec<&Record> = rows.drain(..candidate_count).collect();
+        let candidates: Vec<&Record<'_>> = rows.drain(..candidate_count).collect();
         // Later pages of a report repeat the subheaders along with the header.
         rows.retain(|row| !candidates.iter().any(|candidate| candidate.values == row.values));
         if width > 1 {
@@ -89,12 +90,12 @@ impl Sample<'_> {
         Body { rows: records, start, shape: Shape { filter, footer, field_list: None } }
     }
 
-    fn line_of(&self, record: &Record) -> Vec<u8> {
+    fn line_of(&self, record: &Record<'_>) -> Vec<u8> {
         trim_line_ending(&self.excerpt.text[record.start..record.end]).to_vec()
     }
 
     /// Chooses the rules for repeated headers and empty rows.
-    fn choose_filter(&self, records: &[Record], notes: &mut Vec<FileNote>) -> RowFilter {
+    fn choose_filter(&self, records: &[Record<'_>], notes: &mut Vec<FileNote>) -> RowFilter {
         let width = self.names.len();
         let mut filter = RowFilter::default();
         if self.header.last().is_some_and(|names| is_unlike_data(names, records)) {
@@ -119,7 +120,7 @@ impl Sample<'_> {
 
     fn choose_subtotals(
         &self,
-        rows: &[&Record],
+        rows: &[&Record<'_>],
         filter: &mut RowFilter,
         notes: &mut Vec<FileNote>,
     ) {
@@ -132,7 +133,7 @@ impl Sample<'_> {
         }
     }
 
-    fn report_possible_total(&self, row: &Record, column: usize) -> FileNote {
+    fn report_possible_total(&self, row: &Record<'_>, column: usize) -> FileNote {
         let name = self.names.get(column).map_or("", String::as_str).replace('"', "\"\"");
         self.excerpt.note(&format!(
             "{} may be a total, but was read as data; to exclude it: WHERE \"{name}\" IS DISTINCT \
@@ -145,10 +146,10 @@ impl Sample<'_> {
     /// The first of the candidates that are subheaders.
     fn find_subheaders<'r>(
         &self,
-        candidates: &[&'r Record],
-        data: &[&Record],
+        candidates: &[&'r Record<'r>],
+        data: &[&Record<'_>],
         notes: &mut Vec<FileNote>,
-    ) -> Vec<&'r Record> {
+    ) -> Vec<&'r Record<'r>> {
         let mut subheaders = Vec::new();
         for &row in candidates {
             let line = self.excerpt.describe_line(row.start);
@@ -178,7 +179,7 @@ impl Sample<'_> {
     }
 
     /// The end of a total that precedes the rows it sums.
-    fn find_leading_total(&self, rows: &[&Record], notes: &mut Vec<FileNote>) -> Option<usize> {
+    fn find_leading_total(&self, rows: &[&Record<'_>], notes: &mut Vec<FileNote>) -> Option<usize> {
         let (first, others) = rows.split_first().filter(|_| self.names.len() > 1)?;
         let (column, _) = find_label(first)?;
         if others.is_empty() || others.iter().any(|row| row.cell(column) == first.cell(column)) {
@@ -203,9 +204,9 @@ impl Sample<'_> {
 
 /// Whether a row that equals the header must be a repetition. It could be data if the names are
 /// numbers or occur as values, and in a list of words.
-fn is_unlike_data(names: &Record, records: &[Record]) -> bool {
+fn is_unlike_data(names: &Record<'_>, records: &[Record<'_>]) -> bool {
     let shares_first_name =
-        |row: &Record| row.cell(0) == names.cell(0) && row.cell(1) != names.cell(1);
+        |row: &Record<'_>| row.cell(0) == names.cell(0) && row.cell(1) != names.cell(1);
     let width = names.values.len();
     names.filled().any(|(_, name)| !columns::is_typed_value(name))
         && (width > 1 && !records.iter().any(shares_first_name)
@@ -214,15 +215,15 @@ fn is_unlike_data(names: &Record, records: &[Record]) -> bool {
 
 /// Whether rows without values are left over from a spreadsheet, and not rows of NULLs. They are
 /// data where every column has NULLs in other rows too, and where they are frequent.
-fn are_empty_rows_spacing(records: &[Record], width: usize) -> bool {
-    let all: Vec<&Record> = records.iter().collect();
+fn are_empty_rows_spacing(records: &[Record<'_>], width: usize) -> bool {
+    let all: Vec<&Record<'_>> = records.iter().collect();
     let body = match all.len() - footer::count_candidates(&all, width) {
         0 => return records.is_empty() || records.iter().any(|row| !row.is_empty()),
         len => &records[..len],
     };
     let empty_count = body.iter().filter(|row| row.is_empty()).count();
     let has_key = (0..width).any(|idx| {
-        let is_filled = |row: &Record| !row.cell(idx).is_empty() || row.is_empty();
+        let is_filled = |row: &Record<'_>| !row.cell(idx).is_empty() || row.is_empty();
         body.iter().all(|row| is_filled(row) || find_label(row).is_some())
     });
     has_key && (empty_count <= SPACER_ROWS_MAX || empty_count * 4 <= body.len())

@@ -1,18 +1,20 @@
 //! Column profiles: what the sampled rows have in common, so that a row that differs stands out.
 
-use crate::formats::csv::sniff::sample::{Record, evidence_for, is_text};
+use crate::formats::csv::sniff::sample::Record;
+use crate::formats::text::type_inference::ValueKind;
 
 /// The number of values that decide whether a column is typed.
 const VALUES_MAX: usize = 20;
 
 /// Whether a cell is a number, a date, a time or a boolean.
 pub(super) fn is_typed_value(cell: &str) -> bool {
-    !is_text(&evidence_for(cell)) || super::totals::is_amount(cell)
+    ValueKind::of(cell) == ValueKind::Typed || super::totals::is_amount(cell)
 }
 
 /// How many of the first values of a column are typed, and how many are strings.
-fn count_kinds<'a>(rows: impl Iterator<Item = &'a Record>, idx: usize) -> (usize, usize) {
-    let values = rows.map(|row| row.cell(idx)).filter(|cell| !evidence_for(cell).is_empty());
+fn count_kinds<'a>(rows: impl Iterator<Item = &'a Record<'a>>, idx: usize) -> (usize, usize) {
+    let values =
+        rows.map(|row| row.cell(idx)).filter(|cell| ValueKind::of(cell) != ValueKind::Null);
     values.take(VALUES_MAX).fold((0, 0), |(typed, strings), cell| match is_typed_value(cell) {
         true => (typed + 1, strings),
         false => (typed, strings + 1),
@@ -20,13 +22,13 @@ fn count_kinds<'a>(rows: impl Iterator<Item = &'a Record>, idx: usize) -> (usize
 }
 
 /// Whether a column has values, and no string among the first and the last ones.
-pub(super) fn is_typed(rows: &[&Record], idx: usize) -> bool {
+pub(super) fn is_typed(rows: &[&Record<'_>], idx: usize) -> bool {
     matches!(count_kinds(rows.iter().copied(), idx), (1.., 0))
         && count_kinds(rows.iter().rev().copied(), idx).1 == 0
 }
 
 /// Like [`is_typed`], for rows that may still include units and footers.
-pub(in crate::formats::csv) fn is_mostly_typed(rows: &[Record], idx: usize) -> bool {
+pub(in crate::formats::csv) fn is_mostly_typed(rows: &[Record<'_>], idx: usize) -> bool {
     let (typed, strings) = count_kinds(rows.iter(), idx);
     typed > 0 && typed >= strings
 }
@@ -37,7 +39,7 @@ pub(super) fn is_vacant(cell: &str) -> bool {
 }
 
 /// A column that is vacant in `row` although all `others` have a value in it.
-pub(super) fn find_gap(row: &Record, others: &[&Record]) -> Option<usize> {
+pub(super) fn find_gap(row: &Record<'_>, others: &[&Record<'_>]) -> Option<usize> {
     (0..others.first()?.values.len()).find(|&idx| {
         is_vacant(row.cell(idx)) && others.iter().all(|other| !is_vacant(other.cell(idx)))
     })

@@ -214,7 +214,7 @@ impl Tail<'_> {
         let records = read_records(self.dialect, text, false, usize::MAX);
         let rest = &text[records.last()?.end..];
         let is_read_to_end = rest.trim_ascii().is_empty() || self.dialect.comment.is_some();
-        let rows: Vec<&Record> =
+        let rows: Vec<&Record<'_>> =
             records.iter().filter(|row| self.filter.keeps(row, text)).collect();
         let data = &rows[..rows.len() - count_candidates(&rows, self.width)];
         let fitting_count = data.iter().filter(|row| row.values.len() == self.width).count();
@@ -245,7 +245,7 @@ enum Kind {
     Prose,
 }
 
-fn classify(row: &Record, width: usize) -> Option<Kind> {
+fn classify(row: &Record<'_>, width: usize) -> Option<Kind> {
     let Some((_, first)) = row.filled().next() else { return Some(Kind::Empty) };
     let is_alone = row.filled().count() == 1;
     let is_short = row.values.len() < width;
@@ -270,7 +270,7 @@ fn classify(row: &Record, width: usize) -> Option<Kind> {
 }
 
 /// How many of the last rows look like parts of a footer.
-pub(super) fn count_candidates(rows: &[&Record], width: usize) -> usize {
+pub(super) fn count_candidates(rows: &[&Record<'_>], width: usize) -> usize {
     let mut line_count = 0;
     let kinds = rows.iter().rev().map_while(|row| classify(row, width));
     kinds
@@ -284,7 +284,7 @@ pub(super) fn count_candidates(rows: &[&Record], width: usize) -> usize {
 /// Finds the footer in the last rows of a file, which are all its rows if `is_complete`.
 ///
 /// The footer starts at the first candidate that cannot be data, and includes the rules before it.
-pub(super) fn find_ending(rows: &[&Record], width: usize, is_complete: bool) -> Ending {
+pub(super) fn find_ending(rows: &[&Record<'_>], width: usize, is_complete: bool) -> Ending {
     let first_candidate = rows.len() - count_candidates(rows, width);
     if first_candidate == rows.len()
         && let Some((last, others)) = rows.split_last()
@@ -294,8 +294,9 @@ pub(super) fn find_ending(rows: &[&Record], width: usize, is_complete: bool) -> 
     }
     // A total without a label looks like data, so the last data row is judged as well.
     let first_judged = first_candidate.saturating_sub(1);
-    let is_labeled = |row: &&Record| find_label(row).is_some_and(|(_, it)| it != Label::Affixed);
-    let (mut labeled, mut data): (Vec<&Record>, Vec<&Record>) =
+    let is_labeled =
+        |row: &&Record<'_>| find_label(row).is_some_and(|(_, it)| it != Label::Affixed);
+    let (mut labeled, mut data): (Vec<&Record<'_>>, Vec<&Record<'_>>) =
         rows[..first_judged].iter().copied().filter(|row| !row.is_empty()).partition(is_labeled);
     let (mut start, mut doubtful) = (None, None);
     for (idx, &row) in rows.iter().enumerate().skip(first_judged) {
@@ -324,7 +325,7 @@ pub(super) fn find_ending(rows: &[&Record], width: usize, is_complete: bool) -> 
         if is_labeled(&row) { labeled.push(row) } else { data.push(row) }
     }
     let end = start.unwrap_or(rows.len());
-    let is_rule = |row: &Record| classify(row, width) == Some(Kind::Rule);
+    let is_rule = |row: &Record<'_>| classify(row, width) == Some(Kind::Rule);
     let rule_count = match start.is_some() || width > 1 && !data.is_empty() {
         true => rows[..end].iter().rev().take_while(|row| is_rule(row)).count(),
         false => 0,
@@ -336,9 +337,9 @@ pub(super) fn find_ending(rows: &[&Record], width: usize, is_complete: bool) -> 
 /// Decides whether words after the data are a remark. A short or sparse data row must stay, and so
 /// must a truncated one, so that it is reported as an error.
 fn judge_remark(
-    row: &Record,
+    row: &Record<'_>,
     kind: Kind,
-    data: &[&Record],
+    data: &[&Record<'_>],
     width: usize,
     is_apart: bool,
 ) -> Verdict {

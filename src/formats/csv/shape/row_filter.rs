@@ -98,7 +98,7 @@ impl SubtotalPattern {
                 .is_some_and(|found| self.label.is_none_or(|label| label == found))
     }
 
-    pub(super) fn matches_record(&self, record: &Record) -> bool {
+    pub(super) fn matches_record(&self, record: &Record<'_>) -> bool {
         self.matches(|idx| record.cell(idx))
     }
 }
@@ -116,7 +116,7 @@ impl RowFilter {
     }
 
     /// Whether a sampled record of `text` is a row.
-    pub(super) fn keeps(&self, record: &Record, text: &[u8]) -> bool {
+    pub(super) fn keeps(&self, record: &Record<'_>, text: &[u8]) -> bool {
         self.classify(&text[record.start..record.end], |idx| record.cell(idx)).is_none()
     }
 

@@ -8,19 +8,19 @@ use crate::formats::csv::sniff::sample::Record;
 const ROWS_MAX: usize = 3;
 
 /// Whether every value of a record is made of dashes.
-pub(in crate::formats::csv) fn is_dash_row(row: &Record) -> bool {
+pub(in crate::formats::csv) fn is_dash_row(row: &Record<'_>) -> bool {
     !row.is_empty() && row.filled().all(|(_, cell)| is_dashes(cell))
 }
 
 /// Whether most values of a record are units.
-pub(in crate::formats::csv) fn is_units_row(row: &Record) -> bool {
+pub(in crate::formats::csv) fn is_units_row(row: &Record<'_>) -> bool {
     row.filled().filter(|(_, cell)| is_unit(cell) || is_dashes(cell)).count() * 2
         > row.filled().count()
 }
 
 /// How many of the first rows may be subheaders, because they have no number or date.
-pub(super) fn count_candidates(rows: &[&Record]) -> usize {
-    let has_no_values = |row: &Record| !row.filled().any(|(_, cell)| is_typed_value(cell));
+pub(super) fn count_candidates(rows: &[&Record<'_>]) -> usize {
+    let has_no_values = |row: &Record<'_>| !row.filled().any(|(_, cell)| is_typed_value(cell));
     match rows.iter().take(ROWS_MAX + 1).position(|row| !has_no_values(row)) {
         Some(count) => count,
         // In a table of strings, only dashes stand out.
@@ -29,7 +29,7 @@ pub(super) fn count_candidates(rows: &[&Record]) -> usize {
 }
 
 /// Decides whether a candidate is a subheader. `data` are the rows below all candidates.
-pub(super) fn judge_subheader(row: &Record, data: &[&Record]) -> Verdict {
+pub(super) fn judge_subheader(row: &Record<'_>, data: &[&Record<'_>]) -> Verdict {
     if is_dash_row(row) {
         // `-` alone is also how a missing value is written.
         let is_drawn = row.filled().any(|(_, cell)| cell.len() > 1);

@@ -22,14 +22,14 @@ pub(super) enum Verdict {
 }
 
 /// The position and kind of the total label of a row.
-pub(super) fn find_label(row: &Record) -> Option<(usize, Label)> {
+pub(super) fn find_label(row: &Record<'_>) -> Option<(usize, Label)> {
     let mut cells = row.filled().take(LABEL_CELLS_MAX);
     cells.find_map(|(idx, cell)| Some((idx, total_label(cell)?)))
 }
 
 /// Decides whether `row` is the total of `others`, which are all rows of the table if
 /// `is_complete` and a sample otherwise.
-pub(super) fn judge_total(row: &Record, others: &[&Record], is_complete: bool) -> Verdict {
+pub(super) fn judge_total(row: &Record<'_>, others: &[&Record<'_>], is_complete: bool) -> Verdict {
     let has_gap = find_gap(row, others).is_some();
     let Some((idx, label)) = find_label(row) else {
         return judge_unlabeled(row, others, is_complete, has_gap);
@@ -60,7 +60,12 @@ pub(super) fn judge_total(row: &Record, others: &[&Record], is_complete: bool) -
 }
 
 /// Without a known label, only the sums can show a total, and small ones match by chance.
-fn judge_unlabeled(row: &Record, others: &[&Record], is_complete: bool, has_gap: bool) -> Verdict {
+fn judge_unlabeled(
+    row: &Record<'_>,
+    others: &[&Record<'_>],
+    is_complete: bool,
+    has_gap: bool,
+) -> Verdict {
     let nearest = &others[others.len().saturating_sub(OUTLIER_ROWS_MIN)..];
     if !has_gap && !Sums::compare(row, nearest).reaches_sum {
         return Verdict::Data;
@@ -99,7 +104,7 @@ pub(super) enum Subtotals {
 }
 
 /// Looks for subtotals between the data rows.
-pub(super) fn find_subtotals(rows: &[&Record]) -> Subtotals {
+pub(super) fn find_subtotals(rows: &[&Record<'_>]) -> Subtotals {
     let labels: Vec<_> = rows.iter().map(|row| find_label(row)).collect();
     if labels.iter().all(Option::is_none) {
         return Subtotals::None;
@@ -109,7 +114,7 @@ pub(super) fn find_subtotals(rows: &[&Record]) -> Subtotals {
         labels[*idx].is_none() && rows[*idx].filled().any(|(_, cell)| is_amount(cell))
     };
     let positions: Vec<usize> = (0..rows.len()).filter(is_plain).collect();
-    let plain: Vec<&Record> = positions.iter().map(|idx| rows[*idx]).collect();
+    let plain: Vec<&Record<'_>> = positions.iter().map(|idx| rows[*idx]).collect();
     let (Some(&first), Some(&last)) = (positions.first(), positions.last()) else {
         return Subtotals::None;
     };
@@ -164,11 +169,14 @@ struct Sums {
 }
 
 impl Sums {
-    fn compare(row: &Record, others: &[&Record]) -> Self {
+    fn compare(row: &Record<'_>, others: &[&Record<'_>]) -> Self {
         let mut sums = Sums::default();
         for (idx, cell) in row.filled() {
+            if !is_amount(cell) {
+                continue;
+            }
             // The notation is not known yet: `1.200` is tried as 1.2 and as 1200.
-            let has_mark = |cell: &str| cell.contains(['.', ',']);
+            let has_mark = |cell: &str| cell.bytes().any(|byte| matches!(byte, b'.' | b','));
             let has_marks = has_mark(cell) || others.iter().any(|other| has_mark(other.cell(idx)));
             let is_equal = ['.', ','].into_iter().take(1 + usize::from(has_marks)).any(|decimal| {
                 let terms =
@@ -223,6 +231,13 @@ pub(super) fn is_amount(cell: &str) -> bool {
 /// Parses a number approximately, ignoring currency signs and thousands separators. The result is
 /// evidence about a row and never becomes a value.
 fn parse_amount(cell: &str, decimal: char) -> Option<Amount> {
+    if cell.as_bytes().first()?.is_ascii_alphabetic() {
+        return None;
+    }
+    if cell.bytes().all(|byte| byte.is_ascii_digit()) {
+        let value = cell.bytes().fold(0.0, |value, digit| value * 10.0 + f64::from(digit - b'0'));
+        return Some(Amount { value, last_digit: 1.0 });
+    }
     let digits = cell.trim_matches(|c: char| !c.is_alphanumeric() && c != decimal);
     let (integer, fraction) = digits.split_once(decimal).unwrap_or((digits, ""));
     let mut groups = integer.split([',', '.', ' ', '\'', '\u{a0}', '\u{202f}']);

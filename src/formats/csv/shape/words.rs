@@ -2,13 +2,14 @@
 //!
 //! A match is only a suspicion. The callers decide by comparing the row with the rest of the table.
 
+use std::borrow::Cow;
+
 use serde::{Deserialize, Serialize};
 
 use crate::common::units::NULL_WORDS;
 
 /// A longer cell is a sentence, not a label.
 const LABEL_LEN_MAX_BYTES: usize = 60;
-const WORD_LEN_MAX_BYTES: usize = 24;
 
 /// How a cell announces a total.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,39 +32,59 @@ pub(super) fn total_label(cell: &str) -> Option<Label> {
     }
     let cell = cell.trim_matches(|c: char| !c.is_alphanumeric());
     classify_label(cell).or_else(|| {
-        let (first, last) = (cell.split_once([' ', ':'])?.0, cell.rsplit_once(' ')?.1);
+        let first = &cell[..cell.bytes().position(|byte| matches!(byte, b' ' | b':'))?];
+        let last = &cell[cell.bytes().rposition(|byte| byte == b' ')? + 1..];
         classify_label(first).or_else(|| classify_label(last)).map(|_| Label::Affixed)
     })
 }
 
-/// Runs on cells of every sampled row, so it does not allocate.
 #[rustfmt::skip]
+const PLAIN_LABELS: &[&str] = &[
+    "total", "totals", "sum", "summe", "gesamt", "insgesamt", "ergebnis", "totaal", "totale",
+    "totali", "totales", "totaux", "totalt", "somme", "suma", "summa", "soma", "razem",
+    "celkem", "toplam", "i alt", "yhteensä", "összesen", "Összesen", "итого", "Итого",
+    "ИТОГО", "всего", "Всего", "ВСЕГО", "合計", "合计", "計", "합계",
+];
+#[rustfmt::skip]
+const EXPLICIT_LABELS: &[&str] = &[
+    "grand total", "grand totals", "grand_total", "overall total", "sum total", "subtotal",
+    "subtotals", "sub total", "sub-total", "gesamtsumme", "gesamtergebnis", "endsumme",
+    "zwischensumme", "eindtotaal", "subtotaal", "total général", "sous-total",
+    "total general", "total geral", "totale complessivo", "subtotale", "Общий итог", "総計",
+    "总计", "總計", "小計", "小计", "총계", "소계",
+];
+
+/// For each first byte, the lengths of the labels that start with it, as a set of bits.
+static LABEL_LENGTHS: [u32; 256] =
+    add_lengths(add_lengths([0; 256], PLAIN_LABELS), EXPLICIT_LABELS);
+
+const fn add_lengths(mut lengths: [u32; 256], mut labels: &[&str]) -> [u32; 256] {
+    while let [label, rest @ ..] = labels {
+        lengths[label.as_bytes()[0] as usize] |= 1 << label.len();
+        labels = rest;
+    }
+    lengths
+}
+
+/// Runs on cells of every sampled row, so one table lookup rules out most words.
 fn classify_label(word: &str) -> Option<Label> {
-    let mut buffer = [0; WORD_LEN_MAX_BYTES];
-    let lower = buffer.get_mut(..word.len())?;
-    lower.copy_from_slice(word.as_bytes());
-    lower.make_ascii_lowercase();
-    match std::str::from_utf8(lower).ok()? {
-        "total" | "totals" | "sum" | "summe" | "gesamt" | "insgesamt" | "ergebnis" | "totaal"
-        | "totale" | "totali" | "totales" | "totaux" | "totalt" | "somme" | "suma" | "summa"
-        | "soma" | "razem" | "celkem" | "toplam" | "i alt" | "yhteensä" | "összesen" | "Összesen"
-        | "итого" | "Итого" | "ИТОГО" | "всего" | "Всего" | "ВСЕГО" | "合計" | "合计" | "計"
-        | "합계" => Some(Label::Plain),
-        "grand total" | "grand totals" | "grand_total" | "overall total" | "sum total"
-        | "subtotal" | "subtotals" | "sub total" | "sub-total" | "gesamtsumme" | "gesamtergebnis"
-        | "endsumme" | "zwischensumme" | "eindtotaal" | "subtotaal" | "total général"
-        | "sous-total" | "total general" | "total geral" | "totale complessivo" | "subtotale"
-        | "Общий итог" | "総計" | "总计" | "總計" | "小計" | "小计" | "총계" | "소계" => {
-            Some(Label::Explicit)
-        }
-        _ => None,
+    let lengths = LABEL_LENGTHS[usize::from(word.as_bytes().first()?.to_ascii_lowercase())];
+    if lengths.checked_shr(word.len() as u32)? & 1 == 0 {
+        return None;
+    }
+    let is_in = |labels: &[&str]| labels.iter().any(|label| label.eq_ignore_ascii_case(word));
+    match is_in(PLAIN_LABELS) {
+        true => Some(Label::Plain),
+        false => is_in(EXPLICIT_LABELS).then_some(Label::Explicit),
     }
 }
 
 /// Whether a word is in a list of lower-case words that are separated by spaces.
 fn is_listed(word: &str, list: &str) -> bool {
-    let lower = word.to_lowercase();
-    list.split(' ').any(|listed| listed == lower)
+    let lower: Cow<'_, str> =
+        if word.is_ascii() { word.into() } else { word.to_lowercase().into() };
+    let mut words = list.as_bytes().split(|byte| *byte == b' ');
+    words.any(|listed| listed.eq_ignore_ascii_case(lower.as_bytes()))
 }
 
 /// Whether a cell labels a statistic that may accompany a total.

@@ -5,7 +5,7 @@
 
 use super::dialect::{DELIMITERS, Score, score};
 use super::header::{begins_with_names, is_no_name};
-use super::sample::{Record, evidence_for, is_text, read_records, walk_records};
+use super::sample::{Record, is_text_value, read_records, walk_records};
 use crate::formats::csv::dialect::{Dialect, Padding};
 use crate::formats::csv::shape::{is_dash_row, is_mostly_typed};
 use crate::formats::csv::tokenizer::Field;
@@ -33,7 +33,7 @@ impl Usual<'_> {
         self.score.is_some_and(|it| it.width > 1 && it.even > 0.99 && it.preamble == 0)
     }
 
-    fn records(&self, dialect: &Dialect) -> Vec<Record> {
+    fn records(&self, dialect: &Dialect) -> Vec<Record<'_>> {
         read_records(dialect, self.body, self.cut, RECORDS_MAX)
     }
 
@@ -117,7 +117,7 @@ impl Usual<'_> {
         let has_unnamed = || {
             self.records(self.dialect).first().is_some_and(|header| {
                 header.filled().count() < header.values.len()
-                    && header.filled().all(|(_, name)| is_text(&evidence_for(name)))
+                    && header.filled().all(|(_, name)| is_text_value(name))
             })
         };
         let is_even = score(&runs, self.body, self.cut, false).is_some_and(|it| it.even > 0.99);
@@ -125,16 +125,21 @@ impl Usual<'_> {
     }
 
     /// Names, addresses and timestamps contain spaces too, so an even split is not enough.
-    fn judge_spaces(&self, dialect: Dialect, records: &[Record], file: &str) -> Option<Dialect> {
+    fn judge_spaces(
+        &self,
+        dialect: Dialect,
+        records: &[Record<'_>],
+        file: &str,
+    ) -> Option<Dialect> {
         let (first, below) = records.split_first()?;
         let width = first.values.len();
-        let line = |row: &Record| String::from_utf8_lossy(&self.body[row.start..row.end]);
-        if !is_text(&evidence_for(line(&below[0]).trim())) {
+        let line = |row: &Record<'_>| String::from_utf8_lossy(&self.body[row.start..row.end]);
+        if !is_text_value(line(&below[0]).trim()) {
             return None;
         }
         let typed_count = (0..width).filter(|idx| is_mostly_typed(below, *idx)).count();
         let has_runs = records.iter().any(|row| line(row).trim().contains("  "));
-        let has_names = first.filled().all(|(_, cell)| is_text(&evidence_for(cell)));
+        let has_names = first.filled().all(|(_, cell)| is_text_value(cell));
         let is_table = match has_names {
             _ if typed_count == width => true,
             true if typed_count == 0 => has_runs && width > 2 && records.len() > 2,
@@ -151,7 +156,7 @@ impl Usual<'_> {
             false => typed_count >= 2 || typed_count == 1 && has_runs,
         };
         // Single spaces keep the SIMD scanner, and two in a row enclose an empty field.
-        let is_plain = |row: &Record| {
+        let is_plain = |row: &Record<'_>| {
             let line = line(row);
             !line.contains("  ") && line.trim_end_matches(['\r', '\n']) == line.trim()
         };
@@ -165,6 +170,9 @@ impl Usual<'_> {
 /// Numbers and dates are parsed with spaces around them anyway, so a file in which only these are
 /// padded is left to the SIMD scanner.
 pub(super) fn detect_padding(dialect: &Dialect, body: &[u8], cut: bool) -> Padding {
+    if !may_have_padding(dialect, body) {
+        return Padding::None;
+    }
     let (mut leading, mut trailing) = (Share::default(), Share::default());
     let (mut pads_strings, mut is_aligned, mut has_borders) = (false, true, true);
     let mut header: Option<Vec<usize>> = None;
@@ -191,8 +199,7 @@ pub(super) fn detect_padding(dialect: &Dialect, body: &[u8], cut: bool) -> Paddi
             leading.add(idx > 0, starts);
             trailing.add(idx + 1 < fields.len(), ends);
             pads_strings = pads_strings
-                || (starts || ends)
-                    && is_text(&evidence_for(String::from_utf8_lossy(value).trim()));
+                || (starts || ends) && is_text_value(String::from_utf8_lossy(value).trim());
         }
     });
     match leading.is_most() {
@@ -202,6 +209,22 @@ pub(super) fn detect_padding(dialect: &Dialect, body: &[u8], cut: bool) -> Paddi
         true => Padding::After,
         false => Padding::None,
     }
+}
+
+/// Whether a field can start or end with a space, judging by the bytes next to each space.
+fn may_have_padding(dialect: &Dialect, body: &[u8]) -> bool {
+    let Some(delimiter) = dialect.delimiter.filter(|_| dialect.delimiter_rest.is_empty()) else {
+        return true;
+    };
+    // Without short-circuit operators, so that the loop is vectorized.
+    let is_edge = |byte: u8| (byte == delimiter) | (byte == b'\n') | (byte == b'\r');
+    let pairs = body.iter().zip(body.get(1..).unwrap_or_default());
+    !dialect.column_starts.is_empty()
+        || body.starts_with(b" ")
+        || body.ends_with(b" ")
+        || pairs.fold(false, |found, (&left, &right)| {
+            found | ((left == b' ') & is_edge(right)) | (is_edge(left) & (right == b' '))
+        })
 }
 
 #[derive(Default)]

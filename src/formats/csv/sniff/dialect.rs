@@ -8,7 +8,7 @@ use super::delimiter::{Usual, detect_padding};
 use super::directives::Directives;
 use super::header::begins_with_names;
 use super::header_rows::{PREAMBLE_RECORDS_MAX, count_title_rows, is_followed_by_blank_line};
-use super::sample::{evidence_for, is_text, read_records, skip_lines, walk_records};
+use super::sample::{is_text_value, read_records, skip_lines, walk_records};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units;
 use crate::formats::csv::dialect::{CsvOptions, Dialect, Padding};
@@ -323,7 +323,7 @@ fn candidates(body: &[u8], base: &Dialect, options: &CsvOptions) -> Vec<(f64, Di
     };
     let escapes: Vec<Option<u8>> = match options.escape {
         Some(escape) => vec![escape],
-        None if memchr::memmem::find(body, b"\\\"").is_some() => vec![None, Some(b'\\')],
+        None if contains_bytes(body, b"\\\"") => vec![None, Some(b'\\')],
         None => vec![None],
     };
     let mut dialects = Vec::new();
@@ -361,12 +361,22 @@ fn candidates(body: &[u8], base: &Dialect, options: &CsvOptions) -> Vec<(f64, Di
 
 /// Whether a delimiter, a space and a quote follow each other, as in `a, "b, c"`.
 fn has_space_before_quote(body: &[u8], delimiter: u8, quote: Option<u8>) -> bool {
-    quote.is_some_and(|quote| memchr::memmem::find(body, &[delimiter, b' ', quote]).is_some())
+    quote.is_some_and(|quote| contains_bytes(body, &[delimiter, b' ', quote]))
+}
+
+/// Searches for a sequence that ends with a quote. Many files have no quotes, and searching for one
+/// byte needs no set-up.
+fn contains_bytes(body: &[u8], bytes: &[u8]) -> bool {
+    bytes.last().is_some_and(|last| memchr::memchr(*last, body).is_some())
+        && memchr::memmem::find(body, bytes).is_some()
 }
 
 /// `\r` alone ends records where it is much more frequent than `\n` (old Macintosh files): outside
 /// quotes, and not counting how the last line ends.
 fn sniff_newline(body: &[u8]) -> u8 {
+    if memchr::memchr(b'\r', body).is_none() {
+        return b'\n';
+    }
     let body = body.trim_ascii_end();
     let (mut line_feeds, mut returns, mut is_quoted, mut closed_at) = (0, 0, false, None);
     // Within a field a quote is text: `size 5"`. A doubled one goes on.
@@ -418,7 +428,8 @@ pub(super) fn score(
     cut: bool,
     guesses_quote: bool,
 ) -> Option<Score> {
-    let (mut widths, mut empties, mut quoted) = (Vec::<usize>::new(), Vec::new(), false);
+    let (mut widths, mut empties, mut quoted) =
+        (Vec::<usize>::with_capacity(32), Vec::with_capacity(32), false);
     // For each column: texts with quotes, and without.
     let mut texts: Vec<(usize, usize)> = Vec::new();
     let is_apostrophe = guesses_quote && dialect.quote == Some(b'\'');
@@ -456,12 +467,12 @@ pub(super) fn score(
     }
     // The width of most records; ties go to the width of the first one, which is the header.
     let mut counts = std::collections::BTreeMap::new();
-    for &width in &widths {
-        *counts.entry(width).or_insert(0_usize) += 1;
+    for run in widths.chunk_by(|one, other| one == other) {
+        *counts.entry(run[0]).or_insert(0_usize) += run.len();
     }
     let share = |width: usize| counts.get(&width).copied().unwrap_or(0);
-    let width = widths
-        .iter()
+    let width = counts
+        .keys()
         .copied()
         .max_by_key(|&width| (share(width), width == first_width, width))
         .unwrap_or(1);
@@ -517,14 +528,17 @@ fn find_separated_preamble(
         return None;
     }
     let names = read_records(dialect, body, true, start + 1).pop()?;
-    let is_name = |value: &String| value.is_empty() || is_text(&evidence_for(value));
-    (names.values.len() == width && names.values.iter().all(is_name)).then_some(start)
+    let are_names = names.values.iter().all(|value| is_text_value(value));
+    (names.values.len() == width && are_names).then_some(start)
 }
 
 /// Lines that start with `#` before the header are comments: how many there are, and the byte if there
 /// are more of them further down. A line that is cut as the records are is none: it may name the columns
 /// (`#id,name`), or hold data (`#N/A,1`).
 fn sniff_comment(body: &[u8], newline: u8) -> (Option<u8>, usize) {
+    if !body.starts_with(b"#") {
+        return (None, 0);
+    }
     let mut lines = body.split(|byte| *byte == newline);
     let ahead: Vec<&[u8]> = lines.by_ref().take_while(|line| line.starts_with(b"#")).collect();
     // The line that ended the walk.

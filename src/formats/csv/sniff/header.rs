@@ -1,11 +1,12 @@
 //! CSV header detection: decides whether the first record contains column names, by comparing it
 //! with the records below it, and makes the names non-empty and unique.
 
+use std::borrow::Cow;
 use std::collections::HashSet;
 
 use datafusion::arrow::datatypes::DataType;
 
-use super::sample::{Record, evidence_for, gather_evidence, is_text, values_of};
+use super::sample::{Record, evidence_for, gather_evidence, is_text, is_text_value, values_of};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units;
 use crate::formats::csv::dialect::CsvOptions;
@@ -22,7 +23,7 @@ fn is_over_values((name, column): (&Evidence, &Evidence)) -> bool {
 }
 
 /// Whether records begin with names, over at least one column that holds no texts.
-pub(super) fn begins_with_names(records: &[Record]) -> bool {
+pub(super) fn begins_with_names(records: &[Record<'_>]) -> bool {
     let Some((first, below)) = records.split_first() else { return false };
     let kinds: Vec<Evidence> = first.values.iter().map(|value| evidence_for(value)).collect();
     let below = gather_evidence(below, first.values.len(), &CsvOptions::default());
@@ -31,21 +32,21 @@ pub(super) fn begins_with_names(records: &[Record]) -> bool {
 }
 
 /// Whether the values of `first` are short, not all the same, and not repeated in their columns.
-fn are_distinct_names(first: &Record, records: &[Record]) -> bool {
-    let distinct: std::collections::BTreeSet<_> =
-        first.values.iter().map(|value| value.as_str()).collect();
+fn are_distinct_names(first: &Record<'_>, records: &[Record<'_>]) -> bool {
+    let are_different = first.values.windows(2).any(|pair| pair[0] != pair[1]);
     let short = first.values.iter().all(|value| value.len() <= NAME_LEN_MAX_BYTES);
     // Names that come again as values in their own columns are none; one of many may be (`from,to`
     // over `Rome,to`), and a whole header that comes again (files put together) is still one.
     let width = first.values.len();
-    let is_header_again = |record: &&Record| {
+    let is_header_again = |record: &&Record<'_>| {
         let pairs = first.values.iter().zip(&record.values);
         pairs.filter(|(name, value)| name == value).count() * 2 > width.max(2)
     };
-    let rows: Vec<&Record> =
+    let rows: Vec<&Record<'_>> =
         records[1..].iter().filter(|record| !is_header_again(record)).collect();
-    let comes_again = |(idx, name): &(usize, &String)| {
-        !name.is_empty() && rows.iter().any(|row| row.values.get(*idx) == Some(name))
+    let comes_again = |(idx, name): &(usize, &Cow<'_, str>)| {
+        !name.is_empty()
+            && rows.iter().any(|row| row.values.get(*idx).is_some_and(|value| value == *name))
     };
     // A long list of different words has the name among them by chance.
     let is_list = width == 1 && rows.len() >= 100 && {
@@ -54,17 +55,16 @@ fn are_distinct_names(first: &Record, records: &[Record]) -> bool {
     };
     let again_count = first.values.iter().enumerate().filter(comes_again).count();
     let repeats = again_count * 2 > width && !is_list;
-    short && !repeats && (distinct.len() > 1 || first.values.len() == 1)
+    short && !repeats && (are_different || first.values.len() == 1)
 }
 
 /// Whether the first record names the columns.
 ///
 /// Its values must all be text; that is a header if a typed column stands below one of them, or if
 /// all columns are text and the names are distinct. Years as names over numbers count as text.
-pub(super) fn has_header(records: &[Record]) -> bool {
+pub(super) fn has_header(records: &[Record<'_>]) -> bool {
     let Some(first) = records.first() else { return true };
-    let first_kinds: Vec<Evidence> = first.values.iter().map(|value| evidence_for(value)).collect();
-    let text_count = first_kinds.iter().filter(|evidence| is_text(evidence)).count();
+    let text_count = first.values.iter().filter(|value| is_text_value(value)).count();
     let has_names = first.values.iter().any(|value| !value.trim().is_empty());
     let is_rule = |cell: &str| cell.len() > 1 && cell.bytes().all(|byte| b"-=+:".contains(&byte));
     let is_underlined = records
@@ -93,11 +93,12 @@ pub(super) fn has_header(records: &[Record]) -> bool {
     if are_all_text && are_distinct_names(first, records) {
         return true;
     }
+    let first_kinds: Vec<Evidence> = first.values.iter().map(|value| evidence_for(value)).collect();
     let below = gather_evidence(&records[1..], first.values.len(), &CsvOptions::default());
     let contrast = first_kinds.iter().zip(&below).any(is_over_values);
     // `state,2018` over `Alabama,R+27`: a number over a column that holds none.
     let holds_others =
-        |idx: usize| values_of(&records[1..], idx).any(|value| !is_text(&evidence_for(value)));
+        |idx: usize| values_of(&records[1..], idx).any(|value| !is_text_value(value));
     let number_over_text =
         first_kinds.iter().zip(&below).enumerate().any(|(idx, (name, column))| {
             !is_text(name) && !column.is_empty() && is_text(column) && !holds_others(idx)
@@ -135,7 +136,7 @@ pub(super) fn has_header(records: &[Record]) -> bool {
         if !is_year(name) || alike * 5 > below().count() {
             return false;
         }
-        years.push(name.as_str());
+        years.push(&**name);
     }
     let distinct: std::collections::BTreeSet<_> = years.iter().collect();
     // `2023,2024` alone must be years that follow each other.
@@ -149,7 +150,7 @@ pub(super) fn has_header(records: &[Record]) -> bool {
 
 /// Whether the first line of a one-column file is like the lines below it, as in a log or a list of
 /// identifiers, paths or sentences.
-fn is_line_of_data(records: &[Record]) -> bool {
+fn is_line_of_data(records: &[Record<'_>]) -> bool {
     const ID_LEN_MIN_BYTES: usize = 8;
     const SENTENCE_WORDS_MIN: usize = 5;
     let [first, below @ ..] = records else { return false };
@@ -174,13 +175,13 @@ fn is_line_of_data(records: &[Record]) -> bool {
     !line.ends_with(['?', ':'])
         && (has_digit(line) || is_path(line) || !most(&has_digit))
         && kinds.into_iter().any(|kind| kind(line) && most(kind))
-        && most(&|text| is_text(&evidence_for(text)))
+        && most(&|text| is_text_value(text))
 }
 
 /// Reports a header that nothing confirms: one without rows, or the first of a list of strings.
 pub(super) fn report_unconfirmed_header(
-    header: &Record,
-    rows: &[Record],
+    header: &Record<'_>,
+    rows: &[Record<'_>],
     evidence: &[Evidence],
     line_number: u64,
     file_name: &str,
@@ -213,9 +214,9 @@ pub(super) fn report_unconfirmed_header(
 }
 
 /// Whether all records are written alike, digits among their letters: `line 1` over `line 2` is no name.
-fn is_alike(records: &[Record]) -> bool {
+fn is_alike(records: &[Record<'_>]) -> bool {
     const RECORDS_MIN: usize = 4;
-    let shape = |record: &Record| -> Vec<String> {
+    let shape = |record: &Record<'_>| -> Vec<String> {
         let kind = |c: char| {
             if c.is_ascii_digit() {
                 '0'
@@ -225,17 +226,19 @@ fn is_alike(records: &[Record]) -> bool {
                 c
             }
         };
-        let shape = |value: &String| {
+        let shape = |value: &Cow<'_, str>| {
             let mut kinds: Vec<char> = value.chars().map(kind).collect();
             kinds.dedup();
             kinds.into_iter().collect()
         };
         record.values.iter().map(shape).collect()
     };
+    let has_digit = |text: &str| text.bytes().any(|byte| byte.is_ascii_digit());
+    if records.len() < RECORDS_MIN || !records[0].values.iter().any(|value| has_digit(value)) {
+        return false;
+    }
     let first = shape(&records[0]);
-    records.len() >= RECORDS_MIN
-        && first.iter().any(|shape| shape.contains('0'))
-        && records[1..].iter().all(|record| shape(record) == first)
+    records[1..].iter().all(|record| shape(record) == first)
 }
 
 /// Whether a text is a value wherever it stands: an address, or a line that begins with a time.
@@ -263,6 +266,12 @@ pub(super) fn unique_names(
     file_name: &str,
     notes: &mut Vec<FileNote>,
 ) -> Vec<String> {
+    let mut sorted: Vec<&str> = names.iter().map(String::as_str).collect();
+    sorted.sort_unstable();
+    let has_unnamed = sorted.first().is_some_and(|name| name.is_empty());
+    if !has_unnamed && sorted.windows(2).all(|pair| pair[0] != pair[1]) {
+        return names;
+    }
     let mut taken = HashSet::new();
     let unique = names.iter().enumerate().map(|(idx, name)| {
         let wanted = if name.is_empty() { format!("column{}", idx + 1) } else { name.clone() };

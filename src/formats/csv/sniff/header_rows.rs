@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 
 use super::header::begins_with_names;
-use super::sample::{Record, evidence_for, is_text, read_records};
+use super::sample::{Record, is_text_value, read_records};
 use crate::formats::csv::dialect::Dialect;
 use crate::formats::csv::shape::words::is_missing;
 use crate::formats::csv::shape::{is_mostly_typed, is_units_row};
@@ -17,7 +17,7 @@ const TITLED_RECORDS_MAX: usize = 10;
 
 /// The number of records before the header that hold a title or nothing, such as `Sales,,,`.
 pub(super) fn count_title_rows(dialect: &Dialect, body: &[u8], cut: bool) -> usize {
-    let filled = |record: &Record| record.filled().count();
+    let filled = |record: &Record<'_>| record.filled().count();
     let Some(first) = read_records(dialect, body, cut, 1).pop() else { return 0 };
     let width = first.values.len();
     if filled(&first) > 1 && is_followed_by_blank_line(dialect, body, 1) {
@@ -42,7 +42,7 @@ pub(super) fn count_title_rows(dialect: &Dialect, body: &[u8], cut: bool) -> usi
     if let Some(start) = (count + 1..records.len().min(sparse_count + 1)).find(is_set_apart) {
         return start;
     }
-    let is_full = |record: &Record| record.values.len() == width && filled(record) == width;
+    let is_full = |record: &Record<'_>| record.values.len() == width && filled(record) == width;
     // Two columns say too little: `name,` over `a,1` may well be a header.
     let is_title = width > 2 && records.get(count).is_some_and(is_full);
     match count.checked_sub(1) {
@@ -59,20 +59,20 @@ pub(super) fn is_followed_by_blank_line(dialect: &Dialect, body: &[u8], count: u
     matches!(body.get(end..), Some([b'\r', b'\n', ..] | [b'\n', ..]))
 }
 
-fn starts_table(records: &[Record]) -> bool {
+fn starts_table(records: &[Record<'_>]) -> bool {
     has_names_over_values(records) || merge_header_rows(records).is_some()
 }
 
 fn is_name(cell: &str) -> bool {
     let is_year = cell.parse::<u32>().is_ok_and(|year| (1500..=2200).contains(&year));
-    (is_year || is_text(&evidence_for(cell))) && !is_missing(cell)
+    (is_year || is_text_value(cell)) && !is_missing(cell)
 }
 
 /// Whether the first record has only names, and one of them is above a typed column.
-fn has_names_over_values(records: &[Record]) -> bool {
+fn has_names_over_values(records: &[Record<'_>]) -> bool {
     let Some((first, below)) = records.split_first() else { return false };
     let is_contrast = |(idx, name): (usize, &str)| {
-        let is_alike = |row: &Record| is_name(row.cell(idx)) && !row.cell(idx).is_empty();
+        let is_alike = |row: &Record<'_>| is_name(row.cell(idx)) && !row.cell(idx).is_empty();
         let is_repeated = below.iter().any(|row| row.cell(idx) == name);
         !is_repeated && is_mostly_typed(below, idx) && !below.iter().take(3).all(is_alike)
     };
@@ -84,7 +84,7 @@ fn has_names_over_values(records: &[Record]) -> bool {
 /// The column names, if the first record has labels for groups of the names in the second.
 ///
 /// A name from the second row is used as it is, unless it is empty or occurs in several groups.
-pub(super) fn merge_header_rows(records: &[Record]) -> Option<Vec<String>> {
+pub(super) fn merge_header_rows(records: &[Record<'_>]) -> Option<Vec<String>> {
     let [groups, names, below @ ..] = records else { return None };
     let width = names.values.len();
     // A label spans columns by empty cells after it, or by repeating itself.
@@ -129,7 +129,7 @@ pub(super) fn merge_header_rows(records: &[Record]) -> Option<Vec<String>> {
 
 /// Whether the second record fills the gaps of the first with strings. Without a typed column
 /// below them, these may be names or data.
-pub(super) fn may_have_two_rows(records: &[Record]) -> bool {
+pub(super) fn may_have_two_rows(records: &[Record<'_>]) -> bool {
     let [first, second, ..] = records else { return false };
     let mut gaps = (1..first.values.len()).filter(|idx| first.cell(*idx).is_empty()).peekable();
     gaps.peek().is_some()

@@ -16,6 +16,8 @@ mod header_rows;
 mod notes;
 pub(super) mod sample;
 
+use std::borrow::Borrow;
+
 use datafusion::arrow::datatypes::DataType;
 
 use self::dialect::sniff_dialect;
@@ -188,7 +190,7 @@ pub fn sniff(
 
 /// Decides whether the records start with a header, and returns the names if it has two rows.
 fn read_header(
-    records: &[Record],
+    records: &[Record<'_>],
     dialect: &mut Dialect,
     options: &CsvOptions,
     excerpt: &Excerpt<'_>,
@@ -208,7 +210,7 @@ fn read_header(
     }
     // Strings over strings are a row if `columns` names them differently.
     let is_renamed = |names: &Vec<String>| {
-        let is_other = |first: &Record| {
+        let is_other = |first: &Record<'_>| {
             first.values.len() == names.len() && shares_no_name(&first.values, names)
         };
         records.first().is_some_and(is_other) && !begins_with_names(records)
@@ -227,8 +229,8 @@ fn read_header(
     None
 }
 
-fn shares_no_name(own: &[String], names: &[String]) -> bool {
-    !own.iter().any(|own| names.iter().any(|name| own.trim().eq_ignore_ascii_case(name)))
+fn shares_no_name(own: &[impl Borrow<str>], names: &[String]) -> bool {
+    !own.iter().any(|own| names.iter().any(|name| own.borrow().trim().eq_ignore_ascii_case(name)))
 }
 
 /// Chooses between the names in the header, if there is one, and those that the user specified.

@@ -9,7 +9,7 @@ use datafusion::arrow::datatypes::DataType;
 use super::sample::{Record, is_text, values_of};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units;
-use crate::formats::text::parse::parts_by;
+use crate::formats::text::parse::{parts_by, starts_with_plain_word};
 use crate::formats::text::type_inference::{Evidence, NumberHints};
 
 /// Tells each column how the others write their numbers, so that `1.000` beside a column with `2,50`
@@ -38,13 +38,13 @@ pub(super) fn share_number_hints(
 
 /// Says of lines such as `Smith, John` that they may be one column.
 pub(super) fn report_prose(
-    records: &[Record],
+    records: &[Record<'_>],
     evidence: &[Evidence],
     file_name: &str,
     notes: &mut Vec<FileNote>,
 ) {
     let is_prose =
-        |record: &Record| matches!(&record.values[..], [_, second] if second.starts_with(' '));
+        |record: &Record<'_>| matches!(&record.values[..], [_, second] if second.starts_with(' '));
     if records.len() > 1 && records.iter().all(is_prose) && evidence.iter().all(is_text) {
         let note = format!(
             "{file_name}: `{}` was split at the comma; if each line is one value: delim => '\\t', \
@@ -57,7 +57,7 @@ pub(super) fn report_prose(
 
 /// Reports timestamps with a UTC offset, whose date and hour change when they are converted.
 pub(super) fn report_offsets(
-    records: &[Record],
+    records: &[Record<'_>],
     names: &[String],
     evidence: &[Evidence],
     file_name: &str,
@@ -85,17 +85,19 @@ pub(super) fn report_offsets(
 
 /// Says of a header that comes again, as where files were put together, that it is a row there.
 pub(super) fn report_repeated_header(
-    header: &Record,
-    data: &[Record],
+    header: &Record<'_>,
+    data: &[Record<'_>],
     names: &[String],
     file_name: &str,
     notes: &mut Vec<FileNote>,
 ) {
-    let is_again = |record: &&Record| {
+    let is_again = |record: &&Record<'_>| {
         let pairs = record.values.iter().zip(&header.values);
         // Files with a byte order mark keep it where they are put together.
         record.values.len() == header.values.len()
-            && pairs.into_iter().all(|(value, name)| value.trim_start_matches(units::BOM) == name)
+            && pairs
+                .into_iter()
+                .all(|(value, name)| value.trim_start_matches(units::BOM) == &**name)
     };
     if let Some(again) = data.iter().find(is_again) {
         let (name, value) = (&names[0], &header.values[0]);
@@ -129,7 +131,7 @@ fn month_note(name: &str, values: &[&str]) -> Option<FileNote> {
 
 /// Reports dates that stay VARCHAR because their century (`12/31/45`) or day would be a guess.
 pub(super) fn report_short_years(
-    records: &[Record],
+    records: &[Record<'_>],
     names: &[String],
     evidence: &[Evidence],
     file_name: &str,
@@ -143,6 +145,9 @@ pub(super) fn report_short_years(
         false => chrono::NaiveDate::parse_from_str(value, format).is_ok(),
     };
     for (idx, (name, column)) in names.iter().zip(evidence).enumerate() {
+        if values_of(records, idx).next().is_none_or(starts_with_plain_word) {
+            continue;
+        }
         let decision = column.decide();
         if decision.data_type != DataType::Utf8View || decision.ambiguous_order {
             continue;
@@ -153,7 +158,7 @@ pub(super) fn report_short_years(
             value.len() <= "31-Dec-99 12:00:00 PM".len()
                 && value.starts_with(|c: char| c.is_ascii_digit())
         };
-        if values.is_empty() || !values.iter().all(may_be_one) {
+        if !values.iter().all(may_be_one) {
             continue;
         }
         let formats = TIMES.iter().flat_map(|time| DATES.map(|date| format!("{date}{time}")));

@@ -4,11 +4,13 @@
 //! middle of a file can start inside a quoted field, so it counts only if most of its records have
 //! the expected number of fields.
 
+use std::borrow::Cow;
+
 use crate::formats::csv::dialect::{CsvOptions, Dialect};
 use crate::formats::csv::shape::row_filter::RowFilter;
 use crate::formats::csv::tokenizer::{Field, Malformed, Tokenizer, is_blank_line};
 use crate::formats::text::parse::Notation;
-use crate::formats::text::type_inference::Evidence;
+use crate::formats::text::type_inference::{Evidence, ValueKind};
 
 /// Evidence from a piece in the middle or at the end of a file.
 ///
@@ -80,15 +82,15 @@ fn sample_piece(
     piece
 }
 
-pub(crate) struct Record {
-    pub(crate) values: Vec<String>,
+pub(crate) struct Record<'a> {
+    pub(crate) values: Vec<Cow<'a, str>>,
     /// The offset of the record in the sample.
     pub(crate) start: usize,
     /// The offset after the record.
     pub(crate) end: usize,
 }
 
-impl Record {
+impl Record<'_> {
     /// A value without surrounding spaces; empty if the record is too short to have it.
     pub(crate) fn cell(&self, idx: usize) -> &str {
         self.values.get(idx).map_or("", |value| value.trim_ascii())
@@ -106,20 +108,22 @@ impl Record {
 }
 
 /// Reads the complete records of a sample, without blank and comment lines.
-pub(crate) fn read_records(
+pub(crate) fn read_records<'a>(
     dialect: &Dialect,
-    text: &[u8],
+    text: &'a [u8],
     cut: bool,
     count_max: usize,
-) -> Vec<Record> {
+) -> Vec<Record<'a>> {
     let tokenizer = Tokenizer::new(dialect);
-    let mut records = Vec::new();
+    let mut records = Vec::with_capacity(count_max.min(32));
     walk_records(dialect, text, cut, count_max, |fields, end, bytes| {
-        let values = fields
-            .iter()
-            .map(|&field| String::from_utf8_lossy(&tokenizer.value(bytes, field)).into_owned())
-            .collect();
-        records.push(Record { values, start: text.len() - bytes.len(), end });
+        let start = text.len() - bytes.len();
+        let line = std::str::from_utf8(&text[start..end]).ok();
+        let value = |&field: &Field| match line.and_then(|line| line.get(field.start..field.end)) {
+            Some(value) if !field.escaped => Cow::Borrowed(value),
+            _ => Cow::Owned(String::from_utf8_lossy(&tokenizer.value(bytes, field)).into_owned()),
+        };
+        records.push(Record { values: fields.iter().map(value).collect(), start, end });
     });
     records
 }
@@ -180,11 +184,11 @@ fn observe(column: &mut Evidence, value: &str, options: &CsvOptions) {
 }
 
 pub(super) fn gather_evidence(
-    records: &[Record],
+    records: &[Record<'_>],
     width: usize,
     options: &CsvOptions,
 ) -> Vec<Evidence> {
-    let mut evidence = vec![Evidence::default(); width];
+    let mut evidence: Vec<Evidence> = (0..width).map(|_| Evidence::default()).collect();
     for record in records {
         for (column, value) in evidence.iter_mut().zip(&record.values) {
             observe(column, value, options);
@@ -197,7 +201,10 @@ pub(super) fn gather_evidence(
 }
 
 /// The values of a column that are not blank, without blanks around them.
-pub(super) fn values_of(records: &[Record], idx: usize) -> impl Iterator<Item = &str> {
+pub(super) fn values_of<'a>(
+    records: &'a [Record<'a>],
+    idx: usize,
+) -> impl Iterator<Item = &'a str> {
     let values = records.iter().filter_map(move |record| record.values.get(idx));
     values.map(|value| value.trim()).filter(|value| !value.is_empty())
 }
@@ -214,6 +221,11 @@ pub(crate) fn evidence_for(value: &str) -> Evidence {
     let mut evidence = Evidence::default();
     evidence.observe(value, &Notation::default());
     evidence
+}
+
+/// Whether one value alone is not a number, a date, a time or a boolean.
+pub(crate) fn is_text_value(value: &str) -> bool {
+    ValueKind::of(value) != ValueKind::Typed
 }
 
 pub(crate) fn is_text(evidence: &Evidence) -> bool {

@@ -25,7 +25,8 @@ pub(super) fn is_currency(unit: &str) -> bool {
         (Some('$' | '£' | '¥' | '฿' | '＄' | '￡' | '￥' | '\u{20a0}'..='\u{20c0}'), None) => {
             true
         }
-        _ => SIGNS.contains(&unit) || CODES.contains(&unit),
+        _ if unit.bytes().all(|byte| byte.is_ascii_uppercase()) => CODES.contains(&unit),
+        _ => SIGNS.contains(&unit),
     }
 }
 

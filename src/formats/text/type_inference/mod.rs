@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use self::dates::{DateEvidence, DateReading};
 pub(crate) use self::numbers::{Ambiguity, NumberHints};
-use self::numbers::{NumberEvidence, NumberReading};
+use self::numbers::{NumberEvidence, NumberReading, Tally};
 use super::parse::{self, Conversion, DateOrder, Notation};
 use crate::common::units::NULL_WORDS;
 use crate::formats::csv::decode::ColumnSpec;
@@ -104,6 +104,35 @@ impl Decision {
             is_converted: self.is_converted,
             ..ColumnSpec::new(name, self.data_type.clone())
         }
+    }
+}
+
+/// What a single value is in the default notation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ValueKind {
+    /// Empty or a NULL word.
+    Null,
+    /// See [`Evidence::is_text`].
+    Text,
+    /// A number, a date, a time or a boolean.
+    Typed,
+}
+
+impl ValueKind {
+    /// Agrees with the [`Evidence`] of this value alone, but builds none for the usual values.
+    pub(crate) fn of(text: &str) -> Self {
+        if Tally::of_short(text.as_bytes(), b'.').is_some() {
+            return ValueKind::Typed;
+        }
+        if parse::is_null_word(text) {
+            return ValueKind::Null;
+        }
+        if parse::starts_with_plain_word(text) {
+            return ValueKind::Text;
+        }
+        let mut evidence = Evidence::default();
+        evidence.observe(text, &Notation::default());
+        if evidence.is_text() { ValueKind::Text } else { ValueKind::Typed }
     }
 }
 

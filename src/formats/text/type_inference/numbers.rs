@@ -92,7 +92,21 @@ impl Tally {
     }
 
     /// A faster [`Tally::of`] for numbers that a DOUBLE holds whatever their digits are.
-    fn of_short(text: &[u8], decimal: u8) -> Option<Tally> {
+    #[inline]
+    pub(super) fn of_short(text: &[u8], decimal: u8) -> Option<Tally> {
+        if text.first()?.is_ascii_alphabetic() {
+            return None;
+        }
+        if matches!(text, [_] | [b'1'..=b'9', ..])
+            && text.len() <= f64::DIGITS as usize
+            && text.iter().all(u8::is_ascii_digit)
+        {
+            return Some(Tally {
+                count: 1,
+                integer_digits_max: text.len() as u32,
+                ..Tally::default()
+            });
+        }
         let digits = Digits::read(text, 0, text.len(), decimal)?;
         let len = text.len() as u32 - u32::from(digits.negative) - u32::from(digits.has_mark);
         (!digits.zero_first && len <= f64::DIGITS).then(|| Tally {
@@ -389,6 +403,13 @@ impl NumberEvidence {
 
     /// `None` if no value is a number.
     pub(super) fn reading(&self) -> Option<NumberReading> {
+        if self.count() == self.plain.count && self.given_decimal != Some(b',') {
+            // Plain numbers have only one reading.
+            let tally = self.plain;
+            let reading =
+                NumberReading { tally, format: None, ambiguity: None, follows_hints: false };
+            return (tally.count > 0).then_some(reading);
+        }
         let chosen = self.choose_decimal();
         let prefers_comma = || self.tally_with(b',').count > self.tally_with(b'.').count;
         let decimal = chosen.unwrap_or_else(|| if prefers_comma() { b',' } else { b'.' });

@@ -138,3 +138,16 @@ fn narrowest_exact_type() {
     check(&["$5", "12%"], DataType::Utf8View);
     check(&["1,5"], DataType::Utf8View);
 }
+
+#[test]
+fn value_kind_agrees_with_evidence() {
+    let values = "| |0|7|007|-1|1.234|-1.234|0.5|.5|5.|1,234|123456789012345|1e5|NA|NULL|-|row 1|\
+        true|nan|USD 5|Jan 5 2024|2024-01-31|10:30|+49151|t|é";
+    for value in values.split('|') {
+        let mut evidence = Evidence::default();
+        evidence.observe(value, &Notation::default());
+        let kind = super::ValueKind::of(value);
+        assert_eq!(kind == super::ValueKind::Null, evidence.is_empty(), "{value}");
+        assert_eq!(kind != super::ValueKind::Typed, evidence.is_text(), "{value}");
+    }
+}
