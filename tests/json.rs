@@ -41,6 +41,66 @@ fn late_keys_and_types_count_in_a_split_file() {
     assert!(place.ends_with("t.jsonl:9001:7"), "{place}");
 }
 
+/// The result, types and notes of a statement in a new engine, or its error.
+fn outcome(sql: &str) -> String {
+    match Engine::builder().threads(3).build().expect("an engine").query(sql) {
+        Ok(answer) => format!("{answer}\n{:?}\n{:?}", answer.schema(), answer.notes()),
+        Err(error) => format!("{error} {:?}", error.place()),
+    }
+}
+
+#[test]
+fn a_provisional_layout_gives_the_outcome_of_a_complete_inspection() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("t.jsonl").display().to_string();
+    let late_rows = [
+        r#"{"id":1}"#,
+        r#"{"id":0.5}"#,
+        r#"{"id":"7"}"#,
+        r#"{"id":"a","id":1}"#,
+        r#"{"ID":1,"extra":null}"#,
+        r#"{"user":{"late":null}}"#,
+        r#"{"user":{"name":"\ud800"}}"#,
+        r#"{"user":3}"#,
+        r#"{"id":x}"#,
+    ];
+    let queries = [
+        "SELECT sum(length(t.user.name)), max(id) FROM {} t",
+        "SELECT typeof(id) AS type, count(*) FROM {} GROUP BY 1",
+        "FROM {} ORDER BY id NULLS FIRST LIMIT 1",
+        "SELECT id FROM {} LIMIT 1",
+    ];
+    for late_row in late_rows {
+        std::fs::write(&path, rows_ending_with(late_row)).expect("written");
+        for query in queries {
+            let inspected = query.replace("{}", &format!("read_json('{path}', sample_size => -1)"));
+            let sampled = query.replace("{}", &format!("read_json('{path}')"));
+            assert_eq!(outcome(&sampled), outcome(&inspected), "{query} with {late_row}");
+        }
+    }
+}
+
+#[test]
+fn a_wrong_guess_of_a_record_start_is_noticed() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("t.jsonl").display().to_string();
+    let row = format!("{{\"id\":1,\"pad\":\"{}\",\"inner\":\n{{\"id\":5}}}}\n", "x".repeat(1000));
+    std::fs::write(&path, row.repeat(ROW_COUNT)).expect("written");
+    let found = outcome(&format!("SELECT concat_ws(' ', count(*), sum(id)) FROM '{path}'"));
+    assert!(found.contains("9000 9000"), "{found}");
+}
+
+#[test]
+fn a_late_key_is_copied() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let [path, copy] =
+        ["t.jsonl", "t.parquet"].map(|name| dir.path().join(name).display().to_string());
+    std::fs::write(&path, rows_ending_with(LATE_ROW)).expect("written");
+    outcome(&format!("COPY (FROM '{path}') TO '{copy}'"));
+    let found = outcome(&format!("SELECT concat_ws(' ', count(*), count(extra)) FROM '{copy}'"));
+    assert!(found.contains("9001 1"), "{found}");
+}
+
 #[test]
 fn what_the_sample_of_a_stream_lacks_is_reported() {
     let answer = query_stdin(rows_ending_with(LATE_ROW), "SELECT count(t.user) FROM stdin t");

@@ -5,15 +5,18 @@
 //!                  -> inspect those too  -> plan again and execute
 //! ```
 //!
+//! It also tracks the provisional layouts of an attempt (see `formats::json::provisional`).
+//!
 //! Invariant: a file that was not inspected is never read. Which files are inspected depends only
 //! on the statement and the listing, not on the contents of a cache.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::common::error::{Error, ErrorKind};
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::formats::json::{Confirmation, unconfirmed};
 use crate::formats::source_file::SourceFile;
 
 /// Locations of so many files are looked at whole: it takes no time, and shows every column.
@@ -35,9 +38,75 @@ struct Inner {
     all: bool,
     /// Whether the heads of a few files will do: only names are asked for.
     is_glance: bool,
+    /// Whether large JSON files may get provisional layouts.
+    may_sample: bool,
+    /// The datasets of this attempt that have provisional layouts, by their numbers.
+    provisional: HashMap<u64, ProvisionalDataset>,
+}
+
+#[derive(Debug, Default)]
+struct ProvisionalDataset {
+    columns: Vec<String>,
+    files: Vec<Arc<Confirmation>>,
 }
 
 impl FileSelection {
+    /// For a statement that is run. If it `may_sample`, it must call [`Self::check_confirmed`]
+    /// before it has any effect.
+    pub(crate) fn new(may_sample: bool) -> Self {
+        FileSelection(Arc::new(Mutex::new(Inner { may_sample, ..Inner::default() })))
+    }
+
+    pub(super) fn may_sample(&self) -> bool {
+        let inner = self.0.lock();
+        inner.may_sample && !inner.all
+    }
+
+    pub(crate) fn forbid_provisional_layouts(&self) {
+        self.0.lock().may_sample = false;
+    }
+
+    pub(super) fn add_provisional_layouts(&self, dataset: u64, files: Vec<Arc<Confirmation>>) {
+        if !files.is_empty() {
+            self.0.lock().provisional.entry(dataset).or_default().files.extend(files);
+        }
+    }
+
+    /// Names the columns that come from the files of a dataset, for [`Self::require_confirmed`].
+    pub(super) fn name_columns(&self, dataset: u64, names: impl Iterator<Item = String>) {
+        if let Some(dataset) = self.0.lock().provisional.get_mut(&dataset) {
+            dataset.columns = names.collect();
+        }
+    }
+
+    pub(crate) fn has_provisional_layouts(&self) -> bool {
+        !self.0.lock().provisional.is_empty()
+    }
+
+    /// Records that the result depends on the column at a position in the schema of a dataset.
+    pub(crate) fn require_confirmed(&self, dataset: u64, column: usize) {
+        if let Some(dataset) = self.0.lock().provisional.get(&dataset)
+            && let Some(name) = dataset.columns.get(column)
+        {
+            dataset.files.iter().for_each(|file| file.require([name.as_str()]));
+        }
+    }
+
+    /// Fails unless scans have confirmed all provisional layouts of this attempt.
+    pub(crate) fn check_confirmed(&self) -> Result<()> {
+        let inner = self.0.lock();
+        let mut files = inner.provisional.values().flat_map(|dataset| &dataset.files);
+        if files.all(|file| file.is_complete()) { Ok(()) } else { Err(unconfirmed()) }
+    }
+
+    /// Ends a failed attempt. Returns whether it had provisional layouts; later ones then have none.
+    pub(crate) fn discard_provisional_layouts(&self) -> bool {
+        let mut inner = self.0.lock();
+        let had_any = !std::mem::take(&mut inner.provisional).is_empty();
+        inner.may_sample &= !had_any;
+        had_any
+    }
+
     /// For statements that are planned only for the names of their columns.
     pub(crate) fn glance() -> Self {
         FileSelection(Arc::new(Mutex::new(Inner { is_glance: true, ..Inner::default() })))

@@ -54,7 +54,12 @@ impl Dataset {
         let depth = |idx| if is_glance { Depth::Head } else { depth_of(idx, names.len()) };
         let is_sampled = |idx| depth(idx) == Depth::Deep;
         let seen = request.seen.choose(&names, chooses_by_path, is_sampled);
-        let layouts = inspect_files(files, &seen, depth, &known, request.thread_count);
+        // A file that is pruned by its path is not read, so no scan would confirm its layout.
+        let may_sample = request.seen.may_sample() && !chooses_by_path;
+        let look = |idx: usize| known.of(&files[idx], depth(idx), may_sample);
+        let layouts = inspect_files(files, &seen, look, request.thread_count);
+        let provisional = layouts.iter().flatten().filter_map(|layout| layout.confirmation());
+        request.seen.add_provisional_layouts(request.id, provisional.cloned().collect());
         let readable: Vec<(&str, &FileLayout)> = names
             .iter()
             .zip(&layouts)
@@ -106,6 +111,7 @@ impl Dataset {
         check_unpartitioned_files(&readable, &columns, &partitions)?;
         drop_shadowed(&mut columns, &partitions, notes);
         check_types_option(&options, &columns, &partitions)?;
+        request.seen.name_columns(request.id, columns.iter().map(|column| column.name.clone()));
         let has = |name: &str| columns.iter().any(|column| column.name.eq_ignore_ascii_case(name));
         // A column of that name in the files comes first.
         options.filename &= !has(provider::FILENAME);
@@ -302,8 +308,7 @@ fn report_sampling(seen: &[bool], notes: &Notes) {
 fn inspect_files(
     files: &[Arc<SourceFile>],
     seen: &[bool],
-    depth: impl Fn(usize) -> Depth + Sync,
-    known: &Layouts<'_>,
+    inspect: impl Fn(usize) -> Result<Arc<FileLayout>> + Sync,
     thread_count: usize,
 ) -> Vec<Result<Arc<FileLayout>>> {
     let is_remote = files.first().is_some_and(|file| file.outermost().as_object().is_some());
@@ -313,7 +318,7 @@ fn inspect_files(
         false => thread_count.min(files.len() / 4),
     };
     let look = |idx: usize| match seen[idx] {
-        true => known.of(&files[idx], depth(idx)),
+        true => inspect(idx),
         false => Err(file_selection::unseen()),
     };
     let died = |idx: usize| {

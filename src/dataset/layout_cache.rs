@@ -2,9 +2,10 @@
 //! disk.
 //!
 //! Invariant: a cached layout belongs to one version of its file, inspected with the same options
-//! and depth, so results do not depend on the contents of the cache.
+//! and depth, so results do not depend on the contents of the cache. A provisional layout is
+//! never cached.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
@@ -30,6 +31,8 @@ const REMEMBERED_MAX: usize = 200_000;
 #[derive(Debug, Default)]
 pub(crate) struct LayoutCache {
     layouts: Mutex<HashMap<LayoutKey, Arc<FileLayout>>>,
+    /// The files that had a provisional layout. A file that is used again is worth inspecting.
+    sampled: Mutex<HashSet<LayoutKey>>,
     twins: Mutex<HashMap<[FileState; 2], bool>>,
 }
 
@@ -79,14 +82,21 @@ impl<'a> Layouts<'a> {
         Layouts { session, options, options_hash: hasher.finish(), kept }
     }
 
-    /// The layout of a file, which is looked at if nothing is known.
+    /// The layout of a file, which is looked at if nothing is known. With `may_sample`, the layout
+    /// may be provisional.
     ///
     /// # Errors
     /// When it cannot be read or is of no known format.
-    pub(super) fn of(&self, file: &Arc<SourceFile>, depth: Depth) -> Result<Arc<FileLayout>> {
-        let look = || crate::formats::inspect(file, self.options, depth).map(Arc::new);
+    pub(super) fn of(
+        &self,
+        file: &Arc<SourceFile>,
+        depth: Depth,
+        may_sample: bool,
+    ) -> Result<Arc<FileLayout>> {
+        let look =
+            |options: &FormatOptions| crate::formats::inspect(file, options, depth).map(Arc::new);
         if !file.has_state() {
-            return look();
+            return look(self.options);
         }
         let key = (file.name.clone(), file.state(), self.options_hash, depth);
         if let Some(known) = self.session.get(&key) {
@@ -94,7 +104,10 @@ impl<'a> Layouts<'a> {
         }
         let layout = match self.kept(file).filter(|kept| kept.depth == depth) {
             Some(kept) => Arc::new(kept.layout.clone()),
-            None => look()?,
+            None if may_sample && !self.session.sampled.lock().contains(&key) => {
+                look(&FormatOptions { may_sample, ..self.options.clone() })?
+            }
+            None => look(self.options)?,
         };
         self.session.put(key, &layout);
         Ok(layout)
@@ -151,7 +164,8 @@ impl<'a> Layouts<'a> {
                 now.extend(self.kept(file).cloned());
                 continue;
             };
-            let is_inferred = layout.csv().is_some() || layout.json().is_some();
+            let is_inferred = layout.csv().is_some()
+                || layout.json().is_some() && layout.confirmation().is_none();
             let Some(state) = is_inferred.then(|| file.state_key()).flatten() else { continue };
             has_large_json |= layout.json().is_some() && file.identity.len >= LARGE_LEN_MIN_BYTES;
             let known = self.kept.get(&state).filter(|known| known.depth == depth);
@@ -175,6 +189,14 @@ impl LayoutCache {
     }
 
     fn put(&self, key: LayoutKey, layout: &Arc<FileLayout>) {
+        if layout.confirmation().is_some() {
+            let mut sampled = self.sampled.lock();
+            if sampled.len() >= REMEMBERED_MAX {
+                sampled.clear();
+            }
+            sampled.insert(key);
+            return;
+        }
         let mut known = self.layouts.lock();
         if known.len() >= REMEMBERED_MAX {
             known.clear();
@@ -213,7 +235,7 @@ mod tests {
     ) -> Vec<Arc<FileLayout>> {
         let (session, options) = (LayoutCache::default(), FormatOptions::default());
         let known = Layouts::load(&session, Some(cache), "location", files, &options);
-        let layouts: Vec<_> = files.iter().map(|file| known.of(file, depth)).collect();
+        let layouts: Vec<_> = files.iter().map(|file| known.of(file, depth, false)).collect();
         let looked_at = files.iter().zip(&layouts);
         known.keep(
             Some(cache),

@@ -20,6 +20,7 @@ use super::params::Params;
 use super::planner::Planned;
 use super::planner::open::reads_stdin;
 use super::planning_timeout::PlanningTimer;
+use super::sampling::{fail_unless_confirmed, hold_until_confirmed};
 use super::session::Session;
 use super::statement::Statement;
 use super::statements::copy::Target;
@@ -103,9 +104,16 @@ impl Session {
         attempt.seen.settle();
         let Planned { kind, schema, plan, ready, target } = planned;
         let Some(plan) = plan else {
+            attempt.seen.check_confirmed()?;
             return Ok(AnswerStream::finished(schema, kind, ready, attempt));
         };
-        let mut batches = self.execute(plan, Arc::clone(&schema), attempt).await?;
+        let batches = self.execute(plan, Arc::clone(&schema), attempt).await?;
+        let mut batches = match &target {
+            Some(target) if !target.is_pipe() => {
+                fail_unless_confirmed(batches, attempt.seen.clone())
+            }
+            _ => hold_until_confirmed(batches, attempt.seen.clone()),
+        };
         if let Some(target) = target {
             return self.write(target, schema, batches, attempt).await;
         }

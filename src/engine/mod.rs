@@ -20,6 +20,7 @@ mod preserve_order;
 mod remote;
 mod retry;
 mod runtime;
+mod sampling;
 mod session;
 mod settings;
 mod statement;

@@ -2,7 +2,8 @@
 //!
 //! A statement runs again when a value does not fit the inferred type of its column (the type is
 //! widened), when it runs out of memory (with a plan that spills), when a file changes under it,
-//! when a sample of its files is not enough, and when it needs other types than the inferred ones.
+//! when a sample of its files or of their rows is not enough, and when it needs other types than the
+//! inferred ones.
 
 use super::answer::AnswerStream;
 use super::attempt::{Attempt, catch_panic};
@@ -66,8 +67,8 @@ impl Session {
         let mut uses_merge_joins = uses_spill_plan;
         let mut sorts_partitions = false;
         let mut change_count = 0;
-        let seen = FileSelection::default();
-        let overrides = TypeOverrides::default();
+        let seen = FileSelection::new(self.may_sample(&statement));
+        let mut overrides = TypeOverrides::default();
         loop {
             let notes = Notes::default();
             for note in &widened {
@@ -97,6 +98,16 @@ impl Session {
             stop.gate.come_back();
             if attempt.has_emitted_rows {
                 return Err(attempt.locate_error(error, &self.shared.engine).await);
+            }
+            // Whatever failed may be due to a provisional layout, and so may the chosen types.
+            if seen.discard_provisional_layouts() {
+                overrides = TypeOverrides::default();
+                if !matches!(error.kind(), ErrorKind::Limit | ErrorKind::Interrupted) {
+                    // The next attempt inspects at least the same files.
+                    seen.sees_more_after(&error);
+                    attempt.stop.handle.watch(None);
+                    continue;
+                }
             }
             if overrides.take_changed() || seen.sees_more_after(&error) {
                 continue;

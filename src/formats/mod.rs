@@ -173,6 +173,11 @@ impl FileLayout {
         }
     }
 
+    /// What scans have confirmed, if the layout is provisional.
+    pub(crate) fn confirmation(&self) -> Option<&Arc<json::Confirmation>> {
+        self.json()?.confirmation.as_ref()
+    }
+
     /// The footer, if this is a Parquet file.
     pub(crate) fn parquet(&self) -> Option<&ParquetLayout> {
         match &self.details {
@@ -285,4 +290,6 @@ pub(crate) struct FormatOptions {
     pub csv: CsvOptions,
     /// Options of workbooks.
     pub excel: excel::ExcelOptions,
+    /// Whether inspection may return a provisional layout. The engine sets this, not the user.
+    pub may_sample: bool,
 }

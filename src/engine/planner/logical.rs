@@ -2,12 +2,15 @@
 //!
 //! The retries are chosen by the text of DataFusion's errors; `tests/workarounds` checks that text.
 
+use std::collections::BTreeSet;
+
 use datafusion::error::DataFusionError;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 
+use super::lineage::Usage;
 use crate::common::error::Result;
 use crate::engine::attempt::Attempt;
 use crate::engine::session::Session;
@@ -25,6 +28,12 @@ impl Session {
         attempt.clock.check()?;
         unsupported::check_plan(&plan)?;
         check_sample(&plan, attempt)?;
+        if attempt.seen.has_provisional_layouts() {
+            // The type of a column can matter although the optimized plan does not read it.
+            for origin in Usage::of(&plan, &BTreeSet::new(), false).used {
+                attempt.seen.require_confirmed(origin.dataset, origin.column);
+            }
+        }
         match &attempt.inputs {
             Some(inputs) => inputs.review(plan, attempt),
             None => Ok(plan),

@@ -112,6 +112,9 @@ impl Session {
         if reads_stdin(&attempt.sources) || has_natural_join(statement) {
             attempt.seen.see_all();
         }
+        if reads_pipe(&attempt.sources) {
+            attempt.seen.forbid_provisional_layouts();
+        }
         // A column takes the case of an earlier column of the same name.
         let columns = self.columns(statement, &[]).await.into_iter();
         let mut spelling: HashMap<String, String> =
@@ -281,6 +284,14 @@ impl Session {
 /// Whether a source is standard input, which cannot be read twice.
 pub(in crate::engine) fn reads_stdin(sources: &[Source]) -> bool {
     sources.iter().flat_map(|source| &source.locations).any(|location| location == "stdin")
+}
+
+/// Whether a source is a named pipe or a device, which a second attempt could not read again.
+fn reads_pipe(sources: &[Source]) -> bool {
+    let is_pipe = |location: &String| {
+        std::fs::metadata(location).is_ok_and(|found| !found.is_file() && !found.is_dir())
+    };
+    sources.iter().flat_map(|source| &source.locations).any(is_pipe)
 }
 
 /// Turns on the virtual columns that the statement mentions, and returns their names.

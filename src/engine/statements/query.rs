@@ -49,6 +49,7 @@ impl Session {
                 let command =
                     self.materialize_input(command, has_query, keeps_order, attempt).await?;
                 drop(timer);
+                attempt.seen.check_confirmed()?;
                 self.execute_command(command, attempt).await
             }
         }

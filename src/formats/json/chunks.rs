@@ -11,9 +11,9 @@ use std::sync::Arc;
 
 use super::inspect::{Findings, observe_records, too_many_keys};
 use super::observe::{COLUMNS_MAX, Observer};
-use super::record_options;
 use super::records::{Next, Position, Records, State};
 use super::shape::{Member, merge_members};
+use super::{record_options, thread_count};
 use crate::common::error::{Place, Result};
 use crate::common::parallel::in_parallel;
 use crate::formats::csv::dialect::CsvOptions;
@@ -67,12 +67,6 @@ pub(super) fn inspect(
     Ok(findings)
 }
 
-/// The number of threads of the engine. The threads on which a dataset inspects many files at once
-/// are outside its runtime, so they do not start more threads.
-fn thread_count() -> usize {
-    tokio::runtime::Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers())
-}
-
 fn open(file: &Arc<SourceFile>, options: &CsvOptions, from: Position, end: u64) -> Result<Records> {
     let len = file.identity.len;
     let input = file.read_piece(from.offset, end.clamp(from.offset, len), len)?;
@@ -92,7 +86,7 @@ fn inspect_chunk(
 }
 
 /// The likely first record of each chunk, beginning with the start of the file.
-fn guess_starts(
+pub(super) fn guess_starts(
     file: &Arc<SourceFile>,
     options: &CsvOptions,
     chunk_len: u64,

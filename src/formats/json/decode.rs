@@ -274,6 +274,11 @@ impl ObjectDecoder {
         self.targets.push(self.match_key(key).unwrap_or(Target::Skip));
     }
 
+    /// The number of distinct keys that were expected or found.
+    pub(super) fn key_count(&self) -> usize {
+        self.targets.len()
+    }
+
     fn match_key(&self, key: &str) -> Option<Target> {
         if let Some(idx) = self.by_name.get(key) {
             return Some(Target::Decode(*idx));

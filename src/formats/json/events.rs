@@ -41,8 +41,18 @@ impl Events {
         }
     }
 
+    pub(super) fn has_duplicate_keys(&self) -> bool {
+        self.counts.keys().any(|(event, _)| *event == Event::DuplicateKey)
+    }
+
     /// Moves the events to the notes of the statement. One note serves all files.
-    pub(super) fn report(&mut self, file: &str, notes: &Notes) {
+    /// `uncounted_lines` gives the number of lines before the one that the reader took for the first.
+    pub(super) fn report(
+        &mut self,
+        file: &str,
+        notes: &Notes,
+        uncounted_lines: impl Fn() -> Option<u64>,
+    ) {
         for ((event, path), (count, line)) in std::mem::take(&mut self.counts) {
             let (kind, subject) = match event {
                 Event::DuplicateKey => (
@@ -78,7 +88,10 @@ impl Events {
                     format!("replaced unpaired surrogate escapes in `{path}` with U+FFFD"),
                 ),
             };
-            notes.tally(kind, &subject, count, || format!("{file}:{line}"));
+            notes.tally(kind, &subject, count, || match uncounted_lines() {
+                Some(before) => format!("{file}:{}", before + line),
+                None => file.to_string(),
+            });
         }
         for (path, count) in self.rounded.drain(..) {
             let subject =

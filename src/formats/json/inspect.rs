@@ -1,23 +1,26 @@
 //! JSON inspection: finds the columns of a file.
 //!
 //! Any object may have a key or a type that no earlier one had, so a local file is inspected
-//! completely. A stream cannot be read twice and an object would be downloaded twice, so of those
-//! only the start is inspected, and the reader reports what that sample lacked.
+//! completely, unless its scan will do that (see `provisional`). A stream cannot be read twice and
+//! an object would be downloaded twice, so of those only the start is inspected, and the reader
+//! reports what that sample lacked.
 
+use std::collections::HashSet;
 use std::io::Cursor;
 use std::sync::Arc;
 
 use super::observe::{COLUMNS_MAX, Observer};
 use super::records::{Next, Position, Records};
 use super::shape::{Member, Shape};
-use super::{JsonLayout, chunks, open_text, record_options};
+use super::{JsonLayout, chunks, open_text, record_options, with_read_ahead};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::units::show_count;
 use crate::formats::compression::Compression;
 use crate::formats::csv::Depth;
 use crate::formats::csv::dialect::CsvOptions;
+use crate::formats::csv::reject::OnError;
 use crate::formats::source_file::SourceFile;
-use crate::formats::{FileColumn, FileLayout, FormatDetails, Found, InputFormat};
+use crate::formats::{FileColumn, FileLayout, FormatDetails, FormatOptions, Found, InputFormat};
 
 /// A sample has at least this many records, unless `sample_size` asks for more.
 const SAMPLE_RECORDS_MIN: usize = 2000;
@@ -25,6 +28,11 @@ const SAMPLE_RECORDS_MIN: usize = 2000;
 const SAMPLE_LEN_BYTES: usize = 4 * 1024 * 1024;
 /// The same for most objects of a large dataset.
 const SHORT_SAMPLE_LEN_BYTES: usize = 256 * 1024;
+/// A shorter file is always inspected completely.
+const PROVISIONAL_FILE_LEN_MIN_BYTES: u64 = 1024 * 1024;
+/// A provisional layout is inferred from this fraction of the length of a file, up to a maximum.
+const PROVISIONAL_SAMPLE_DIVISOR: u64 = 16;
+const PROVISIONAL_SAMPLE_LEN_MAX_BYTES: u64 = 1024 * 1024;
 
 /// What inspecting a file or a part of it found.
 #[derive(Default)]
@@ -32,6 +40,8 @@ pub(super) struct Findings {
     pub(super) members: Vec<Member>,
     /// Whether records may follow that were not inspected.
     pub(super) is_sample: bool,
+    /// Whether scans must confirm the findings.
+    pub(super) is_provisional: bool,
     pub(super) checkpoints: Vec<Position>,
 }
 
@@ -42,10 +52,12 @@ pub(super) struct Findings {
 pub(super) fn inspect(
     file: &Arc<SourceFile>,
     compression: Compression,
-    options: &CsvOptions,
+    options: &FormatOptions,
     depth: Depth,
 ) -> Result<FileLayout> {
-    let mut findings = find(file, compression, options, depth)?;
+    let (may_sample, options) = (options.may_sample, &options.csv);
+    let sampled = if may_sample { sample_local_file(file, compression, options)? } else { None };
+    let mut findings = sampled.map_or_else(|| find(file, compression, options, depth), Ok)?;
     if options.all_varchar {
         for member in &mut findings.members {
             member.shape = Shape::default();
@@ -88,13 +100,51 @@ fn find(
         drop(input);
         return chunks::inspect(file, options, chunks::CHUNK_LEN_BYTES);
     }
+    let input = with_read_ahead(input, file, compression)?;
     let mut records =
         Records::new(input, &file.name, record_options(options), Position::default(), u64::MAX);
     let len = if depth == Depth::Deep { SAMPLE_LEN_BYTES } else { SHORT_SAMPLE_LEN_BYTES };
     let mut observer = Observer::new(options);
     let is_enough = |count, offset| count >= record_count && offset >= len as u64;
     let is_sample = observe_records(&mut records, &mut observer, is_enough)?;
-    Ok(Findings { members: observer.finish(), is_sample, checkpoints: Vec::new() })
+    Ok(Findings { members: observer.finish(), is_sample, ..Findings::default() })
+}
+
+/// Provisional findings from the start of a large local file, if scans can confirm them. Only the
+/// start is used, because columns are ordered by their first appearance.
+fn sample_local_file(
+    file: &Arc<SourceFile>,
+    compression: Compression,
+    options: &CsvOptions,
+) -> Result<Option<Findings>> {
+    let (len, notation) = (file.identity.len, &options.notation);
+    // With these options, the rows or the notes depend on columns that a scan does not decode.
+    let needs_all_columns = options.on_error != OnError::Error
+        || options.all_varchar
+        || options.sample_rows.is_some()
+        || notation.date_format.is_some()
+        || notation.timestamp_format.is_some();
+    let is_local = file.path().is_some() && file.archive_entry().is_none();
+    if needs_all_columns || !is_local || len < PROVISIONAL_FILE_LEN_MIN_BYTES {
+        return Ok(None);
+    }
+    let (input, is_utf8) = open_text(file.read_all()?, &file.name, compression, options.encoding)?;
+    let mut records =
+        Records::new(input, &file.name, record_options(options), Position::default(), u64::MAX);
+    let sample_len = (len / PROVISIONAL_SAMPLE_DIVISOR).min(PROVISIONAL_SAMPLE_LEN_MAX_BYTES);
+    let mut observer = Observer::new(options);
+    observe_records(&mut records, &mut observer, |_, offset| offset >= sample_len)?;
+    let members = observer.finish();
+    // Whether keys that differ only by case are one column depends on every object.
+    let names: HashSet<String> = members.iter().map(|key| key.name.to_lowercase()).collect();
+    if members.is_empty() || names.len() < members.len() {
+        return Ok(None);
+    }
+    let checkpoints = match is_utf8 && compression == Compression::None {
+        true => chunks::guess_starts(file, options, chunks::CHUNK_LEN_BYTES)?.split_off(1),
+        false => Vec::new(),
+    };
+    Ok(Some(Findings { members, is_sample: false, is_provisional: true, checkpoints }))
 }
 
 /// Inspects the head of a stream, which is kept in memory for its reader.
@@ -128,7 +178,7 @@ fn sample_stream(
             }
         }
         if is_final || record_count >= options.sample_rows.unwrap_or(1) {
-            return Ok(Findings { members: observer.finish(), is_sample, checkpoints: Vec::new() });
+            return Ok(Findings { members: observer.finish(), is_sample, ..Findings::default() });
         }
         len = len.saturating_mul(4);
     }

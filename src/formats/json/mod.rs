@@ -4,6 +4,7 @@
 //! tokenizer, records (bytes to validated objects)
 //!   -> inspect, chunks, observe (keys and types)  ->  layout with shapes and checkpoints
 //!   -> reader, decode (requested columns)         ->  batches
+//!   -> provisional (confirms a layout that was inferred from the start of a file)
 //! ```
 //!
 //! Invariant: scalars are inferred and parsed by the same rules as CSV values, so `3.75` in an
@@ -15,6 +16,8 @@ mod events;
 mod inspect;
 mod keys;
 mod observe;
+mod provisional;
+mod read_ahead;
 mod reader;
 mod records;
 mod shape;
@@ -30,6 +33,8 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::observe::shape_of;
+pub(crate) use self::provisional::{Confirmation, unconfirmed};
+use self::read_ahead::ReadAhead;
 use self::records::{Position, RecordOptions};
 pub(crate) use self::shape::{Member, Shape};
 use super::compression::Compression;
@@ -45,6 +50,9 @@ use super::{
     Capabilities, Detection, FileFormat, FileLayout, FilePart, FormatOptions, ReadRequest, Rows,
 };
 use crate::common::error::{Error, Result};
+
+/// A shorter compressed file is not worth a thread for its decompression.
+const READ_AHEAD_LEN_MIN_BYTES: u64 = 256 * 1024;
 
 /// The JSON format.
 pub(super) struct JsonFormat;
@@ -101,7 +109,7 @@ impl FileFormat for JsonFormat {
         options: &FormatOptions,
         depth: Depth,
     ) -> Result<FileLayout> {
-        inspect::inspect(file, compression, &options.csv, depth)
+        inspect::inspect(file, compression, options, depth)
     }
 
     fn open(
@@ -134,13 +142,17 @@ pub struct JsonLayout {
     pub(crate) is_stream: bool,
     /// Whether only the first objects were inspected.
     is_sample: bool,
-    /// Positions of records at which a task can start to read, in ascending order.
+    /// Positions of records at which a task can start to read, in ascending order. In a
+    /// provisional layout they are guesses, without line numbers.
     checkpoints: Vec<Position>,
     /// The encoding, if the user gave one.
     encoding: Option<&'static Encoding>,
     on_error: OnError,
     record_len_max_bytes: usize,
     all_varchar: bool,
+    /// Set if the layout is provisional.
+    #[serde(skip)]
+    pub(super) confirmation: Option<Arc<Confirmation>>,
 }
 
 impl JsonLayout {
@@ -154,6 +166,10 @@ impl JsonLayout {
             on_error: options.on_error,
             record_len_max_bytes: record_options(options).len_max_bytes,
             all_varchar: options.all_varchar,
+            confirmation: findings.is_provisional.then(|| {
+                let null_words = options.null_words.clone().unwrap_or_default();
+                Arc::new(Confirmation::new(file.identity.len, null_words))
+            }),
         }
     }
 
@@ -233,6 +249,26 @@ fn detect_encoding(head: &[u8]) -> &'static Encoding {
         [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => UTF_16BE,
         _ => UTF_8,
     }
+}
+
+/// The number of threads of the engine. The threads on which a dataset inspects many files at once
+/// are outside its runtime, so they do not start more threads.
+fn thread_count() -> usize {
+    tokio::runtime::Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers())
+}
+
+/// The text of a file that is read to its end, decompressed on another thread if that pays.
+fn with_read_ahead(
+    text: Box<dyn Read + Send>,
+    file: &SourceFile,
+    compression: Compression,
+) -> Result<Box<dyn Read + Send>> {
+    let is_large = file.path().is_some() && file.identity.len >= READ_AHEAD_LEN_MIN_BYTES;
+    if compression == Compression::None || !is_large || thread_count() == 1 {
+        return Ok(text);
+    }
+    let text = ReadAhead::spawn(text).map_err(|error| Error::io("read", &file.name, &error))?;
+    Ok(Box::new(text))
 }
 
 /// Decompresses the bytes of a file and converts them to UTF-8. Also returns whether they were

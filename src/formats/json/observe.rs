@@ -56,7 +56,31 @@ impl Observer {
     }
 
     pub(super) fn finish(self) -> Vec<Member> {
-        self.columns.finish()
+        self.columns.members()
+    }
+}
+
+/// Collects the types of the values of one column, without date formats.
+pub(super) struct ColumnObserver {
+    context: Context,
+    values: ValueObserver,
+}
+
+impl ColumnObserver {
+    pub(super) fn new(null_words: Vec<String>) -> Self {
+        let context =
+            Context { notation: Notation::default(), null_words, unescaper: Unescaper::default() };
+        ColumnObserver { context, values: ValueObserver::default() }
+    }
+
+    #[inline]
+    pub(super) fn observe(&mut self, value: Value<'_>) {
+        self.values.observe(value, NESTING_MAX, &mut self.context);
+    }
+
+    /// The shape of the values so far.
+    pub(super) fn shape(&self) -> Shape {
+        self.values.shape()
     }
 }
 
@@ -71,7 +95,7 @@ pub(crate) fn shape_of(json: &str, options: &CsvOptions) -> Shape {
         }
         _ => observer.scalars.evidence.force_text(),
     }
-    observer.finish()
+    observer.shape()
 }
 
 /// The objects at one path.
@@ -135,10 +159,10 @@ impl ObjectObserver {
         idx
     }
 
-    fn finish(self) -> Vec<Member> {
-        let members = self.members.into_iter().map(|member| Member {
-            name: member.name,
-            shape: member.values.finish(),
+    fn members(&self) -> Vec<Member> {
+        let members = self.members.iter().map(|member| Member {
+            name: member.name.clone(),
+            shape: member.values.shape(),
             has_case_twin: member.has_case_twin,
         });
         members.collect()
@@ -187,12 +211,12 @@ impl ValueObserver {
         }
     }
 
-    fn finish(self) -> Shape {
+    fn shape(&self) -> Shape {
         Shape {
-            evidence: self.scalars.evidence,
+            evidence: self.scalars.evidence.clone(),
             has_strings: self.scalars.has_strings,
-            item: self.items.map(|items| Box::new(items.finish())),
-            members: self.objects.map(|objects| objects.finish()),
+            item: self.items.as_ref().map(|items| Box::new(items.shape())),
+            members: self.objects.as_ref().map(|objects| objects.members()),
             is_opaque: self.is_opaque,
         }
     }

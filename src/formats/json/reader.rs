@@ -4,6 +4,7 @@
 //!
 //! Invariant: whatever is skipped or replaced by NULL is counted in a note.
 
+use std::io::{BufRead, BufReader};
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
@@ -14,9 +15,10 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
 
 use super::decode::{Basis, Context, Decoder, Mismatch, ObjectDecoder};
+use super::provisional::{Verifier, unconfirmed};
 use super::records::{Next, Position, RecordOptions, Records, excerpt};
 use super::tokenizer::Value;
-use super::{JsonLayout, open_text};
+use super::{JsonLayout, open_text, with_read_ahead};
 use crate::common::error::{Detail, Error, ErrorCode, Place, Result, TypeMismatch};
 use crate::common::notes::{Counts, NoteKind};
 use crate::common::sql_type::sql_type_name;
@@ -47,7 +49,7 @@ pub(super) fn open(
         }
         None => {
             let (input, _) = open_text(file.read_all()?, &file.name, compression, layout.encoding)?;
-            (input, Position::default(), u64::MAX)
+            (with_read_ahead(input, file, compression)?, Position::default(), u64::MAX)
         }
     };
     let options = RecordOptions {
@@ -56,7 +58,26 @@ pub(super) fn open(
     };
     let records = Records::new(input, &file.name, options, from, end);
     let mut reader = JsonReader::new(records, layout, request);
+    reader.verifier = Verifier::new(layout, &reader.policy.specs, from.offset, end)?;
+    if reader.verifier.is_some() && from.offset > 0 {
+        reader.uncounted = Some((Arc::clone(file), from.offset));
+    }
     Ok(rows_of(move || reader.next_batch()))
+}
+
+/// The number of newlines before an offset of a file, unless it cannot be read.
+fn count_lines(file: &Arc<SourceFile>, end: u64) -> Option<u64> {
+    let (mut input, mut count) =
+        (BufReader::with_capacity(1 << 18, file.read_range(0, end).ok()?), 0);
+    loop {
+        let block = input.fill_buf().ok()?;
+        let len = block.len();
+        if len == 0 {
+            return Some(count);
+        }
+        count += memchr::memchr_iter(b'\n', block).count() as u64;
+        input.consume(len);
+    }
 }
 
 struct JsonReader {
@@ -66,6 +87,12 @@ struct JsonReader {
     policy: ErrorPolicy,
     /// The rows that earlier batches returned.
     rows_before: i64,
+    /// Set while a provisional layout is being confirmed.
+    verifier: Option<Verifier>,
+    /// The number of top-level keys in the layout.
+    key_count: usize,
+    /// The file and the offset at which reading began, if the line number there is not known.
+    uncounted: Option<(Arc<SourceFile>, u64)>,
 }
 
 /// Applies `on_error`.
@@ -97,7 +124,16 @@ impl JsonReader {
         layout.members.iter().for_each(|member| columns.expect_key(&member.name));
         let (request, on_error) = (Arc::clone(request), layout.on_error);
         let policy = ErrorPolicy { request, specs, on_error, is_sample: layout.is_sample };
-        JsonReader { records, columns, context: Context::default(), policy, rows_before: 0 }
+        JsonReader {
+            records,
+            columns,
+            context: Context::default(),
+            policy,
+            rows_before: 0,
+            verifier: None,
+            key_count: layout.members.len(),
+            uncounted: None,
+        }
     }
 
     fn next_batch(&mut self) -> Result<Option<RecordBatch>> {
@@ -118,12 +154,26 @@ impl JsonReader {
             }
         }
         if kept.is_empty() {
+            if let Some(verifier) = self.verifier.take() {
+                verifier.finish(self.records.position())?;
+            }
             return Ok(None);
+        }
+        if let Some(verifier) = &self.verifier {
+            // Of a key that appears twice, the verifier has seen only the last value.
+            if self.columns.key_count() > self.key_count || self.context.events.has_duplicate_keys()
+            {
+                return Err(unconfirmed());
+            }
+            verifier.check_types()?;
         }
         let batch = self.finish_batch(kept);
         let (name, notes) = (self.records.file_name(), &self.policy.request.notes);
         let batch = batch.map_err(|error| Error::data(error.to_string()).at(Place::file(name)))?;
-        self.context.events.report(name, notes);
+        self.context.events.report(name, notes, || match &self.uncounted {
+            Some((file, offset)) => count_lines(file, *offset),
+            None => Some(0),
+        });
         Counts::bump(&notes.counts().rows_read, batch.num_rows() as u64);
         Ok(Some(batch))
     }
@@ -139,6 +189,9 @@ impl JsonReader {
                 decoder.push_null();
                 continue;
             };
+            if let Some(verifier) = &mut self.verifier {
+                verifier.observe(idx, value);
+            }
             decoder.push(value, records, context);
             if !context.mismatches.is_empty() {
                 is_kept &= self.policy.handle_mismatches(idx, value, records, context)?;

@@ -68,6 +68,37 @@ impl Shape {
         }
     }
 
+    /// Whether a column of this shape is read in the same way if it also has the other values.
+    pub(super) fn covers(&self, other: &Shape) -> bool {
+        let mut merged = self.clone();
+        merged.merge(other);
+        self.is_read_like(&merged, self.is_nested())
+    }
+
+    /// Compares the shape with one that it was merged into.
+    fn is_read_like(&self, merged: &Shape, is_in_nested_column: bool) -> bool {
+        let has_same_items = match (&self.item, &merged.item) {
+            (Some(item), Some(merged)) => item.is_read_like(merged, true),
+            (item, merged) => item.is_none() && merged.is_none(),
+        };
+        let has_same_members = match (&self.members, &merged.members) {
+            (Some(members), Some(merged)) => {
+                members.len() == merged.len()
+                    && members.iter().zip(merged).all(|(member, merged)| {
+                        member.has_case_twin == merged.has_case_twin
+                            && member.shape.is_read_like(&merged.shape, true)
+                    })
+            }
+            (members, merged) => members.is_none() && merged.is_none(),
+        };
+        has_same_items
+            && has_same_members
+            && (self.is_opaque, self.has_strings) == (merged.is_opaque, merged.has_strings)
+            // Nested strings are VARCHAR whatever they spell.
+            && (is_in_nested_column && self.has_strings
+                || is_decided_alike(&self.evidence, &merged.evidence))
+    }
+
     /// The type of a nested column, or of a part of one. Values that have no common type are
     /// VARCHAR.
     pub(crate) fn data_type(&self) -> DataType {
@@ -94,6 +125,24 @@ impl Shape {
         }
         decision.data_type
     }
+}
+
+/// Whether schema merging draws the same conclusions from both, also together with other files.
+fn is_decided_alike(one: &Evidence, other: &Evidence) -> bool {
+    let conclusions = |evidence: &Evidence| {
+        // Next to the fractions of another file, the size of integers decides the type.
+        let mut with_fraction = evidence.clone();
+        with_fraction.observe_number("0.5");
+        (
+            [evidence.decide(), with_fraction.decide()],
+            evidence.decide_for_majority(),
+            evidence.words_among_others().to_vec(),
+            evidence.is_empty(),
+            evidence.has_only_quoted_numbers(),
+        )
+    };
+    // Which date orders remain possible matters to other files, and a decision does not show it.
+    !one.decide().ambiguous_order && conclusions(one) == conclusions(other)
 }
 
 /// Adds the keys of other objects, matched by their exact spelling.

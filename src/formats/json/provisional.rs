@@ -1,0 +1,140 @@
+//! Provisional layouts: the layout of the start of a local file, confirmed by the scans that use it.
+//!
+//! A statement that reads a whole file sees everything that inspection would have seen, so the file
+//! need not be parsed twice. Each scan infers the types of the columns that it decodes, and fails
+//! if they, the top-level keys or the guessed ends of its pieces differ from the layout.
+//!
+//! Invariant: once [`Confirmation::is_complete`] holds, a complete inspection would have given the
+//! statement the same columns, and the same types for those that it uses.
+
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::DataType;
+use parking_lot::Mutex;
+
+use super::JsonLayout;
+use super::observe::ColumnObserver;
+use super::records::Position;
+use super::shape::Shape;
+use super::tokenizer::Value;
+use crate::common::error::{Error, Result};
+use crate::formats::csv::decode::ColumnSpec;
+
+/// What the scans of one attempt at a statement have confirmed of a provisional layout.
+#[derive(Debug)]
+pub(crate) struct Confirmation {
+    file_len: u64,
+    /// The words that are read as NULL.
+    null_words: Vec<String>,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The columns that the statement uses.
+    required: HashSet<String>,
+    /// The columns that were confirmed in each byte range, whose keys are confirmed as well.
+    pieces: BTreeMap<(u64, u64), HashSet<String>>,
+}
+
+impl Confirmation {
+    pub(super) fn new(file_len: u64, null_words: Vec<String>) -> Self {
+        Confirmation { file_len, null_words, state: Mutex::default() }
+    }
+
+    /// Adds columns whose type matters to the statement, even if no scan decodes them.
+    pub(crate) fn require<'a>(&self, columns: impl IntoIterator<Item = &'a str>) {
+        self.state.lock().required.extend(columns.into_iter().map(str::to_lowercase));
+    }
+
+    /// Whether all required columns were confirmed from the start of the file to its end.
+    pub(crate) fn is_complete(&self) -> bool {
+        let (state, mut covered) = (self.state.lock(), 0);
+        for (&(start, end), columns) in &state.pieces {
+            if start <= covered && state.required.is_subset(columns) {
+                covered = covered.max(end);
+            }
+        }
+        covered >= self.file_len
+    }
+}
+
+/// The error of an attempt that must be repeated with completely inspected files.
+pub(crate) fn unconfirmed() -> Error {
+    Error::internal("the layout of a JSON file was not confirmed by its scan")
+}
+
+/// Compares the records of one piece of a file with its provisional layout.
+pub(super) struct Verifier {
+    confirmation: Arc<Confirmation>,
+    start: u64,
+    /// Where the next piece is assumed to begin, if there is one.
+    next: Option<Position>,
+    /// For each decoded column: its name, its shape in the layout and its values in this piece.
+    columns: Vec<(String, Shape, ColumnObserver)>,
+}
+
+impl Verifier {
+    /// `None` if the layout is not provisional.
+    ///
+    /// # Errors
+    /// When a type depends on more than a scan of this file can confirm.
+    pub(super) fn new(
+        layout: &JsonLayout,
+        specs: &[ColumnSpec],
+        start: u64,
+        end: u64,
+    ) -> Result<Option<Self>> {
+        let Some(confirmation) = layout.confirmation.clone() else { return Ok(None) };
+        confirmation.require(specs.iter().map(|spec| spec.name.as_str()));
+        let mut columns = Vec::with_capacity(specs.len());
+        for spec in specs {
+            let name = spec.name.to_lowercase();
+            let member = layout.members.iter().find(|member| member.name.to_lowercase() == name);
+            let shape = member.map(|member| member.shape.clone()).unwrap_or_default();
+            // The scale of a DECIMAL that other files call for depends on every digit in this one.
+            let is_shared_decimal = member.is_some()
+                && spec.guessed
+                && has_decimals(&spec.data_type)
+                && spec.data_type != shape.data_type();
+            if is_shared_decimal || spec.source_name.is_some() {
+                return Err(unconfirmed());
+            }
+            columns.push((name, shape, ColumnObserver::new(confirmation.null_words.clone())));
+        }
+        let next = layout.position_at(end).ok();
+        Ok(Some(Verifier { confirmation, start, next, columns }))
+    }
+
+    #[inline]
+    pub(super) fn observe(&mut self, column_idx: usize, value: Value<'_>) {
+        self.columns[column_idx].2.observe(value);
+    }
+
+    /// Fails if a value so far changes how its column is read.
+    pub(super) fn check_types(&self) -> Result<()> {
+        let mut columns = self.columns.iter();
+        let holds = columns.all(|(_, shape, values)| shape.covers(&values.shape()));
+        if holds { Ok(()) } else { Err(unconfirmed()) }
+    }
+
+    /// Records the piece as confirmed, if it ends where the next one was assumed to begin.
+    pub(super) fn finish(self, end: Position) -> Result<()> {
+        if self.next.is_some_and(|next| (next.offset, next.state) != (end.offset, end.state)) {
+            return Err(unconfirmed());
+        }
+        let range = (self.start, self.next.map_or(self.confirmation.file_len, |next| next.offset));
+        let names = self.columns.into_iter().map(|(name, ..)| name);
+        self.confirmation.state.lock().pieces.entry(range).or_default().extend(names);
+        Ok(())
+    }
+}
+
+fn has_decimals(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::Struct(fields) => fields.iter().any(|field| has_decimals(field.data_type())),
+        DataType::List(item) => has_decimals(item.data_type()),
+        other => other.is_decimal(),
+    }
+}
