@@ -22,7 +22,6 @@ pub mod cluster;
 #[doc(hidden)]
 #[forbid(unsafe_code)]
 pub mod cli;
-#[forbid(unsafe_code)]
 mod common;
 #[cfg(feature = "shell")]
 #[forbid(unsafe_code)]

@@ -1,6 +1,7 @@
 //! Types that every layer uses: errors, notes, units, SQL type names and the commit gate.
 
 pub(crate) mod commit_gate;
+pub(crate) mod cpu;
 pub(crate) mod error;
 #[cfg(test)]
 pub(crate) mod generated_docs;

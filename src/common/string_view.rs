@@ -1,11 +1,33 @@
-//! Garbage collection of string view arrays, whose views point into buffers shared with other
-//! arrays.
+//! Construction and garbage collection of string view arrays, whose views point into buffers shared
+//! with other arrays.
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions};
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, GenericByteViewArray, RecordBatch, RecordBatchOptions,
+};
+use datafusion::arrow::buffer::{Buffer, NullBuffer, ScalarBuffer};
 use datafusion::arrow::datatypes::{BinaryViewType, ByteViewType, DataType, StringViewType};
 use datafusion::arrow::error::ArrowError;
+
+/// The longest value that a view holds itself.
+pub(crate) const INLINE_LEN_MAX: usize = 12;
+
+/// Builds an array without validating each value. Debug builds do validate.
+///
+/// # Safety
+/// The arguments must be valid for [`GenericByteViewArray::try_new`].
+#[expect(unsafe_code, reason = "callers have validated the values in bulk")]
+pub(crate) unsafe fn array_from_valid_views<T: ByteViewType>(
+    views: ScalarBuffer<u128>,
+    buffers: Arc<[Buffer]>,
+    nulls: Option<NullBuffer>,
+) -> GenericByteViewArray<T> {
+    debug_assert!(T::validate(&views, &buffers).is_ok());
+    debug_assert!(nulls.as_ref().is_none_or(|nulls| nulls.len() == views.len()));
+    // SAFETY: by the promise of the caller.
+    unsafe { GenericByteViewArray::new_unchecked(views, buffers, nulls) }
+}
 
 /// The same values. Texts or bytes are copied into buffers of their own if those that they point into hold more than
 /// `waste_max` times what they use.
@@ -14,6 +36,16 @@ pub(crate) fn compact(array: &ArrayRef, waste_max: f64) -> ArrayRef {
         DataType::Utf8View => own_buffers::<StringViewType>(array, waste_max),
         DataType::BinaryView => own_buffers::<BinaryViewType>(array, waste_max),
         _ => Arc::clone(array),
+    }
+}
+
+/// Copies the values of a few selected rows out of long buffers, so that an operator that keeps the
+/// rows does not keep, or account for, those buffers.
+pub(crate) fn release_unused_buffers(array: ArrayRef) -> ArrayRef {
+    const SHARED_LEN_MAX_BYTES: usize = 64 * 1024;
+    match array.get_buffer_memory_size() > SHARED_LEN_MAX_BYTES + 16 * array.len() {
+        true => compact(&array, 4.0),
+        false => array,
     }
 }
 

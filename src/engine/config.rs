@@ -33,8 +33,6 @@ pub(super) fn session_state(engine: &Inner) -> SessionState {
         max_scan_bytes: engine.options.max_scan_bytes,
         ..Settings::default()
     });
-    // Hash aggregation gets the dictionary codes of cached strings from it.
-    config = config.with_extension(Arc::new(engine.column_cache.clone()));
     let options = config.options_mut();
     // Decimal literals are exact.
     options.sql_parser.parse_float_as_decimal = true;

@@ -36,6 +36,7 @@ use datafusion::physical_plan::{
 use futures::TryStreamExt;
 use parquet::arrow::arrow_reader::RowSelection;
 
+use super::parquet_scan::SelectiveParquetSource;
 use crate::common::units::format_counted;
 use crate::formats::file_source::FilePlan;
 
@@ -104,6 +105,10 @@ impl LateColumns {
         let scan = FileScanConfigBuilder::from(self.scan.clone())
             .with_file_groups(groups.collect())
             .build();
+        let scan = match SelectiveParquetSource::new(&scan)? {
+            Some(source) => source.into_config(&scan).build(),
+            None => scan,
+        };
         let scan: Arc<dyn ExecutionPlan> = DataSourceExec::from_data_source(scan);
         let schema = scan.schema();
         let found = collect_partitioned(scan, context).await?;

@@ -29,9 +29,11 @@ pub(crate) mod aggregate_cache;
 pub(crate) mod expr;
 pub(crate) mod external_sort;
 pub(crate) mod hash_aggregate;
+pub(crate) mod hash_join;
 pub(crate) mod late_materialization;
 pub(crate) mod normalized_key;
 pub(crate) mod ordered_coalesce;
+pub(crate) mod parquet_scan;
 pub(crate) mod partitioned_top_n;
 pub(crate) mod progress;
 pub(crate) mod property_barrier;
@@ -46,12 +48,75 @@ pub(crate) mod window;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateInputMode, AggregateMode};
+
+pub(crate) type Expr = Arc<dyn PhysicalExpr>;
+
+/// The indices of the columns that some expressions refer to, in ascending order.
+pub(crate) fn column_indices<'a>(exprs: impl IntoIterator<Item = &'a Expr>) -> Vec<usize> {
+    let columns = exprs.into_iter().flat_map(collect_columns);
+    let mut indices: Vec<usize> = columns.map(|column| column.index()).collect();
+    indices.sort_unstable();
+    indices.dedup();
+    indices
+}
+
+/// Replaces each column of an expression by the expression at its index.
+///
+/// # Errors
+/// Those of rebuilding the expression.
+pub(crate) fn substitute_columns(expr: &Expr, columns: &[Expr]) -> Result<Expr> {
+    let replace = |expr: Expr| {
+        Ok(match expr.downcast_ref::<Column>() {
+            Some(column) => Transformed::yes(Arc::clone(&columns[column.index()])),
+            None => Transformed::no(expr),
+        })
+    };
+    // Bottom-up, so that a replacement is not rewritten again.
+    Arc::clone(expr).transform_up(replace).data()
+}
+
+/// The indices of the set bits.
+fn set_indices(bits: &BooleanBuffer) -> Vec<u32> {
+    /// For each byte, the indices of its set bits.
+    static BYTES: [[u8; 8]; 256] = {
+        let (mut bytes, mut at) = ([[0; 8]; 256], 0_usize);
+        while at < 256 * 8 {
+            let (byte, bit) = (at / 8, at % 8);
+            bytes[byte][(byte & ((1 << bit) - 1)).count_ones() as usize] =
+                (byte >> bit & 1) as u8 * bit as u8;
+            at += 1;
+        }
+        bytes
+    };
+    crate::common::cpu::with_best_instructions(
+        #[inline(always)]
+        || {
+            let (mut indices, mut count) = (vec![0; bits.count_set_bits() + 8], 0_usize);
+            for (idx, word) in
+                bits.bit_chunks().iter_padded().enumerate().filter(|(_, word)| *word != 0)
+            {
+                for (at, byte) in word.to_le_bytes().into_iter().enumerate() {
+                    let first = (idx << 6 | at << 3) as u32;
+                    let Some(slots) = indices[count..].first_chunk_mut::<8>() else { break };
+                    for (slot, bit) in slots.iter_mut().zip(BYTES[usize::from(byte)]) {
+                        *slot = first | u32::from(bit);
+                    }
+                    count = count.wrapping_add(byte.count_ones() as usize);
+                }
+            }
+            indices.truncate(count);
+            indices
+        },
+    )
+}
 
 /// Remaps the columns of an expression to a projection; `kept` lists its columns in ascending order.
 /// Columns are matched by index, because two may share a name.

@@ -8,6 +8,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use super::hash_join::SharedHashJoinExec;
 use crate::functions::registry::{Property, has_property};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Result, internal_err};
@@ -17,7 +18,6 @@ use datafusion::physical_expr::{EquivalenceProperties, Partitioning, PhysicalExp
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::common::spawn_buffered;
-use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::limit::GlobalLimitExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
@@ -63,7 +63,9 @@ pub(crate) fn preserve_partition_order(
 /// Whether a partition may wait for the others to begin, as those of a hash join do before they tell scans what they
 /// look for.
 fn waits_for_all(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
-    plan.exists(|node| Ok(node.is::<HashJoinExec>() || node.is::<RangeJoinExec>()))
+    plan.exists(|node| {
+        Ok(SharedHashJoinExec::original(node).is_some() || node.is::<RangeJoinExec>())
+    })
 }
 
 /// Preserves file order where DataFusion would take whichever rows arrive first: under a LIMIT, and

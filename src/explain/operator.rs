@@ -14,9 +14,7 @@ use datafusion::physical_plan::coop::CooperativeExec;
 use datafusion::physical_plan::display::DisplayableExecutionPlan;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::utils::JoinFilter;
-use datafusion::physical_plan::joins::{
-    HashJoinExec, JoinOnRef, NestedLoopJoinExec, SortMergeJoinExec,
-};
+use datafusion::physical_plan::joins::{JoinOnRef, NestedLoopJoinExec, SortMergeJoinExec};
 use datafusion::physical_plan::limit::{GlobalLimitExec, LocalLimitExec};
 use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::projection::ProjectionExec;
@@ -34,6 +32,7 @@ use crate::common::units::{format_bytes, format_counted, show_count};
 use crate::exec::aggregate_cache::AggregateCacheExec;
 use crate::exec::external_sort::ExternalSortExec;
 use crate::exec::hash_aggregate::{HashAggregateExec, PartialHashAggregateExec};
+use crate::exec::hash_join::SharedHashJoinExec;
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::exec::range_join::{JoinSpec, RangeJoinExec, SpillingRangeJoinExec};
 use crate::exec::shared_subplan::SharedSubplanExec;
@@ -99,7 +98,7 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
         ("Partial sort".into(), expr::order(sort.expr()))
     } else if let Some(merge) = plan.downcast_ref::<SortPreservingMergeExec>() {
         ("Sort-preserving merge".into(), expr::order(merge.expr()))
-    } else if let Some(join) = plan.downcast_ref::<HashJoinExec>() {
+    } else if let Some(join) = SharedHashJoinExec::original(plan) {
         (format!("Hash join ({})", join.join_type()), joined_on(join.on(), join.filter()))
     } else if let Some(join) = plan.downcast_ref::<SortMergeJoinExec>() {
         (

@@ -20,7 +20,7 @@ use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
-use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
+use datafusion::physical_plan::joins::PartitionMode;
 use datafusion::physical_plan::metrics::{MetricValue, MetricsSet};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
@@ -32,6 +32,7 @@ use super::operator::{describe, scan_of, skip_wrappers};
 use crate::common::units::{format_bytes, format_counted};
 use crate::exec::aggregate_cache::{AggregateCacheExec, FILES_REUSED};
 use crate::exec::hash_aggregate::HashAggregateExec;
+use crate::exec::hash_join::SharedHashJoinExec;
 use crate::exec::ordered_coalesce;
 use crate::exec::range_join::RangeJoinExec;
 use crate::exec::shared_subplan::SharedSubplanExec;
@@ -121,8 +122,7 @@ impl StageSplitter {
             draft.nodes.push(Arc::clone(node));
             return;
         }
-        let broadcasts = node
-            .downcast_ref::<HashJoinExec>()
+        let broadcasts = SharedHashJoinExec::original(node)
             .is_some_and(|join| *join.partition_mode() == PartitionMode::CollectLeft)
             || node.downcast_ref::<RangeJoinExec>().is_some_and(RangeJoinExec::broadcasts);
         for (idx, child) in children.iter().enumerate() {

@@ -13,6 +13,7 @@ pub(crate) mod compression;
 pub(crate) mod convert;
 pub mod csv;
 mod detect;
+pub(crate) mod dictionary_codes;
 pub(crate) mod excel;
 mod file_format;
 pub(crate) mod file_source;

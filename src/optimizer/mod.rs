@@ -12,8 +12,8 @@
 //! | [`workarounds`] | Rules that avoid defects of DataFusion |
 //!
 //! Results must be the same without the rules that are marked as only for speed;
-//! [`PlanTarget::Plain`] omits them so that tests can compare. Hash aggregation ([`use_hash_aggregates`]) is
-//! also only for speed, and is applied after all rules.
+//! [`PlanTarget::Plain`] omits them so that tests can compare. Our own operators ([`use_own_operators`]) are
+//! also only for speed, and are applied after all rules.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
 use datafusion::physical_plan::ExecutionPlan;
 
-use crate::exec::hash_aggregate;
+use crate::exec::{hash_aggregate, hash_join};
 use analyzer::{
     checked_arithmetic, checked_casts, clamp_timestamps, coercion, decorrelate, interval_extract,
     literal_precision, nested_comparison, normalize_intervals, normalize_nan, normalize_zero,
@@ -196,9 +196,11 @@ pub(crate) fn apply_executor_rules(
     physical::range_join::use_range_joins(plan, false)
 }
 
-/// Replaces aggregates by our hash aggregation where it supports them. This runs last, because no
-/// other rule knows these operators.
-pub(crate) fn use_hash_aggregates(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+/// Replaces Parquet scans, hash joins and aggregates by our operators where these support them. This
+/// runs last, because no other rule knows these operators.
+pub(crate) fn use_own_operators(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    let plan = physical::parquet_scan::use_selective_scans(plan)?;
+    let plan = tree::replace_operators(plan, hash_join::replacement)?;
     tree::replace_operators(plan, hash_aggregate::replacement)
 }
 

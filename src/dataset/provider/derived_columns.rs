@@ -82,7 +82,7 @@ impl DatasetTable {
         if !indexes.is_empty() && !read.contains(&row_number) {
             read.push(row_number);
         }
-        let source = self.parquet_source(state, schema);
+        let source = Arc::new(crate::formats::parquet::source(schema, self.parquet_readers(state)));
         let scan = canonicalize_nan(file_scan(source, groups, &read, limit, None)?)?;
         let input = scan.schema();
         let derived = projection.iter().map(|idx| {

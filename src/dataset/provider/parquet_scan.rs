@@ -1,7 +1,8 @@
 //! Parquet scan planning: file and row group pruning by footer statistics.
 //!
-//! The scan normally uses DataFusion's `ParquetSource`. If most of the projected columns were read
-//! before and fit into the column cache, it reads whole row groups through the cache instead.
+//! The scan is planned with DataFusion's `ParquetSource`, which `exec::parquet_scan` may replace. If
+//! most of the projected columns were read before and fit into the column cache, it reads whole row
+//! groups through the cache instead.
 
 use std::sync::Arc;
 
@@ -10,7 +11,6 @@ use datafusion::catalog::Session;
 use datafusion::common::Statistics;
 use datafusion::common::stats::Precision;
 use datafusion::datasource::listing::{FileRange, PartitionedFile};
-use datafusion::datasource::physical_plan::FileSource;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::Result;
@@ -57,7 +57,8 @@ impl DatasetTable {
             builder = builder.with_virtual_columns(vec![row_number_field(FILE_ROW_NUMBER)]);
         }
         let schema = builder.build();
-        let source = self.parquet_source(state, schema.clone());
+        let readers = self.parquet_readers(state);
+        let source = Arc::new(parquet_source(schema.clone(), Arc::clone(&readers) as _));
         let planned = parts
             .iter()
             .map(|part| {
@@ -66,7 +67,8 @@ impl DatasetTable {
                     skipped_ranges: part.skipped(),
                     ..self.plan_of(part.file)?
                 };
-                let mut planned = self.plan_file(part.file, plan);
+                let mut planned =
+                    self.plan_file(part.file, plan).with_extension(Arc::clone(&readers));
                 planned.range = part.range();
                 planned.statistics = part.known();
                 Ok(planned)
@@ -95,13 +97,9 @@ impl DatasetTable {
         canonicalize_nan(scan).map(Some)
     }
 
-    /// DataFusion's Parquet source, with our readers.
-    pub(super) fn parquet_source(
-        &self,
-        state: &dyn Session,
-        schema: TableSchema,
-    ) -> Arc<dyn FileSource> {
-        let readers = Arc::new(ParquetReaderFactory {
+    /// What opens the Parquet files of a scan.
+    pub(super) fn parquet_readers(&self, state: &dyn Session) -> Arc<ParquetReaderFactory> {
+        Arc::new(ParquetReaderFactory {
             notes: self.dataset.notes.clone(),
             in_flight: self.dataset.in_flight.clone(),
             columns: self.dataset.column_cache.clone(),
@@ -110,8 +108,7 @@ impl DatasetTable {
                 MemoryLimit::Finite(len_bytes) => Some(len_bytes),
                 MemoryLimit::Infinite | MemoryLimit::Unknown => None,
             },
-        });
-        Arc::new(parquet_source(schema, readers))
+        })
     }
 
     /// What must be read of Parquet files, given the bounds in their footers.

@@ -67,6 +67,11 @@ impl Session {
         let options = config.options_mut();
         options.optimizer.prefer_hash_join &= !attempt.uses_merge_joins;
         let cache = self.aggregate_cache(attempt)?;
+        let is_local = cache.is_none() && !attempt.remote.is_set();
+        let uses_own_operators = is_local && !self.shared.engine.options.plain_plans;
+        // Our hash join shares one build side, but a sort-merge join needs partitioned inputs.
+        options.optimizer.repartition_joins &=
+            !uses_own_operators || !options.optimizer.prefer_hash_join;
         // A dynamic filter would make the partial aggregate of a file depend on other files.
         options.optimizer.enable_aggregate_dynamic_filter_pushdown &= cache.is_none();
         options.optimizer.enable_topk_dynamic_filter_pushdown &= cache.is_none();
@@ -88,8 +93,6 @@ impl Session {
             optimizer.enable_join_dynamic_filter_pushdown &= !joins_doubles;
             state = reconfigured(state, config);
         }
-        let is_local = cache.is_none() && !attempt.remote.is_set();
-        let uses_own_operators = is_local && !self.shared.engine.options.plain_plans;
         // Shared subplans are kept in memory.
         if uses_own_operators && !attempt.uses_spill_plan {
             let shared = with_shared_aggregates(&state, logical).await;
@@ -124,10 +127,10 @@ impl Session {
                 match self.shared.engine.options.plain_plans || aggregate_cache::is_reused(&reused)?
                 {
                     true => Ok(reused),
-                    false => Ok(optimizer::use_hash_aggregates(reused)?),
+                    false => Ok(optimizer::use_own_operators(reused)?),
                 }
             }
-            None if uses_own_operators => Ok(optimizer::use_hash_aggregates(physical)?),
+            None if uses_own_operators => Ok(optimizer::use_own_operators(physical)?),
             None => Ok(physical),
         }
     }
@@ -247,7 +250,7 @@ async fn share(
     for (idx, aggregate) in aggregates.iter().enumerate() {
         let inner = state.query_planner().create_physical_plan(aggregate, state).await?;
         let inner = use_range_joins(use_hash_windows(inner)?, false)?;
-        let inner = optimizer::use_hash_aggregates(inner)?;
+        let inner = optimizer::use_own_operators(inner)?;
         let table = Arc::new(SharedTable::new(first_id + idx, inner));
         logical = common_subplan::replace_with_table(logical, aggregate, table)?;
     }

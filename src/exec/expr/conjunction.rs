@@ -21,19 +21,19 @@ use datafusion::logical_expr::{ColumnarValue, Operator};
 use datafusion::physical_expr::expressions::{
     BinaryExpr, Column, InListExpr, IsNotNullExpr, IsNullExpr, LikeExpr, Literal, NotExpr,
 };
-use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{PhysicalExpr, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 
 use super::memoize::MemoizedExpr;
-use crate::exec::remap_columns;
+use crate::exec::{column_indices, remap_columns};
+use crate::formats::canonical_nan;
 
 /// Conditions that are not cheap are decided of all rows if more than this share is left.
 const MOST: f64 = 0.7;
 
 /// What it takes to decide a condition of a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Cost {
+pub(crate) enum Cost {
     /// Less than it takes to pick rows.
     Number,
     Text,
@@ -92,10 +92,7 @@ pub(crate) fn written(predicate: &Arc<dyn PhysicalExpr>) -> &Arc<dyn PhysicalExp
 
 impl Condition {
     fn new(whole: &Arc<dyn PhysicalExpr>, schema: &SchemaRef) -> Result<Self> {
-        let mut columns: Vec<usize> =
-            collect_columns(whole).iter().map(|column| column.index()).collect();
-        columns.sort_unstable();
-        columns.dedup();
+        let columns = column_indices([whole]);
         let narrow_schema = Arc::new(schema.project(&columns)?);
         Ok(Condition {
             cost: cost(whole, schema),
@@ -135,7 +132,8 @@ impl Condition {
     }
 }
 
-fn holds(expr: &Arc<dyn PhysicalExpr>, batch: &RecordBatch) -> Result<BooleanBuffer> {
+/// The rows for which a predicate is true.
+pub(crate) fn holds(expr: &Arc<dyn PhysicalExpr>, batch: &RecordBatch) -> Result<BooleanBuffer> {
     let found = expr.evaluate(batch)?.into_array(batch.num_rows())?;
     let found = as_boolean_array(&found)?;
     Ok(match found.nulls().filter(|nulls| nulls.null_count() > 0) {
@@ -144,12 +142,15 @@ fn holds(expr: &Arc<dyn PhysicalExpr>, batch: &RecordBatch) -> Result<BooleanBuf
     })
 }
 
-fn cost(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> Cost {
+pub(crate) fn cost(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> Cost {
     let worst = |exprs: &[&Arc<dyn PhysicalExpr>]| {
         exprs.iter().map(|expr| cost(expr, schema)).max().unwrap_or(Cost::Number)
     };
     if let Some(once) = expr.downcast_ref::<MemoizedExpr>() {
         return cost(once.whole(), schema);
+    }
+    if let Some(number) = canonical_nan::argument(expr) {
+        return cost(number, schema);
     }
     if expr.is::<Column>() || expr.is::<Literal>() {
         return match expr.data_type(schema) {

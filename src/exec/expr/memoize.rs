@@ -6,10 +6,14 @@
 
 use std::fmt;
 use std::hash::BuildHasher;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use datafusion::arrow::array::{Array, AsArray, RecordBatch, StringViewArray, UInt32Array};
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, RecordBatch, StringViewArray, UInt32Array,
+};
 use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef};
 use datafusion::common::Result;
@@ -22,6 +26,7 @@ use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 
 use super::conjunction::ConjunctionExpr;
 use crate::exec::remap_columns;
+use crate::formats::dictionary_codes::Codes;
 use crate::functions::registry::{Property, has_property};
 
 /// Fewer rows than this are not worth a table.
@@ -33,6 +38,9 @@ const AGAIN_MIN: f64 = 0.2;
 /// ... or else, for so many rows, it is not tried.
 const PAUSE_ROWS: usize = 1 << 20;
 
+/// The dictionaries whose results are kept.
+const DICTIONARIES_MAX: usize = 256;
+
 /// Computes an expression once for each text of a batch.
 pub(crate) struct MemoizedExpr {
     whole: Arc<dyn PhysicalExpr>,
@@ -41,6 +49,22 @@ pub(crate) struct MemoizedExpr {
     column: usize,
     schema: SchemaRef,
     pace: HitRate,
+    /// The dictionaries that the tasks are reading.
+    dictionaries: Mutex<Vec<DictionaryResults>>,
+}
+
+/// The results for the values of a dictionary.
+struct DictionaryResults {
+    dictionary: Weak<dyn Array>,
+    /// The rows that it has had; `None` if the expression fails on one of its values.
+    row_count: Option<usize>,
+    results: Option<ArrayRef>,
+}
+
+/// Whether to evaluate an expression on a dictionary that this many rows have referred to. Waiting
+/// for them bounds the loss if few more follow.
+pub(crate) fn is_dictionary_due(row_count: usize, value_count: usize) -> bool {
+    row_count * 4 >= value_count
 }
 
 /// Whether it is of use; the tasks of a statement find out together.
@@ -129,7 +153,41 @@ impl MemoizedExpr {
             column,
             schema: narrow_schema,
             pace: HitRate::default(),
+            dictionaries: Mutex::default(),
         }))
+    }
+
+    /// The result for each value of the dictionary, once it pays to compute them all.
+    fn results_for(&self, codes: &Codes) -> Option<ArrayRef> {
+        let key = Arc::downgrade(&codes.dictionary);
+        let mut all = self.dictionaries.lock();
+        all.retain(|known| known.dictionary.strong_count() > 0);
+        let known = all
+            .iter()
+            .position(|known| known.dictionary.ptr_eq(&key))
+            .map(|at| all.swap_remove(at));
+        // Cached columns have a dictionary for each batch, and all of them stay alive.
+        all.truncate(DICTIONARIES_MAX);
+        drop(all);
+        let mut known = known.unwrap_or(DictionaryResults {
+            dictionary: key,
+            row_count: Some(0),
+            results: None,
+        });
+        known.row_count = known.row_count.map(|count| count + codes.rows.len());
+        let value_count = codes.dictionary.len();
+        if known.results.is_none()
+            && known.row_count.is_some_and(|count| is_dictionary_due(count, value_count))
+        {
+            let values =
+                RecordBatch::try_new(Arc::clone(&self.schema), vec![Arc::clone(&codes.dictionary)]);
+            let results = values.ok().and_then(|values| self.narrow.evaluate(&values).ok());
+            known.results = results.and_then(|results| results.into_array(value_count).ok());
+            known.row_count.take_if(|_| known.results.is_none());
+        }
+        let results = known.results.clone();
+        self.dictionaries.lock().insert(0, known);
+        results
     }
 }
 
@@ -206,6 +264,11 @@ impl PhysicalExpr for MemoizedExpr {
     }
 
     fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
+        if let Some(codes) = batch.columns().get(self.column).and_then(|column| Codes::find(column))
+            && let Some(dictionary) = self.results_for(&codes)
+        {
+            return Ok(ColumnarValue::Array(Codes { dictionary, ..codes }.into_array()?));
+        }
         // A batch without columns is how DataFusion asks whether it depends on any.
         let column = batch.columns().get(self.column).filter(|_| self.pace.is_on(batch.num_rows()));
         let Some((column, texts)) =

@@ -320,7 +320,7 @@ impl Aggregation {
         while let Some(batch) = input.try_next().await? {
             pace.rest().await;
             let _timer = metrics.elapsed_compute().timer();
-            let rows = self.context.spec.look_at(&batch, self.context.kept.as_deref())?;
+            let rows = self.context.spec.look_at(&batch)?;
             if self.is_short() {
                 if std::mem::take(&mut passes) {
                     metrics.record_output(self.spill(&mut table)?);

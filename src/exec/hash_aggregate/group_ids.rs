@@ -57,7 +57,7 @@ impl GroupIds {
                 1
             }
             Table::Packed(table) => {
-                table.intern(&keys, &vec![None; keys.len()], &mut self.ids)?;
+                table.intern(&keys, &mut self.ids)?;
                 table.len()
             }
             Table::General(table) => {

@@ -19,7 +19,6 @@ use super::hash_index::{HashIndex, STRIDE, UNKNOWN};
 use super::partitioning::Exchange;
 use super::perfect_hash::{Bits, PerfectHash};
 use super::string_interner::StringInterner;
-use crate::formats::column_cache::dictionary::Codes;
 
 const WORD_BITS: u32 = u64::BITS;
 /// So many groups are made columns of at once to be hashed.
@@ -242,35 +241,21 @@ impl GroupKeys {
             + of_table!(&self.table, packed => packed.size(), texts => texts.size())
     }
 
-    /// The group of each row, by its number; columns may have codes.
-    pub(super) fn intern(
-        &mut self,
-        columns: &[ArrayRef],
-        codes: &[Option<Arc<Codes>>],
-        groups: &mut Vec<usize>,
-    ) -> Result<()> {
+    /// The group of each row, by its number.
+    pub(super) fn intern(&mut self, columns: &[ArrayRef], groups: &mut Vec<usize>) -> Result<()> {
         groups.clear();
         let columns = columns.iter().map(as_views).collect::<Result<Vec<_>>>()?;
         let nulls = &mut self.row_nulls;
         of_table!(
             &mut self.table,
             packed => {
-                if packed.by_codes(&mut self.columns, codes, groups)? {
-                    return Ok(());
-                }
-                packed.fill(&mut self.columns, &columns, codes, nulls)?;
+                packed.fill(&mut self.columns, &columns, nulls)?;
                 packed.intern(&self.columns, nulls, groups)
             },
-            texts => match codes {
-                [Some(codes)] => {
-                    let numbers = texts.numbers(codes)?;
-                    groups.extend(codes.rows.iter().map(|code| numbers[usize::from(*code)] as usize));
-                    Ok(())
-                }
-                _ => {
-                    let give = |text| groups.push(text as usize);
-                    texts.intern(columns[0].as_string_view(), give)
-                }
+            texts => {
+                let numbers = texts.intern(columns[0].as_string_view())?;
+                groups.extend(numbers.iter().map(|number| *number as usize));
+                Ok(())
             }
         )
     }
@@ -401,36 +386,11 @@ impl<const N: usize> Packed<N> {
             + self.direct.size()
     }
 
-    /// The groups of rows whose columns all have codes; false if not all of them are found by position.
-    fn by_codes(
-        &self,
-        places: &mut [Column],
-        codes: &[Option<Arc<Codes>>],
-        groups: &mut Vec<usize>,
-    ) -> Result<bool> {
-        if !self.direct.is_on() || codes.len() != places.len() {
-            return Ok(false);
-        }
-        let mut columns = Vec::with_capacity(codes.len());
-        for (idx, (column, codes)) in places.iter_mut().zip(codes).enumerate() {
-            let (Place::Text { texts, .. }, Some(codes)) = (&mut column.place, codes) else {
-                return Ok(false);
-            };
-            if codes.values.null_count() > 0 {
-                return Ok(false);
-            }
-            columns.push((self.direct.parts(idx, &texts.numbers(codes)?), &codes.rows[..]));
-        }
-        groups.resize(columns[0].1.len(), 0);
-        Ok(self.direct.look_up_coded(&columns, groups))
-    }
-
     /// Packs the keys of rows, and marks which of them are NULL.
     fn fill(
         &mut self,
         places: &mut [Column],
         columns: &[ArrayRef],
-        codes: &[Option<Arc<Codes>>],
         nulls: &mut Vec<u64>,
     ) -> Result<()> {
         let row_count = columns.first().map_or(0, |column| column.len());
@@ -451,17 +411,9 @@ impl<const N: usize> Packed<N> {
                 }
                 Place::Text { texts, word, shift } => {
                     let (word, shift) = (*word, *shift);
-                    if let Some(Some(codes)) = codes.get(idx) {
-                        let numbers = texts.numbers(codes)?.map(|text| u64::from(text) << shift);
-                        for (key, code) in keys.iter_mut().zip(&codes.rows) {
-                            key[word] |= numbers[usize::from(*code)];
-                        }
-                    } else {
-                        let mut row = 0;
-                        texts.intern(array.as_string_view(), |text| {
-                            keys[row][word] |= u64::from(text) << shift;
-                            row += 1;
-                        })?;
+                    let numbers = texts.intern(array.as_string_view())?;
+                    for (key, number) in keys.iter_mut().zip(numbers) {
+                        key[word] |= u64::from(*number) << shift;
                     }
                 }
             }
@@ -696,6 +648,7 @@ mod tests {
     use datafusion::arrow::util::display::array_value_to_string;
 
     use super::*;
+    use crate::formats::dictionary_codes::Codes;
 
     /// Columns of every kind of place, with NULL in most.
     fn columns(start: u64, count: u64) -> Vec<ArrayRef> {
@@ -753,7 +706,7 @@ mod tests {
             let mut hash_of = HashMap::new();
             for start in [0, 5_000, 100_000, 0, 0, 3_000, 200_000] {
                 let rows = pick(start);
-                keys.intern(&rows, &[], &mut groups).expect("groups");
+                keys.intern(&rows, &mut groups).expect("groups");
                 for (row, group) in groups.iter().enumerate() {
                     let expected = *known.entry(written(&rows, row)).or_insert(*group);
                     assert_eq!(*group, expected, "{picked:?}, row {row}");
@@ -766,7 +719,7 @@ mod tests {
             assert_eq!(keys.len(), known.len());
             keys.freeze();
             let rows = pick(204_000);
-            keys.intern(&rows, &[], &mut groups).expect("groups");
+            keys.intern(&rows, &mut groups).expect("groups");
             for (row, group) in groups.iter().enumerate() {
                 let expected = known.get(&written(&rows, row)).copied();
                 assert_eq!(*group, expected.unwrap_or(UNKNOWN as usize), "{picked:?}, row {row}");
@@ -802,13 +755,17 @@ mod tests {
             Arc::new((0..5_000).map(|row| flag(row / 2)).collect::<StringViewArray>());
         for columns in [vec![Arc::clone(&texts)], vec![numbers, texts], vec![flags, others]] {
             let types: Vec<_> = columns.iter().map(|column| column.data_type().clone()).collect();
-            let codes: Vec<_> = columns.iter().map(|one| Codes::of(one).map(Arc::new)).collect();
-            assert!(codes.iter().any(Option::is_some));
-            let [with, without] = [&codes[..], &[]].map(|codes| {
+            let coded = |one: &ArrayRef| match Codes::compute(one, 256) {
+                Some(codes) => codes.into_array().expect("takes"),
+                None => Arc::clone(one),
+            };
+            let coded: Vec<ArrayRef> = columns.iter().map(coded).collect();
+            assert!(coded.iter().any(|one| Codes::find(one).is_some()));
+            let [with, without] = [&coded, &columns].map(|columns| {
                 let (mut keys, mut groups) = (GroupKeys::new(&types).expect("keys"), Vec::new());
                 // Often enough for groups to have positions.
                 for _ in 0..12 {
-                    keys.intern(&columns, codes, &mut groups).expect("groups");
+                    keys.intern(columns, &mut groups).expect("groups");
                 }
                 groups
             });
@@ -823,7 +780,7 @@ mod tests {
         for start in (0..800_000).step_by(8_000) {
             let numbers = start..start + 8_000;
             let numbers: Int64Array = numbers.map(|number| number * 7_919 % 100_003).collect();
-            keys.intern(&[Arc::new(numbers.clone())], &[], &mut groups).expect("groups");
+            keys.intern(&[Arc::new(numbers.clone())], &mut groups).expect("groups");
             for (number, group) in numbers.values().iter().zip(&groups) {
                 assert_eq!(*known.entry(*number).or_insert(*group), *group, "{number}");
             }

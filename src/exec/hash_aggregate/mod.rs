@@ -165,7 +165,7 @@ pub(crate) fn partial_states(
             let (mut table, mut pace) = (Table::new(&spec, &memory)?, YieldTimer::new());
             while let Some(batch) = input.try_next().await? {
                 pace.rest().await;
-                table.groups.update(&spec.look_at(&batch, None)?)?;
+                table.groups.update(&spec.look_at(&batch)?)?;
                 if !table.book() {
                     break;
                 }
@@ -303,7 +303,6 @@ impl HashAggregateExec {
             files,
             memory: Arc::new(consumer.register(context.memory_pool())),
             batch_size: context.session_config().batch_size(),
-            kept: context.session_config().get_extension(),
         })
     }
 

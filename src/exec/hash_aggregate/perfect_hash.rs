@@ -5,7 +5,6 @@
 //! table has seen after a while; a key outside it falls back to the normal lookup.
 
 use super::hash_index::STRIDE;
-use crate::formats::column_cache::dictionary::CODES_MAX;
 
 /// With so many bits of a position its groups stay in the cache, and their numbers are as short.
 const BITS_NEAR: u32 = 16;
@@ -34,9 +33,6 @@ struct Axis {
     bits: u32,
     at: u32,
 }
-
-/// What each code of a column is of a position, and the codes of rows.
-pub(super) type Coded<'a> = ([u32; CODES_MAX], &'a [u8]);
 
 /// Maps keys to groups by direct indexing.
 #[derive(Debug, Default)]
@@ -157,27 +153,6 @@ impl PerfectHash {
         self.find(&positions, groups)
     }
 
-    /// The groups of rows whose columns all have codes; false if some have none.
-    pub(super) fn look_up_coded(&self, columns: &[Coded<'_>], groups: &mut [usize]) -> bool {
-        let mut is_complete = true;
-        for (stride, groups) in groups.chunks_mut(STRIDE).enumerate() {
-            let mut positions = [0; STRIDE];
-            for (parts, codes) in columns {
-                let codes = &codes[stride * STRIDE..];
-                for (position, code) in positions.iter_mut().zip(codes) {
-                    *position |= parts[usize::from(*code)];
-                }
-            }
-            is_complete &= self.find(&positions, groups);
-        }
-        is_complete
-    }
-
-    /// The part of a position of each of these values of a column.
-    pub(super) fn parts(&self, column: usize, values: &[u32; CODES_MAX]) -> [u32; CODES_MAX] {
-        values.map(|value| self.axes[column].part(u64::from(value)))
-    }
-
     #[inline]
     fn find(&self, positions: &[u32; STRIDE], groups: &mut [usize]) -> bool {
         match &self.groups {
@@ -219,12 +194,7 @@ impl Axis {
     /// Its part of a position; beyond all of them if the value lies outside.
     #[inline]
     fn of<const N: usize>(self, key: &[u64; N]) -> u32 {
-        self.part(self.of.of(key))
-    }
-
-    #[inline]
-    fn part(self, value: u64) -> u32 {
-        let value = value.wrapping_sub(self.least) & self.of.mask();
+        let value = self.of.of(key).wrapping_sub(self.least) & self.of.mask();
         if value >> self.bits == 0 { (value as u32) << self.at } else { u32::MAX }
     }
 }

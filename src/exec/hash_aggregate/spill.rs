@@ -18,7 +18,6 @@ use futures::{StreamExt, TryStreamExt};
 
 use super::partitioning::{HashPartitions, chunks};
 use super::table::{Finished, GroupingSpec, Table};
-use crate::formats::column_cache::ColumnCache;
 
 /// At least so many parts are made of what does not fit.
 const PARTS_MIN: usize = 16;
@@ -31,8 +30,6 @@ pub(super) struct SpillContext {
     pub(super) files: SpillManager,
     pub(super) memory: Arc<MemoryReservation>,
     pub(super) batch_size: usize,
-    /// Columns that stay in memory.
-    pub(super) kept: Option<Arc<ColumnCache>>,
 }
 
 /// Parts that are written.

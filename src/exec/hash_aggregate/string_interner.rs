@@ -3,20 +3,26 @@
 
 use std::hash::BuildHasher;
 use std::hint::{black_box, select_unpredictable};
+use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, StringViewArray};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringViewArray, UInt32Array};
 use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
+use datafusion::arrow::compute::take;
 use datafusion::common::hash_utils::RandomState;
 use datafusion::common::{Result, exec_err};
 
 use super::group_keys::{HASH_FACTOR, HASH_START, mix};
 use super::hash_index::{HashIndex, STRIDE, UNKNOWN};
-use crate::formats::column_cache::dictionary::{CODES_MAX, Codes};
+use crate::formats::dictionary_codes::Codes;
 
 /// The longest text that stands in its view.
 const INLINE_MAX: u32 = 12;
 /// No view begins like this: a text of that length does not fit into its array.
 const NULL_VIEW: u128 = u128::MAX;
+
+/// In place of the number of a dictionary value: no row has had it yet, or it is being looked up.
+const UNUSED: u32 = UNKNOWN - 1;
+const PENDING: u32 = UNKNOWN - 2;
 
 /// Long texts are kept in blocks of this size ...
 const BLOCK_LEN_MAX: usize = 1 << 21;
@@ -45,6 +51,10 @@ pub(super) struct StringInterner {
     finished: StringViewArray,
     null: Option<u32>,
     recent: Recent,
+    /// The dictionary of the last rows that had codes, and the number of each of its values.
+    dictionary: Option<(ArrayRef, Vec<u32>)>,
+    /// The numbers of the last rows.
+    numbers: Vec<u32>,
     is_frozen: bool,
 }
 
@@ -157,6 +167,8 @@ impl Default for StringInterner {
             finished: StringViewArray::new_null(0),
             null: None,
             recent: Recent::new(RECENT_COUNT),
+            dictionary: None,
+            numbers: Vec::new(),
             is_frozen: false,
         }
     }
@@ -172,7 +184,11 @@ impl StringInterner {
     /// Bytes that are held.
     pub(super) fn size(&self) -> usize {
         let views = self.views.capacity() * size_of::<u128>();
-        self.slots.size() + views + self.blocks.iter().map(Vec::capacity).sum::<usize>()
+        let codes = self.dictionary.as_ref().map_or(0, |(_, numbers)| numbers.len());
+        self.slots.size()
+            + views
+            + codes * size_of::<u32>()
+            + self.blocks.iter().map(Vec::capacity).sum::<usize>()
     }
 
     /// How many there are.
@@ -191,12 +207,47 @@ impl StringInterner {
         self.is_frozen = true;
     }
 
-    /// Gives the number of each row's text to `give`, in order; those that are new are added.
-    pub(super) fn intern(
-        &mut self,
-        rows: &StringViewArray,
-        mut give: impl FnMut(u32),
-    ) -> Result<()> {
+    /// The number of each row's string; those that are new are added.
+    pub(super) fn intern(&mut self, rows: &StringViewArray) -> Result<&[u32]> {
+        let mut numbers = std::mem::take(&mut self.numbers);
+        numbers.clear();
+        match Codes::find(rows) {
+            Some(codes) => self.intern_codes(codes, &mut numbers)?,
+            None => self.intern_values(rows, &mut numbers)?,
+        }
+        self.numbers = numbers;
+        Ok(&self.numbers)
+    }
+
+    /// Looks up each value of a dictionary once, when the first row has it.
+    fn intern_codes(&mut self, codes: Codes, numbers: &mut Vec<u32>) -> Result<()> {
+        let mut known = match self.dictionary.take() {
+            Some((dictionary, known)) if Arc::ptr_eq(&dictionary, &codes.dictionary) => known,
+            _ => vec![UNUSED; codes.dictionary.len()],
+        };
+        numbers.extend(codes.rows.iter().map(|code| known[*code as usize]));
+        if numbers.contains(&UNUSED) {
+            let (mut new, mut count) = (vec![0; numbers.len()], 0_usize);
+            for code in codes.rows.iter() {
+                let number = &mut known[*code as usize];
+                let is_new = *number == UNUSED;
+                (new[count], *number) = (*code, select_unpredictable(is_new, PENDING, *number));
+                count = count.wrapping_add(usize::from(is_new));
+            }
+            new.truncate(count);
+            let new = UInt32Array::from(new);
+            numbers.clear();
+            self.intern_values(take(&codes.dictionary, &new, None)?.as_string_view(), numbers)?;
+            for (code, number) in new.values().iter().zip(numbers.drain(..)) {
+                known[*code as usize] = number;
+            }
+            numbers.extend(codes.rows.iter().map(|code| known[*code as usize]));
+        }
+        self.dictionary = Some((codes.dictionary, known));
+        Ok(())
+    }
+
+    fn intern_values(&mut self, rows: &StringViewArray, all: &mut Vec<u32>) -> Result<()> {
         self.slots.prepare();
         self.recent.turn_to(rows.data_buffers());
         let nulls = rows.nulls().filter(|nulls| nulls.null_count() > 0);
@@ -212,24 +263,13 @@ impl StringInterner {
             if !missed.is_empty() {
                 self.find_all(rows, start, &missed, &mut numbers)?;
             }
-            for (row, number) in numbers[..views.len()].iter().enumerate() {
-                give(match nulls {
-                    Some(nulls) if nulls.is_null(start + row) => self.null()?,
-                    _ => *number,
-                });
-            }
+            all.extend_from_slice(&numbers[..views.len()]);
+        }
+        if let Some(nulls) = nulls {
+            let null = self.null()?;
+            (!nulls.inner()).set_indices().for_each(|row| all[row] = null);
         }
         Ok(())
-    }
-
-    /// The number of the text of each code; those that are new are added.
-    pub(super) fn numbers(&mut self, codes: &Codes) -> Result<[u32; CODES_MAX]> {
-        let (mut numbers, mut code) = ([0; CODES_MAX], 0);
-        self.intern(&codes.values, |number| {
-            numbers[code] = number;
-            code += 1;
-        })?;
-        Ok(numbers)
     }
 
     /// Finds or adds the texts of some rows of a stride.

@@ -30,8 +30,6 @@ use super::hash_index::UNKNOWN;
 use super::partitioning::Exchange;
 use crate::exec::expr::date_cast;
 use crate::exec::expr::memoize::memoize_expensive_parts;
-use crate::formats::column_cache::ColumnCache;
-use crate::formats::column_cache::dictionary::Codes;
 use crate::functions::aggregate::grouped;
 
 /// A table that is smaller is not worth a place on disk.
@@ -67,8 +65,6 @@ pub(super) struct Finished {
 #[derive(Debug, Clone)]
 pub(super) struct Rows {
     keys: Vec<ArrayRef>,
-    /// The codes of keys that have some; empty if none has.
-    codes: Vec<Option<Arc<Codes>>>,
     /// A constant is none of the columns.
     arguments: Vec<Vec<ColumnarValue>>,
     filters: Vec<Option<BooleanArray>>,
@@ -155,8 +151,8 @@ impl GroupingSpec {
         GroupingSpec { keys, aggregates, arguments, widened, filters, states, exchange, has_texts }
     }
 
-    /// Evaluates keys and arguments; columns that stay in memory may have codes.
-    pub(super) fn look_at(&self, batch: &RecordBatch, kept: Option<&ColumnCache>) -> Result<Rows> {
+    /// Evaluates keys and arguments.
+    pub(super) fn look_at(&self, batch: &RecordBatch) -> Result<Rows> {
         let evaluate = |expr: &Arc<dyn PhysicalExpr>| date_cast::evaluate(expr, batch);
         let argument = |expr: &Arc<dyn PhysicalExpr>| match expr.downcast_ref::<Literal>() {
             Some(constant) => Ok(ColumnarValue::Scalar(constant.value().clone())),
@@ -164,9 +160,7 @@ impl GroupingSpec {
         };
         let arguments = |exprs: &Vec<_>| exprs.iter().map(argument).collect();
         let keys = self.keys.iter().map(evaluate).collect::<Result<Vec<_>>>()?;
-        let codes = kept.into_iter().flat_map(|kept| keys.iter().map(|key| kept.codes_of(key)));
         Ok(Rows {
-            codes: codes.collect(),
             keys,
             filters: self.filters.evaluate(batch)?,
             arguments: self.arguments.iter().map(arguments).collect::<Result<_>>()?,
@@ -264,7 +258,6 @@ impl Rows {
         });
         Ok(Rows {
             keys: keys.collect::<Result<_>>()?,
-            codes: Vec::new(),
             arguments: arguments.collect::<Result<_>>()?,
             filters: filters.collect::<Result<_>>()?,
         })
@@ -280,7 +273,6 @@ impl Rows {
         let filter = |filter: &BooleanArray| filter.slice(range.start, range.len());
         Rows {
             keys: self.keys.iter().map(slice).collect(),
-            codes: Vec::new(),
             arguments: self
                 .arguments
                 .iter()
@@ -304,7 +296,6 @@ impl Rows {
         let arguments = self.arguments.iter().map(|all| all.iter().map(argument).collect());
         Ok(Rows {
             keys: self.keys.iter().map(pick).collect::<Result<_>>()?,
-            codes: Vec::new(),
             filters: filters.collect::<Result<_>>()?,
             arguments: arguments.collect::<Result<_>>()?,
         })
@@ -357,7 +348,7 @@ impl Groups {
 
     /// Adds rows.
     pub(super) fn update(&mut self, rows: &Rows) -> Result<()> {
-        self.keys.intern(&rows.keys, &rows.codes, &mut self.row_groups)?;
+        self.keys.intern(&rows.keys, &mut self.row_groups)?;
         self.add_up(rows, None)
     }
 
@@ -378,7 +369,7 @@ impl Groups {
 
     /// Adds the rows whose groups are there, once the table is frozen; returns the others.
     pub(super) fn update_known(&mut self, rows: Rows) -> Result<Rows> {
-        self.keys.intern(&rows.keys, &rows.codes, &mut self.row_groups)?;
+        self.keys.intern(&rows.keys, &mut self.row_groups)?;
         let is_known = |group: &usize| *group != UNKNOWN as usize;
         let known: BooleanBuffer = self.row_groups.iter().map(is_known).collect();
         let known_count = known.count_set_bits();
@@ -432,7 +423,7 @@ impl Groups {
     /// Adds what other tables have added up.
     pub(super) fn merge(&mut self, states: &[ArrayRef]) -> Result<()> {
         let (keys, mut rest) = states.split_at(self.key_count);
-        self.keys.intern(keys, &[], &mut self.row_groups)?;
+        self.keys.intern(keys, &mut self.row_groups)?;
         for (accumulator, width) in self.accumulators.iter_mut().zip(&self.state_widths) {
             let (own, others) = rest.split_at(*width);
             accumulator.merge_batch(own, &self.row_groups, self.keys.len())?;

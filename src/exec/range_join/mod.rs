@@ -144,7 +144,7 @@ async fn read_build_side(
         let join = replace_children_if_necessary(original, vec![rows, right])?;
         // The dynamic filter of a partitioned join would wait for partitions that use an index.
         let join = if partition.is_some() { join.reset_state()? } else { join };
-        return Ok(BuildSide::Unindexed(join));
+        return Ok(BuildSide::Unindexed(super::hash_join::replacement(&join)?.unwrap_or(join)));
     }
     let row_count: usize = batches.iter().map(RecordBatch::num_rows).sum();
     let batch_bytes = memory.size();

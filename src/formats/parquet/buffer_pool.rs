@@ -38,6 +38,14 @@ impl Buffer {
         });
         Buffer { bytes, len }
     }
+
+    /// Changes the length. The content is arbitrary afterwards.
+    pub(super) fn resize(&mut self, len: usize) {
+        match len <= self.bytes.len() {
+            true => self.len = len,
+            false => *self = Buffer::of(len),
+        }
+    }
 }
 
 impl AsRef<[u8]> for Buffer {

@@ -13,18 +13,20 @@ use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::formats::source_file::SourceFile;
 
+/// The error for a file whose pages cannot be decoded.
+pub(super) fn undecodable(file_name: &str, cause: &str) -> Error {
+    Error::data(format!("cannot decode the file: {cause}"))
+        .with_code(ErrorCode::BadFileFormat)
+        .at(Place::file(file_name))
+        .hint("the file is corrupt or uses an unsupported feature; check it with another Parquet reader")
+}
+
 /// Decodes a whole file and returns what is wrong with it, if anything.
 ///
 /// Errors and panics of the decoder come without a name when many files are read at once; this
 /// finds the file that they came from.
 pub(super) fn diagnose(file: &Arc<SourceFile>) -> Option<Error> {
-    let fail = |message: String| {
-        Some(
-            Error::data(format!("cannot decode the file: {message}")).with_code(ErrorCode::BadFileFormat)
-                .at(Place::file(&file.name))
-                .hint("the file is corrupt or uses an unsupported feature; check it with another Parquet reader"),
-        )
-    };
+    let fail = |message: String| Some(undecodable(&file.name, &message));
     if file.is_stream() {
         return None;
     }

@@ -1,15 +1,19 @@
-//! Parquet: swath reads and validates the footer, and DataFusion's `ParquetSource` reads the pages.
+//! Parquet: swath reads and validates the footer. Its own decoder reads flat columns of local files,
+//! and DataFusion's `ParquetSource` reads the rest.
 //!
 //! Invariant: the sizes that a footer or page header declares are validated before anything is
 //! decoded, and a decoder panic on malformed bytes becomes an error that names the file.
 
+mod bloom_filter;
 mod buffer_pool;
+pub(crate) mod decode;
 mod diagnose;
 mod metadata;
 mod range_index;
 mod reader;
 mod sanitize;
 mod statistics;
+mod thrift;
 pub(crate) mod uuid;
 mod validate_metadata;
 
@@ -31,7 +35,7 @@ use super::{
 use crate::common::error::{Error, Result};
 pub(crate) use diagnose::InFlight;
 pub(crate) use range_index::RangeIndex;
-pub(crate) use reader::{ParquetReaderFactory, source};
+pub(crate) use reader::{ParquetReaderFactory, Reader, source};
 
 /// The Parquet format. Scans normally use [`source`] instead of [`FileFormat::open`].
 pub(super) struct ParquetFormat;

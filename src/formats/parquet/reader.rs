@@ -30,6 +30,7 @@ use parquet::errors::ParquetError;
 use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData};
 
 use super::buffer_pool::Buffer;
+use super::decode::ByteSource;
 use super::{InFlight, validate_metadata};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{Counts, Notes};
@@ -124,6 +125,43 @@ pub(crate) struct ParquetReaderFactory {
     pub memory_bytes: Option<usize>,
 }
 
+impl ParquetReaderFactory {
+    /// The reader of a file of a scan.
+    ///
+    /// # Errors
+    /// When the file was not planned as a Parquet file.
+    pub(crate) fn open(
+        &self,
+        partition: usize,
+        file: &PartitionedFile,
+        metrics: &ExecutionPlanMetricsSet,
+    ) -> Result<Reader> {
+        let plan = file.extension::<FilePlan>();
+        let Some((file, layout)) = plan.and_then(|plan| Some((&plan.file, plan.layout.parquet()?)))
+        else {
+            return Err(Error::internal("a scanned Parquet file has no `FilePlan`"));
+        };
+        self.in_flight.opened(partition, file);
+        // A file is opened once for each of its ranges, and again for late materialization.
+        if self.counted.lock().insert(file.name.clone()) {
+            Counts::bump(&self.notes.counts().files_read, 1);
+            Counts::bump(&self.notes.counts().rows_read, layout.row_count());
+        }
+        let group_rows = layout.metadata.row_groups().iter().map(|group| group.num_rows());
+        Ok(Reader {
+            seen: self.columns.clone().and_then(|columns| Some((columns, file_key(file)?))),
+            file: Arc::clone(file),
+            group_rows_max: group_rows.max().unwrap_or(0).unsigned_abs(),
+            memory_bytes: self.memory_bytes,
+            metadata: Arc::clone(&layout.sanitized),
+            open: None,
+            notes: self.notes.clone(),
+            read: MetricBuilder::new(metrics).counter(READ_BYTES, partition),
+            passed: None,
+        })
+    }
+}
+
 impl ParquetFileReaderFactory for ParquetReaderFactory {
     fn create_reader(
         &self,
@@ -132,40 +170,12 @@ impl ParquetFileReaderFactory for ParquetReaderFactory {
         _metadata_size_hint: Option<usize>,
         metrics: &ExecutionPlanMetricsSet,
     ) -> Result<Box<dyn AsyncFileReader + Send>, DataFusionError> {
-        let plan = file.extension::<FilePlan>().cloned();
-        match plan.and_then(|plan| plan.layout.parquet().cloned().map(|layout| (plan.file, layout)))
-        {
-            Some((file, layout)) => {
-                self.in_flight.opened(partition_index, &file);
-                // It is opened once for each range that it is cut into, and again to look at its rows.
-                let mut counted = self.counted.lock();
-                if counted.insert(file.name.clone()) {
-                    Counts::bump(&self.notes.counts().files_read, 1);
-                    Counts::bump(&self.notes.counts().rows_read, layout.row_count());
-                }
-                drop(counted);
-                let columns = self.columns.clone();
-                let group_rows = layout.metadata.row_groups().iter().map(|group| group.num_rows());
-                Ok(Box::new(Reader {
-                    seen: columns.and_then(|columns| Some((columns, file_key(&file)?))),
-                    file,
-                    group_rows_max: group_rows.max().unwrap_or(0).unsigned_abs(),
-                    memory_bytes: self.memory_bytes,
-                    metadata: layout.sanitized,
-                    open: None,
-                    notes: self.notes.clone(),
-                    read: MetricBuilder::new(metrics).counter(READ_BYTES, partition_index),
-                    passed: None,
-                }))
-            }
-            None => {
-                Err(DataFusionError::Internal("a scanned Parquet file has no `FilePlan`".into()))
-            }
-        }
+        Ok(Box::new(self.open(partition_index, &file, metrics)?))
     }
 }
 
-struct Reader {
+/// Reads byte ranges of one file, and counts them.
+pub(crate) struct Reader {
     file: Arc<SourceFile>,
     metadata: Arc<ParquetMetaData>,
     group_rows_max: u64,
@@ -226,23 +236,28 @@ impl Reader {
         })
     }
 
+    /// Tells the operating system about ranges that will be read, so that it fetches them together.
+    ///
+    /// # Errors
+    /// When the file cannot be opened.
+    pub(crate) fn will_read(&mut self, ranges: &[Range<u64>]) -> Result<()> {
+        if ranges.len() > 1 {
+            self.open()?.will_read(ranges);
+        }
+        Ok(())
+    }
+
     /// Ranges of a local file: the disk hears of all before the first is waited for.
     fn read_all(&mut self, ranges: Vec<Range<u64>>) -> Result<Vec<bytes::Bytes>> {
-        if ranges.len() > 1 {
-            self.open()?.will_read(&ranges);
-        }
+        self.will_read(&ranges)?;
         ranges.into_iter().map(|range| self.read(range)).collect()
     }
 
     fn read(&mut self, range: Range<u64>) -> Result<bytes::Bytes> {
         self.check(&range)?;
-        self.pass(&range);
-        let open = self.open()?;
         let len = usize::try_from(range.end.saturating_sub(range.start)).unwrap_or(usize::MAX);
         let mut buffer = Buffer::of(len);
-        open.read_exact_at(&mut buffer.bytes[..len], range.start)?;
-        open.verify()?;
-        self.count(len as u64);
+        self.read_at(&mut buffer.bytes[..len], range.start)?;
         self.check_pages(buffer.as_ref(), range.start)?;
         Ok(bytes::Bytes::from_owner(buffer))
     }
@@ -262,6 +277,28 @@ impl Reader {
             .zip(ranges)
             .try_for_each(|(bytes, range)| self.check_pages(bytes, range.start))?;
         Ok(bytes)
+    }
+}
+
+impl ByteSource for Reader {
+    fn read_at(&mut self, buffer: &mut [u8], offset: u64) -> Result<()> {
+        let range = offset..offset.saturating_add(buffer.len() as u64);
+        self.check(&range)?;
+        self.pass(&range);
+        let open = self.open()?;
+        open.read_exact_at(buffer, offset)?;
+        open.verify()?;
+        self.count(buffer.len() as u64);
+        Ok(())
+    }
+
+    fn check_page_size(&self, len_bytes: u64) -> Result<()> {
+        validate_metadata::check_page_size(len_bytes, self.memory_bytes)
+            .map_err(|error| error.at(Place::file(&self.file.name)))
+    }
+
+    fn file_name(&self) -> &str {
+        &self.file.name
     }
 }
 

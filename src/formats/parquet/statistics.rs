@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, BooleanArray, UInt64Array};
 use datafusion::arrow::compute::cast;
+use datafusion::arrow::compute::{SortOptions, sort_to_indices};
 use datafusion::arrow::datatypes::{DataType, Field, SchemaRef};
 use datafusion::common::pruning::PruningStatistics;
 use datafusion::common::stats::Precision;
@@ -122,6 +123,18 @@ impl ParquetLayout {
     pub fn surviving_row_groups(&self, filter: &PruningPredicate) -> Vec<bool> {
         let count = self.metadata.num_row_groups();
         filter.prune(&RowGroupBounds(self)).unwrap_or_else(|_| vec![true; count])
+    }
+
+    /// The row groups by the minimum of a column, or descending by its maximum, if it has bounds.
+    pub(crate) fn order_row_groups(&self, column: &str, descending: bool) -> Option<Vec<usize>> {
+        let (bounds, column) = (RowGroupBounds(self), Column::new_unqualified(column));
+        let keys =
+            if descending { bounds.max_values(&column) } else { bounds.min_values(&column) }?;
+        let order =
+            sort_to_indices(&keys, Some(SortOptions { descending, nulls_first: true }), None)
+                .ok()?;
+        (keys.null_count() < keys.len())
+            .then(|| order.values().iter().map(|idx| *idx as usize).collect())
     }
 }
 

@@ -3,15 +3,14 @@
 //! The decoder allocates for as many row groups, columns, bytes and values as are declared, and
 //! recurses for each level of a schema. A failed allocation or a stack overflow aborts the process
 //! instead of panicking, so these counts are checked first. Field numbers are those of
-//! `parquet.thrift`; the encoding is the Thrift compact protocol.
+//! `parquet.thrift`.
 
 use std::collections::BTreeSet;
 
+use super::thrift::{BINARY, DEPTH_MAX, FALSE, I16, I64, LIST, STRUCT, Thrift};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::format_bytes;
 
-/// Groups within groups; a list takes two.
-const DEPTH_MAX: usize = 500;
 /// The decoder gives each column a copy of all names on the way to it.
 const PATHS_LEN_MAX_BYTES: u64 = 256 << 20;
 /// Under any limit a page may take so much: some writers make them of 100 MB.
@@ -76,7 +75,6 @@ fn check_schema(elements: &[Element]) -> Result<(), String> {
 /// # Errors
 /// When a page cannot have what it claims, or would not fit into `memory_bytes`.
 pub(super) fn check_pages(bytes: &[u8], row_count: u64, memory_bytes: Option<usize>) -> Result<()> {
-    let room_bytes = memory_bytes.map_or(u64::MAX, |len| PAGE_ROOM_MIN_BYTES.max(len as u64));
     let mut thrift = Thrift(bytes);
     while let Some(Page { len_bytes, word_count, value_count }) = thrift.page() {
         if word_count / 8 > len_bytes {
@@ -87,16 +85,20 @@ pub(super) fn check_pages(bytes: &[u8], row_count: u64, memory_bytes: Option<usi
         }
         // A row is decoded whole, and each value of its lists has two levels of two bytes.
         let needed_bytes = len_bytes.max((value_count / row_count.max(1)).saturating_mul(4));
-        if needed_bytes > room_bytes {
-            let needed = format_bytes(needed_bytes);
-            let message = format!("a page needs at least {needed}, which exceeds the memory limit");
-            let hint = "if the file is valid, raise the limit: --memory 8GB";
-            return Err(Error::new(ErrorKind::Limit, message)
-                .with_code(ErrorCode::OutOfMemory)
-                .hint(hint));
-        }
+        check_page_size(needed_bytes, memory_bytes)?;
     }
     Ok(())
+}
+
+/// Fails if a page needs more than the memory limit.
+pub(super) fn check_page_size(needed_bytes: u64, memory_bytes: Option<usize>) -> Result<()> {
+    if memory_bytes.is_none_or(|len| needed_bytes <= PAGE_ROOM_MIN_BYTES.max(len as u64)) {
+        return Ok(());
+    }
+    let needed = format_bytes(needed_bytes);
+    let message = format!("a page needs at least {needed}, which exceeds the memory limit");
+    let hint = "if the file is valid, raise the limit: --memory 8GB";
+    Err(Error::new(ErrorKind::Limit, message).with_code(ErrorCode::OutOfMemory).hint(hint))
 }
 
 /// What the header of a page says.
@@ -110,94 +112,7 @@ struct Page {
     value_count: u64,
 }
 
-const TRUE: u8 = 1;
-const FALSE: u8 = 2;
-const BYTE: u8 = 3;
-const I16: u8 = 4;
-const I64: u8 = 6;
-const DOUBLE: u8 = 7;
-const BINARY: u8 = 8;
-const LIST: u8 = 9;
-const SET: u8 = 10;
-const MAP: u8 = 11;
-const STRUCT: u8 = 12;
-const UUID: u8 = 13;
-
-/// What is left to be read. Each step gives None where the bytes end too soon, or are no Thrift.
-struct Thrift<'a>(&'a [u8]);
-
 impl Thrift<'_> {
-    fn byte(&mut self) -> Option<u8> {
-        self.0.split_off_first().copied()
-    }
-
-    fn pass(&mut self, len_bytes: u64) -> Option<()> {
-        self.0.split_off(..usize::try_from(len_bytes).ok()?).map(drop)
-    }
-
-    fn varint(&mut self) -> Option<u64> {
-        let (mut number, mut shift) = (0, 0_u32);
-        loop {
-            let byte = self.byte()?;
-            number |= u64::from(byte & 0x7f).wrapping_shl(shift);
-            if byte < 0x80 {
-                return Some(number);
-            }
-            shift = shift.wrapping_add(7);
-        }
-    }
-
-    /// A number, cut to 32 bits as the decoder cuts it.
-    fn int(&mut self) -> Option<i32> {
-        self.varint().map(|zigzag| (zigzag >> 1) as i32 ^ -((zigzag & 1) as i32))
-    }
-
-    /// A number; one that is negative stands for a vast one.
-    fn count(&mut self) -> Option<u64> {
-        self.int().map(|count| count.cast_unsigned().into())
-    }
-
-    /// The type of the items that follow, and how many they are.
-    fn list(&mut self) -> Option<(u8, u64)> {
-        let head = self.byte()?;
-        Some((head & 0xf, if head >> 4 == 0xf { self.varint()? } else { u64::from(head >> 4) }))
-    }
-
-    /// Has each field of a struct read, by its number and type.
-    fn fields(&mut self, mut read: impl FnMut(&mut Self, i16, u8) -> Option<()>) -> Option<()> {
-        let mut id: i16 = 0;
-        loop {
-            let head = self.byte()?;
-            id = match (head >> 4, head & 0xf) {
-                (_, 0) => return Some(()),
-                (0, _) => self.int()? as i16,
-                (step, _) => id.checked_add(step.into())?,
-            };
-            read(self, id, head & 0xf)?;
-        }
-    }
-
-    /// Reads each struct of a list, given its position, and skips a list of anything else.
-    fn structs(&mut self, mut read: impl FnMut(&mut Self, usize) -> Option<()>) -> Option<()> {
-        let (kind, count) = self.list()?;
-        (0..usize::try_from(count).ok()?).try_for_each(|idx| match kind {
-            STRUCT => read(self, idx),
-            _ => self.skip_item(kind, 0),
-        })
-    }
-
-    /// Reads one field of a struct, and skips the others.
-    fn field(
-        &mut self,
-        wanted: (i16, u8),
-        mut read: impl FnMut(&mut Self) -> Option<()>,
-    ) -> Option<()> {
-        self.fields(|thrift, id, kind| match (id, kind) == wanted {
-            true => read(thrift),
-            false => thrift.skip(kind, 0),
-        })
-    }
-
     /// Reads a row group, and adds the columns with an inexact bound to `inexact`.
     fn row_group(&mut self, inexact: &mut BTreeSet<usize>) -> Option<()> {
         const COLUMNS: (i16, u8) = (1, LIST);
@@ -265,36 +180,5 @@ impl Thrift<'_> {
             _ => thrift.skip(kind, 0),
         })?;
         Some(first)
-    }
-
-    fn skip(&mut self, kind: u8, depth: usize) -> Option<()> {
-        match kind {
-            _ if depth > DEPTH_MAX => None,
-            TRUE | FALSE => Some(()),
-            BYTE => self.pass(1),
-            I16..=I64 => self.varint().map(drop),
-            DOUBLE => self.pass(8),
-            UUID => self.pass(16),
-            BINARY => self.varint().and_then(|len_bytes| self.pass(len_bytes)),
-            LIST | SET => {
-                let (kind, count) = self.list()?;
-                (0..count).try_for_each(|_| self.skip_item(kind, depth))
-            }
-            MAP => {
-                let count = self.varint()?;
-                let kinds = if count > 0 { self.byte()? } else { 0 };
-                (0..count).try_for_each(|_| {
-                    self.skip_item(kinds >> 4, depth)?;
-                    self.skip_item(kinds & 0xf, depth)
-                })
-            }
-            STRUCT => self.fields(|thrift, _, kind| thrift.skip(kind, depth + 1)),
-            _ => None,
-        }
-    }
-
-    /// Each takes a byte at least, so that a count which is too large runs into the end.
-    fn skip_item(&mut self, kind: u8, depth: usize) -> Option<()> {
-        self.skip(if matches!(kind, TRUE | FALSE) { BYTE } else { kind }, depth + 1)
     }
 }

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::stats::ColumnStatistics;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{Result, ScalarValue, Statistics};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::parquet::source::ParquetSource;
@@ -18,7 +17,7 @@ use datafusion::datasource::table_schema::TableSchema;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_expr::projection::{ProjectionExpr, ProjectionExprs};
 use datafusion::physical_expr::utils::{collect_columns, conjunction};
-use datafusion::physical_expr::{LexOrdering, PhysicalExpr, PhysicalSortExpr};
+use datafusion::physical_expr::{LexOrdering, PhysicalSortExpr};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExec;
@@ -28,7 +27,7 @@ use parquet::arrow::RowNumber;
 
 use super::parquet_filter_pushdown::first_layout;
 use crate::exec::late_materialization::{LateColumns, LateMaterializationExec};
-use crate::exec::remap_columns;
+use crate::exec::{Expr, column_indices, remap_columns, substitute_columns};
 use crate::formats::parquet::compressed_len;
 use crate::optimizer::rule::OperatorRule;
 
@@ -41,8 +40,6 @@ const REST_SHARE_MIN: u64 = 2;
 /// Where a row is.
 const FILE: &str = "swath_file";
 const ROW: &str = "swath_row";
-
-type Expr = Arc<dyn PhysicalExpr>;
 
 /// The rule; it comes before exchanges are put in, and before a top-n tells its bound to the scan.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "late_materialization", replacement };
@@ -73,7 +70,7 @@ impl<'a> Chain<'a> {
             if filter.fetch().is_some() {
                 return Ok(None);
             }
-            chain.filters.push(over(filter.predicate(), &chain.columns)?);
+            chain.filters.push(substitute_columns(filter.predicate(), &chain.columns)?);
             if let Some(kept) = filter.projection().as_ref() {
                 chain.columns = kept.iter().map(|idx| Arc::clone(&chain.columns[*idx])).collect();
             }
@@ -81,7 +78,10 @@ impl<'a> Chain<'a> {
         }
         if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
             let Some(mut chain) = Chain::of(projection.input())? else { return Ok(None) };
-            let columns = projection.expr().iter().map(|column| over(&column.expr, &chain.columns));
+            let columns = projection
+                .expr()
+                .iter()
+                .map(|column| substitute_columns(&column.expr, &chain.columns));
             chain.columns = columns.collect::<Result<_>>()?;
             return Ok(Some(chain));
         }
@@ -100,38 +100,16 @@ impl<'a> Chain<'a> {
     }
 }
 
-/// An expression over columns that are expressions themselves.
-fn over(expr: &Expr, columns: &[Expr]) -> Result<Expr> {
-    let replace = |expr: Expr| {
-        Ok(match expr.downcast_ref::<Column>() {
-            Some(column) => Transformed::yes(Arc::clone(&columns[column.index()])),
-            None => Transformed::no(expr),
-        })
-    };
-    // From the leaves up, what is put in is not looked into again.
-    Arc::clone(expr).transform_up(replace).data()
-}
-
-fn indices<'a>(exprs: impl IntoIterator<Item = &'a Expr>) -> Vec<usize> {
-    let mut indices: Vec<usize> = exprs
-        .into_iter()
-        .flat_map(|expr| collect_columns(expr).into_iter().map(|column| column.index()))
-        .collect();
-    indices.sort_unstable();
-    indices.dedup();
-    indices
-}
-
 fn late(sort: &SortExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     let Some(chain) = Chain::of(sort.input())? else { return Ok(None) };
-    let keys = sort.expr().iter().map(|key| over(&key.expr, &chain.columns));
+    let keys = sort.expr().iter().map(|key| substitute_columns(&key.expr, &chain.columns));
     let keys = keys.collect::<Result<Vec<Expr>>>()?;
     let all = chain.filters.iter().chain(&keys).chain(&chain.columns);
     if all.clone().any(is_volatile) {
         return Ok(None);
     }
-    let deciding = indices(chain.filters.iter().chain(&keys));
-    let given = indices(&chain.columns);
+    let deciding = column_indices(chain.filters.iter().chain(&keys));
+    let given = column_indices(&chain.columns);
     if !spares_decoding(&chain, &deciding, &given) {
         return Ok(None);
     }

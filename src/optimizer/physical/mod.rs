@@ -6,6 +6,7 @@
 //! | `late_materialization` | yes | A top-N reads its other columns only for its rows |
 //! | `memoize_expr` | yes | Expensive functions run once per distinct string |
 //! | `parquet_filter_pushdown` | yes | Selective filters are applied while decoding Parquet |
+//! | `parquet_scan` | yes | Local Parquet files are decoded for selected rows only |
 //! | `partition_wise_aggregate` | yes | GROUP BY a Hive partition key needs no exchange |
 //! | `partitioned_top_n` | yes | `rank() <= n` and `row_number() <= n` sort only the top rows of each group |
 //! | `predicate_reorder` | no | Cheap conjuncts run first, and those that can fail last |
@@ -13,12 +14,14 @@
 //! | `spill_plan` | no | A statement that exceeded the memory limit sorts and spills |
 //! | `top_n_filter` | yes | A top-N of many rows, such as a sample, sees only candidates |
 //!
-//! The planner calls `hash_window`, `spill_plan` and `range_join` directly, after all other rules.
+//! The planner calls `hash_window`, `spill_plan`, `range_join` and `parquet_scan` directly, after
+//! all other rules.
 
 pub(crate) mod hash_window;
 pub(crate) mod late_materialization;
 pub(crate) mod memoize_expr;
 pub(crate) mod parquet_filter_pushdown;
+pub(crate) mod parquet_scan;
 pub(crate) mod partition_wise_aggregate;
 pub(crate) mod partitioned_top_n;
 pub(crate) mod predicate_reorder;

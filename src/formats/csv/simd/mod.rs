@@ -288,22 +288,6 @@ fn prefix_xor_by_steps(mut bits: u64) -> u64 {
     bits
 }
 
-/// Does work with the widest vectors that the processor has, as far as it is inlined.
-#[inline(always)]
-fn vectorised<T>(work: impl FnOnce() -> T) -> T {
-    #[cfg(target_arch = "x86_64")]
-    if std::arch::is_x86_feature_detected!("avx2") {
-        #[target_feature(enable = "avx2")]
-        fn with_avx2<T>(work: impl FnOnce() -> T) -> T {
-            work()
-        }
-        #[expect(unsafe_code, reason = "the compiler does not know the processor")]
-        // SAFETY: the processor has just said that it has these instructions.
-        return unsafe { with_avx2(work) };
-    }
-    work()
-}
-
 fn best_scan() -> Scan {
     #[cfg(target_arch = "x86_64")]
     if std::arch::is_x86_feature_detected!("avx2")

@@ -11,7 +11,7 @@
 
 use super::digits::{ABOVE_NINE, HIGHEST_BITS, LEN_MAX, ZEROS};
 use super::fields::{Lanes, STRIDE, Span};
-use super::vectorised;
+use crate::common::cpu::with_best_instructions;
 
 const WORD_LEN: u64 = size_of::<u64>() as u64;
 /// Fifteen digits: so many survive in a DOUBLE, whatever they are.
@@ -36,7 +36,7 @@ pub(crate) fn integers(
     values: &mut [i64; STRIDE],
 ) -> Lanes {
     let value = |Number { digits, sign, .. }| (digits ^ sign).wrapping_sub(sign).cast_signed();
-    vectorised(
+    with_best_instructions(
         #[inline(always)]
         || read(text, spans, None, guessed, values, value),
     )
@@ -55,7 +55,7 @@ pub(crate) fn doubles(
         let size = as_double(digits) / as_double(divisor | u64::from(divisor == 0));
         f64::from_bits(size.to_bits() ^ (sign << 63))
     };
-    vectorised(
+    with_best_instructions(
         #[inline(always)]
         || read(text, spans, Some(mark), guessed, values, value),
     )

@@ -11,7 +11,7 @@ use datafusion::arrow::buffer::Buffer;
 
 use super::digits::HIGHEST_BITS;
 use super::fields::{Lanes, STRIDE, Span, each_lane};
-use super::vectorised;
+use crate::common::cpu::with_best_instructions;
 use crate::formats::csv::tokenizer::Tokenizer;
 use crate::formats::text::parse::DUMP_NULL;
 
@@ -202,7 +202,7 @@ impl TextBuilder {
         mut dump_null_count: Option<&mut u64>,
     ) -> usize {
         let (mut views, quote) = ([0; STRIDE], tokenizer.quote());
-        let mut others = vectorised(
+        let mut others = with_best_instructions(
             #[inline(always)]
             || plain_views(text, spans, quote, &mut views),
         );

@@ -12,8 +12,6 @@
 //! Invariant: a split is cached only if it was read to its end without a note or an error. The
 //! cache therefore returns what the file would, and no note or error is lost.
 
-pub(crate) mod dictionary;
-
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::Range;
 use std::sync::atomic::Ordering;
@@ -31,6 +29,7 @@ use parking_lot::{Mutex, MutexGuard};
 use super::csv::decode::ColumnSpec;
 use super::csv::dialect::Ragged;
 use super::csv::reject::OnError;
+use super::dictionary_codes::Codes;
 use super::file_source::FilePlan;
 use super::parquet::Chunk;
 use super::source_file::SourceFile;
@@ -38,7 +37,6 @@ use super::{ReadRequest, Rows, Wanted};
 use crate::common::error::Result;
 use crate::common::notes::Notes;
 use crate::common::string_view;
-use dictionary::{Coded, Codes};
 
 /// Shorter files are read about as fast as they are looked up.
 const FILE_LEN_MIN_BYTES: u64 = 256 * 1024;
@@ -47,6 +45,8 @@ const FILE_LEN_MIN_BYTES: u64 = 256 * 1024;
 const IN_USE: Duration = Duration::from_secs(30);
 /// How many times what they use may texts that are kept hold.
 const WASTE_MAX: f64 = 1.25;
+/// A batch of strings gets dictionary codes if it has at most this many values.
+const DISTINCT_STRINGS_MAX: usize = 256;
 /// Files of which is known what was read of them, at most.
 const SEEN_MAX: usize = 100_000;
 
@@ -58,7 +58,6 @@ struct Shared {
     limit_bytes: usize,
     /// Where what is kept counts.
     pool: Arc<dyn MemoryPool>,
-    codes: Coded,
     state: Mutex<State>,
 }
 
@@ -88,8 +87,6 @@ struct Piece {
 struct Column {
     /// One array for each batch.
     arrays: Vec<ArrayRef>,
-    /// Those of arrays that have some; found as long as they are here.
-    codes: Vec<Arc<Codes>>,
     memory: MemoryReservation,
 }
 
@@ -102,8 +99,7 @@ impl std::fmt::Debug for ColumnCache {
 impl ColumnCache {
     /// A cache for so many bytes at most, which count in a pool.
     pub(crate) fn new(limit_bytes: usize, pool: Arc<dyn MemoryPool>) -> Self {
-        let (codes, state) = (Coded::default(), Mutex::default());
-        ColumnCache(Arc::new(Shared { limit_bytes, pool, codes, state }))
+        ColumnCache(Arc::new(Shared { limit_bytes, pool, state: Mutex::default() }))
     }
 
     /// Gives all memory back, also what passes hold that are under way; false if there was none.
@@ -116,11 +112,6 @@ impl ColumnCache {
         let held: Vec<Held> =
             passes.iter().filter_map(Weak::upgrade).filter_map(|pass| taken(&pass)).collect();
         !pieces.is_empty() || !held.is_empty()
-    }
-
-    /// The codes of an array of texts that comes from here, if it has few values.
-    pub(crate) fn codes_of(&self, array: &ArrayRef) -> Option<Arc<Codes>> {
-        self.0.codes.find(array)
     }
 
     /// A pass that begins to hold what it decodes.
@@ -243,12 +234,13 @@ pub(super) fn file_key(file: &SourceFile) -> Option<String> {
 }
 
 impl Column {
-    /// Gives codes to its arrays, if there is memory for them.
-    fn add_codes(&mut self, known: &Coded) {
-        let codes = self.arrays.iter().map_while(Codes::of).map(Arc::new).collect::<Vec<_>>();
-        if self.memory.try_grow(codes.iter().map(|codes| codes.rows.len()).sum()).is_ok() {
-            codes.iter().for_each(|codes| known.add(codes));
-            self.codes = codes;
+    /// Gives dictionary codes to strings with few values, if there is memory for them.
+    fn add_codes(&mut self) {
+        for array in &mut self.arrays {
+            let Some(codes) = Codes::compute(array, DISTINCT_STRINGS_MAX) else { return };
+            if self.memory.try_grow(codes.rows.inner().len()).is_ok() {
+                *array = codes.attach(Arc::clone(array));
+            }
         }
     }
 }
@@ -342,8 +334,7 @@ impl CacheRequest {
     fn keep(&self, held: Held) {
         let Held { columns, memory } = held;
         for (key, arrays) in self.columns.iter().zip(columns) {
-            let mut column =
-                Column { memory: memory.split(len_bytes(&arrays)), arrays, codes: Vec::new() };
+            let mut column = Column { memory: memory.split(len_bytes(&arrays)), arrays };
             let is_kept = |state: &State| {
                 let kept = state.pieces.get(&self.piece)?.columns.get(key)?;
                 Some(lens(&kept.arrays).eq(lens(&column.arrays)))
@@ -352,7 +343,7 @@ impl CacheRequest {
             if is_kept(&self.cache.state()) == Some(true) || !self.cache.has_room(len) {
                 continue;
             }
-            column.add_codes(&self.cache.0.codes);
+            column.add_codes();
             let len = column.memory.size();
             let mut state = self.cache.state();
             let unused = || Piece {

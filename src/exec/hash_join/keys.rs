@@ -1,0 +1,124 @@
+//! Join key encoding: the key of a row as one 64-bit code.
+//!
+//! Integers are packed by their ranges on the build side, so that equal codes mean equal keys. Other
+//! keys are hashed, and rows with equal codes must still be compared.
+
+use datafusion::arrow::array::{Array, ArrayRef};
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::hash_utils::{RandomState, create_hashes};
+use datafusion::common::{NullEquality, Result, internal_err};
+
+use crate::common::cpu::with_best_instructions;
+
+/// The code of a row that can match nothing.
+pub(super) const NO_CODE: u64 = u64::MAX;
+
+#[derive(Debug)]
+pub(super) enum KeyEncoder {
+    /// The minimum of each column, and the number of values from there to its maximum.
+    Packed(Vec<(i64, u64)>),
+    Hashed(NullEquality),
+}
+
+/// Evaluates `$body` with `$values` bound to the slice of a column that [`is_integer`] accepts.
+macro_rules! with_integers {
+    ($column:expr, $values:ident => $body:expr) => {{
+        let data = $column.to_data();
+        macro_rules! with {
+            ($type:ty) => {{
+                let $values = &data.buffer::<$type>(0)[..data.len()];
+                with_best_instructions(
+                    #[inline(always)]
+                    || $body,
+                )
+            }};
+        }
+        match data.data_type().primitive_width() {
+            Some(1) => with!(i8),
+            Some(2) => with!(i16),
+            Some(4) => with!(i32),
+            _ => with!(i64),
+        }
+    }};
+}
+
+/// Whether equal values have equal bits, of which there are at most 64.
+fn is_integer(data_type: &DataType) -> bool {
+    data_type.is_integer() || data_type.is_temporal() && !matches!(data_type, DataType::Interval(_))
+}
+
+#[inline(always)]
+fn widen(value: impl Into<i64>) -> i64 {
+    value.into()
+}
+
+/// The minimum and the size of the range, if the column has integers. Any order of the bits will do.
+fn range_of(column: &ArrayRef) -> Option<(i64, u64)> {
+    let nulls = is_integer(column.data_type()).then(|| column.nulls())?;
+    let extend = |(min, max): (i64, i64), value: i64| (min.min(value), max.max(value));
+    let (min, max) = with_integers!(column, values => match nulls {
+        Some(nulls) => nulls.valid_indices().map(|row| widen(values[row])).fold((i64::MAX, i64::MIN), extend),
+        None => values.iter().map(|value| widen(*value)).fold((i64::MAX, i64::MIN), extend),
+    });
+    Some((min, if min <= max { max.abs_diff(min).checked_add(1)? } else { 0 }))
+}
+
+impl KeyEncoder {
+    /// An encoder for the keys of a build side.
+    pub(super) fn new(columns: &[ArrayRef], nulls: NullEquality) -> Self {
+        let has_null_keys =
+            nulls == NullEquality::NullEqualsNull && columns.iter().any(|it| it.null_count() > 0);
+        let ranges: Option<Vec<_>> = columns.iter().map(range_of).collect();
+        let packed =
+            ranges.map(KeyEncoder::Packed).filter(|it| it.code_count().is_some() && !has_null_keys);
+        packed.unwrap_or(KeyEncoder::Hashed(nulls))
+    }
+
+    /// The number of possible codes, if they are packed.
+    pub(super) fn code_count(&self) -> Option<u64> {
+        let KeyEncoder::Packed(ranges) = self else { return None };
+        ranges.iter().try_fold(1_u64, |product, (_, count)| product.checked_mul(*count))
+    }
+
+    pub(super) fn is_exact(&self) -> bool {
+        matches!(self, KeyEncoder::Packed(_))
+    }
+
+    pub(super) fn encode(&self, columns: &[ArrayRef]) -> Result<Vec<u64>> {
+        let mut codes = vec![0_u64; columns.first().map_or(0, |column| column.len())];
+        match self {
+            KeyEncoder::Packed(ranges) => {
+                for (column, &(min, count)) in columns.iter().zip(ranges) {
+                    if !is_integer(column.data_type()) {
+                        return internal_err!("the sides of a join have different key types");
+                    }
+                    with_integers!(column, values => {
+                        for (code, value) in codes.iter_mut().zip(values) {
+                            let offset = widen(*value).wrapping_sub(min).cast_unsigned();
+                            let packed = code.wrapping_mul(count).wrapping_add(offset);
+                            *code = if (offset < count) & (*code != NO_CODE) { packed } else { NO_CODE };
+                        }
+                    });
+                }
+            }
+            KeyEncoder::Hashed(nulls) => {
+                create_hashes(columns, &RandomState::default(), &mut codes)?;
+                codes.iter_mut().for_each(|code| *code >>= 1);
+                if *nulls == NullEquality::NullEqualsNull {
+                    return Ok(codes);
+                }
+            }
+        }
+        for nulls in columns.iter().filter_map(|column| column.logical_nulls()) {
+            (!nulls.inner()).set_indices().for_each(|row| codes[row] = NO_CODE);
+        }
+        Ok(codes)
+    }
+}
+
+/// Spreads the bits of a code.
+#[inline(always)]
+pub(super) fn scramble(code: u64) -> u64 {
+    let product = u128::from(code ^ 0x243f_6a88_85a3_08d3).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    (product as u64 ^ (product >> 64) as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+}

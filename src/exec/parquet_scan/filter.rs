@@ -1,0 +1,252 @@
+//! The predicates of a scan: their order, and their evaluation on values or on a dictionary.
+//!
+//! Predicates that cannot fail run first, ordered by their cost for each row that they remove. Those
+//! that can fail run last, in the order written, as in [`crate::exec::expr::conjunction`]. An
+//! optional predicate is suspended while it removes few rows, and after an error.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
+use datafusion::arrow::buffer::BooleanBuffer;
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::common::Result;
+use datafusion::physical_expr::{conjunction, split_conjunction};
+use datafusion::physical_expr_common::physical_expr::{
+    snapshot_generation, snapshot_physical_expr,
+};
+
+use super::program::Program;
+use crate::exec::expr::conjunction::{Cost, cost, holds};
+use crate::exec::expr::memoize::{is_dictionary_due, memoize_expensive_parts};
+use crate::exec::hash_join::KeyFilterExpr;
+use crate::exec::{Expr, column_indices, remap_columns};
+use crate::formats::parquet::decode::{Decoded, Dictionary};
+
+/// An optional predicate that keeps more than this share of the rows is suspended.
+const KEPT_SHARE_MAX: f64 = 0.7;
+/// The rows from which the selectivity of a predicate is measured.
+const TRIAL_ROWS: usize = 16 * 1024;
+/// The rows for which it is suspended the first time; twice as many each further time.
+const PAUSE_ROWS_MIN: usize = 1 << 18;
+
+pub(super) struct Filters {
+    pub(super) predicates: Vec<Predicate>,
+    /// For each optional filter of the program, the generation that its predicates are from.
+    generations: Vec<Option<u64>>,
+}
+
+pub(super) struct Predicate {
+    /// It refers to only `inputs`.
+    expr: Expr,
+    pub(super) inputs: Vec<usize>,
+    schema: SchemaRef,
+    cost: Cost,
+    /// For an optional predicate, the index of the filter that it is a part of.
+    origin: Option<usize>,
+    selectivity: Selectivity,
+    on_dictionary: Option<DictionaryResult>,
+}
+
+#[derive(Clone)]
+struct Selectivity {
+    kept_share: f64,
+    /// The counts of the current trial.
+    rows: usize,
+    kept: usize,
+    /// The rows that are left of a suspension, and the length of the next one.
+    paused_rows: usize,
+    next_pause_rows: usize,
+}
+
+struct DictionaryResult {
+    dictionary: Arc<Dictionary>,
+    /// The rows that were evaluated one by one; `None` if the predicate fails on the dictionary.
+    row_count: Option<usize>,
+    /// For each code, whether it passes; empty until that is computed.
+    passes: Vec<bool>,
+}
+
+impl Filters {
+    pub(super) fn new(program: &Program) -> Result<Self> {
+        // The bounds of a range are one predicate, so that their column is decoded once.
+        let mut groups: Vec<(Vec<usize>, Cost, Vec<Expr>)> = Vec::new();
+        for expr in &program.required {
+            let (inputs, cost) = (column_indices([expr]), cost(expr, &program.input_schema));
+            let is_alike = |group: &&mut (_, _, _)| {
+                cost == Cost::Number && (&group.0, group.1) == (&inputs, cost)
+            };
+            match groups.iter_mut().find(is_alike) {
+                Some((_, _, exprs)) => exprs.push(Arc::clone(expr)),
+                None => groups.push((inputs, cost, vec![Arc::clone(expr)])),
+            }
+        }
+        let predicates = groups
+            .into_iter()
+            .map(|(_, _, exprs)| Predicate::new(&conjunction(exprs), None, program));
+        let generations = vec![None; program.optional.len()];
+        Ok(Filters { predicates: predicates.collect::<Result<_>>()?, generations })
+    }
+
+    /// Takes over the current values of dynamic filters, and orders the predicates. `widths` are
+    /// the bytes for each row of each input.
+    pub(super) fn prepare(&mut self, program: &Program, widths: &[f64]) -> Result<()> {
+        for (idx, filter) in program.optional.iter().enumerate() {
+            let generation = Some(snapshot_generation(filter));
+            if std::mem::replace(&mut self.generations[idx], generation) != generation {
+                self.replace_optional(idx, &snapshot_physical_expr(Arc::clone(filter))?, program)?;
+            }
+        }
+        self.predicates.sort_by(|left, right| left.rank(widths).total_cmp(&right.rank(widths)));
+        Ok(())
+    }
+
+    fn replace_optional(&mut self, origin: usize, filter: &Expr, program: &Program) -> Result<()> {
+        let old: Vec<Predicate> =
+            self.predicates.extract_if(.., |predicate| predicate.origin == Some(origin)).collect();
+        let mut parts = split_conjunction(filter);
+        // The bounds that a join adds to its key filters serve only pruning.
+        if parts.iter().any(|part| part.is::<KeyFilterExpr>()) {
+            parts.retain(|part| part.is::<KeyFilterExpr>());
+        }
+        for part in parts {
+            let mut predicate = Predicate::new(part, Some(origin), program)?;
+            if let Some(old) = old.iter().find(|old| old.inputs == predicate.inputs) {
+                predicate.selectivity = old.selectivity.clone();
+            }
+            self.predicates.push(predicate);
+        }
+        Ok(())
+    }
+}
+
+impl Predicate {
+    fn new(expr: &Expr, origin: Option<usize>, program: &Program) -> Result<Self> {
+        let inputs = column_indices([expr]);
+        let schema = Arc::new(program.input_schema.project(&inputs)?);
+        let expr = remap_columns(expr, &inputs)?;
+        let cost = match expr.is::<KeyFilterExpr>() {
+            true => Cost::Number,
+            false => cost(&expr, &schema),
+        };
+        let selectivity = Selectivity {
+            kept_share: 0.3,
+            rows: 0,
+            kept: 0,
+            paused_rows: 0,
+            next_pause_rows: PAUSE_ROWS_MIN,
+        };
+        let expr = memoize_expensive_parts(&expr, &schema)?;
+        Ok(Predicate { expr, inputs, schema, cost, origin, selectivity, on_dictionary: None })
+    }
+
+    /// The cost for each removed row, in bytes that take as long to decode.
+    fn rank(&self, widths: &[f64]) -> f64 {
+        let evaluation = match self.cost {
+            Cost::MayFail if self.origin.is_none() => return f64::INFINITY,
+            Cost::Number => 1.0,
+            Cost::Text | Cost::List => 2.0,
+            Cost::Pattern | Cost::MayFail => 8.0,
+        };
+        let decoding: f64 = self.inputs.iter().map(|idx| widths[*idx]).sum();
+        (decoding + evaluation) / (1.01 - self.selectivity.kept_share)
+    }
+
+    /// Whether this many rows pass without being evaluated.
+    pub(super) fn skips(&mut self, row_count: usize) -> bool {
+        let paused = &mut self.selectivity.paused_rows;
+        std::mem::replace(paused, paused.saturating_sub(row_count)) > 0
+    }
+
+    /// The indices of the rows that pass; `None` if all do.
+    pub(super) fn evaluate(
+        &mut self,
+        columns: &[&Decoded],
+        row_count: usize,
+    ) -> Result<Option<Vec<u32>>> {
+        let kept = match self.evaluate_codes(columns) {
+            Some(kept) => Some(kept),
+            None => {
+                let arrays =
+                    columns.iter().map(|column| column.to_array()).collect::<Result<_, _>>()?;
+                match self.evaluate_values(arrays, row_count) {
+                    Ok(passes) => true_indices(&passes),
+                    Err(error) if self.origin.is_none() => return Err(error),
+                    // It may have seen a row that a required predicate is meant to keep from it.
+                    Err(_) => {
+                        self.selectivity.paused_rows = usize::MAX;
+                        return Ok(None);
+                    }
+                }
+            }
+        };
+        let kept = kept.filter(|kept| kept.len() < row_count);
+        self.selectivity.record(
+            row_count,
+            kept.as_ref().map_or(row_count, Vec::len),
+            self.origin.is_some(),
+        );
+        Ok(kept)
+    }
+
+    fn evaluate_values(&self, arrays: Vec<ArrayRef>, row_count: usize) -> Result<BooleanBuffer> {
+        let options = RecordBatchOptions::new().with_row_count(Some(row_count));
+        holds(
+            &self.expr,
+            &RecordBatch::try_new_with_options(Arc::clone(&self.schema), arrays, &options)?,
+        )
+    }
+
+    /// Looks up the result for each code; `None` if the dictionary is not evaluated.
+    fn evaluate_codes(&mut self, columns: &[&Decoded]) -> Option<Vec<u32>> {
+        let [Decoded::Codes { dictionary, codes, .. }] = columns else { return None };
+        let known =
+            self.on_dictionary.take().filter(|known| Arc::ptr_eq(&known.dictionary, dictionary));
+        let mut known = known.unwrap_or_else(|| DictionaryResult {
+            dictionary: Arc::clone(dictionary),
+            row_count: Some(0),
+            passes: Vec::new(),
+        });
+        known.row_count = known.row_count.map(|count| count + codes.len());
+        let values = &dictionary.values;
+        if known.passes.is_empty()
+            && known.row_count.is_some_and(|count| is_dictionary_due(count, values.len()))
+        {
+            match self.evaluate_values(vec![Arc::clone(values)], values.len()) {
+                Ok(passes) => known.passes = passes.iter().collect(),
+                // No selected row may have the value that it fails on.
+                Err(_) => known.row_count = None,
+            }
+        }
+        let passes = &self.on_dictionary.insert(known).passes[..];
+        if passes.is_empty() {
+            return None;
+        }
+        let (mut kept, mut count) = (vec![0; codes.len()], 0_usize);
+        for (row, code) in codes.iter().enumerate() {
+            kept[count] = row as u32;
+            count = count.wrapping_add(usize::from(passes[*code as usize]));
+        }
+        kept.truncate(count);
+        Some(kept)
+    }
+}
+
+impl Selectivity {
+    fn record(&mut self, rows: usize, kept: usize, is_optional: bool) {
+        (self.rows, self.kept) = (self.rows + rows, self.kept + kept);
+        if self.rows < TRIAL_ROWS {
+            return;
+        }
+        self.kept_share =
+            std::mem::take(&mut self.kept) as f64 / std::mem::take(&mut self.rows) as f64;
+        if is_optional && self.kept_share > KEPT_SHARE_MAX {
+            self.paused_rows = self.next_pause_rows;
+            self.next_pause_rows = self.next_pause_rows.saturating_mul(2);
+        }
+    }
+}
+
+/// The indices of the set bits; `None` if all are set.
+fn true_indices(bits: &BooleanBuffer) -> Option<Vec<u32>> {
+    (bits.count_set_bits() < bits.len()).then(|| crate::exec::set_indices(bits))
+}

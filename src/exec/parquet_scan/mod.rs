@@ -1,0 +1,287 @@
+//! The Parquet scan with selection vectors: it evaluates filters while it decodes, and decodes the
+//! other columns only for the rows that pass.
+//!
+//! ```text
+//! row groups that statistics allow -> for a window of rows: filter columns -> selected rows
+//!                                                           other columns  -> batch
+//! ```
+//!
+//! It replaces DataFusion's `ParquetSource`, and the filter above it, in a finished plan. A file
+//! with a column that [`crate::formats::parquet::decode`] does not support is still read by that
+//! source.
+
+mod filter;
+mod program;
+mod pruning;
+mod reader;
+
+use std::fmt;
+use std::sync::Arc;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::common::Result;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::parquet::source::ParquetSource;
+use datafusion::datasource::physical_plan::{
+    FileOpenFuture, FileOpener, FileScanConfig, FileScanConfigBuilder, FileSource,
+};
+use datafusion::datasource::table_schema::TableSchema;
+use datafusion::physical_expr::expressions::DynamicFilterTracking;
+use datafusion::physical_expr::projection::ProjectionExprs;
+use datafusion::physical_expr::{PhysicalExpr, conjunction_opt, split_conjunction};
+use datafusion::physical_expr_adapter::PhysicalExprAdapterFactory;
+use datafusion::physical_expr_common::physical_expr::is_volatile;
+use datafusion::physical_plan::filter::{FilterExec, batch_filter};
+use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
+use datafusion::physical_plan::{DisplayFormatType, apply_expression_roots};
+use datafusion_datasource::morsel::Morselizer;
+use futures::stream::BoxStream;
+use futures::{FutureExt, StreamExt};
+use object_store::ObjectStore;
+use parking_lot::Mutex;
+
+use self::filter::Filters;
+use self::program::Program;
+use self::pruning::Pruner;
+use self::reader::FileReader;
+use super::expr::adaptive_filter::strip_adaptive_filters;
+use super::expr::conjunction::written;
+use super::{Expr, substitute_columns};
+use crate::formats::canonical_nan;
+use crate::formats::file_source::FilePlan;
+use crate::formats::parquet::ParquetReaderFactory;
+
+/// The source. Its expressions refer to the columns of the table.
+#[derive(Clone)]
+pub(crate) struct SelectiveParquetSource {
+    fallback: Arc<dyn FileSource>,
+    /// The filter that this source took over, with its projection, for the rows of `fallback`.
+    fallback_filter: Option<(Expr, Option<Arc<[usize]>>)>,
+    adapter: Arc<dyn PhysicalExprAdapterFactory>,
+    projection: ProjectionExprs,
+    /// Predicates that every returned row satisfies.
+    required: Vec<Expr>,
+    /// Predicates that are also enforced above, such as the dynamic filters of joins.
+    optional: Vec<Expr>,
+    /// What statistics are compared with.
+    pruning: Option<Expr>,
+    /// The column by whose bounds row groups are ordered, and whether that order is descending.
+    preferred_order: Option<(String, bool)>,
+    batch_rows: usize,
+}
+
+impl SelectiveParquetSource {
+    /// The source for a scan, if it can read the first file.
+    ///
+    /// # Errors
+    /// Those of rewriting the expressions of the scan.
+    pub(crate) fn new(config: &FileScanConfig) -> Result<Option<Self>> {
+        let fallback = config.file_source();
+        let first = config.file_groups.iter().find_map(|group| group.files().first());
+        let (true, Some(projection), Some(adapter), Some(first)) = (
+            fallback.is::<ParquetSource>(),
+            fallback.projection(),
+            &config.expr_adapter_factory,
+            first,
+        ) else {
+            return Ok(None);
+        };
+        let pruning = fallback.filter().map(strip_adaptive_filters).transpose()?;
+        let conjuncts = pruning.iter().flat_map(split_conjunction);
+        let source = SelectiveParquetSource {
+            fallback: Arc::clone(fallback),
+            fallback_filter: None,
+            adapter: Arc::clone(adapter),
+            projection: projection.clone(),
+            required: Vec::new(),
+            optional: conjuncts.filter(|filter| !is_volatile(filter)).cloned().collect(),
+            pruning,
+            preferred_order: None,
+            batch_rows: 1,
+        };
+        let program = local_plan(first).map(|(plan, _)| Program::new(&source, plan)).transpose()?;
+        Ok(program.flatten().map(|_| source))
+    }
+
+    /// The source that also does the work of a filter above it, if that computes nothing twice.
+    ///
+    /// # Errors
+    /// Those of rewriting the predicate.
+    pub(crate) fn with_filter(&self, filter: &FilterExec) -> Result<Option<Self>> {
+        let predicate = written(filter.predicate());
+        let columns: Vec<Expr> = self.projection.expr_iter().collect();
+        let outputs: Vec<usize> = match filter.projection() {
+            Some(kept) => kept.to_vec(),
+            None => (0..columns.len()).collect(),
+        };
+        let is_computed = |idx: usize| {
+            let column = canonical_nan::argument(&columns[idx]).unwrap_or(&columns[idx]);
+            !column.children().is_empty() && outputs.contains(&idx)
+        };
+        if self.fallback_filter.is_some()
+            || columns.iter().chain([predicate]).any(is_volatile)
+            || super::column_indices([predicate]).into_iter().any(is_computed)
+        {
+            return Ok(None);
+        }
+        let on_table = substitute_columns(predicate, &columns)?;
+        let (dynamic, fixed): (Vec<_>, Vec<_>) =
+            self.optional.iter().cloned().partition(is_dynamic);
+        let pruning =
+            self.pruning.iter().cloned().chain(fixed.is_empty().then(|| Arc::clone(&on_table)));
+        Ok(Some(SelectiveParquetSource {
+            fallback_filter: Some((Arc::clone(filter.predicate()), filter.projection().clone())),
+            projection: ProjectionExprs::new(
+                outputs.iter().map(|idx| self.projection.as_ref()[*idx].clone()),
+            ),
+            required: split_conjunction(&on_table).into_iter().cloned().collect(),
+            optional: dynamic,
+            pruning: conjunction_opt(pruning),
+            ..self.clone()
+        }))
+    }
+
+    /// The dynamic filters that were pushed into the scan.
+    pub(crate) fn dynamic_filters(&self) -> impl Iterator<Item = &Expr> {
+        self.optional.iter().filter(|filter| is_dynamic(filter))
+    }
+
+    /// Reads the row groups first that have the first values of a column, which suits a top-N.
+    pub(crate) fn prefer_order(&mut self, column: &str, is_descending: bool) {
+        self.preferred_order = Some((column.to_string(), is_descending));
+    }
+
+    /// The same scan with this source.
+    pub(crate) fn into_config(self, config: &FileScanConfig) -> FileScanConfigBuilder {
+        let is_filtered = self.fallback_filter.is_some();
+        let builder = FileScanConfigBuilder::from(config.clone()).with_source(Arc::new(self));
+        if is_filtered {
+            builder.with_statistics(config.statistics().to_inexact())
+        } else {
+            builder
+        }
+    }
+}
+
+fn is_dynamic(filter: &Expr) -> bool {
+    DynamicFilterTracking::classify(filter).contains_dynamic_filter()
+}
+
+/// The plan and the readers of a file, unless it is in an object store. There, DataFusion's source
+/// saves requests by fetching ranges together and by using the page index.
+fn local_plan(file: &PartitionedFile) -> Option<(&FilePlan, &ParquetReaderFactory)> {
+    let plan = file.extension::<FilePlan>().filter(|plan| plan.file.as_object().is_none())?;
+    Some((plan, file.extension::<Arc<ParquetReaderFactory>>()?))
+}
+
+impl FileSource for SelectiveParquetSource {
+    fn create_file_opener(
+        &self,
+        object_store: Arc<dyn ObjectStore>,
+        config: &FileScanConfig,
+        partition: usize,
+    ) -> Result<Arc<dyn FileOpener>> {
+        let mut config = config.clone();
+        // The limit counts filtered rows.
+        config.limit.take_if(|_| self.fallback_filter.is_some());
+        let fallback = self.fallback.with_batch_size(self.batch_rows);
+        Ok(Arc::new(Opener {
+            fallback: fallback.create_morselizer(object_store, &config, partition)?,
+            task: Arc::new(Task { source: self.clone(), partition, state: Mutex::default() }),
+        }))
+    }
+
+    fn table_schema(&self) -> &TableSchema {
+        self.fallback.table_schema()
+    }
+
+    fn with_batch_size(&self, batch_rows: usize) -> Arc<dyn FileSource> {
+        Arc::new(SelectiveParquetSource { batch_rows: batch_rows.max(1), ..self.clone() })
+    }
+
+    fn filter(&self) -> Option<Expr> {
+        conjunction_opt(self.required.iter().chain(&self.optional).cloned())
+    }
+
+    fn projection(&self) -> Option<&ProjectionExprs> {
+        Some(&self.projection)
+    }
+
+    fn metrics(&self) -> &ExecutionPlanMetricsSet {
+        self.fallback.metrics()
+    }
+
+    fn file_type(&self) -> &str {
+        self.fallback.file_type()
+    }
+
+    fn fmt_extra(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.filter().map_or(Ok(()), |filter| write!(f, ", predicate={filter}"))
+    }
+
+    fn reorder_files(&self, files: Vec<PartitionedFile>) -> Vec<PartitionedFile> {
+        self.fallback.reorder_files(files)
+    }
+
+    fn apply_expressions(
+        &self,
+        visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        let outputs = self.projection.iter().map(|column| &column.expr);
+        apply_expression_roots(self.required.iter().chain(&self.optional).chain(outputs), visit)
+    }
+}
+
+/// One partition of a scan. It reads one file at a time.
+struct Task {
+    source: SelectiveParquetSource,
+    partition: usize,
+    state: Mutex<TaskState>,
+}
+
+/// What carries over from one file to the next.
+#[derive(Default)]
+struct TaskState {
+    /// The program of the last file, and the filters with their selectivities so far.
+    last: Option<(Arc<Program>, Filters)>,
+    pruner: Pruner,
+}
+
+struct Opener {
+    task: Arc<Task>,
+    fallback: Box<dyn Morselizer>,
+}
+
+type Batches = BoxStream<'static, Result<RecordBatch>>;
+
+impl FileOpener for Opener {
+    fn open(&self, file: PartitionedFile) -> Result<FileOpenFuture> {
+        if let Some(batches) = FileReader::open(&self.task, &file)? {
+            return Ok(std::future::ready(Ok(batches)).boxed());
+        }
+        let filter = self.task.source.fallback_filter.clone();
+        let filtered = move |batch: Result<RecordBatch>| {
+            let Some((predicate, kept)) = &filter else { return batch };
+            let batch = batch_filter(&batch?, predicate)?;
+            Ok(kept.as_ref().map_or(Ok(batch.clone()), |kept| batch.project(kept))?)
+        };
+        let mut planners = vec![self.fallback.plan_file(file)?];
+        let open = async move {
+            let mut morsels = Vec::new();
+            while let Some(planner) = planners.pop() {
+                let Some(mut plan) = planner.plan()? else { continue };
+                morsels.extend(plan.take_morsels());
+                planners.extend(plan.take_ready_planners());
+                if let Some(pending) = plan.take_pending_planner() {
+                    planners.push(pending.await?);
+                }
+            }
+            Ok(futures::stream::iter(morsels)
+                .flat_map(|morsel| morsel.into_stream())
+                .map(filtered)
+                .boxed())
+        };
+        Ok(open.boxed())
+    }
+}

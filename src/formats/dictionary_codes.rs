@@ -1,0 +1,163 @@
+//! Dictionary codes that accompany a string array, so that operators can look up or compute each
+//! distinct value once instead of once per row.
+//!
+//! Plans have no dictionary types. The codes are registered under the address of the array's views
+//! and live as long as those do. An operator that does not know them sees an ordinary array, and an
+//! array that it derives has none.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::sync::{Arc, LazyLock};
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, UInt32Array};
+use datafusion::arrow::buffer::{Buffer, NullBuffer, ScalarBuffer};
+use datafusion::arrow::compute::take;
+use datafusion::arrow::error::ArrowError;
+use datafusion::common::hash_utils::RandomState;
+use parking_lot::RwLock;
+
+use crate::common::string_view::array_from_valid_views;
+
+/// Shorter arrays are looked up about as fast row by row.
+const ROWS_MIN: usize = 64;
+
+static REGISTRY: LazyLock<RwLock<HashMap<usize, Registered, RandomState>>> =
+    LazyLock::new(RwLock::default);
+
+/// For each row of an array, the index of its value in a dictionary.
+#[derive(Debug, Clone)]
+pub(crate) struct Codes {
+    /// It may have NULLs, duplicates and values that no row has. Arrays that share a dictionary
+    /// have the same `Arc`.
+    pub(crate) dictionary: ArrayRef,
+    pub(crate) rows: ScalarBuffer<u32>,
+}
+
+struct Registered {
+    codes: Codes,
+    nulls: Option<NullBuffer>,
+}
+
+/// Owns the views of an array with codes, and removes those when the views are freed.
+struct Owner(Buffer);
+
+impl AsRef<[u8]> for Owner {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
+    }
+}
+
+impl Drop for Owner {
+    fn drop(&mut self) {
+        // The dictionary may have codes itself, so it is dropped after the lock.
+        let _removed = { REGISTRY.write().remove(&self.0.as_ptr().addr()) };
+    }
+}
+
+impl Codes {
+    /// The codes of an array, if it has some.
+    pub(crate) fn find(array: &dyn Array) -> Option<Codes> {
+        let strings = array.as_string_view_opt().filter(|strings| strings.len() >= ROWS_MIN)?;
+        let registry = REGISTRY.read();
+        let Registered { codes, nulls } = registry.get(&strings.views().as_ptr().addr())?;
+        let has_same_nulls = match (nulls, strings.nulls()) {
+            (Some(known), Some(found)) => known.inner().ptr_eq(found.inner()),
+            (known, found) => known.is_none() && found.is_none(),
+        };
+        (has_same_nulls && codes.rows.len() == strings.len()).then(|| codes.clone())
+    }
+
+    /// Returns `array`, which must have the values that the codes stand for, with the codes.
+    pub(crate) fn attach(self, array: ArrayRef) -> ArrayRef {
+        let Some(strings) = array.as_string_view_opt().filter(|strings| strings.len() >= ROWS_MIN)
+        else {
+            return array;
+        };
+        let (views, buffers, nulls) = strings.clone().into_parts();
+        let address = views.as_ptr().addr();
+        let views = Buffer::from(bytes::Bytes::from_owner(Owner(views.into_inner())));
+        let registered = Registered { codes: self, nulls: nulls.clone() };
+        let _replaced = { REGISTRY.write().insert(address, registered) };
+        #[expect(unsafe_code, reason = "validating each string again costs more than codes save")]
+        // SAFETY: these are the parts of a valid array.
+        let strings: datafusion::arrow::array::StringViewArray =
+            unsafe { array_from_valid_views(views.into(), buffers, nulls) };
+        Arc::new(strings)
+    }
+
+    /// The values that the codes stand for, with the codes.
+    ///
+    /// # Errors
+    /// When the type of the dictionary cannot be gathered.
+    pub(crate) fn into_array(self) -> Result<ArrayRef, ArrowError> {
+        let values = take(&self.dictionary, &UInt32Array::new(self.rows.clone(), None), None)?;
+        Ok(self.attach(values))
+    }
+
+    /// Computes codes for strings that have at most `distinct_max` values.
+    pub(crate) fn compute(array: &ArrayRef, distinct_max: usize) -> Option<Codes> {
+        let strings = array.as_string_view_opt()?;
+        let mut known: HashMap<Option<&str>, u32, RandomState> = HashMap::default();
+        let (mut firsts, mut rows) = (Vec::new(), Vec::with_capacity(strings.len()));
+        for (row, string) in (0..).zip(strings) {
+            rows.push(match known.entry(string) {
+                Entry::Occupied(code) => *code.get(),
+                Entry::Vacant(_) if firsts.len() == distinct_max => return None,
+                Entry::Vacant(entry) => {
+                    firsts.push(row);
+                    *entry.insert(firsts.len() as u32 - 1)
+                }
+            });
+        }
+        let dictionary = take(strings, &UInt32Array::from(firsts), None).ok()?;
+        Some(Codes { dictionary, rows: rows.into() })
+    }
+}
+
+/// Arrow's `take`, which also keeps the codes of the array. `finish` must not change the values.
+///
+/// # Errors
+/// Those of `take`.
+pub(crate) fn take_with_codes(
+    array: &ArrayRef,
+    indices: &UInt32Array,
+    finish: fn(ArrayRef) -> ArrayRef,
+) -> Result<ArrayRef, ArrowError> {
+    let taken = finish(take(array, indices, None)?);
+    let is_worth_it = indices.null_count() == 0 && indices.len() >= ROWS_MIN;
+    let Some(Codes { dictionary, rows }) = is_worth_it.then(|| Codes::find(array)).flatten() else {
+        return Ok(taken);
+    };
+    let rows: Vec<u32> = indices.values().iter().map(|idx| rows[*idx as usize]).collect();
+    Ok(Codes { dictionary, rows: rows.into() }.attach(taken))
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::array::StringViewArray;
+
+    use super::*;
+
+    #[test]
+    fn only_the_array_itself_has_codes() {
+        let text =
+            |row: usize| (!row.is_multiple_of(5)).then(|| format!("a long value: {}", row % 3));
+        let plain: ArrayRef = Arc::new((0..2000).map(text).collect::<StringViewArray>());
+        assert!(Codes::compute(&plain, 3).is_none());
+        let array = Codes::compute(&plain, 4).expect("few values").attach(Arc::clone(&plain));
+        assert_eq!(&Codes::find(&array).expect("codes").into_array().expect("takes"), &plain);
+        assert!(Codes::find(&array.slice(0, 1999)).is_none());
+        assert!(Codes::find(&array.slice(1, 1999)).is_none());
+        let (views, buffers, _) = array.as_string_view().clone().into_parts();
+        let nulls = StringViewArray::new(views, buffers, Some(NullBuffer::new_null(2000)));
+        assert!(Codes::find(&nulls).is_none());
+        let taken = take_with_codes(&array, &UInt32Array::from_iter_values(7..207), |it| it)
+            .expect("takes");
+        assert_eq!(
+            &Codes::find(&taken).expect("codes").into_array().expect("takes"),
+            &plain.slice(7, 200)
+        );
+        drop((array, nulls));
+        assert!(Codes::find(&plain).is_none());
+    }
+}

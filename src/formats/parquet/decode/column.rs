@@ -1,0 +1,412 @@
+//! The reader of one column chunk: maps selected rows to the values of pages.
+//!
+//! Rows are read in ascending order. A page without a selected row is never decompressed, and the
+//! dictionary is not decoded until a page needs it.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, BooleanArray, NullBufferBuilder, UInt32Array, make_array, new_empty_array,
+};
+use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer, ScalarBuffer};
+use datafusion::arrow::compute::{concat, nullif, take};
+use datafusion::arrow::error::ArrowError;
+use parquet::file::metadata::RowGroupMetaData;
+
+use super::hybrid::{HybridDecoder, read_bits};
+use super::page::{ByteSource, PageHeader, PageKind, PageReader};
+use super::plain::{PlainDecoder, PlainValues, decoder_for, insert_nulls};
+use super::transcode::{BIT_PACKED, PLAIN, PLAIN_DICTIONARY, RLE, RLE_DICTIONARY, to_plain};
+use super::{Decoding, Failure, FlatColumn, Storage, TRUNCATED};
+use crate::common::cpu::with_best_instructions;
+use crate::common::error::Result;
+
+/// If fewer than one in this many codes is selected, they are unpacked one by one.
+const SPARSE_RATIO: usize = 12;
+
+/// The distinct values of a column chunk. The last code stands for NULL.
+#[derive(Debug)]
+pub(crate) struct Dictionary {
+    /// The value of each code.
+    pub(crate) values: ArrayRef,
+    /// The same with an arbitrary value in place of NULL, which is faster to gather from.
+    without_null: ArrayRef,
+}
+
+/// Some rows of a column.
+#[derive(Debug, Clone)]
+pub(crate) enum Decoded {
+    Values(ArrayRef),
+    Codes { dictionary: Arc<Dictionary>, codes: ScalarBuffer<u32>, may_have_nulls: bool },
+}
+
+impl Decoded {
+    /// The rows at these indices.
+    pub(crate) fn take(&self, indices: &UInt32Array) -> Result<Decoded, ArrowError> {
+        Ok(match self {
+            Decoded::Values(values) => Decoded::Values(take(values, indices, None)?),
+            Decoded::Codes { dictionary, codes, may_have_nulls } => Decoded::Codes {
+                dictionary: Arc::clone(dictionary),
+                codes: indices
+                    .values()
+                    .iter()
+                    .map(|idx| codes[*idx as usize])
+                    .collect::<Vec<_>>()
+                    .into(),
+                may_have_nulls: *may_have_nulls,
+            },
+        })
+    }
+
+    pub(crate) fn to_array(&self) -> Result<ArrayRef, ArrowError> {
+        let (dictionary, codes, may_have_nulls) = match self {
+            Decoded::Values(values) => return Ok(Arc::clone(values)),
+            Decoded::Codes { dictionary, codes, may_have_nulls } => {
+                (dictionary, codes, may_have_nulls)
+            }
+        };
+        let values = take(&dictionary.without_null, &UInt32Array::new(codes.clone(), None), None)?;
+        if !may_have_nulls {
+            return Ok(values);
+        }
+        let null_code = dictionary.values.len() as u32 - 1;
+        let is_null = BooleanBuffer::collect_bool(codes.len(), |row| codes[row] == null_code);
+        match is_null.count_set_bits() {
+            0 => Ok(values),
+            _ => nullif(&values, &BooleanArray::new(is_null, None)),
+        }
+    }
+}
+
+/// A decompressed data page.
+struct Page {
+    /// The rows of the row group that were not consumed yet.
+    rows: Range<usize>,
+    /// Which of the page's rows are not NULL, and the first of these rows.
+    validity: Option<(BooleanBuffer, usize)>,
+    values: PlainValues,
+    /// Set if the values are dictionary codes.
+    codes: Option<HybridDecoder>,
+}
+
+pub(crate) struct ColumnReader {
+    column: FlatColumn,
+    row_count: usize,
+    pages: PageReader,
+    page: Option<Page>,
+    /// The first row of the page whose header is read next.
+    next_row: usize,
+    dictionary_header: Option<PageHeader>,
+    dictionary: Option<Arc<Dictionary>>,
+    /// The rows that the current call has collected, as values or as codes.
+    plain: Box<dyn PlainDecoder>,
+    codes: Vec<u32>,
+    nulls: NullBufferBuilder,
+    scratch: Vec<u32>,
+}
+
+impl ColumnReader {
+    pub(crate) fn new(column: &FlatColumn, group: &RowGroupMetaData) -> Self {
+        ColumnReader {
+            column: column.clone(),
+            row_count: group.num_rows() as usize,
+            pages: PageReader::new(group.column(column.leaf)),
+            page: None,
+            next_row: 0,
+            dictionary_header: None,
+            dictionary: None,
+            plain: decoder_for(column),
+            codes: Vec::new(),
+            nulls: NullBufferBuilder::new(0),
+            scratch: Vec::new(),
+        }
+    }
+
+    /// Reads a range of rows, or those of them at the ascending offsets `selected`. The range must
+    /// come after those of earlier calls.
+    ///
+    /// # Errors
+    /// When the file cannot be read or is malformed.
+    pub(crate) fn read(
+        &mut self,
+        source: &mut dyn ByteSource,
+        rows: Range<usize>,
+        selected: Option<&[u32]>,
+    ) -> Result<Decoded> {
+        self.read_rows(source, rows, selected)
+            .map_err(|failure| failure.in_file(source.file_name()))
+    }
+
+    fn read_rows(
+        &mut self,
+        source: &mut dyn ByteSource,
+        rows: Range<usize>,
+        mut selected: Option<&[u32]>,
+    ) -> Decoding<Decoded> {
+        // A writer switches from codes to values when its dictionary is full.
+        let (mut parts, mut has_codes) = (Vec::new(), None);
+        let mut next = rows.start;
+        loop {
+            let first = match selected {
+                Some([first, ..]) => rows.start + *first as usize,
+                None if next < rows.end => next,
+                _ => break,
+            };
+            let mut page = self.seek(source, first)?;
+            if has_codes.replace(page.codes.is_some()) == Some(page.codes.is_none()) {
+                parts.push(self.finish(page.codes.is_none())?);
+            }
+            next = page.rows.end.min(rows.end);
+            match &mut selected {
+                None => self.consume(&mut page, next - first, None)?,
+                Some(rest) => {
+                    let count = rest.partition_point(|row| rows.start + (*row as usize) < next);
+                    let (own, base) = (&rest[..count], rest[0]);
+                    let own: Vec<u32> = own.iter().map(|row| row.wrapping_sub(base)).collect();
+                    self.consume(&mut page, own[count - 1] as usize + 1, Some(&own))?;
+                    *rest = &rest[count..];
+                }
+            }
+            self.page = Some(page);
+        }
+        let Some(has_codes) = has_codes else {
+            return Ok(Decoded::Values(new_empty_array(&self.column.data_type)));
+        };
+        let last = self.finish(has_codes)?;
+        if parts.is_empty() {
+            return Ok(last);
+        }
+        let arrays =
+            parts.iter().chain([&last]).map(Decoded::to_array).collect::<Result<Vec<_>, _>>()?;
+        Ok(Decoded::Values(concat(&arrays.iter().map(AsRef::as_ref).collect::<Vec<_>>())?))
+    }
+
+    /// The page that has a row, with the rows before it consumed.
+    fn seek(&mut self, source: &mut dyn ByteSource, row: usize) -> Decoding<Page> {
+        let mut page = match self.page.take() {
+            Some(page) if row < page.rows.end => page,
+            // Its memory is still in the processor's cache, unless an array points into it.
+            used => {
+                let body = used.and_then(|page| page.values.bytes.into_vec().ok());
+                self.load_page(source, row, body.unwrap_or_default())?
+            }
+        };
+        let skipped = page.rows.start..row;
+        let count = page.validity_of(&skipped).map_or(skipped.len(), |bits| bits.count_set_bits());
+        match &mut page.codes {
+            _ if count == 0 => {}
+            Some(codes) => codes.skip(&page.values.bytes, count)?,
+            None => self.plain.read(&mut page.values, count, Some(&[]))?,
+        }
+        page.rows.start = row;
+        Ok(page)
+    }
+
+    fn load_page(
+        &mut self,
+        source: &mut dyn ByteSource,
+        row: usize,
+        mut body: Vec<u8>,
+    ) -> Decoding<Page> {
+        let header = loop {
+            let header = self.pages.next_header(source)?;
+            match header.kind {
+                PageKind::Other => {}
+                PageKind::Dictionary if self.dictionary_header.is_some() => {
+                    return Err(Failure::Malformed("a column has more than one dictionary"));
+                }
+                PageKind::Dictionary => self.dictionary_header = Some(header),
+                PageKind::Data | PageKind::DataV2 => {
+                    self.next_row += header.value_count;
+                    if self.next_row > self.row_count {
+                        return Err(Failure::Malformed(
+                            "a column has more rows than its row group",
+                        ));
+                    }
+                    if row < self.next_row {
+                        break header;
+                    }
+                }
+            }
+        };
+        let has_codes = matches!(header.encoding, PLAIN_DICTIONARY | RLE_DICTIONARY);
+        if has_codes && self.dictionary.is_none() {
+            self.dictionary = Some(Arc::new(self.load_dictionary(source)?));
+        }
+        let rows = self.next_row - header.value_count..self.next_row;
+        let levels = self.pages.read_body(source, &header, &mut body)?;
+        let (validity, start) = match header.kind {
+            _ if !self.column.is_optional => (None, 0),
+            PageKind::DataV2 => (read_bits(levels, rows.len())?, 0),
+            _ => read_leading_levels(&header, &body)?,
+        };
+        let count = validity.as_ref().map_or(rows.len(), BooleanBuffer::count_set_bits);
+        let (mut position, mut codes) = (start, None);
+        if has_codes {
+            // A page of NULLs may have no bytes at all.
+            codes = Some(HybridDecoder::new(body.get(start).copied().unwrap_or(0), start + 1)?);
+        } else if header.encoding != PLAIN {
+            body = to_plain(header.encoding, self.column.storage, &body[start..], count, source)?;
+            position = 0;
+        } else if self.column.storage == Storage::Bits {
+            position *= 8;
+        }
+        let values = PlainValues { bytes: Buffer::from_vec(body), position };
+        Ok(Page { validity: validity.map(|bits| (bits, rows.start)), rows, values, codes })
+    }
+
+    fn load_dictionary(&mut self, source: &mut dyn ByteSource) -> Decoding<Dictionary> {
+        let header = self.dictionary_header.as_ref();
+        let header = header
+            .filter(|header| matches!(header.encoding, PLAIN | PLAIN_DICTIONARY))
+            .ok_or(Failure::Malformed("a page refers to a dictionary that is missing"))?;
+        let (mut body, count) = (Vec::new(), header.value_count);
+        self.pages.read_body(source, header, &mut body)?;
+        if count / 8 > body.len() {
+            return Err(Failure::Malformed("a dictionary declares more values than it has bytes"));
+        }
+        // The column's own decoder may hold values of the current call.
+        let mut decoder = decoder_for(&self.column);
+        decoder.read(
+            &mut PlainValues { bytes: Buffer::from_vec(body), position: 0 },
+            count,
+            None,
+        )?;
+        let mut nulls = NullBufferBuilder::new_with_len(count);
+        nulls.append_null();
+        let values = decoder.finish(&self.column.data_type, nulls.finish())?;
+        Ok(Dictionary { without_null: without_nulls(&values), values })
+    }
+
+    /// Consumes `count` rows of a page, and collects the selected ones.
+    fn consume(
+        &mut self,
+        page: &mut Page,
+        mut count: usize,
+        selected: Option<&[u32]>,
+    ) -> Decoding<()> {
+        let rows = page.rows.start..page.rows.start + count;
+        page.rows.start = rows.end;
+        let mut selected_values = None;
+        match (page.validity_of(&rows), selected) {
+            (None, _) => self.nulls.append_n_non_nulls(selected.map_or(count, <[u32]>::len)),
+            (Some(validity), None) => {
+                let nulls = NullBuffer::new(validity);
+                count -= nulls.null_count();
+                self.nulls.append_buffer(&nulls);
+            }
+            (Some(validity), Some(rows)) => {
+                let (nulls, values) = select_values(&validity, rows);
+                self.nulls.append_buffer(&nulls);
+                (count, selected_values) = (validity.count_set_bits(), Some(values));
+            }
+        }
+        let selected = selected_values.as_deref().or(selected);
+        let Some(decoder) = &mut page.codes else {
+            return self.plain.read(&mut page.values, count, selected);
+        };
+        let (bytes, known) = (page.values.bytes.as_slice(), self.codes.len());
+        match selected {
+            None => {
+                self.codes.resize(known + count, 0);
+                decoder.read(bytes, &mut self.codes[known..])
+            }
+            Some(selected) if selected.len() * SPARSE_RATIO < count => {
+                decoder.read_selected(bytes, count, selected, &mut self.codes)
+            }
+            Some(selected) => {
+                self.scratch.resize(self.scratch.len().max(count), 0);
+                let all = &mut self.scratch[..count];
+                decoder.read(bytes, all)?;
+                self.codes.extend(selected.iter().map(|idx| all[*idx as usize]));
+                Ok(())
+            }
+        }
+    }
+
+    /// The rows that were collected.
+    fn finish(&mut self, has_codes: bool) -> Decoding<Decoded> {
+        let nulls = self.nulls.finish().filter(|nulls| nulls.null_count() > 0);
+        let Some(dictionary) = self.dictionary.clone().filter(|_| has_codes) else {
+            return Ok(Decoded::Values(self.plain.finish(&self.column.data_type, nulls)?));
+        };
+        let (codes, null_code) =
+            (std::mem::take(&mut self.codes), dictionary.values.len() as u32 - 1);
+        let greatest = with_best_instructions(
+            #[inline(always)]
+            || codes.iter().fold(0, |greatest, code| greatest.max(*code)),
+        );
+        if greatest >= null_code && !codes.is_empty() {
+            return Err(Failure::Malformed("a dictionary code is out of range"));
+        }
+        let codes = insert_nulls(codes, nulls.as_ref(), null_code).into();
+        Ok(Decoded::Codes { dictionary, codes, may_have_nulls: nulls.is_some() })
+    }
+}
+
+impl Page {
+    fn validity_of(&self, rows: &Range<usize>) -> Option<BooleanBuffer> {
+        self.validity.as_ref().map(|(bits, first)| bits.slice(rows.start - first, rows.len()))
+    }
+}
+
+/// The same values, with NULLs replaced by whatever their slots hold.
+fn without_nulls(array: &ArrayRef) -> ArrayRef {
+    let data = array.to_data().into_builder().nulls(None);
+    #[expect(unsafe_code, reason = "validating each string again costs more than decoding it")]
+    // SAFETY: the data is valid, and the decoders fill the slot of a NULL with a valid value.
+    make_array(unsafe { data.build_unchecked() })
+}
+
+/// The definition levels at the start of a version 1 page, and their length in bytes.
+fn read_leading_levels(
+    header: &PageHeader,
+    body: &[u8],
+) -> Decoding<(Option<BooleanBuffer>, usize)> {
+    let count = header.value_count;
+    match header.level_encoding {
+        RLE => {
+            let (len, rest) = body.split_first_chunk().ok_or(TRUNCATED)?;
+            let levels = rest.get(..u32::from_le_bytes(*len) as usize).ok_or(TRUNCATED)?;
+            Ok((read_bits(levels, count)?, 4 + levels.len()))
+        }
+        BIT_PACKED => {
+            let levels = body.get(..count.div_ceil(8)).ok_or(TRUNCATED)?;
+            // This deprecated encoding starts with the highest bit of each byte.
+            let bits = levels.iter().map(|byte| byte.reverse_bits()).collect();
+            Ok((Some(BooleanBuffer::new(bits, 0, count)), levels.len()))
+        }
+        _ => Err(Failure::Malformed("a page has an unsupported level encoding")),
+    }
+}
+
+/// The validity of the selected rows, and the indices of the valid ones among all valid rows.
+fn select_values(validity: &BooleanBuffer, rows: &[u32]) -> (NullBuffer, Vec<u32>) {
+    with_best_instructions(
+        #[inline(always)]
+        || {
+            let (mut words, mut before) = (Vec::with_capacity(validity.len() / 64 + 1), 0_u32);
+            for word in validity.bit_chunks().iter_padded() {
+                words.push((word, before));
+                before = before.wrapping_add(word.count_ones());
+            }
+            let (mut values, mut count) = (vec![0; rows.len()], 0_usize);
+            let mut bits = Vec::with_capacity(rows.len().div_ceil(64));
+            for chunk in rows.chunks(64) {
+                let mut selected_bits = 0;
+                for (bit, row) in chunk.iter().enumerate() {
+                    let (word, before) = words[*row as usize / 64];
+                    let is_valid = word >> (row % 64) & 1;
+                    values[count] =
+                        before.wrapping_add((word & !(u64::MAX << (row % 64))).count_ones());
+                    count = count.wrapping_add(is_valid as usize);
+                    selected_bits |= is_valid << (bit % 64);
+                }
+                bits.push(selected_bits.to_le());
+            }
+            values.truncate(count);
+            (NullBuffer::new(BooleanBuffer::new(Buffer::from_vec(bits), 0, rows.len())), values)
+        },
+    )
+}

@@ -1,0 +1,186 @@
+//! Snappy decompression.
+//!
+//! Columnar data compresses to many short literals and copies in no predictable order, so a decoder
+//! that branches on the kind of each element spends its time on mispredictions. This one treats
+//! both kinds alike: it selects a source address and copies a fixed number of bytes. The tests
+//! compare it with the `snap` crate.
+#![expect(unsafe_code, reason = "copies past the end of an element, into uninitialized memory")]
+
+use std::hint::select_unpredictable;
+
+use crate::common::cpu::with_best_instructions;
+
+/// The longest copy, and the number of bytes that the fast loop moves for any element.
+const STEP: usize = 64;
+/// What the fast loop needs after the start of an element, in the input and in the output.
+const MARGIN: usize = STEP + 16;
+
+/// For each tag, the length of its element and the part of the offset that the tag holds. A literal
+/// has an offset that no length exceeds, and a long element a length that no offset reaches.
+static ELEMENTS: [(u32, u32); 256] = {
+    let mut elements = [(0, 0); 256];
+    let mut tag = 0;
+    while tag < 256 {
+        elements[tag as usize] = match tag & 3 {
+            0 if tag >> 2 < 60 => ((tag >> 2) + 1, STEP as u32),
+            1 => ((tag >> 2 & 7) + 4, (tag >> 5) << 8),
+            2 => ((tag >> 2) + 1, 0),
+            _ => (u32::MAX, 0),
+        };
+        tag += 1;
+    }
+    elements
+};
+
+/// Replaces the content of `output` by the `len` bytes that `input` decompresses to. Returns `None`
+/// if the input is malformed or has another length.
+pub(super) fn decompress(input: &[u8], output: &mut Vec<u8>, len: usize) -> Option<()> {
+    output.clear();
+    let header_len = input.iter().take(5).position(|byte| *byte < 0x80)? + 1;
+    let (header, mut input) = input.split_at(header_len);
+    let declared = header.iter().rev().fold(0, |len, byte| len << 7 | u64::from(byte & 0x7f));
+    // An element of three bytes gives at most 64.
+    if declared != len as u64 || len / 22 > input.len() {
+        return None;
+    }
+    output.reserve(len);
+    with_best_instructions(
+        #[inline(always)]
+        || {
+            while !input.is_empty() {
+                input = decode_short_elements(input, output, len);
+                input = decode_element(input, output, len)?;
+            }
+            (output.len() == len).then_some(())
+        },
+    )
+}
+
+/// Decodes elements up to one that is long, invalid or near the end. Returns the rest of the input,
+/// which is not empty unless `input` is.
+#[inline(always)]
+fn decode_short_elements<'a>(input: &'a [u8], output: &mut Vec<u8>, len: usize) -> &'a [u8] {
+    assert!(len <= output.capacity());
+    let (read_end, write_end) = (input.len().saturating_sub(MARGIN), len.saturating_sub(MARGIN));
+    let (source, target) = (input.as_ptr(), output.as_mut_ptr());
+    let (mut read, mut written) = (0, output.len());
+    while read < read_end && written < write_end {
+        // SAFETY: `MARGIN` bytes follow `read`.
+        let (tag, trailer) = unsafe {
+            (usize::from(*source.add(read)), source.add(read).add(1).cast::<u16>().read_unaligned())
+        };
+        let (kind, is_literal) = (tag & 3, tag & 3 == 0);
+        let (count, offset_base) = ELEMENTS[tag];
+        let mask = (0x0000_ffff_00ff_0000_u64 >> (kind << 4)) as u16;
+        let (count, offset) = (count as usize, usize::from(u16::from_le(trailer) & mask));
+        let offset = offset.wrapping_add(offset_base as usize);
+        let distance = select_unpredictable(is_literal, 0, offset);
+        if (offset < count) | (distance > written) {
+            if count > STEP || offset == 0 || offset > written {
+                break;
+            }
+            // SAFETY: `offset` bytes are written, and `MARGIN` more fit.
+            unsafe { repeat(target.add(written), offset, count) };
+        } else {
+            let literal = source.wrapping_add(read).wrapping_add(1);
+            let copied = target.wrapping_add(written).wrapping_sub(distance).cast_const();
+            let from = select_unpredictable(is_literal, literal, copied);
+            // SAFETY: `STEP` bytes at either source and at the target lie within their
+            // allocations. The first `count` of them are initialized, because `count <= offset`.
+            unsafe { std::ptr::copy(from, target.add(written), STEP) };
+        }
+        written = written.wrapping_add(count);
+        let literal_len = (tag >> 2).wrapping_add(1);
+        read =
+            read.wrapping_add(1).wrapping_add(select_unpredictable(is_literal, literal_len, kind));
+    }
+    // SAFETY: each element has initialized its bytes, and the last one ends before `len`.
+    unsafe { output.set_len(written) };
+    &input[read..]
+}
+
+/// Writes `count` bytes at `target` that repeat the `offset` bytes before it.
+///
+/// # Safety
+/// `offset` is not zero, that many bytes before `target` are initialized, and `count + 16` bytes at
+/// `target` are writable.
+#[inline(always)]
+unsafe fn repeat(target: *mut u8, offset: usize, count: usize) {
+    // SAFETY: each step starts before `count` and moves 16 bytes, of which the first `distance`
+    // are initialized. Doubling keeps the distance a multiple of the period.
+    unsafe {
+        let (mut done, mut distance) = (0, offset);
+        while done < count {
+            std::ptr::copy(target.add(done).sub(distance), target.add(done), 16);
+            done = done.wrapping_add(distance.min(16));
+            distance <<= usize::from(distance < 16);
+        }
+    }
+}
+
+/// Decodes one element of any kind, and returns the rest of the input.
+#[inline(always)]
+fn decode_element<'a>(input: &'a [u8], output: &mut Vec<u8>, len: usize) -> Option<&'a [u8]> {
+    let (tag, rest) = input.split_first()?;
+    let (kind, upper) = (tag & 3, usize::from(tag >> 2));
+    let trailer_len = [upper.saturating_sub(59), 1, 2, 4][usize::from(kind)];
+    let (trailer, rest) = rest.split_at_checked(trailer_len)?;
+    let trailer = trailer.iter().rev().fold(0, |value, byte| value << 8 | usize::from(*byte));
+    let room = len - output.len();
+    if kind == 0 {
+        let count = if trailer_len == 0 { upper } else { trailer }.checked_add(1)?;
+        let (literal, rest) = rest.split_at_checked(count).filter(|_| count <= room)?;
+        output.extend_from_slice(literal);
+        return Some(rest);
+    }
+    let (count, offset) = match kind {
+        1 => ((upper & 7) + 4, (upper >> 3) << 8 | trailer),
+        _ => (upper + 1, trailer),
+    };
+    let start = output.len().checked_sub(offset).filter(|_| offset > 0 && count <= room)?;
+    for at in start..start + count {
+        output.push(output[at]);
+    }
+    Some(rest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::Random;
+    use super::*;
+
+    fn sample(random: &mut Random) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        for _ in 0..random.below(200) {
+            let count = 1 + random.below([4, 20, 300][bytes.len() % 3]);
+            if bytes.is_empty() || random.below(2) == 0 {
+                bytes.extend((0..count).map(|_| random.below(256) as u8));
+            } else {
+                let start =
+                    bytes.len() - 1 - random.below(bytes.len().min([3, 20, 9000][count % 3]));
+                (start..start + count).for_each(|at| bytes.push(bytes[at]));
+            }
+        }
+        bytes
+    }
+
+    #[test]
+    fn agrees_with_the_reference_on_valid_and_damaged_input() {
+        let (mut random, mut output) = (Random(7), Vec::new());
+        for _ in 0..400 {
+            let bytes = sample(&mut random);
+            let mut input = snap::raw::Encoder::new().compress_vec(&bytes).expect("compresses");
+            assert_eq!(decompress(&input, &mut output, bytes.len()), Some(()));
+            assert_eq!(output, bytes);
+            for _ in 0..5 {
+                let at = random.below(input.len());
+                input[at] = random.below(256) as u8;
+                let mut expected = vec![0; bytes.len()];
+                let reference = snap::raw::Decoder::new().decompress(&input, &mut expected);
+                let is_valid = reference.is_ok_and(|len| len == bytes.len());
+                assert_eq!(decompress(&input, &mut output, bytes.len()).is_some(), is_valid);
+                assert!(!is_valid || output == expected);
+            }
+        }
+    }
+}

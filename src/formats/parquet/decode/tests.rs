@@ -1,0 +1,202 @@
+//! The decoder against the `parquet` crate: random columns in every encoding, and damaged files.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use datafusion::arrow::array::{
+    ArrayRef, BooleanArray, Decimal128Array, Int64Array, RecordBatch, StringArray, UInt32Array,
+};
+use datafusion::arrow::compute::{cast, take};
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use parquet::arrow::ArrowWriter;
+use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
+use parquet::basic::{Compression, Encoding};
+use parquet::file::properties::{WriterProperties, WriterVersion};
+
+use super::{ByteSource, ColumnReader, FlatColumn};
+use crate::common::error::{Error, Result};
+
+/// A seeded xorshift generator.
+pub(super) struct Random(pub(super) u64);
+
+impl Random {
+    fn next(&mut self) -> u64 {
+        self.0 ^= self.0 << 13;
+        self.0 ^= self.0 >> 7;
+        self.0 ^= self.0 << 17;
+        self.0
+    }
+
+    pub(super) fn below(&mut self, end: usize) -> usize {
+        (self.next() >> 8) as usize % end
+    }
+
+    fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len())].clone()
+    }
+}
+
+impl ByteSource for Bytes {
+    fn read_at(&mut self, buffer: &mut [u8], offset: u64) -> Result<()> {
+        buffer.copy_from_slice(&self[offset as usize..][..buffer.len()]);
+        Ok(())
+    }
+
+    fn check_page_size(&self, len_bytes: u64) -> Result<()> {
+        if len_bytes < 1 << 24 { Ok(()) } else { Err(Error::data("too large")) }
+    }
+
+    fn file_name(&self) -> &str {
+        "test"
+    }
+}
+
+/// A column, and the encodings that its physical type can have besides PLAIN.
+fn random_column(random: &mut Random) -> (ArrayRef, Vec<Encoding>) {
+    use DataType::*;
+    let (row_count, null_percent) = (1 + random.below(3000), random.pick(&[0, 0, 3, 50, 99, 100]));
+    let (spread, run_len) = (random.pick(&[1, 3, 100, 5000, i64::MAX]), random.pick(&[1, 1, 40]));
+    let mut value = None;
+    let mut next = |row: usize| {
+        if row.is_multiple_of(run_len) {
+            value = (random.below(100) >= null_percent).then(|| random.next() as i64 % spread);
+        }
+        value
+    };
+    let numbers: Int64Array = (0..row_count).map(&mut next).collect();
+    let integers = vec![Encoding::DELTA_BINARY_PACKED, Encoding::BYTE_STREAM_SPLIT];
+    let decimals = |precision: u8| -> ArrayRef {
+        let values: Decimal128Array =
+            numbers.unary(|value| i128::from(value) * 1009 % 10_i128.pow(precision.into()));
+        Arc::new(values.with_precision_and_scale(precision, 2).expect("valid"))
+    };
+    let as_type = |data_type: DataType| cast(&numbers, &data_type).expect("casts");
+    match random.below(8) {
+        0 => (
+            Arc::new(BooleanArray::from_unary(&numbers, |value| value % 2 == 0)),
+            vec![Encoding::RLE],
+        ),
+        1 => (as_type(random.pick(&[Float32, Float64])), vec![Encoding::BYTE_STREAM_SPLIT]),
+        2 => (decimals(random.pick(&[7, 15])), integers),
+        3 => (
+            decimals(random.pick(&[20, 38])),
+            vec![Encoding::DELTA_BYTE_ARRAY, Encoding::BYTE_STREAM_SPLIT],
+        ),
+        4 | 5 => {
+            let types = [
+                Int8,
+                Int16,
+                Int32,
+                Int64,
+                UInt8,
+                UInt32,
+                UInt64,
+                Timestamp(TimeUnit::Microsecond, None),
+            ];
+            (as_type(random.pick(&types)), integers)
+        }
+        _ => {
+            let (piece, longest) = (random.pick(&["a", "é€"]), random.pick(&[3, 14, 200]));
+            let text = |value: i64| {
+                piece.repeat(value.unsigned_abs() as usize % longest) + &value.to_string()[1..]
+            };
+            let strings: StringArray = numbers.iter().map(|value| value.map(text)).collect();
+            let strings = cast(&strings, &random.pick(&[Utf8, Utf8, Binary])).expect("casts");
+            (strings, vec![Encoding::DELTA_BYTE_ARRAY, Encoding::DELTA_LENGTH_BYTE_ARRAY])
+        }
+    }
+}
+
+fn random_file(random: &mut Random, codecs: &[Compression]) -> Bytes {
+    let (column, mut encodings) = random_column(random);
+    encodings.extend([Encoding::PLAIN; 2]);
+    let is_optional = column.null_count() > 0 || random.below(2) == 0;
+    let batch =
+        RecordBatch::try_from_iter_with_nullable([("c", column, is_optional)]).expect("a batch");
+    let properties = WriterProperties::builder()
+        .set_writer_version(random.pick(&[WriterVersion::PARQUET_1_0, WriterVersion::PARQUET_2_0]))
+        .set_compression(random.pick(codecs))
+        .set_encoding(random.pick(&encodings))
+        .set_dictionary_enabled(random.below(2) == 0)
+        .set_dictionary_page_size_limit(random.pick(&[500, 1 << 20]))
+        .set_write_page_header_statistics(random.below(2) == 0)
+        .set_write_batch_size(61)
+        .set_data_page_row_count_limit(random.pick(&[100, 700, 20_000]));
+    let mut writer =
+        ArrowWriter::try_new(Vec::new(), batch.schema(), Some(properties.build())).expect("opens");
+    writer.write(&batch).expect("writes");
+    writer.into_inner().expect("closes").into()
+}
+
+/// Reads random selections of `bytes` with the footer of `original`, and shows each result along
+/// with the rows that the `parquet` crate finds in the original.
+fn read_selections(
+    random: &mut Random,
+    original: &Bytes,
+    mut bytes: Bytes,
+    check: impl Fn(ArrayRef, ArrayRef),
+) -> Result<()> {
+    let builder = ParquetRecordBatchReaderBuilder::try_new(original.clone()).expect("a footer");
+    let metadata = Arc::clone(builder.metadata());
+    let all = builder
+        .with_batch_size(1 << 20)
+        .build()
+        .expect("opens")
+        .next()
+        .expect("rows")
+        .expect("decodes");
+    let column = FlatColumn::new(&metadata, 0, all.column(0).data_type()).expect("supported");
+    let expected = cast(all.column(0), &column.data_type).expect("casts");
+    let (mut reader, mut start) = (ColumnReader::new(&column, metadata.row_group(0)), 0);
+    while start < expected.len() {
+        let len = (1 + random.below(900)).min(expected.len() - start);
+        let percent = random.pick(&[0, 1, 30, 95, 100, 100]);
+        let selected: Vec<u32> = (0..len as u32).filter(|_| random.below(100) < percent).collect();
+        let found =
+            reader.read(&mut bytes, start..start + len, (percent < 100).then_some(&selected))?;
+        let wanted = take(&expected.slice(start, len), &UInt32Array::from(selected), None);
+        let found = found.to_array().expect("gathers");
+        found.to_data().validate_full().expect("a valid array");
+        check(found, wanted.expect("takes"));
+        start += len + random.pick(&[0, 0, 1, 300]);
+    }
+    Ok(())
+}
+
+#[test]
+fn selected_rows_equal_those_of_the_parquet_crate() {
+    let codecs = [
+        Compression::UNCOMPRESSED,
+        Compression::SNAPPY,
+        Compression::ZSTD(Default::default()),
+        Compression::GZIP(Default::default()),
+        Compression::LZ4_RAW,
+    ];
+    for seed in 1..=600_u64 {
+        let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        let file = random_file(&mut random, &codecs);
+        let check = |found: ArrayRef, wanted: ArrayRef| assert_eq!(&found, &wanted, "seed {seed}");
+        let read = read_selections(&mut random, &file, file.clone(), check);
+        assert!(read.is_ok(), "seed {seed}: {read:?}");
+    }
+}
+
+#[test]
+fn damaged_pages_give_an_error_or_valid_arrays() {
+    let mut error_count = 0;
+    for seed in 1..=300_u64 {
+        let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        let file = random_file(&mut random, &[Compression::UNCOMPRESSED]);
+        for _ in 0..8 {
+            let mut bytes = file.to_vec();
+            for _ in 0..3 {
+                let end = random.pick(&[60, bytes.len()]);
+                bytes[random.below(end)] = random.next() as u8;
+            }
+            let check = |found: ArrayRef, wanted: ArrayRef| assert_eq!(found.len(), wanted.len());
+            error_count +=
+                usize::from(read_selections(&mut random, &file, bytes.into(), check).is_err());
+        }
+    }
+    assert!(error_count > 500, "{error_count}");
+}

@@ -1,0 +1,129 @@
+//! A reader for the Thrift compact protocol, in which footers and page headers are encoded.
+
+/// Groups within groups; a list takes two.
+pub(super) const DEPTH_MAX: usize = 500;
+const TRUE: u8 = 1;
+pub(super) const FALSE: u8 = 2;
+const BYTE: u8 = 3;
+pub(super) const I16: u8 = 4;
+pub(super) const I64: u8 = 6;
+const DOUBLE: u8 = 7;
+pub(super) const BINARY: u8 = 8;
+pub(super) const LIST: u8 = 9;
+const SET: u8 = 10;
+const MAP: u8 = 11;
+pub(super) const STRUCT: u8 = 12;
+const UUID: u8 = 13;
+
+/// What is left to be read. Each step gives None where the bytes end too soon, or are no Thrift.
+pub(super) struct Thrift<'a>(pub(super) &'a [u8]);
+
+impl Thrift<'_> {
+    fn byte(&mut self) -> Option<u8> {
+        self.0.split_off_first().copied()
+    }
+
+    pub(super) fn pass(&mut self, len_bytes: u64) -> Option<()> {
+        self.0.split_off(..usize::try_from(len_bytes).ok()?).map(drop)
+    }
+
+    pub(super) fn varint(&mut self) -> Option<u64> {
+        let (mut number, mut shift) = (0, 0_u32);
+        loop {
+            let byte = self.byte()?;
+            number |= u64::from(byte & 0x7f).wrapping_shl(shift);
+            if byte < 0x80 {
+                return Some(number);
+            }
+            shift = shift.wrapping_add(7);
+        }
+    }
+
+    /// A number, cut to 32 bits as the decoder cuts it.
+    pub(super) fn int(&mut self) -> Option<i32> {
+        self.varint().map(|zigzag| (zigzag >> 1) as i32 ^ -((zigzag & 1) as i32))
+    }
+
+    /// A number; one that is negative stands for a vast one.
+    pub(super) fn count(&mut self) -> Option<u64> {
+        self.int().map(|count| count.cast_unsigned().into())
+    }
+
+    /// The type of the items that follow, and how many they are.
+    pub(super) fn list(&mut self) -> Option<(u8, u64)> {
+        let head = self.byte()?;
+        Some((head & 0xf, if head >> 4 == 0xf { self.varint()? } else { u64::from(head >> 4) }))
+    }
+
+    /// Has each field of a struct read, by its number and type.
+    pub(super) fn fields(
+        &mut self,
+        mut read: impl FnMut(&mut Self, i16, u8) -> Option<()>,
+    ) -> Option<()> {
+        let mut id: i16 = 0;
+        loop {
+            let head = self.byte()?;
+            id = match (head >> 4, head & 0xf) {
+                (_, 0) => return Some(()),
+                (0, _) => self.int()? as i16,
+                (step, _) => id.checked_add(step.into())?,
+            };
+            read(self, id, head & 0xf)?;
+        }
+    }
+
+    /// Reads each struct of a list, given its position, and skips a list of anything else.
+    pub(super) fn structs(
+        &mut self,
+        mut read: impl FnMut(&mut Self, usize) -> Option<()>,
+    ) -> Option<()> {
+        let (kind, count) = self.list()?;
+        (0..usize::try_from(count).ok()?).try_for_each(|idx| match kind {
+            STRUCT => read(self, idx),
+            _ => self.skip_item(kind, 0),
+        })
+    }
+
+    /// Reads one field of a struct, and skips the others.
+    pub(super) fn field(
+        &mut self,
+        wanted: (i16, u8),
+        mut read: impl FnMut(&mut Self) -> Option<()>,
+    ) -> Option<()> {
+        self.fields(|thrift, id, kind| match (id, kind) == wanted {
+            true => read(thrift),
+            false => thrift.skip(kind, 0),
+        })
+    }
+
+    pub(super) fn skip(&mut self, kind: u8, depth: usize) -> Option<()> {
+        match kind {
+            _ if depth > DEPTH_MAX => None,
+            TRUE | FALSE => Some(()),
+            BYTE => self.pass(1),
+            I16..=I64 => self.varint().map(drop),
+            DOUBLE => self.pass(8),
+            UUID => self.pass(16),
+            BINARY => self.varint().and_then(|len_bytes| self.pass(len_bytes)),
+            LIST | SET => {
+                let (kind, count) = self.list()?;
+                (0..count).try_for_each(|_| self.skip_item(kind, depth))
+            }
+            MAP => {
+                let count = self.varint()?;
+                let kinds = if count > 0 { self.byte()? } else { 0 };
+                (0..count).try_for_each(|_| {
+                    self.skip_item(kinds >> 4, depth)?;
+                    self.skip_item(kinds & 0xf, depth)
+                })
+            }
+            STRUCT => self.fields(|thrift, _, kind| thrift.skip(kind, depth + 1)),
+            _ => None,
+        }
+    }
+
+    /// Each takes a byte at least, so that a count which is too large runs into the end.
+    fn skip_item(&mut self, kind: u8, depth: usize) -> Option<()> {
+        self.skip(if matches!(kind, TRUE | FALSE) { BYTE } else { kind }, depth + 1)
+    }
+}

@@ -1,0 +1,93 @@
+//! Selection of [`crate::exec::parquet_scan`] for local Parquet files, which takes over the filter
+//! above the scan.
+//!
+//! The rule runs on a finished plan, so a replacement has the properties of what it replaces.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use datafusion::common::Result;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::datasource::physical_plan::FileScanConfig;
+use datafusion::datasource::source::DataSourceExec;
+use datafusion::physical_expr::Partitioning;
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::sorts::sort::SortExec;
+
+use crate::exec::parquet_scan::SelectiveParquetSource;
+use crate::exec::property_barrier::PropertyBarrierExec;
+use crate::formats::canonical_nan;
+use crate::optimizer::tree::{Plan, replace_operators};
+
+/// Replaces the Parquet scans that our decoder supports.
+///
+/// # Errors
+/// Those of putting the plan together.
+pub(crate) fn use_selective_scans(plan: Plan) -> Result<Plan> {
+    // Whether the first key of a top-N is descending, by the id of its dynamic filter.
+    let mut directions = HashMap::new();
+    plan.apply(|node| {
+        if let Some(sort) = node.downcast_ref::<SortExec>() {
+            let ids = node
+                .dynamic_expressions_produced()
+                .into_iter()
+                .filter_map(|filter| filter.expression_id());
+            directions.extend(ids.map(|id| (id, sort.expr().first().options.descending)));
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    replace_operators(plan, |node| match node.downcast_ref::<FilterExec>() {
+        Some(filter) => absorb_filter(filter, filter.input()),
+        None => replace_scan(node, &directions),
+    })
+}
+
+fn config_of(plan: &Plan) -> Option<&FileScanConfig> {
+    plan.downcast_ref::<DataSourceExec>()?.data_source().downcast_ref()
+}
+
+fn replace_scan(plan: &Plan, directions: &HashMap<u64, bool>) -> Result<Option<Plan>> {
+    let Some(config) = config_of(plan) else { return Ok(None) };
+    let Some(mut source) = SelectiveParquetSource::new(config)? else { return Ok(None) };
+    let order = source.dynamic_filters().find_map(|filter| {
+        let key = *filter.children().first()?;
+        let column = canonical_nan::argument(key).unwrap_or(key).downcast_ref::<Column>()?;
+        Some((column.name().to_string(), *directions.get(&filter.expression_id()?)?))
+    });
+    if let Some((column, is_descending)) = order {
+        source.prefer_order(&column, is_descending);
+    }
+    Ok(Some(DataSourceExec::from_data_source(source.into_config(config).build())))
+}
+
+/// A scan that does the work of `filter`, if `input` is one or distributes its batches.
+fn absorb_filter(filter: &FilterExec, input: &Plan) -> Result<Option<Plan>> {
+    if let Some(exchange) = input.downcast_ref::<RepartitionExec>() {
+        let is_plain = matches!(exchange.partitioning(), Partitioning::RoundRobinBatch(_))
+            && !exchange.preserve_order()
+            && filter.fetch().is_none();
+        let Some(scan) = absorb_filter(filter, exchange.input())?.filter(|_| is_plain) else {
+            return Ok(None);
+        };
+        return Ok(Some(Arc::new(RepartitionExec::try_new(
+            scan,
+            exchange.partitioning().clone(),
+        )?)));
+    }
+    let Some(config) = config_of(input).filter(|config| config.limit.is_none()) else {
+        return Ok(None);
+    };
+    let source = config.file_source().downcast_ref::<SelectiveParquetSource>();
+    let Some(source) = source.map(|source| source.with_filter(filter)).transpose()?.flatten()
+    else {
+        return Ok(None);
+    };
+    let scan = DataSourceExec::from_data_source(
+        source.into_config(config).with_limit(filter.fetch()).build(),
+    );
+    let replaced = FilterExecBuilder::from(filter).with_input(Arc::clone(input)).build()?;
+    Ok(Some(Arc::new(PropertyBarrierExec::like(scan, replaced.properties()))))
+}
