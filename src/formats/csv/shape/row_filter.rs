@@ -123,7 +123,8 @@ impl RowFilter {
     fn classify_text(&self, record: &[u8]) -> Option<Skipped> {
         let line = trim_line_ending(record);
         // Concatenated files keep their byte order marks.
-        let unmarked = line.strip_prefix(BOM).unwrap_or(line);
+        let is_marked = line.first() == BOM.first() && line.starts_with(BOM);
+        let unmarked = if is_marked { &line[BOM.len()..] } else { line };
         if self.header_lines.iter().any(|header| header == unmarked) {
             return Some(Skipped::RepeatedHeader);
         }

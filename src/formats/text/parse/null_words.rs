@@ -18,6 +18,9 @@ pub(crate) fn is_null_word(text: &str) -> bool {
 
 /// Recognizes `#DIV/0!` and `#NAME?` in any language, and `Err:502` of LibreOffice.
 fn is_error_cell(text: &str) -> bool {
+    if !matches!(text.as_bytes(), [b'E' | b'#', ..]) {
+        return false;
+    }
     if let Some(code) = text.strip_prefix("Err:") {
         return code.len() == 3 && code.bytes().all(|byte| byte.is_ascii_digit());
     }
