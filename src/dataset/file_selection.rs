@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use super::listing::{self, Listing, StorageContext};
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::formats::json::{Confirmation, unconfirmed};
 use crate::formats::source_file::SourceFile;
@@ -38,6 +39,10 @@ struct Inner {
     all: bool,
     /// Whether the heads of a few files will do: only names are asked for.
     is_glance: bool,
+    /// The large listings of this attempt, by their locations.
+    listings: HashMap<Vec<String>, Listing>,
+    /// Those of the previous attempt, if it ended only to inspect more files.
+    reusable_listings: HashMap<Vec<String>, Listing>,
     /// Whether large JSON files may get provisional layouts.
     may_sample: bool,
     /// The datasets of this attempt that have provisional layouts, by their numbers.
@@ -116,6 +121,18 @@ impl FileSelection {
         self.0.lock().is_glance
     }
 
+    /// Lists locations, unless the attempt that asked for more of their files has just done so.
+    pub(super) fn list(&self, locations: &[String], places: &StorageContext) -> Result<Listing> {
+        if let Some(listing) = self.0.lock().reusable_listings.remove(locations) {
+            return Ok(listing);
+        }
+        let listing = listing::list(locations, places)?;
+        if listing.files.len() > FILES_MAX && !self.is_glance() {
+            self.0.lock().listings.insert(locations.to_vec(), listing.duplicate());
+        }
+        Ok(listing)
+    }
+
     /// Whether to look at each file; the statement chooses among them by their paths.
     pub(super) fn choose(
         &self,
@@ -160,14 +177,20 @@ impl FileSelection {
 
     /// The statement is planned: what fails from now on has other reasons.
     pub(crate) fn settle(&self) {
-        self.0.lock().is_partial = false;
+        let mut inner = self.0.lock();
+        inner.is_partial = false;
+        inner.listings.clear();
+        inner.reusable_listings.clear();
     }
 
     /// Whether another attempt would see files that this one, which failed, did not.
     pub(crate) fn sees_more_after(&self, error: &Error) -> bool {
         let mut inner = self.0.lock();
         let was_partial = std::mem::take(&mut inner.is_partial);
+        let listings = std::mem::take(&mut inner.listings);
+        inner.reusable_listings.clear();
         if std::mem::take(&mut inner.has_asked) {
+            inner.reusable_listings = listings;
             return true;
         }
         // Perhaps a column is missing that another file has.

@@ -4,7 +4,7 @@
 //! those that a statement reads. A file whose path lacks a key has NULL for it, and a note reports
 //! that.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field};
@@ -63,8 +63,9 @@ impl Partitions {
             let name = self.fields[idx].name().clone();
             let strings: Vec<Option<&str>> =
                 self.values.iter().map(|values| values[idx].try_as_str().flatten()).collect();
-            let distinct: BTreeSet<&str> = strings.iter().flatten().copied().collect();
-            let distinct: Vec<&str> = distinct.into_iter().collect();
+            let distinct: HashSet<&str> = strings.iter().flatten().copied().collect();
+            let mut distinct: Vec<&str> = distinct.into_iter().collect();
+            distinct.sort_unstable();
             let Some(key) = type_key(&name, &distinct, paths, typing, notes)? else { continue };
             let data_type = key.values.data_type().clone();
             let positions: HashMap<&str, usize> = distinct.iter().copied().zip(0..).collect();
@@ -141,24 +142,46 @@ fn invalid_value(key: &str, value: &str, data_type: &DataType, paths: &[&str]) -
 /// Finds the partition keys in the paths of a dataset's files. They are VARCHAR until
 /// [`Partitions::assign_types`] is called.
 pub(crate) fn find(paths: &[&str], notes: &Notes) -> Partitions {
-    let mut found: Vec<Vec<(String, Option<String>)>> =
-        paths.iter().map(|path| keys_in(path)).collect();
     let mut keys: Vec<String> = Vec::new();
-    for (key, _) in found.iter_mut().flatten() {
+    // Names repeat across paths, so each is decoded once: to the index of its key, and of its value.
+    let mut decoded: HashMap<&str, Option<(usize, usize)>> = HashMap::new();
+    let mut strings: Vec<Option<String>> = vec![None];
+    let mut string_ids: HashMap<Option<String>, usize> = HashMap::from([(None, 0)]);
+    let mut decode = |name: &str| {
+        let (key, value) = key_and_value(name).filter(|(key, _)| !key.is_empty())?;
         // Keys match case-insensitively, as column names do.
-        match keys.iter().find(|known| known.eq_ignore_ascii_case(key)) {
-            Some(known) => key.clone_from(known),
-            None => keys.push(key.clone()),
-        }
-    }
-    report_outsiders(paths, &found, &keys, notes);
-    let value_of = |pairs: &[(String, Option<String>)], key: &String| {
-        let innermost = pairs.iter().rev().find(|(name, _)| name == key);
-        ScalarValue::Utf8View(innermost.and_then(|(_, value)| value.clone()))
+        let known = keys.iter().position(|known| known.eq_ignore_ascii_case(&key));
+        let key = known.unwrap_or_else(|| {
+            keys.push(key);
+            keys.len() - 1
+        });
+        let id = string_ids.entry(value).or_insert_with_key(|value| {
+            strings.push(value.clone());
+            strings.len() - 1
+        });
+        Some((key, *id))
     };
-    let values: Vec<Vec<ScalarValue>> =
-        found.iter().map(|pairs| keys.iter().map(|key| value_of(pairs, key)).collect()).collect();
-    let count = if keys.is_empty() { 0 } else { values.iter().collect::<HashSet<_>>().len() };
+    // For each path and key, the value of the innermost directory with that key.
+    let mut found: Vec<Vec<Option<usize>>> = Vec::with_capacity(paths.len());
+    for path in paths {
+        let mut ids = Vec::new();
+        for name in path.rsplit_once('/').map_or("", |(folders, _)| folders).split('/') {
+            if name.contains('=')
+                && let Some((key, id)) = *decoded.entry(name).or_insert_with(|| decode(name))
+            {
+                ids.resize(ids.len().max(key + 1), None);
+                ids[key] = Some(id);
+            }
+        }
+        found.push(ids);
+    }
+    found.iter_mut().for_each(|ids| ids.resize(keys.len(), None));
+    report_outsiders(paths, &found, &keys, notes);
+    let found: Vec<Vec<usize>> =
+        found.into_iter().map(|ids| ids.into_iter().map(|id| id.unwrap_or(0)).collect()).collect();
+    let value = |id: &usize| ScalarValue::Utf8View(strings[*id].clone());
+    let values = found.iter().map(|ids| ids.iter().map(value).collect()).collect();
+    let count = if keys.is_empty() { 0 } else { found.iter().collect::<HashSet<_>>().len() };
     let fields = keys.iter().map(|key| Field::new(key, DataType::Utf8View, true)).collect();
     Partitions { fields, values, count, converted: Vec::new() }
 }
@@ -181,16 +204,11 @@ pub(crate) fn format_value(value: &ScalarValue) -> String {
     formatted.unwrap_or_else(|| value.to_string())
 }
 
-fn report_outsiders(
-    paths: &[&str],
-    found: &[Vec<(String, Option<String>)>],
-    keys: &[String],
-    notes: &Notes,
-) {
+fn report_outsiders(paths: &[&str], found: &[Vec<Option<usize>>], keys: &[String], notes: &Notes) {
     let outside: Vec<&str> = paths
         .iter()
         .zip(found)
-        .filter(|(_, pairs)| !keys.iter().all(|key| pairs.iter().any(|(name, _)| name == key)))
+        .filter(|(_, ids)| ids.contains(&None))
         .map(|(path, _)| *path)
         .collect();
     if let Some(first) = outside.first() {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::hive_partitions::Partitions;
 use super::listing::{Listing, SkipReason, Skipped};
-use super::{OpenRequest, file_selection, hive_partitions, listing};
+use super::{OpenRequest, file_selection, hive_partitions};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{NoteKind, NoteTag, Notes};
 use crate::common::units::quote_literal;
@@ -33,7 +33,7 @@ impl Snapshot {
     /// # Errors
     /// When a location matches no file, cannot be listed, or is part of a table with a log.
     pub(super) fn from_listing(request: &OpenRequest<'_>) -> Result<Self> {
-        let mut listing = listing::list(request.locations, request.places)?;
+        let mut listing = request.seen.list(request.locations, request.places)?;
         if let Some(table) = listing.find_table(request.locations, request.places)? {
             if !request.options.ignore_table_log {
                 return Err(table_error(&table, request.locations));

@@ -41,6 +41,7 @@ pub(crate) mod shared_subplan;
 mod spill_files;
 pub(crate) mod stage_graph;
 pub(crate) mod top_n_filter;
+pub(crate) mod unnest;
 pub(crate) mod window;
 
 use std::sync::Arc;

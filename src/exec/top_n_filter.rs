@@ -2,8 +2,10 @@
 //!
 //! DataFusion's top-N keeps a heap in row format and sorts it again whenever it holds many input
 //! batches. For a large N, such as that of a reservoir sample, this takes most of the time. This
-//! operator passes on a superset of the top N rows, in few and full batches.
+//! operator passes on a superset of the top N rows, in few and full batches. Unless a scan
+//! gains from an early bound of the top-N, it holds its candidates and filters them again at the end.
 
+use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
 
@@ -11,16 +13,22 @@ use datafusion::arrow::array::{Array, BooleanArray, RecordBatch};
 use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::{BatchCoalescer, SortOptions};
 use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::utils::memory::get_record_batch_memory_size;
 use datafusion::common::{DataFusionError, Result};
-use datafusion::execution::memory_pool::MemoryConsumer;
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
-use futures::{StreamExt, TryStreamExt};
+use futures::TryStreamExt;
 
 use super::normalized_key::ascending_words;
+
+/// Held rows are filtered again once there are this many times N.
+const HELD_FACTOR: usize = 4;
+/// More is not held, so that the top-N itself does not run short of memory.
+const HELD_BYTES_MAX: usize = 32 << 20;
 
 /// Keeps, in each partition, the rows that may be among the first `count` by one column.
 #[derive(Debug)]
@@ -29,6 +37,7 @@ pub(crate) struct TopNFilterExec {
     column: usize,
     options: SortOptions,
     count: usize,
+    holds_rows: bool,
     metrics: ExecutionPlanMetricsSet,
 }
 
@@ -40,7 +49,13 @@ impl TopNFilterExec {
         options: SortOptions,
         count: usize,
     ) -> Self {
-        TopNFilterExec { input, column, options, count, metrics: ExecutionPlanMetricsSet::new() }
+        let metrics = ExecutionPlanMetricsSet::new();
+        TopNFilterExec { input, column, options, count, holds_rows: false, metrics }
+    }
+
+    /// Whether candidates are held until the input ends, as far as memory allows.
+    pub(crate) fn with_holding(self, holds_rows: bool) -> Self {
+        TopNFilterExec { holds_rows, ..self }
     }
 
     /// The operator as a line of EXPLAIN.
@@ -60,8 +75,7 @@ struct Threshold {
 }
 
 impl Threshold {
-    /// Adds keys, and returns which are within the bound. Ties pass, because later keys order them.
-    fn update(&mut self, column: &dyn Array) -> Result<BooleanArray> {
+    fn keys(&self, column: &dyn Array) -> Result<Vec<u64>> {
         let mut keys = ascending_words(column)?;
         if self.options.descending {
             keys.iter_mut().for_each(|key| *key = !*key);
@@ -70,13 +84,90 @@ impl Threshold {
             let null = if self.options.nulls_first { 0 } else { u64::MAX };
             (!nulls.inner()).set_indices().for_each(|row| keys[row] = null);
         }
+        Ok(keys)
+    }
+
+    /// Adds keys, and returns which are within the bound. Ties pass, because later keys order them.
+    fn update(&mut self, column: &dyn Array) -> Result<BooleanArray> {
+        let keys = self.keys(column)?;
         let passes = BooleanBuffer::collect_bool(keys.len(), |row| keys[row] <= self.bound);
         self.smallest.extend(passes.set_indices().map(|row| keys[row]));
         if self.smallest.len() >= self.count + self.count / 2 {
+            self.tighten();
+        }
+        Ok(BooleanArray::from(passes))
+    }
+
+    fn tighten(&mut self) {
+        if self.smallest.len() >= self.count {
             self.bound = *self.smallest.select_nth_unstable(self.count - 1).1;
             self.smallest.truncate(self.count);
         }
-        Ok(BooleanArray::from(passes))
+    }
+}
+
+/// The rows of one partition that have passed and are not yet emitted.
+struct Candidates {
+    column: usize,
+    threshold: Threshold,
+    coalescer: BatchCoalescer,
+    batches: VecDeque<RecordBatch>,
+    is_holding: bool,
+    /// The rows and the bytes that `batches` has received while it is held.
+    held_rows: usize,
+    held_bytes: usize,
+    memory: MemoryReservation,
+}
+
+impl Candidates {
+    fn push(&mut self, batch: RecordBatch) -> Result<()> {
+        let passes = self.threshold.update(batch.column(self.column).as_ref())?;
+        self.coalescer.push_batch_with_filter(batch, &passes)?;
+        self.collect_batches();
+        let count = self.threshold.count;
+        if self.is_holding && self.held_rows > HELD_FACTOR * count {
+            self.filter_again()?;
+            // Ties cannot be dropped.
+            self.is_holding = self.held_rows <= HELD_FACTOR / 2 * count;
+        }
+        let key_bytes = self.threshold.smallest.capacity() * size_of::<u64>();
+        self.is_holding = self.is_holding
+            && self.held_bytes <= HELD_BYTES_MAX
+            && self.memory.try_resize(key_bytes + self.held_bytes).is_ok();
+        if self.is_holding { Ok(()) } else { self.memory.try_resize(key_bytes) }
+    }
+
+    fn finish(&mut self) -> Result<()> {
+        self.filter_again()?;
+        self.coalescer.finish_buffered_batch()?;
+        self.collect_batches();
+        self.is_holding = false;
+        self.memory.free();
+        Ok(())
+    }
+
+    fn collect_batches(&mut self) {
+        while let Some(batch) = self.coalescer.next_completed_batch() {
+            self.held_rows += batch.num_rows();
+            self.held_bytes += get_record_batch_memory_size(&batch);
+            self.batches.push_back(batch);
+        }
+    }
+
+    /// Drops the rows that later ones have beaten. Rows stay in their order.
+    fn filter_again(&mut self) -> Result<()> {
+        self.coalescer.finish_buffered_batch()?;
+        self.collect_batches();
+        self.threshold.tighten();
+        (self.held_rows, self.held_bytes) = (0, 0);
+        for batch in std::mem::take(&mut self.batches) {
+            let keys = self.threshold.keys(batch.column(self.column).as_ref())?;
+            let bound = self.threshold.bound;
+            let passes = BooleanBuffer::collect_bool(keys.len(), |row| keys[row] <= bound);
+            self.coalescer.push_batch_with_filter(batch, &passes.into())?;
+        }
+        self.collect_batches();
+        Ok(())
     }
 }
 
@@ -110,7 +201,8 @@ impl ExecutionPlan for TopNFilterExec {
         self: Arc<Self>,
         mut children: Vec<Arc<dyn ExecutionPlan>>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        Ok(Arc::new(Self::new(children.swap_remove(0), self.column, self.options, self.count)))
+        let filter = Self::new(children.swap_remove(0), self.column, self.options, self.count);
+        Ok(Arc::new(filter.with_holding(self.holds_rows)))
     }
 
     fn execute(
@@ -119,25 +211,33 @@ impl ExecutionPlan for TopNFilterExec {
         context: Arc<TaskContext>,
     ) -> Result<SendableRecordBatchStream> {
         let memory = MemoryConsumer::new("TopNFilterExec").register(context.memory_pool());
-        let output = BatchCoalescer::new(self.schema(), context.session_config().batch_size());
-        let (column, options, count) = (self.column, self.options, self.count);
-        let threshold = Threshold { options, count, smallest: Vec::new(), bound: u64::MAX };
-        let input = self.input.execute(partition, context)?.fuse();
-        let state = (input, threshold, output, memory);
-        let batches = futures::stream::try_unfold(state, move |mut state| async move {
-            let (input, threshold, output, memory) = &mut state;
-            while !output.has_completed_batch() {
-                let Some(batch) = input.try_next().await? else {
-                    output.finish_buffered_batch()?;
-                    break;
-                };
-                let passes = threshold.update(batch.column(column).as_ref())?;
-                output.push_batch_with_filter(batch, &passes)?;
-                memory.try_resize(threshold.smallest.capacity() * size_of::<u64>())?;
-            }
-            let batch = output.next_completed_batch();
-            Ok::<_, DataFusionError>(batch.map(|batch| (batch, state)))
-        });
+        let (options, count) = (self.options, self.count);
+        let candidates = Candidates {
+            column: self.column,
+            threshold: Threshold { options, count, smallest: Vec::new(), bound: u64::MAX },
+            coalescer: BatchCoalescer::new(self.schema(), context.session_config().batch_size()),
+            batches: VecDeque::new(),
+            is_holding: self.holds_rows,
+            held_rows: 0,
+            held_bytes: 0,
+            memory,
+        };
+        let state = (Some(self.input.execute(partition, context)?), candidates);
+        let batches =
+            futures::stream::try_unfold(state, |(mut input, mut candidates)| async move {
+                while (candidates.is_holding || candidates.batches.is_empty())
+                    && let Some(batches) = &mut input
+                {
+                    if let Some(batch) = batches.try_next().await? {
+                        candidates.push(batch)?;
+                    } else {
+                        input = None;
+                        candidates.finish()?;
+                    }
+                }
+                let batch = candidates.batches.pop_front();
+                Ok::<_, DataFusionError>(batch.map(|batch| (batch, (input, candidates))))
+            });
         let metrics = BaselineMetrics::new(&self.metrics, partition);
         let batches =
             batches.inspect_ok(move |batch: &RecordBatch| metrics.record_output(batch.num_rows()));

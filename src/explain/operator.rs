@@ -147,7 +147,7 @@ fn other(plan: &Arc<dyn ExecutionPlan>) -> String {
         "UnionExec" | "InterleaveExec" => "Union".into(),
         "PlaceholderRowExec" => "Single row".into(),
         "EmptyExec" => "Empty result".into(),
-        "UnnestExec" => "Unnest".into(),
+        "UnnestExec" | "ListUnnestExec" => "Unnest".into(),
         "CrossJoinExec" => "Cross join".into(),
         "ScalarSubqueryExec" => "Scalar subqueries".into(),
         _ => {

@@ -173,6 +173,7 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
         rules.insert(position, Arc::new(normalize_nan::PRUNING_RULE));
         rules.insert(position + 1, Arc::new(parquet_filter_pushdown::RULE));
         rules.insert(position + 2, Arc::new(top_n_filter::RULE));
+        rules.insert(position + 2, Arc::new(physical::list_unnest::RULE));
         rules.push(Arc::new(predicate_reorder::PredicateReorder));
         rules.push(Arc::new(memoize_expr::RULE));
     }

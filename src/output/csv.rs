@@ -3,9 +3,11 @@
 use std::io::{self, Write};
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringViewArray};
+use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 
+use super::digits::append_prefix;
 use super::format::{FileOptions, RowWriter};
 use super::parallel_encoder::ParallelEncoder;
 use super::scalar_text::{Scalars, TimestampStyle};
@@ -13,6 +15,9 @@ use super::value::{Values, names};
 
 /// The characters in the text of numbers, dates, timestamps and booleans, besides alphanumerics.
 const SCALAR_PUNCTUATION: &[u8] = b"+-.: ";
+
+/// A string view holds a string of up to this length itself.
+const INLINE_LEN_MAX: usize = 12;
 
 /// Writes delimited text with a header.
 pub(super) struct CsvWriter<W> {
@@ -63,13 +68,14 @@ struct Dialect {
 struct Column<'a> {
     values: Values<'a>,
     fast: Option<FastColumn>,
+    nulls: Option<&'a NullBuffer>,
     is_numeric: bool,
 }
 
 /// The values of a column that can be written without formatting each into a `String`.
 enum FastColumn {
     /// Values that never need quotes.
-    Scalars(Scalars, ArrayRef),
+    Scalars(Scalars),
     Strings(StringViewArray),
 }
 
@@ -95,9 +101,10 @@ impl Dialect {
             Some(FastColumn::Strings(strings.as_string_view().clone()))
         } else {
             let scalars = Scalars::new(array, TimestampStyle::Sql).filter(|_| needs_no_quotes);
-            scalars.map(|scalars| FastColumn::Scalars(scalars, array.clone()))
+            scalars.map(FastColumn::Scalars)
         };
-        Ok(Column { values: Values::new(array)?, fast, is_numeric: array.data_type().is_numeric() })
+        let is_numeric = array.data_type().is_numeric();
+        Ok(Column { values: Values::new(array)?, fast, nulls: array.nulls(), is_numeric })
     }
 
     fn write_rows(&self, batch: &RecordBatch, out: &mut Vec<u8>) -> io::Result<()> {
@@ -112,11 +119,11 @@ impl Dialect {
                     out.push(self.delimiter);
                 }
                 match &column.fast {
-                    Some(FastColumn::Strings(strings)) if strings.is_valid(row) => {
-                        self.write_field(strings.value(row), false, out);
+                    Some(_) if column.nulls.is_some_and(|nulls| nulls.is_null(row)) => {
+                        out.extend_from_slice(null);
                     }
-                    Some(FastColumn::Scalars(scalars, array))
-                        if array.is_valid(row) && scalars.write(row, out) => {}
+                    Some(FastColumn::Strings(strings)) => self.write_string(strings, row, out),
+                    Some(FastColumn::Scalars(scalars)) if scalars.write(row, out) => {}
                     _ => match column.values.get(row)? {
                         Some(text) => self.write_field(&text, column.is_numeric, out),
                         None => out.extend_from_slice(null),
@@ -128,10 +135,31 @@ impl Dialect {
         Ok(())
     }
 
+    /// Writes a string, which is checked in blocks of a fixed size for what may need quotes.
     #[inline]
+    fn write_string(&self, strings: &StringViewArray, row: usize, out: &mut Vec<u8>) {
+        let text = strings.value(row);
+        let bytes = text.as_bytes();
+        if self.escapes_formulas || self.is_ambiguous(bytes) {
+            return self.write_field(text, false, out);
+        }
+        if bytes.len() <= INLINE_LEN_MAX {
+            let padded = (strings.views()[row] >> 32).to_le_bytes();
+            if !self.has_special(&padded) {
+                return append_prefix(padded, bytes.len(), out);
+            }
+        } else if let Some(last) = bytes.last_chunk::<16>() {
+            let (blocks, _) = bytes.as_chunks::<16>();
+            if !self.has_special(last) && !blocks.iter().any(|block| self.has_special(block)) {
+                return out.extend_from_slice(bytes);
+            }
+        }
+        self.write_field(text, false, out);
+    }
+
     fn write_field(&self, text: &str, is_numeric: bool, out: &mut Vec<u8>) {
         let is_escaped = self.escapes_formulas && !is_numeric && is_formula(text);
-        let is_quoted = self.needs_quotes(text.as_bytes());
+        let is_quoted = self.is_ambiguous(text.as_bytes()) || self.has_special(text.as_bytes());
         if !is_escaped && !is_quoted {
             return out.extend_from_slice(text.as_bytes());
         }
@@ -145,20 +173,45 @@ impl Dialect {
         out.extend(is_quoted.then_some(b'"'));
     }
 
+    /// Whether a text would be trimmed without quotes, or read as NULL or as a comment.
     #[inline]
-    fn needs_quotes(&self, text: &[u8]) -> bool {
+    fn is_ambiguous(&self, text: &[u8]) -> bool {
+        matches!(text, [] | [b' ' | b'#', ..] | [.., b' '] | b"\\N")
+            || text == self.null_text.as_bytes()
+    }
+
+    /// Whether a text has a delimiter, a quote or a line break.
+    #[inline]
+    fn has_special(&self, text: &[u8]) -> bool {
         // Without branches, so that the loop is vectorized.
         let is_special = |byte: u8| {
             (byte == self.delimiter) | (byte == b'"') | (byte == b'\n') | (byte == b'\r')
         };
-        // Unquoted, these would be trimmed, or read as NULL or as a comment.
-        matches!(text, [] | [b' ' | b'#', ..] | [.., b' '] | b"\\N")
-            || text == self.null_text.as_bytes()
-            || text.iter().fold(false, |found, byte| found | is_special(*byte))
+        text.iter().fold(false, |found, byte| found | is_special(*byte))
     }
 }
 
 /// Whether a spreadsheet would evaluate a string.
 fn is_formula(text: &str) -> bool {
     text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_special_byte_is_quoted_at_any_position() {
+        let dialect =
+            Dialect { delimiter: b',', null_text: String::new(), escapes_formulas: false };
+        for len in 1..40 {
+            for at in 0..=len {
+                let text: String = (0..len).map(|idx| if idx == at { ',' } else { 'a' }).collect();
+                let mut out = Vec::new();
+                dialect.write_string(&StringViewArray::from(vec![text.as_str()]), 0, &mut out);
+                let expected = if at < len { format!("\"{text}\"") } else { text };
+                assert_eq!(out, expected.as_bytes());
+            }
+        }
+    }
 }

@@ -6,6 +6,7 @@
 mod atomic_file;
 pub(crate) mod commit;
 mod csv;
+mod digits;
 mod format;
 mod fs_ops;
 mod html;
@@ -15,6 +16,7 @@ mod line;
 mod markdown;
 mod parallel_encoder;
 mod parquet;
+mod parquet_dictionary;
 mod parquet_lookahead;
 mod parquet_types;
 mod partition_buffer;

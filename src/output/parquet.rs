@@ -32,6 +32,7 @@ use parquet::file::reader::{ChunkReader, Length};
 use parquet::file::writer::SerializedFileWriter;
 
 use super::format::RowWriter;
+use super::parquet_dictionary::would_overflow;
 use super::parquet_types::{has_nanoseconds, storable_column, storable_type};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::parallel::in_parallel;
@@ -44,6 +45,8 @@ pub(super) struct ParquetWriter<W: Write + Send> {
     file: SerializedFileWriter<W>,
     schema: SchemaRef,
     encoders: ArrowRowGroupWriterFactory,
+    /// Encoders without dictionaries, once a column needs them.
+    plain_encoders: Option<ArrowRowGroupWriterFactory>,
     pages: Arc<Pages>,
     rows_max: Option<usize>,
     len_max_bytes: Option<usize>,
@@ -99,6 +102,7 @@ impl<W: Write + Send> ParquetWriter<W> {
             file,
             schema,
             encoders,
+            plain_encoders: None,
             pages,
             rows_max,
             len_max_bytes,
@@ -108,15 +112,47 @@ impl<W: Write + Send> ParquetWriter<W> {
         })
     }
 
-    /// Encodes as many rows as the group has room for; returns how many.
-    fn encode(&mut self, batch: &RecordBatch) -> Result<usize> {
-        let group = match &mut self.group {
-            Some(group) => group,
+    /// Begins a row group, whose first rows decide which columns get a dictionary.
+    fn begin_group(&mut self, batch: &RecordBatch) -> Result<Group> {
+        let columns = self.encoders.create_column_writers(self.group_count)?;
+        let mut group = Group { columns, pages: self.pages.take(), row_count: 0 };
+        let (properties, leaves) = (self.file.properties(), self.file.schema_descr());
+        let is_plain = |leaf: usize| {
+            let column = batch.column(leaves.get_column_root_idx(leaf));
+            would_overflow(column, properties.dictionary_page_size_limit())
+        };
+        let is_plain: Vec<bool> = (0..group.columns.len()).map(is_plain).collect();
+        if !is_plain.contains(&true) {
+            return Ok(group);
+        }
+        let encoders = match &mut self.plain_encoders {
+            Some(encoders) => encoders,
             none => {
-                let columns = self.encoders.create_column_writers(self.group_count)?;
-                none.insert(Group { columns, pages: self.pages.take(), row_count: 0 })
+                // Encoders take their properties from a file, so they get one that is discarded.
+                let plain =
+                    properties.as_ref().clone().into_builder().set_dictionary_enabled(false);
+                let schema = Arc::clone(&self.schema);
+                let writer = ArrowWriter::try_new(io::sink(), schema, Some(plain.build()))?;
+                let (_, encoders) = writer.into_serialized_writer()?;
+                none.insert(encoders.with_page_store_factory(Arc::clone(&self.pages) as _))
             }
         };
+        let columns = encoders.create_column_writers(self.group_count)?;
+        for (leaf, (column, pages)) in columns.into_iter().zip(self.pages.take()).enumerate() {
+            if is_plain[leaf] {
+                (group.columns[leaf], group.pages[leaf]) = (column, pages);
+            }
+        }
+        Ok(group)
+    }
+
+    /// Encodes as many rows as the group has room for; returns how many.
+    fn encode(&mut self, batch: &RecordBatch) -> Result<usize> {
+        let group = match self.group.take() {
+            Some(group) => group,
+            None => self.begin_group(batch)?,
+        };
+        let group = self.group.insert(group);
         let room = self.rows_max.map_or(usize::MAX, |max| max - group.row_count);
         // Whether the bytes fit is told from those of the rows before.
         let room = match self.len_max_bytes.zip(group.len_bytes().checked_div(group.row_count)) {

@@ -11,6 +11,8 @@ use datafusion::arrow::datatypes::{
     DataType, Date32Type, Decimal128Type, Float64Type, Int64Type, TimeUnit,
 };
 
+use super::digits::{append_prefix, fraction_digits, write_unsigned};
+
 /// The days from 0001-01-01, which is day 1, to 1970-01-01.
 const EPOCH_DAYS_FROM_CE: i64 = 719_163;
 const SECONDS_PER_DAY: i64 = 86_400;
@@ -75,20 +77,26 @@ impl Scalars {
                 out.extend_from_slice(if values.value(row) { b"true" } else { b"false" });
             }
             Scalars::Integer(values) => {
-                out.extend_from_slice(itoa::Buffer::new().format(values[row]).as_bytes());
+                if values[row] < 0 {
+                    out.push(b'-');
+                }
+                write_unsigned(values[row].unsigned_abs(), out);
             }
-            Scalars::Double(values) => {
-                out.extend_from_slice(ryu::Buffer::new().format(values[row]).as_bytes());
-            }
+            Scalars::Double(values) => write_double(values[row], out),
             Scalars::Decimal { values, scale } => write_decimal(values[row], *scale, out),
             Scalars::Date(days) => return write_date(i64::from(days[row]), out),
             Scalars::Timestamp { ticks, per_second, is_utc, style } => {
-                let seconds = ticks[row].div_euclid(*per_second);
+                // Division by a constant is much faster.
+                let (seconds, nanos) = match per_second {
+                    1 => (ticks[row], 0),
+                    1_000 => split_seconds::<1_000>(ticks[row]),
+                    1_000_000 => split_seconds::<1_000_000>(ticks[row]),
+                    _ => split_seconds::<1_000_000_000>(ticks[row]),
+                };
                 if !write_date(seconds.div_euclid(SECONDS_PER_DAY), out) {
                     return false;
                 }
-                let nanos = ticks[row].rem_euclid(*per_second) * (1_000_000_000 / per_second);
-                write_time(seconds.rem_euclid(SECONDS_PER_DAY) as u32, nanos as u32, *style, out);
+                write_time(seconds.rem_euclid(SECONDS_PER_DAY) as u32, nanos, *style, out);
                 match (is_utc, style) {
                     (false, _) => {}
                     (true, TimestampStyle::Sql) => out.extend_from_slice(b"+00:00"),
@@ -98,6 +106,30 @@ impl Scalars {
         }
         true
     }
+}
+
+/// The whole seconds of a timestamp, and the remaining nanoseconds.
+#[inline]
+fn split_seconds<const PER_SECOND: i64>(ticks: i64) -> (i64, u32) {
+    let nanos = ticks.rem_euclid(PER_SECOND) * (1_000_000_000 / PER_SECOND);
+    (ticks.div_euclid(PER_SECOND), nanos as u32)
+}
+
+/// Writes the shortest text that reads back as the same number.
+#[inline]
+fn write_double(value: f64, out: &mut Vec<u8>) {
+    // No two decimals of up to 15 digits are the same DOUBLE, so one that matches is the shortest.
+    let units = (value.abs() * 1e4 + 0.5) as i64;
+    if units >= 1_000_000_000_000_000 || (units as f64 / 1e4).to_bits() != value.abs().to_bits() {
+        return out.extend_from_slice(ryu::Buffer::new().format(value).as_bytes());
+    }
+    if value.is_sign_negative() {
+        out.push(b'-');
+    }
+    write_unsigned(units as u64 / 10_000, out);
+    out.push(b'.');
+    let (digits, len) = fraction_digits(units as u64 % 10_000 * 10_000);
+    append_prefix(digits, len.max(1), out);
 }
 
 fn write_decimal(value: i128, scale: usize, out: &mut Vec<u8>) {
@@ -143,13 +175,10 @@ fn write_time(seconds: u32, nanos: u32, style: TimestampStyle, out: &mut Vec<u8>
     if nanos == 0 {
         return;
     }
-    // The leading 1 keeps the leading zeros of the fraction.
-    let mut buffer = itoa::Buffer::new();
-    let fraction = &buffer.format(1_000_000_000 + nanos).as_bytes()[1..];
-    let len = fraction.iter().rposition(|digit| *digit != b'0').map_or(0, |last| last + 1);
+    let ([f1, f2, f3, f4, f5, f6, f7, f8], len) = fraction_digits(u64::from(nanos / 10));
+    let (f9, len) = (b'0' + (nanos % 10) as u8, if nanos.is_multiple_of(10) { len } else { 9 });
     let len = if style == TimestampStyle::Iso { len.next_multiple_of(3) } else { len };
-    out.push(b'.');
-    out.extend_from_slice(&fraction[..len]);
+    append_prefix([b'.', f1, f2, f3, f4, f5, f6, f7, f8, f9], len + 1, out);
 }
 
 #[cfg(test)]
@@ -172,6 +201,10 @@ mod tests {
         let values = || integers.values().iter().copied();
         let mut columns: Vec<ArrayRef> =
             vec![Arc::new(Float64Array::from_iter_values(values().map(|v| v as f64 / 7e3)))];
+        for divisor in [1.0, -1e2, 1e4, 1e5] {
+            let doubles = values().map(|v| v as f64 / divisor).chain([f64::NAN, f64::INFINITY]);
+            columns.push(Arc::new(Float64Array::from_iter_values(doubles)));
+        }
         for scale in [0, 2, 20] {
             let decimals = Decimal128Array::from_iter_values(values().map(|v| i128::from(v) * 9));
             columns.push(Arc::new(decimals.with_precision_and_scale(38, scale).expect("valid")));

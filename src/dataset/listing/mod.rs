@@ -11,6 +11,7 @@
 
 mod archive;
 mod braces;
+mod directory;
 mod pattern;
 mod remote;
 mod select;
@@ -21,8 +22,10 @@ mod walk;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fs;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use globset::{GlobBuilder, GlobMatcher};
 
@@ -35,6 +38,7 @@ pub(crate) use self::suggest::with_nearest;
 use self::walk::walk_pattern;
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::NoteKind;
+use crate::common::parallel::in_parallel;
 use crate::common::units::show_count;
 use crate::formats::source_file::{Identity, SourceFile, StreamSource};
 use crate::output::commit::State;
@@ -50,6 +54,9 @@ const LISTINGS_MAX: usize = 100;
 
 /// How many skipped entries a message names.
 const NAMES_MAX: usize = 3;
+
+/// How many directories one thread checks for changes at a time.
+const DIRECTORIES_PER_PART: usize = 256;
 
 /// An entry that is not read.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,11 +102,46 @@ pub struct Listing {
     roots: Sandbox,
     /// Compiled patterns: those of braces share theirs.
     globs: HashMap<String, GlobMatcher>,
+    /// Whether this is the part of a listing that one of several threads builds.
+    is_fork: bool,
+    /// The number of files in a listing and all its forks.
+    file_count: Arc<AtomicUsize>,
 }
 
 impl Listing {
+    /// An empty listing for another thread, to be merged into this one.
+    fn fork(&self) -> Listing {
+        let (roots, file_count) = (self.roots.clone(), Arc::clone(&self.file_count));
+        Listing { roots, file_count, is_fork: true, ..Listing::default() }
+    }
+
+    fn merge(&mut self, fork: Listing) {
+        self.files.extend(fork.files);
+        self.skipped.extend(fork.skipped);
+        self.notes.extend(fork.notes);
+        self.archives.extend(fork.archives);
+        self.undecided.extend(fork.undecided);
+        self.tables.extend(fork.tables);
+        self.starts.extend(fork.starts);
+        self.folders.inodes.extend(fork.folders.inodes);
+        self.folders.journals.extend(fork.folders.journals);
+    }
+
+    /// A copy of a finished listing.
+    pub(super) fn duplicate(&self) -> Listing {
+        Listing {
+            files: self.files.clone(),
+            skipped: self.skipped.clone(),
+            notes: self.notes.clone(),
+            tables: self.tables.clone(),
+            starts: self.starts.clone(),
+            roots: self.roots.clone(),
+            ..Listing::default()
+        }
+    }
+
     fn add(&mut self, file: Arc<SourceFile>) -> Result<()> {
-        if self.files.len() >= FILES_MAX {
+        if self.file_count.fetch_add(1, Ordering::Relaxed) >= FILES_MAX {
             return Err(Error::new(
                 crate::common::error::ErrorKind::Limit,
                 format!("the location contains more than {FILES_MAX} files"),
@@ -123,20 +165,24 @@ impl Listing {
     }
 }
 
+fn core_count() -> usize {
+    // Asking the system takes several file reads.
+    static COUNT: OnceLock<usize> = OnceLock::new();
+    *COUNT.get_or_init(|| std::thread::available_parallelism().map_or(1, NonZeroUsize::get))
+}
+
 /// The folders that were listed, as they were before.
 #[derive(Debug, Default)]
 struct DirectoryStates {
-    inodes: HashMap<PathBuf, (u64, u64)>,
+    inodes: Vec<(PathBuf, (u64, u64))>,
     journals: BTreeMap<PathBuf, State>,
     /// DirectoryStates without a journal, whose files may belong to one further up.
     above: HashSet<PathBuf>,
 }
 
 impl DirectoryStates {
-    /// Looks at a folder that is about to be listed.
-    fn look(&mut self, folder: &Path) -> std::io::Result<()> {
-        let inode = Identity::of(&fs::metadata(folder)?).inode;
-        self.inodes.insert(folder.to_path_buf(), inode);
+    /// Records the state of a directory's commit journal, if it has one.
+    fn read_journal(&mut self, folder: &Path) -> std::io::Result<()> {
         if let Some(state) = State::of(folder)? {
             self.journals.insert(folder.to_path_buf(), state);
         }
@@ -150,21 +196,29 @@ impl DirectoryStates {
             if !roots.holds(folder) || !self.above.insert(folder.to_path_buf()) {
                 break;
             }
-            if let Some(state) = State::of(folder)? {
-                self.journals.insert(folder.to_path_buf(), state);
-            }
+            self.read_journal(folder)?;
         }
         Ok(())
     }
 
     /// Whether all folders are as they were, so that what was found belongs together.
     fn are_unchanged(&self) -> bool {
-        self.inodes.iter().all(|(folder, inode)| {
+        let is_same = |(folder, inode): &(PathBuf, (u64, u64))| {
             fs::metadata(folder).is_ok_and(|now| Identity::of(&now).inode == *inode)
-        }) && self
-            .journals
-            .iter()
-            .all(|(folder, state)| State::of(folder).is_ok_and(|now| now.as_ref() == Some(state)))
+        };
+        let parts: Vec<_> = self.inodes.chunks(DIRECTORIES_PER_PART).collect();
+        let are_same = match parts.len() {
+            0 | 1 => self.inodes.iter().all(is_same),
+            count => {
+                in_parallel(count, core_count(), |part: usize| parts[part].iter().all(is_same))
+                    .into_iter()
+                    .all(|are_same| are_same == Some(true))
+            }
+        };
+        are_same
+            && self.journals.iter().all(|(folder, state)| {
+                State::of(folder).is_ok_and(|now| now.as_ref() == Some(state))
+            })
     }
 
     /// Files that are not yet part of their folder, or no more.
@@ -335,6 +389,18 @@ mod tests {
         assert_eq!(names(root, "a/?/[0-9].csv"), ["a/b/2.csv"]);
         assert_eq!(names(root, "c[1].csv"), ["c[1].csv"]);
         assert!(names(root, "a/3.csv")[0].contains("did you mean '/a/1.csv'?"));
+    }
+
+    #[test]
+    fn a_parallel_walk_finds_all_files_and_journals() {
+        let all: Vec<String> = (10..50).map(|key| format!("t/k={key}/a.csv")).collect();
+        let mut files: Vec<(&str, &str)> = all.iter().map(|name| (name.as_str(), "x")).collect();
+        let begun = r#"{"add":["new.csv"],"remove":[],"batch":null}"#;
+        files.extend([("t/k=33/new.csv", "x"), ("t/k=33/.swath/begin-1", begun)]);
+        let dir = tree(&files);
+        for pattern in ["t", "t/*", "t/*/*.csv", "t/**/*.csv"] {
+            assert_eq!(names(dir.path(), pattern), all, "{pattern}");
+        }
     }
 
     /// What a writer has begun is not there yet, and what one has replaced is there no more, from

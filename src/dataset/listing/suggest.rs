@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::pattern::has_glob;
 use super::skip::{SkipReason, is_hidden};
-use super::walk::entries;
+use super::walk::entry_names;
 use super::{Listing, Skipped, StorageContext, remote, resolve};
 use crate::common::error::{Error, ErrorCode, Place, nearest};
 use crate::common::units::quote_literal;
@@ -78,7 +78,7 @@ pub(crate) fn with_nearest(error: Error, path: &str) -> Error {
             continue;
         }
         let mut ignored = Listing::default();
-        let names = entries(&reached, &mut ignored).unwrap_or_default();
+        let names = entry_names(&reached, &mut ignored).unwrap_or_default();
         let shown = reached.display().to_string();
         let shown = shown.strip_prefix("./").unwrap_or(&shown);
         return error.hint(suggest_entry(component, shown, &names));

@@ -8,6 +8,7 @@ use std::collections::HashSet;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::directory::Entry;
 use super::skip::extension;
 use super::{Listing, StorageContext};
 use crate::common::error::Result;
@@ -23,8 +24,9 @@ const REMOTE_DIRECTORIES_MAX: usize = 8;
 const STREAMING_LOG: &str = "_spark_metadata";
 
 /// Records a local directory if it is the root of a table. Its `names`, if known, save the lookups.
-pub(super) fn detect_in_directory(at: &Path, names: Option<&[String]>, listing: &mut Listing) {
-    let has = |wanted: &str| names.is_some_and(|names| names.iter().any(|name| name == wanted));
+pub(super) fn detect_in_directory(at: &Path, names: Option<&[Entry]>, listing: &mut Listing) {
+    let has =
+        |wanted: &str| names.is_some_and(|names| names.iter().any(|entry| entry.name == wanted));
     let root = || at.join("").display().to_string();
     if has(STREAMING_LOG) {
         report_streaming_log(&root(), listing);

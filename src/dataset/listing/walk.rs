@@ -1,27 +1,32 @@
 //! Glob matching on the local file system: a directory walk guided by the pattern.
 //!
 //! Only directories that the pattern can match are read. Symbolic links are followed unless they
-//! form a loop or lead out of the sandbox.
+//! form a loop or lead out of the sandbox. Large subtrees are walked on all cores.
 
 use std::fs;
-use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::archive::PendingArchive;
+use super::directory::{Entry, read_entries};
 use super::pattern::{Named, Step, compile, has_glob, match_path};
 use super::skip::{
     SkipReason, Verdict, classify, is_hidden, is_marker, is_skipped_directory, why_hidden,
 };
-use super::{Listing, StorageContext, remote, resolve, tables};
+use super::{Listing, StorageContext, core_count, remote, resolve, tables};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::dataset::in_parallel;
 use crate::formats::source_file::{Identity, SourceFile, StreamSource};
+use crate::output::commit::JOURNAL;
 use crate::storage::archive::{archive_prefixes, is_archive_name};
 use crate::storage::object_store;
 
-/// From so many files of a folder on, all threads look at them, so many at a time.
-const PARALLEL_STAT_MIN: usize = 512;
+/// The entries of a directory are walked in parallel if there are this many ...
+const PARALLEL_ENTRIES_MIN: usize = 512;
+/// ... or if this many of them are directories.
+const PARALLEL_DIRECTORIES_MIN: usize = 8;
+/// More parts than threads even out subtrees of different sizes.
+const PARTS_PER_THREAD: usize = 8;
 /// How many entries of a hidden directory are searched for data files to report.
 const HIDDEN_ENTRIES_MAX: usize = 1000;
 
@@ -52,7 +57,7 @@ pub(super) fn walk_pattern(
         || fs::symlink_metadata(&path).is_ok() && places.roots.holds(Path::new(&path))
     {
         listing.starts.insert(path.clone());
-        return walk_entry(Path::new(&path), Named::Explicitly, &mut Vec::new(), listing);
+        return walk_named(Path::new(&path), &mut Vec::new(), listing);
     }
     let steps = compile(&patterns.join("/"), pattern, listing)?;
     listing.roots.check(or_here(&start))?;
@@ -97,13 +102,12 @@ fn follow(
     listing: &mut Listing,
 ) -> Result<()> {
     let Some((step, rest)) = steps.split_first() else {
-        return walk_entry(at, Named::Explicitly, ancestors, listing);
+        return walk_named(at, ancestors, listing);
     };
     if is_archive(at, listing) {
         return enter_archive(at, steps, listing);
     }
-    let has_entries =
-        |path: &Path| path.is_dir() || is_archive_name(&path.to_string_lossy()) && path.is_file();
+    let is_archive_file = |path: &Path| is_archive_name(&path.to_string_lossy()) && path.is_file();
     match step {
         Step::Literal(name) => {
             let next = at.join(name);
@@ -114,7 +118,7 @@ fn follow(
                 if metadata.is_symlink() {
                     listing.starts.insert(name_of(&next));
                 }
-                if rest.is_empty() || has_entries(&next) {
+                if rest.is_empty() || next.is_dir() || is_archive_file(&next) {
                     follow(&next, rest, ancestors, listing)?;
                 }
             }
@@ -122,37 +126,44 @@ fn follow(
         }
         Step::Glob(glob) => {
             let mut found = Vec::new();
-            for name in entries(at, listing)? {
-                let next = at.join(&name);
-                if !glob.matches(&name) {
-                    if rest.is_empty() && !is_hidden(&name) && glob.matches_other_case(&name) {
+            for entry in entries(at, &directory_identity(at)?, listing)? {
+                let (name, next) = (&entry.name, at.join(&entry.name));
+                if !glob.matches(name) {
+                    if rest.is_empty() && !is_hidden(name) && glob.matches_other_case(name) {
                         listing.skip(name_of(&next), SkipReason::OtherCase);
                     }
-                } else if glob.skips(&name, || next.is_dir()) {
-                    skip_hidden(&next, &name, rest, listing);
-                } else if (rest.is_empty() || has_entries(&next)) && !leads_out(&next, listing) {
-                    found.push(name);
+                } else if glob.skips(name, || entry.is_dir()) {
+                    skip_hidden(&next, name, rest, listing);
+                } else if (rest.is_empty() || entry.is_dir() || is_archive_file(&next))
+                    && !leads_out(&next, listing)
+                {
+                    found.push(entry);
                 }
             }
             if rest.is_empty() {
-                return walk_all(at, found, Named::ByGlob(&glob.text), ancestors, listing);
+                return walk_all(at, &found, Named::ByGlob(&glob.text), ancestors, listing);
             }
-            found.iter().try_for_each(|name| follow(&at.join(name), rest, ancestors, listing))
+            visit_all(at, &found, ancestors, listing, &|entry, ancestors, listing| {
+                follow(&at.join(&entry.name), rest, ancestors, listing)
+            })
         }
         Step::AnyDepth => {
             if rest.is_empty() {
-                return walk_entry(at, Named::Explicitly, ancestors, listing);
+                return walk_named(at, ancestors, listing);
             }
-            let Some(()) = enter(at, ancestors, listing)? else { return Ok(()) };
+            let identity = directory_identity(at)?;
+            let Some(()) = enter(at, identity, ancestors, listing) else { return Ok(()) };
             follow(at, rest, ancestors, listing)?;
-            for name in entries(at, listing)? {
-                let next = at.join(&name);
-                if is_skipped_directory(&name) {
-                    skip_hidden(&next, &name, steps, listing);
-                } else if has_entries(&next) && !leads_out(&next, listing) {
+            let found = entries(at, &identity, listing)?;
+            visit_all(at, &found, ancestors, listing, &|entry, ancestors, listing| {
+                let next = at.join(&entry.name);
+                if is_skipped_directory(&entry.name) {
+                    skip_hidden(&next, &entry.name, steps, listing);
+                } else if (entry.is_dir() || is_archive_file(&next)) && !leads_out(&next, listing) {
                     follow(&next, steps, ancestors, listing)?;
                 }
-            }
+                Ok(())
+            })?;
             ancestors.pop();
             Ok(())
         }
@@ -202,90 +213,112 @@ fn leads_out(at: &Path, listing: &mut Listing) -> bool {
     leads_out
 }
 
+fn directory_identity(at: &Path) -> Result<Identity> {
+    let metadata = fs::metadata(or_here(at))
+        .map_err(|error| Error::io("read directory", &name_of(at), &error))?;
+    Ok(Identity::of(&metadata))
+}
+
 /// Notes that a directory is being walked; `None` if it is its own ancestor (a symlink loop).
-fn enter(at: &Path, ancestors: &mut Vec<Identity>, listing: &mut Listing) -> Result<Option<()>> {
-    let path = or_here(at);
-    let metadata = fs::metadata(path)
-        .map_err(|error| Error::io("read directory", &at.display().to_string(), &error))?;
-    let identity = Identity::of(&metadata);
+fn enter(
+    at: &Path,
+    identity: Identity,
+    ancestors: &mut Vec<Identity>,
+    listing: &mut Listing,
+) -> Option<()> {
     if identity.inode != (0, 0) && ancestors.iter().any(|known| known.inode == identity.inode) {
         listing.skip(name_of(at), SkipReason::LinkLoop);
-        return Ok(None);
+        return None;
     }
     ancestors.push(identity);
-    Ok(Some(()))
+    Some(())
 }
 
 /// The names in a directory, sorted.
-pub(super) fn entries(at: &Path, listing: &mut Listing) -> Result<Vec<String>> {
-    let path = or_here(at);
-    let fail = |error| Error::io("read directory", &at.display().to_string(), &error);
-    listing.roots.check(path)?;
-    let mut names = Vec::new();
-    listing.folders.look(path).map_err(fail)?;
-    for entry in fs::read_dir(path).map_err(fail)? {
-        let entry = entry.map_err(fail)?;
-        match entry.file_name().into_string() {
-            Ok(name) => {
-                if entry.file_type().is_ok_and(|kind| kind.is_symlink()) {
-                    listing.starts.insert(name_of(&at.join(&name)));
-                }
-                names.push(name);
-            }
-            Err(name) => skip_unreadable(&at.join(name), SkipReason::InvalidName, listing),
-        }
-    }
-    names.sort();
-    tables::detect_in_directory(at, Some(&names), listing);
-    Ok(names)
+pub(super) fn entry_names(at: &Path, listing: &mut Listing) -> Result<Vec<String>> {
+    listing.roots.check(or_here(at))?;
+    let entries = entries(at, &directory_identity(at)?, listing)?;
+    Ok(entries.into_iter().map(|entry| entry.name).collect())
 }
 
-/// Walks entries of one folder.
-fn walk_all(
-    folder: &Path,
-    names: Vec<String>,
-    named: Named<'_>,
+/// The entries of a directory, sorted by name. `identity` is what it had before this call.
+fn entries(at: &Path, identity: &Identity, listing: &mut Listing) -> Result<Vec<Entry>> {
+    let path = or_here(at);
+    let fail = |error| Error::io("read directory", &name_of(at), &error);
+    listing.roots.check(path)?;
+    listing.folders.inodes.push((path.to_path_buf(), identity.inode));
+    let (mut entries, mut invalid) = read_entries(path).map_err(fail)?;
+    // A journal must be read before the entries that it describes. Few directories have one.
+    if entries.iter().any(|entry| entry.name == JOURNAL) {
+        listing.folders.read_journal(path).map_err(fail)?;
+        (entries, invalid) = read_entries(path).map_err(fail)?;
+    }
+    for entry in invalid {
+        skip_unreadable(&at.join(entry.file_name()), SkipReason::InvalidName, listing);
+    }
+    let links = entries.iter().filter(|entry| entry.is_symlink());
+    listing.starts.extend(links.map(|entry| name_of(&at.join(&entry.name))));
+    tables::detect_in_directory(at, Some(&entries), listing);
+    Ok(entries)
+}
+
+type Visitor<'a> = dyn Fn(&Entry, &mut Vec<Identity>, &mut Listing) -> Result<()> + Sync + 'a;
+
+/// Visits entries of one directory. The result is the same whether or not threads are used.
+fn visit_all(
+    directory: &Path,
+    entries: &[Entry],
     ancestors: &mut Vec<Identity>,
     listing: &mut Listing,
+    visit: &Visitor<'_>,
 ) -> Result<()> {
-    // Under roots nothing is looked at before it is known where it leads.
-    if names.len() < PARALLEL_STAT_MIN || listing.roots.is_confined() {
-        return names
-            .iter()
-            .try_for_each(|name| walk_entry(&folder.join(name), named, ancestors, listing));
+    let is_large = entries.len() >= PARALLEL_ENTRIES_MIN
+        || entries.iter().filter(|entry| entry.is_plain_dir()).count() >= PARALLEL_DIRECTORIES_MIN;
+    if !is_large || listing.is_fork {
+        return entries.iter().try_for_each(|entry| visit(entry, ancestors, listing));
     }
-    let paths: Vec<PathBuf> = names.iter().map(|name| folder.join(name)).collect();
-    let parts: Vec<&[PathBuf]> = paths.chunks(PARALLEL_STAT_MIN).collect();
-    let look = |part: usize| parts[part].iter().map(fs::metadata).collect::<Vec<_>>();
-    let thread_count = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    let looked = in_parallel(parts.len(), thread_count, look);
-    for (part, looked) in parts.iter().zip(looked) {
-        let Some(looked) = looked else {
-            let place = Place::file(folder.display().to_string());
+    let part_len = entries.len().div_ceil(core_count() * PARTS_PER_THREAD);
+    let parts: Vec<&[Entry]> = entries.chunks(part_len).collect();
+    let visited = in_parallel(parts.len(), core_count(), |part: usize| {
+        let (mut ancestors, mut fork) = (ancestors.clone(), listing.fork());
+        let result =
+            parts[part].iter().try_for_each(|entry| visit(entry, &mut ancestors, &mut fork));
+        (fork, result)
+    });
+    for part in visited {
+        let Some((fork, result)) = part else {
             return Err(Error::data("cannot read file metadata")
                 .with_code(ErrorCode::IoError)
-                .at(place)
+                .at(Place::file(name_of(directory)))
                 .hint("run the statement again"));
         };
-        for (path, metadata) in part.iter().zip(looked) {
-            walk_looked_at(path, metadata, named, ancestors, listing)?;
-        }
+        listing.merge(fork);
+        result?;
     }
     Ok(())
 }
 
-fn walk_entry(
-    at: &Path,
+/// Walks entries of one directory.
+fn walk_all(
+    directory: &Path,
+    entries: &[Entry],
     named: Named<'_>,
     ancestors: &mut Vec<Identity>,
     listing: &mut Listing,
 ) -> Result<()> {
-    if named == Named::Explicitly {
-        listing.roots.check(at)?;
-    } else if leads_out(at, listing) {
-        return Ok(());
-    }
-    walk_looked_at(at, fs::metadata(at), named, ancestors, listing)
+    visit_all(directory, entries, ancestors, listing, &|entry, ancestors, listing| {
+        let at = directory.join(&entry.name);
+        if leads_out(&at, listing) {
+            return Ok(());
+        }
+        walk_looked_at(&at, entry.metadata(), named, ancestors, listing)
+    })
+}
+
+/// Walks a path that the user named.
+fn walk_named(at: &Path, ancestors: &mut Vec<Identity>, listing: &mut Listing) -> Result<()> {
+    listing.roots.check(at)?;
+    walk_looked_at(at, fs::metadata(at), Named::Explicitly, ancestors, listing)
 }
 
 fn walk_looked_at(
@@ -307,17 +340,18 @@ fn walk_looked_at(
         Err(error) => return Err(Error::io("read file metadata", &name, &error)),
     };
     if metadata.is_dir() {
-        let Some(()) = enter(at, ancestors, listing)? else { return Ok(()) };
-        let mut names = entries(at, listing)?;
-        names.retain(|name| {
-            let is_skipped =
-                is_hidden(name) || is_skipped_directory(name) && at.join(name).is_dir();
+        let identity = Identity::of(&metadata);
+        let Some(()) = enter(at, identity, ancestors, listing) else { return Ok(()) };
+        let mut found = entries(at, &identity, listing)?;
+        found.retain(|entry| {
+            let name = &entry.name;
+            let is_skipped = is_hidden(name) || is_skipped_directory(name) && entry.is_dir();
             if is_skipped {
                 skip_hidden(&at.join(name), name, &[], listing);
             }
             !is_skipped
         });
-        walk_all(at, names, Named::ByDirectory, ancestors, listing)?;
+        walk_all(at, &found, Named::ByDirectory, ancestors, listing)?;
         ancestors.pop();
         return Ok(());
     }

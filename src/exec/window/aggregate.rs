@@ -118,30 +118,33 @@ fn slide<S: State>(
     // `old[i]` covers the last `i + 1` positions before `split`, and `new` covers `split..added`.
     let (mut old, mut new) = (Vec::<S>::new(), S::default());
     let (mut split, mut added) = (0, 0);
-    frames.iter().map(move |(start, end)| {
-        if start >= added {
-            (new, split, added) = (S::default(), start, start);
-        }
-        while added < end {
-            add(&mut new, added);
-            added += 1;
-        }
-        if start > split {
-            old.clear();
-            let mut suffix = S::default();
-            for at in (start..added).rev() {
-                add(&mut suffix, at);
-                old.push(suffix);
+    frames.iter().map(
+        #[inline(always)]
+        move |(start, end)| {
+            if start >= added {
+                (new, split, added) = (S::default(), start, start);
             }
-            (new, split) = (S::default(), added);
-        }
-        old.truncate(split - start);
-        let mut state = new;
-        if let Some(older) = old.last() {
-            state.combine(older);
-        }
-        state
-    })
+            while added < end {
+                add(&mut new, added);
+                added += 1;
+            }
+            if start > split {
+                old.clear();
+                let mut suffix = S::default();
+                for at in (start..added).rev() {
+                    add(&mut suffix, at);
+                    old.push(suffix);
+                }
+                (new, split) = (S::default(), added);
+            }
+            old.truncate(split - start);
+            let mut state = new;
+            if let Some(older) = old.last() {
+                state.combine(older);
+            }
+            state
+        },
+    )
 }
 
 impl State for Total {
@@ -205,7 +208,7 @@ impl State for ExactTotal {
     fn combine(&mut self, other: &Self) {
         let (sum, overflows) = self.sum.overflowing_add(other.sum);
         self.sum = sum;
-        self.count += other.count;
+        self.count = self.count.wrapping_add(other.count);
         self.has_overflowed |= overflows || other.has_overflowed;
     }
 }
@@ -223,12 +226,16 @@ fn exact(frames: &Frames, values: &ArrayRef, sum_type: Option<&DataType>) -> Res
         }
         _ => Integers::Narrow(native(values.as_ref())),
     };
-    let totals = slide(frames, values.nulls(), |total: &mut ExactTotal, at| {
+    let nulls = values.nulls();
+    let totals = slide(frames, None, |total: &mut ExactTotal, at| {
         let sum = match &integers {
             Integers::Narrow(integers) => i128::from(integers[at]),
             Integers::Wide(integers) => integers[at],
         };
-        total.combine(&ExactTotal { sum, count: 1, has_overflowed: false });
+        // A NULL adds zero, because a branch on it would often be mispredicted.
+        let count = u64::from(nulls.is_none_or(|nulls| nulls.is_valid(at)));
+        let sum = sum & i128::from(count).wrapping_neg();
+        total.combine(&ExactTotal { sum, count, has_overflowed: false });
     });
     let mut has_overflowed = false;
     let totals = totals.map(|total| {

@@ -17,7 +17,7 @@ use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use super::aggregate::Aggregate;
 use super::function::Function;
 use super::input::{Input, concat, gather};
-use super::output::{Output, ResultColumn};
+use super::output::{Output, Permutation, ResultColumn};
 use super::sort::{Chunk, KeyPart, group_by_id, range_buckets};
 use super::{OutputOrder, Window, kernels};
 use crate::exec::YieldTimer;
@@ -29,17 +29,28 @@ const CHUNK_ROWS: usize = 1 << 15;
 /// partitions are streamed if possible.
 const EVALUATOR_ROWS_MAX: u32 = 1 << 14;
 
-/// Returns `None` if the input is better left to DataFusion's streaming operator.
+/// Returns `None` if the input is better left to DataFusion's streaming operator. If the rows are
+/// in order, `sorted_peers` has the first row of each peer group, then the number of rows.
 pub(super) async fn evaluate(
     window: &Arc<Window>,
     order: &OutputOrder,
     input: &Arc<Input>,
+    sorted_peers: Option<Vec<u32>>,
 ) -> Result<Option<Output>> {
     let partitions = Partitions::new(window, input).await?;
     let is_sorted = matches!(order, OutputOrder::Sorted(_));
     let mut chunks = Vec::new();
     let mut arguments = Arguments::default();
-    if is_sorted || window.needs_sort() {
+    let is_presorted = sorted_peers.is_some();
+    if let Some(peers) = sorted_peers {
+        if is_too_large(window, input.row_count() as u32) {
+            return Ok(None);
+        }
+        if has_range_offsets(window) {
+            arguments.sort_key = Some(evaluate_column(&window.order_by()[0].expr, input).await?);
+        }
+        chunks.push(Chunk::in_input_order(peers));
+    } else if is_sorted || window.needs_sort() {
         let Some(sorted) = sort(window, order, input, &partitions).await? else { return Ok(None) };
         (chunks, arguments.sort_key) = sorted;
     }
@@ -79,7 +90,11 @@ pub(super) async fn evaluate(
             (None, None) => ResultColumn::ByPosition(concat(&parts)?),
         });
     }
-    Ok(Some(Output::new(window.schema(), Arc::clone(input), columns, ids, &sorted_rows, is_sorted)))
+    let permutation = match is_presorted {
+        true => Permutation::Identity,
+        false => Permutation::new(&sorted_rows, is_sorted),
+    };
+    Ok(Some(Output::new(window.schema(), Arc::clone(input), columns, ids, permutation)))
 }
 
 async fn join<T: Send + 'static>(task: SpawnedTask<T>) -> Result<T> {
@@ -183,7 +198,7 @@ async fn sort(
         true => starts.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(0),
         false => rows.len() as u32,
     };
-    if largest > EVALUATOR_ROWS_MAX && window.is_streamable && uses_evaluators(window) {
+    if is_too_large(window, largest) {
         return Ok(None);
     }
     let mut chunks = Vec::new();
@@ -191,6 +206,11 @@ async fn sort(
         chunks.push(join(task).await?);
     }
     Ok(Some((if is_partitioned { chunks } else { vec![Chunk::join(chunks)] }, range_key)))
+}
+
+/// Whether a partition of this size is better left to DataFusion's streaming operator.
+fn is_too_large(window: &Window, row_count: u32) -> bool {
+    row_count > EVALUATOR_ROWS_MAX && window.is_streamable && uses_evaluators(window)
 }
 
 fn has_range_offsets(window: &Window) -> bool {
@@ -289,8 +309,9 @@ fn evaluate_chunk(
     arguments: &Arguments,
     chunk: &Chunk,
 ) -> Result<Vec<Option<ArrayRef>>> {
-    let in_order = |array: &Option<ArrayRef>| {
-        array.as_ref().map(|array| take(array.as_ref(), &chunk.rows, None)).transpose()
+    let in_order = |array: &Option<ArrayRef>| match array {
+        Some(array) if !chunk.is_in_input_order => take(array, &chunk.rows, None).map(Some),
+        _ => Ok(array.clone()),
     };
     let sort_key = in_order(&arguments.sort_key)?;
     let batch = uses_evaluators(window).then(|| sorted_batch(input, chunk)).transpose()?;

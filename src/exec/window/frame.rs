@@ -43,16 +43,38 @@ pub(super) struct Frame {
 
 /// The frames of all positions of a chunk.
 pub(super) struct Frames {
-    starts: Vec<u32>,
-    ends: Vec<u32>,
+    starts: Positions,
+    ends: Positions,
+    len: usize,
+}
+
+/// The position of a bound for each row of a chunk.
+enum Positions {
+    Listed(Vec<u32>),
+    /// At this distance from the row, within a chunk that is one partition.
+    Shifted(i64),
+}
+
+impl Positions {
+    #[inline]
+    fn get(&self, at: usize, len: usize) -> usize {
+        match self {
+            Positions::Listed(positions) => positions[at] as usize,
+            Positions::Shifted(offset) => {
+                ((at as i64).wrapping_add(*offset).max(0) as usize).min(len)
+            }
+        }
+    }
 }
 
 impl Frames {
     /// The start and the exclusive end of each frame.
     #[inline]
     pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = (usize, usize)> {
-        let bounds = self.starts.iter().zip(&self.ends);
-        bounds.map(|(start, end)| (*start as usize, u32::max(*start, *end) as usize))
+        (0..self.len).map(|at| {
+            let start = self.starts.get(at, self.len);
+            (start, start.max(self.ends.get(at, self.len)))
+        })
     }
 }
 
@@ -105,17 +127,29 @@ impl Frame {
         Ok(Frames {
             starts: positions(&self.start, false, chunk, sort_key)?,
             ends: positions(&self.end, true, chunk, sort_key)?,
+            len: chunk.len(),
         })
     }
 }
 
-/// The position of a bound for each row of a chunk.
 fn positions(
     bound: &Bound,
     is_end: bool,
     chunk: &Chunk,
     sort_key: Option<&ArrayRef>,
-) -> Result<Vec<u32>> {
+) -> Result<Positions> {
+    let bound = match bound {
+        Bound::Groups(offset) if !chunk.has_ties() => &Bound::Rows(*offset),
+        other => other,
+    };
+    if chunk.is_single_partition() {
+        let len = chunk.len() as i64;
+        match bound {
+            Bound::Unbounded => return Ok(Positions::Shifted(if is_end { len } else { -len })),
+            Bound::Rows(offset) => return Ok(Positions::Shifted(offset + i64::from(is_end))),
+            Bound::Groups(_) | Bound::Range(_) => {}
+        }
+    }
     let mut positions: Vec<u32> = Vec::with_capacity(chunk.len());
     match bound {
         Bound::Unbounded => {
@@ -148,7 +182,7 @@ fn positions(
             offset.search(values, is_end, chunk, &mut positions)?;
         }
     }
-    Ok(positions)
+    Ok(Positions::Listed(positions))
 }
 
 impl RangeOffset {

@@ -10,6 +10,7 @@
 //! 4. appends the results to the input batches, or sorts the rows if their order is needed
 //!    (`output`).
 //!
+//! A window without partitions skips step 2 if its batches are already in order (`presorted`).
 //! Steps 2 and 3 use all cores. Rows that tie keep their input order. A task whose input does not
 //! fit in memory continues with an external sort and DataFusion's operator (`spill`).
 
@@ -20,6 +21,7 @@ mod function;
 mod input;
 mod kernels;
 mod output;
+mod presorted;
 mod sort;
 mod spill;
 
@@ -238,7 +240,7 @@ impl HashWindowExec {
         }
         // The order of ties must not depend on which input partition was faster.
         buffered.sort_by_key(|(number, _)| *number);
-        let batches: Vec<RecordBatch> = buffered.into_iter().map(|(_, batch)| batch).collect();
+        let mut batches: Vec<RecordBatch> = buffered.into_iter().map(|(_, batch)| batch).collect();
         if !fits {
             drop(reservation);
             let unread = unread.map_ok(|(_, batch)| batch);
@@ -246,9 +248,10 @@ impl HashWindowExec {
             return spill::evaluate(&self, all, context);
         }
         drop(unread);
-        let input = Arc::new(Input::new(batches, reservation));
         let timer = compute_time.timer();
-        let output = evaluate::evaluate(&self.window, &self.order, &input).await;
+        let peers = presorted::arrange(&self.window, &mut batches).await?;
+        let input = Arc::new(Input::new(batches, reservation));
+        let output = evaluate::evaluate(&self.window, &self.order, &input, peers).await;
         timer.done();
         let output = match output {
             Err(error) if matches!(error.find_root(), DataFusionError::ResourcesExhausted(_)) => {

@@ -7,7 +7,7 @@ use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::{SchemaRef, UInt32Type};
 use datafusion::common::Result;
 
-use super::input::{Input, gather};
+use super::input::{Input, concat, gather};
 use crate::common::string_view;
 
 /// The results of a function. A position is an index into the sorted rows.
@@ -22,11 +22,35 @@ pub(super) enum ResultColumn {
     },
 }
 
-enum Permutation {
-    /// Rows keep their input order. This has the position of each row, if they were sorted.
-    Positions(Option<UInt32Array>),
+/// How the output rows relate to the input rows and to the positions.
+pub(super) enum Permutation {
+    /// Rows keep their input order, and the position of each is its row number.
+    Identity,
+    /// Rows keep their input order. This has the position of each row.
+    Positions(UInt32Array),
     /// Rows are sorted. This has the row at each position.
     Rows(Vec<u32>),
+}
+
+impl Permutation {
+    /// `sorted_rows` has the rows of each chunk; it is empty if there was no need to sort.
+    pub(super) fn new(sorted_rows: &[UInt32Array], is_sorted: bool) -> Permutation {
+        let chunks: Vec<&[u32]> = sorted_rows.iter().map(|rows| &rows.values()[..]).collect();
+        if is_sorted {
+            return Permutation::Rows(chunks.concat());
+        } else if chunks.is_empty() {
+            return Permutation::Identity;
+        }
+        let mut positions = vec![0_u32; chunks.iter().map(|rows| rows.len()).sum()];
+        let mut position = 0_u32;
+        for rows in chunks {
+            for row in rows {
+                positions[*row as usize] = position;
+                position = position.wrapping_add(1);
+            }
+        }
+        Permutation::Positions(positions.into())
+    }
 }
 
 pub(super) struct Output {
@@ -38,68 +62,59 @@ pub(super) struct Output {
 }
 
 impl Output {
-    /// `sorted_rows` has the rows of each chunk; it is empty if there was no need to sort.
     pub(super) fn new(
         schema: SchemaRef,
         input: Arc<Input>,
         columns: Vec<ResultColumn>,
         partition_ids: Vec<u32>,
-        sorted_rows: &[UInt32Array],
-        is_sorted: bool,
+        permutation: Permutation,
     ) -> Output {
-        let rows = sorted_rows.iter().flat_map(|rows| rows.values().iter().copied());
-        let permutation = if is_sorted {
-            let mut all = Vec::with_capacity(input.row_count());
-            all.extend(rows);
-            Permutation::Rows(all)
-        } else if sorted_rows.is_empty() {
-            Permutation::Positions(None)
-        } else {
-            let mut positions = vec![0_u32; input.row_count()];
-            rows.enumerate().for_each(|(position, row)| positions[row as usize] = position as u32);
-            Permutation::Positions(Some(positions.into()))
-        };
         Output { schema, input, columns, partition_ids, permutation }
     }
 
     pub(super) fn batch_count(&self, batch_size: usize) -> usize {
         match &self.permutation {
-            Permutation::Positions(_) => self.input.batches().len(),
+            Permutation::Identity | Permutation::Positions(_) => self.input.batches().len(),
             Permutation::Rows(rows) => rows.len().div_ceil(batch_size),
         }
     }
 
     pub(super) fn batch(&self, index: usize, batch_size: usize) -> Result<RecordBatch> {
-        let (mut columns, rows, positions) = match &self.permutation {
-            Permutation::Positions(positions) => {
+        // Without `positions`, the results are consecutive from `start`.
+        let (mut columns, rows, start, positions) = match &self.permutation {
+            Permutation::Identity | Permutation::Positions(_) => {
                 let (batch, start) = (&self.input.batches()[index], self.input.first_row(index));
                 let rows: Vec<u32> = (start as u32..(start + batch.num_rows()) as u32).collect();
-                let positions = match positions {
-                    Some(positions) => positions.slice(start, rows.len()),
-                    None => UInt32Array::from(Vec::<u32>::new()),
+                let positions = match &self.permutation {
+                    Permutation::Positions(positions) => Some(positions.slice(start, rows.len())),
+                    _ => None,
                 };
-                (batch.columns().to_vec(), rows, positions)
+                (batch.columns().to_vec(), rows, start, positions)
             }
             Permutation::Rows(rows) => {
                 let start = index * batch_size;
                 let end = rows.len().min(start + batch_size);
-                let positions = UInt32Array::from_iter_values(start as u32..end as u32);
-                (
-                    self.input.gather_columns(&rows[start..end])?,
-                    rows[start..end].to_vec(),
-                    positions,
-                )
+                let rows = rows[start..end].to_vec();
+                (self.input.gather_columns(&rows)?, rows, start, None)
             }
+        };
+        let select = |values: &ArrayRef| -> Result<ArrayRef> {
+            let selected = match &positions {
+                Some(positions) => take(values.as_ref(), positions, None)?,
+                // A copy, because operators above would account for the whole array of a slice.
+                None => concat(&[values.slice(start, rows.len()), values.slice(0, 0)])?,
+            };
+            Ok(string_view::compact(&selected, 2.0))
         };
         for column in &self.columns {
             columns.push(match column {
-                ResultColumn::ByPosition(values) => take_compact(values, &positions)?,
+                ResultColumn::ByPosition(values) => select(values)?,
                 ResultColumn::ByPartition(values) => {
                     let ids = rows.iter().map(|row| self.partition_ids[*row as usize]);
                     take_compact(values, &UInt32Array::from_iter_values(ids))?
                 }
                 ResultColumn::Picked { rows, source } => {
-                    let rows = take(rows.as_ref(), &positions, None)?;
+                    let rows = select(rows)?;
                     let locations = self.input.locate(rows.as_primitive::<UInt32Type>().values());
                     gather(source.len(), |batch| &source[batch], &locations)?
                 }

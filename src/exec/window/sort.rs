@@ -6,6 +6,7 @@
 use std::ops::Range;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringViewArray, UInt32Array};
+use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
@@ -16,6 +17,8 @@ const INSERTION_SORT_ROWS_MAX: usize = 16;
 /// A word of a string has this many of its bytes; the last byte of the word tells how many remain.
 const STRING_BYTES_PER_WORD: usize = 7;
 const STRING_CONTINUES: u8 = STRING_BYTES_PER_WORD as u8 + 2;
+/// Sorted runs of this average length are worth merging.
+const RUN_LEN_MIN: usize = 64;
 const BUCKETS_MAX: usize = 1024;
 const SAMPLES_PER_BUCKET: usize = 16;
 
@@ -79,6 +82,8 @@ pub(super) struct Chunk {
     partitions: Vec<u32>,
     /// The same for peer groups.
     peers: Vec<u32>,
+    /// Whether the chunk is known to be all input rows in their order.
+    pub(super) is_in_input_order: bool,
 }
 
 impl Chunk {
@@ -115,9 +120,17 @@ impl Chunk {
                 depth += 1;
             }
         }
-        let positions = starts_peers.iter().enumerate();
-        let peers = positions.filter(|(_, starts)| **starts).map(|(at, _)| at as u32).collect();
-        Chunk { rows: rows.into(), partitions, peers }
+        let starts = BooleanBuffer::collect_bool(starts_peers.len(), |at| starts_peers[at]);
+        let mut peers = Vec::with_capacity(starts.count_set_bits());
+        peers.extend(starts.set_indices_u32());
+        Chunk { rows: rows.into(), partitions, peers, is_in_input_order: false }
+    }
+
+    /// All input rows as one partition. `peers` ends with the number of rows.
+    pub(super) fn in_input_order(peers: Vec<u32>) -> Chunk {
+        let len = peers[peers.len() - 1];
+        let rows = Vec::from_iter(0..len).into();
+        Chunk { rows, partitions: vec![0, len], peers, is_in_input_order: true }
     }
 
     /// Joins chunks that hold consecutive key ranges of one partition.
@@ -130,7 +143,21 @@ impl Chunk {
             peers.extend(chunk.peers[1..].iter().map(|end| offset + *end));
             rows.extend_from_slice(chunk.rows.values());
         }
-        Chunk { partitions: vec![0, rows.len() as u32], rows: rows.into(), peers }
+        Chunk {
+            partitions: vec![0, rows.len() as u32],
+            rows: rows.into(),
+            peers,
+            is_in_input_order: false,
+        }
+    }
+
+    pub(super) fn is_single_partition(&self) -> bool {
+        self.partitions.len() == 2
+    }
+
+    /// Whether any peer group has more than one row.
+    pub(super) fn has_ties(&self) -> bool {
+        self.peers.len() <= self.len()
     }
 
     pub(super) fn len(&self) -> usize {
@@ -140,7 +167,9 @@ impl Chunk {
     pub(super) fn partitions(&self) -> impl Iterator<Item = Partition<'_>> {
         let mut first = 0;
         self.partitions.windows(2).map(move |pair| {
-            let mut last = first;
+            // The last partition, which may be large, needs no search.
+            let mut last =
+                if pair[1] as usize == self.len() { self.peers.len() - 1 } else { first };
             while self.peers[last] < pair[1] {
                 last += 1;
             }
@@ -192,8 +221,13 @@ fn sort_by_words(words: &mut [u64], rows: &mut [u32]) {
         (((*word - min) >> dropped_bits) << index_bits) | index as u64
     };
     let mut packed: Vec<u64> = words.iter().enumerate().map(pack).collect();
-    // Unlike the unstable sort, this one merges runs that are already in order.
-    packed.sort();
+    // Only the stable sort merges runs that are already in order; otherwise it is slower.
+    let descent_count = packed.windows(2).filter(|pair| pair[0] > pair[1]).count();
+    if descent_count < packed.len() / RUN_LEN_MIN {
+        packed.sort();
+    } else {
+        packed.sort_unstable();
+    }
     let (old_words, old_rows) = (words.to_vec(), rows.to_vec());
     for ((word, row), entry) in words.iter_mut().zip(rows.iter_mut()).zip(&packed) {
         let index = (*entry & ((1 << index_bits) - 1)) as usize;

@@ -10,7 +10,8 @@ use std::mem::size_of;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, BooleanArray, Decimal128Array, Int64Array, ListArray, UInt64Array,
+    Array, ArrayRef, ArrowPrimitiveType, AsArray, BooleanArray, BooleanBufferBuilder,
+    Decimal128Array, ListArray, PrimitiveArray, UInt64Array,
 };
 use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
 use datafusion::arrow::compute::cast;
@@ -245,22 +246,16 @@ pub(crate) fn to_result(
     sums: impl ExactSizeIterator<Item = Option<i128>>,
 ) -> Result<ArrayRef> {
     match result {
-        DataType::Int64 | DataType::Duration(_) => {
-            let values = sums.map(|sum| sum.map(i64::try_from).transpose());
-            match values.collect::<Result<Int64Array, _>>() {
-                Ok(array) => Ok(cast(&array, result)?),
-                Err(_) => overflow(result),
-            }
-        }
-        DataType::UInt64 => {
-            let values = sums.map(|sum| sum.map(u64::try_from).transpose());
-            match values.collect::<Result<UInt64Array, _>>() {
-                Ok(array) => Ok(Arc::new(array)),
-                Err(_) => overflow(result),
-            }
-        }
+        DataType::Int64 | DataType::Duration(_) => match narrow::<Int64Type>(sums) {
+            Some(array) => Ok(cast(&array, result)?),
+            None => overflow(result),
+        },
+        DataType::UInt64 => match narrow::<UInt64Type>(sums) {
+            Some(array) => Ok(Arc::new(array)),
+            None => overflow(result),
+        },
         DataType::Decimal128(precision, scale) => {
-            let array: Decimal128Array = sums.collect();
+            let Some(array) = narrow::<Decimal128Type>(sums) else { return overflow(result) };
             if array.validate_decimal_precision(*precision).is_err() {
                 return overflow(result);
             }
@@ -268,6 +263,30 @@ pub(crate) fn to_result(
         }
         other => exec_err!("unexpected result type for sum: {other}"),
     }
+}
+
+/// The sums as an array, or `None` if one does not fit its type.
+fn narrow<T>(sums: impl ExactSizeIterator<Item = Option<i128>>) -> Option<PrimitiveArray<T>>
+where
+    T: ArrowPrimitiveType<Native: TryFrom<i128>>,
+{
+    let (len, mut null_rows, mut fits) = (sums.len(), Vec::new(), true);
+    let convert = |(row, sum): (usize, Option<i128>)| {
+        if sum.is_none() {
+            null_rows.push(row);
+        }
+        let value = T::Native::try_from(sum.unwrap_or(0));
+        fits &= value.is_ok();
+        value.unwrap_or_default()
+    };
+    let values: Vec<T::Native> = sums.enumerate().map(convert).collect();
+    let nulls = (!null_rows.is_empty()).then(|| {
+        let mut validity = BooleanBufferBuilder::new(len);
+        validity.append_n(len, true);
+        null_rows.iter().for_each(|row| validity.set_bit(*row, false));
+        validity.finish().into()
+    });
+    fits.then(|| PrimitiveArray::new(values.into(), nulls))
 }
 
 /// One total.

@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | `hash_window` | yes | Windows partition by hashing and evaluate whole columns |
 //! | `late_materialization` | yes | A top-N reads its other columns only for its rows |
+//! | `list_unnest` | yes | Unnesting one list does not copy its items |
 //! | `memoize_expr` | yes | Expensive functions run once per distinct string |
 //! | `parquet_filter_pushdown` | yes | Selective filters are applied while decoding Parquet |
 //! | `partition_wise_aggregate` | yes | GROUP BY a Hive partition key needs no exchange |
@@ -17,6 +18,7 @@
 
 pub(crate) mod hash_window;
 pub(crate) mod late_materialization;
+pub(crate) mod list_unnest;
 pub(crate) mod memoize_expr;
 pub(crate) mod parquet_filter_pushdown;
 pub(crate) mod partition_wise_aggregate;

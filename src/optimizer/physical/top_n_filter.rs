@@ -6,6 +6,8 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
@@ -35,7 +37,20 @@ fn replacement(plan: &Plan, _: &ConfigOptions) -> Result<Option<Plan>> {
     if !is_supported || !COUNTS.contains(&count) || input.output_ordering().is_some() {
         return Ok(None);
     }
-    let filter: Plan =
-        Arc::new(TopNFilterExec::new(Arc::clone(input), column.index(), key.options, count));
+    let filter = TopNFilterExec::new(Arc::clone(input), column.index(), key.options, count);
+    let filter: Plan = Arc::new(filter.with_holding(!is_dynamic_filter_used(sort)?));
     Ok(Some(replace_children_if_necessary(Arc::clone(plan), vec![filter])?))
+}
+
+/// Whether an operator below the sort skips rows by the bound that the sort has found so far.
+fn is_dynamic_filter_used(sort: &SortExec) -> Result<bool> {
+    let Some(filter) = sort.dynamic_filter_expr() else { return Ok(false) };
+    sort.input().exists(|plan| {
+        let mut is_used = false;
+        plan.apply_expressions(&mut |root| {
+            is_used |= root.exists(|expr| Ok(expr.expression_id() == filter.expression_id()))?;
+            Ok(TreeNodeRecursion::Continue)
+        })?;
+        Ok(is_used)
+    })
 }

@@ -37,7 +37,7 @@ use crate::output::fs_ops::Disk;
 use crate::storage::sandbox::without_links;
 
 /// The folder of the journal.
-pub(super) const JOURNAL: &str = ".swath";
+pub(crate) const JOURNAL: &str = ".swath";
 /// The directory of the version's file. It is small enough to be listed in one atomic call.
 const VERSIONS: &str = "versions";
 /// The file in which writers of the first release keep the version.

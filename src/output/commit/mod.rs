@@ -19,8 +19,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 
-pub(crate) use self::journal::State;
-use self::journal::{Change, JOURNAL, Journal, check_journal, done_name};
+use self::journal::{Change, Journal, check_journal, done_name};
+pub(crate) use self::journal::{JOURNAL, State};
 use self::stage::Stage;
 use super::atomic_file::OutputFile;
 use super::fs_ops::Disk;

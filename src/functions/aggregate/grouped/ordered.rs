@@ -10,6 +10,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, BooleanArray, StructArray, UInt32Array, new_empty_array,
 };
+use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::concat;
 use datafusion::arrow::datatypes::{DataType, Fields};
 use datafusion::common::{Result, ScalarValue};
@@ -121,8 +122,12 @@ impl OrderedAccumulator {
         if rows.is_empty() {
             return Ok(());
         }
+        let is_all = rows.len() == columns[0].len() && rows.is_sorted();
         let rows = UInt32Array::from(rows);
-        let chunk = columns.iter().map(|column| take_owned(column, &rows));
+        let chunk = columns.iter().map(|column| match is_all && is_compact(column) {
+            true => Ok(Arc::clone(column)),
+            false => take_owned(column, &rows),
+        });
         let chunk = chunk.collect::<Result<Vec<_>>>()?;
         self.chunk_bytes += chunk.iter().map(|part| part.get_array_memory_size()).sum::<usize>();
         self.chunks.push(chunk);
@@ -132,6 +137,11 @@ impl OrderedAccumulator {
 
     /// Drops the rows beyond the limit of each group.
     fn prune(&mut self, limit: usize) -> Result<()> {
+        self.drop_rows_beyond_bounds()?;
+        if limit == 1 && self.groups.len() <= self.group_count {
+            self.rows_after_pruning = self.groups.len();
+            return self.coalesce_chunks();
+        }
         let (columns, grouped) = self.drain(true)?;
         // With a limit of 1 the bounds are up to date.
         if limit > 1 {
@@ -145,8 +155,38 @@ impl OrderedAccumulator {
         self.put_back(&columns, grouped)
     }
 
-    /// Removes all rows, and returns them as whole columns with the rows of each group.
-    fn drain(&mut self, sorts: bool) -> Result<(Vec<ArrayRef>, GroupedRows)> {
+    /// Drops the rows whose key prefix has been beaten since they arrived, which needs no sort.
+    fn drop_rows_beyond_bounds(&mut self) -> Result<()> {
+        if self.limit() != Some(1) || !matches!(self.call.order, RowOrder::Keys(_)) {
+            return Ok(());
+        }
+        let all_groups = std::mem::take(&mut self.groups);
+        let mut rest = all_groups.as_slice();
+        self.chunk_bytes = 0;
+        for chunk in std::mem::take(&mut self.chunks) {
+            let groups;
+            (groups, rest) = rest.split_at(chunk[0].len());
+            let (prefixes, _) = self.call.order.prefixes(&chunk[1..], 0..0);
+            let is_kept = BooleanBuffer::collect_bool(groups.len(), |row| {
+                prefixes[row] <= self.bounds[groups[row] as usize]
+            });
+            let rows: Vec<u32> = is_kept.set_indices_u32().collect();
+            let groups: Vec<u32> = rows.iter().map(|row| groups[*row as usize]).collect();
+            self.append(&chunk, rows, &groups)?;
+        }
+        Ok(())
+    }
+
+    /// Joins the chunks, of which there could otherwise be one for each row.
+    fn coalesce_chunks(&mut self) -> Result<()> {
+        let columns = self.take_columns()?;
+        self.chunk_bytes = columns.iter().map(|column| column.get_array_memory_size()).sum();
+        self.chunks.push(columns);
+        Ok(())
+    }
+
+    /// Removes the chunks, and returns them as whole columns.
+    fn take_columns(&mut self) -> Result<Vec<ArrayRef>> {
         let mut chunks = std::mem::take(&mut self.chunks);
         self.chunk_bytes = 0;
         let key_types = self.call.key_fields.iter().map(|field| field.data_type());
@@ -159,6 +199,12 @@ impl OrderedAccumulator {
                 false => concat(&parts.iter().map(AsRef::as_ref).collect::<Vec<&dyn Array>>())?,
             });
         }
+        Ok(columns)
+    }
+
+    /// Removes all rows, and returns them as whole columns with the rows of each group.
+    fn drain(&mut self, sorts: bool) -> Result<(Vec<ArrayRef>, GroupedRows)> {
+        let columns = self.take_columns()?;
         let mut grouped = GroupedRows::new(&std::mem::take(&mut self.groups), self.group_count);
         if sorts {
             grouped.sort(&self.call.order, &columns[1..], self.limit().unwrap_or(usize::MAX))?;
@@ -174,6 +220,7 @@ impl OrderedAccumulator {
 
     /// Like [`Self::drain`] for the emitted groups only.
     fn emit(&mut self, emit_to: EmitTo, sorts: bool) -> Result<(Vec<ArrayRef>, GroupedRows)> {
+        self.drop_rows_beyond_bounds()?;
         let (columns, mut emitted) = self.drain(sorts)?;
         let count = match emit_to {
             EmitTo::All => self.group_count,
@@ -184,6 +231,12 @@ impl OrderedAccumulator {
         self.put_back(&columns, emitted.split_off(count))?;
         Ok((columns, emitted))
     }
+}
+
+/// Whether a column keeps little more memory alive than its values need.
+fn is_compact(column: &ArrayRef) -> bool {
+    let width = column.data_type().primitive_width();
+    width.is_some_and(|width| column.get_buffer_memory_size() <= 2 * width * column.len())
 }
 
 fn first_rows(grouped: &GroupedRows) -> UInt32Array {

@@ -1,0 +1,55 @@
+//! Predicts whether dictionary encoding suits a column of a Parquet row group.
+//!
+//! The encoder gives up a dictionary only once it is full, and filling it takes longer than
+//! writing the values. The prediction affects the size of a file, never its values.
+
+use datafusion::arrow::array::{Array, ArrayRef};
+use datafusion::common::hash_utils::{RandomState, create_hashes};
+
+use super::partition_buffer::own_len_bytes;
+
+/// Fewer values say too little.
+const SAMPLE_MIN: usize = 1024;
+const SAMPLE_MAX: usize = 4096;
+
+/// Whether the first values of a column suggest that its distinct values exceed `limit_bytes`.
+pub(super) fn would_overflow(column: &ArrayRef, limit_bytes: usize) -> bool {
+    if column.data_type().is_nested() || column.len() < SAMPLE_MIN {
+        return false;
+    }
+    let sample = column.slice(0, column.len().min(SAMPLE_MAX));
+    let mut hashes = vec![0; sample.len()];
+    if create_hashes([&sample], &RandomState::default(), &mut hashes).is_err() {
+        return false;
+    }
+    if let Some(nulls) = sample.logical_nulls() {
+        hashes = nulls.valid_indices().map(|row| hashes[row]).collect();
+    }
+    let count = hashes.len();
+    hashes.sort_unstable();
+    hashes.dedup();
+    // The birthday problem: n draws from d values repeat about n² / 2d times.
+    let distinct = count * count / (2 * (count - hashes.len() + 1));
+    count >= SAMPLE_MIN && distinct * own_len_bytes(&sample) / sample.len() > limit_bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use datafusion::arrow::array::Int64Array;
+
+    use super::*;
+
+    #[test]
+    fn only_columns_with_hardly_any_repeats_overflow() {
+        let check = |value: fn(i64) -> Option<i64>| {
+            let column: ArrayRef = Arc::new((0..8192).map(value).collect::<Int64Array>());
+            would_overflow(&column, 1 << 20)
+        };
+        assert!(check(Some));
+        assert!(check(|row| (row % 2 == 0).then_some(row)));
+        assert!(!check(|row| Some(row % 1000)));
+        assert!(!check(|_| None));
+    }
+}
