@@ -13,9 +13,9 @@
 use std::fmt;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{BooleanArray, RecordBatch};
+use datafusion::arrow::array::{RecordBatch, UInt32Array};
 use datafusion::arrow::buffer::BooleanBuffer;
-use datafusion::arrow::compute::{concat_batches, filter_record_batch};
+use datafusion::arrow::compute::{concat_batches, take_record_batch};
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::utils::memory::get_record_batch_memory_size;
 use datafusion::common::{Result, internal_err};
@@ -306,22 +306,11 @@ impl TopNState {
         let (groups, group_count) = self.groups.assign(&batch)?;
         let count = self.limit.count;
         self.smallest.resize(group_count * count, u64::MAX);
-        let mut has_candidates = false;
-        for (group, word) in groups.iter().zip(&words) {
-            let smallest = &mut self.smallest[group * count..][..count];
-            let bound = smallest[count - 1];
-            if *word > bound {
-                continue;
-            }
-            has_candidates = true;
-            self.kept_rows += usize::from(bound == u64::MAX && *word < bound);
-            let mut at = count - 1;
-            while at > 0 && smallest[at - 1] > *word {
-                smallest[at] = smallest[at - 1];
-                at -= 1;
-            }
-            smallest[at] = *word;
-        }
+        let (has_candidates, added_count) = match count {
+            1 => keep_minimum(&mut self.smallest, groups, &words),
+            _ => keep_smallest(&mut self.smallest, count, groups, &words),
+        };
+        self.kept_rows += added_count;
         self.seen_rows += batch.num_rows();
         if has_candidates {
             let groups = groups.iter().map(|group| *group as u32).collect();
@@ -355,17 +344,19 @@ impl TopNState {
         (self.buffered_rows, self.buffered_bytes) = (0, 0);
         let (mut parts, mut part_rows) = (Vec::new(), 0);
         for Candidates { batch, groups, words } in std::mem::take(&mut self.candidates) {
-            let is_kept = BooleanBuffer::collect_bool(words.len(), |row| {
-                let group = groups[row] as usize;
-                let bound = self.smallest[group * count + count - 1];
-                if words[row] != bound || keeps_ties {
-                    return words[row] <= bound;
+            // Few rows are within their bounds, so only those are examined for ties.
+            let bound = |row: usize| self.smallest[groups[row] as usize * count + count - 1];
+            let within = BooleanBuffer::collect_bool(words.len(), |row| words[row] <= bound(row));
+            let is_needed = |row: &u32| {
+                let row = *row as usize;
+                if keeps_ties || words[row] != bound(row) {
+                    return true;
                 }
-                let is_needed = open_ties[group] > 0;
-                open_ties[group] -= u32::from(is_needed);
-                is_needed
-            });
-            let groups: Vec<u32> = is_kept.set_indices().map(|row| groups[row]).collect();
+                let open = &mut open_ties[groups[row] as usize];
+                std::mem::replace(open, open.saturating_sub(1)) > 0
+            };
+            let rows: Vec<u32> = within.set_indices_u32().filter(is_needed).collect();
+            let groups: Vec<u32> = rows.iter().map(|row| groups[*row as usize]).collect();
             if groups.is_empty() {
                 continue;
             }
@@ -374,8 +365,8 @@ impl TopNState {
                 part_rows = 0;
             }
             part_rows += groups.len();
-            let words = is_kept.set_indices().map(|row| words[row]).collect();
-            let batch = filter_record_batch(&batch, &BooleanArray::new(is_kept, None))?;
+            let words = rows.iter().map(|row| words[*row as usize]).collect();
+            let batch = take_record_batch(&batch, &UInt32Array::from(rows))?;
             parts.push(Candidates { batch, groups, words });
         }
         if !parts.is_empty() {
@@ -389,6 +380,40 @@ impl TopNState {
         self.prune()?;
         Ok(self.candidates.into_iter().map(|candidates| candidates.batch).collect())
     }
+}
+
+/// Inserts words into the `count` smallest of their groups. Returns whether any is among them, and
+/// how many took an empty place.
+fn keep_smallest(all: &mut [u64], count: usize, groups: &[usize], words: &[u64]) -> (bool, usize) {
+    let (mut has_candidates, mut added_count) = (false, 0);
+    for (group, word) in groups.iter().zip(words) {
+        let smallest = &mut all[group * count..][..count];
+        let bound = smallest[count - 1];
+        if *word > bound {
+            continue;
+        }
+        has_candidates = true;
+        added_count += usize::from(bound == u64::MAX && *word < bound);
+        let mut at = count - 1;
+        while at > 0 && smallest[at - 1] > *word {
+            smallest[at] = smallest[at - 1];
+            at -= 1;
+        }
+        smallest[at] = *word;
+    }
+    (has_candidates, added_count)
+}
+
+/// [`keep_smallest`] for a count of 1. It has no branches, so that its cache misses overlap.
+fn keep_minimum(all: &mut [u64], groups: &[usize], words: &[u64]) -> (bool, usize) {
+    let (mut has_candidates, mut added_count) = (false, 0_usize);
+    for (group, word) in groups.iter().zip(words) {
+        let bound = all[*group];
+        all[*group] = bound.min(*word);
+        has_candidates |= *word <= bound;
+        added_count = added_count.wrapping_add(usize::from((bound == u64::MAX) & (*word < bound)));
+    }
+    (has_candidates, added_count)
 }
 
 #[cfg(test)]

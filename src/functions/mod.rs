@@ -71,7 +71,7 @@ use cast::{from_string, json_uuid, lossless, nested_to_string};
 use datetime::to_timestamp;
 use json::{contains, strict};
 use list::{compare, higher_order, range, set_ops};
-use math::{bit_count, checked_arithmetic, range_check, round, seeded_random, shift_right};
+use math::{bit_count, checked_arithmetic, random, range_check, round, shift_right};
 use string::{format, regexp, slice};
 use struct_map::lookup;
 use window::{non_reversible, sliding_aggregate};
@@ -130,7 +130,8 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         range::range(),
         round::round(),
         round::trunc(),
-        seeded_random::seeded_random(),
+        random::random(),
+        random::seeded_random(),
         datetime::age(),
         datetime::at_time_zone(),
         datetime::date_bin(),

@@ -3,7 +3,7 @@
 pub(crate) mod bit_count;
 pub(crate) mod catalog;
 pub(crate) mod checked_arithmetic;
+pub(crate) mod random;
 pub(crate) mod range_check;
 pub(crate) mod round;
-pub(crate) mod seeded_random;
 pub(crate) mod shift_right;

@@ -9,9 +9,9 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
-use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 
 use crate::exec::top_n_filter::TopNFilterExec;
 use crate::optimizer::rule::OperatorRule;
@@ -44,7 +44,7 @@ fn replacement(plan: &Plan, _: &ConfigOptions) -> Result<Option<Plan>> {
 
 /// Whether an operator below the sort skips rows by the bound that the sort has found so far.
 fn is_dynamic_filter_used(sort: &SortExec) -> Result<bool> {
-    let Some(filter) = sort.dynamic_filter_expr() else { return Ok(false) };
+    let Some(filter) = sort.dynamic_expressions_produced().pop() else { return Ok(false) };
     sort.input().exists(|plan| {
         let mut is_used = false;
         plan.apply_expressions(&mut |root| {

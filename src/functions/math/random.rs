@@ -1,16 +1,59 @@
-//! Seeded random numbers for repeatable sampling: `seeded_random(seed, n)` is the n-th number of
-//! the sequence for a seed.
+//! Random numbers: `seeded_random(seed, n)` is the n-th number of the sequence for a seed, and
+//! `random()` starts a sequence with a new seed for each batch.
+//!
+//! DataFusion's `random()` uses a cryptographic generator, which is several times slower.
 
+use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, AsArray, Float64Array};
 use datafusion::arrow::compute::binary;
 use datafusion::arrow::datatypes::{DataType, Int64Type};
-use datafusion::logical_expr::ScalarUDF;
+use datafusion::common::Result;
+use datafusion::logical_expr::{
+    ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
 
 use crate::functions::array_udf;
 
-/// The function: two BIGINT to a DOUBLE from 0 to below 1.
+/// `random()`: a DOUBLE from 0 to below 1.
+pub(crate) fn random() -> ScalarUDF {
+    let signature = Signature::nullary(Volatility::Volatile);
+    ScalarUDF::new_from_impl(Random { signature, aliases: ["rand".to_string()] })
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Random {
+    signature: Signature,
+    aliases: [String; 1],
+}
+
+impl ScalarUDFImpl for Random {
+    fn name(&self) -> &'static str {
+        "random"
+    }
+
+    fn aliases(&self) -> &[String] {
+        &self.aliases
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, _: &[DataType]) -> Result<DataType> {
+        Ok(DataType::Float64)
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        // Each `RandomState` has keys of its own, which derive from the system's entropy.
+        let seed = RandomState::new().hash_one(0) as i64;
+        let values: Vec<f64> = (0..args.number_rows as i64).map(|row| draw(seed, row)).collect();
+        Ok(ColumnarValue::Array(Arc::new(Float64Array::from(values))))
+    }
+}
+
+/// `seeded_random`: two BIGINT to a DOUBLE from 0 to below 1.
 pub(crate) fn seeded_random() -> ScalarUDF {
     array_udf(
         "seeded_random",
