@@ -5,7 +5,11 @@
 //!
 //! The grammar is that of RFC 8259, plus `NaN` and `Infinity`, which Python writes by default.
 
+mod key_predictor;
+
 use wide::u8x16;
+
+use self::key_predictor::{KeyPredictor, Slot, first_slot};
 
 /// The deepest nesting of objects and arrays that is accepted.
 pub(super) const DEPTH_MAX: usize = 1000;
@@ -65,20 +69,32 @@ impl Span {
 /// One value. Its children follow it on the tape.
 #[derive(Debug, Clone, Copy)]
 struct Node {
-    /// Meaningful only for the member of an object.
-    key: Span,
-    value: Span,
+    /// The start and the end of the key. Meaningful only for the member of an object.
+    key: [u32; 2],
+    value: [u32; 2],
     /// The index of the first node after this value and its descendants.
     next: u32,
     kind: Kind,
+    key_has_escapes: bool,
+    value_has_escapes: bool,
 }
 
 /// The values of the record that was parsed last.
 #[derive(Debug, Default)]
 pub(super) struct Tape {
     nodes: Vec<Node>,
-    /// The indices of the objects and arrays that are not closed yet.
-    open: Vec<usize>,
+    /// The objects and arrays that are not closed yet.
+    open: Vec<Open>,
+    keys: KeyPredictor,
+}
+
+/// An object or array that is not closed yet, with the state to return to after it.
+#[derive(Debug, Clone, Copy)]
+struct Open {
+    node: u32,
+    slot: Slot,
+    /// The bracket that closes the value around it; 0 if there is none.
+    outer_closer: u8,
 }
 
 impl Tape {
@@ -86,30 +102,32 @@ impl Tape {
     pub(super) fn parse(&mut self, text: &[u8]) -> Parsed<usize> {
         self.nodes.clear();
         self.open.clear();
-        let (mut position, mut key) = (0, Span::default());
+        let (mut position, mut key, mut slot) = (0, Span::default(), 0);
         // The bracket that closes the innermost open value.
-        let mut closer = None;
+        let mut closer = 0;
         loop {
             let (byte, start) = next_token(text, position)?;
             match byte {
                 b'"' => {
-                    let string = scan_string(text, start + 1)?;
+                    let string = scan_string(text, after(start))?;
                     self.push(key, string, Kind::String);
-                    position = string.end as usize + 1;
+                    position = after(string.end as usize);
                 }
                 b'{' | b'[' => {
                     if self.open.len() == DEPTH_MAX {
                         return fail(Problem::TooDeep, start);
                     }
                     let kind = if byte == b'{' { Kind::Object } else { Kind::Array };
-                    self.open.push(self.nodes.len());
+                    let node = self.nodes.len() as u32;
+                    self.open.push(Open { node, slot, outer_closer: closer });
                     self.push(key, Span::new(start, start), kind);
-                    closer = Some(closing_bracket(kind));
-                    let (first, at) = next_token(text, start + 1)?;
+                    closer = if byte == b'{' { b'}' } else { b']' };
+                    let (first, at) = next_token(text, after(start))?;
                     position = at;
-                    if Some(first) != closer {
+                    if first != closer {
                         if kind == Kind::Object {
-                            (key, position) = scan_key(text, position)?;
+                            (key, position, slot) =
+                                self.read_key(text, position, first_slot(slot))?;
                         }
                         continue;
                     }
@@ -121,16 +139,18 @@ impl Tape {
                 }
             }
             loop {
-                let Some(bracket) = closer else { return Ok(position) };
+                if closer == 0 {
+                    return Ok(position);
+                }
                 let (byte, at) = next_token(text, position)?;
-                position = at + 1;
-                match (byte, bracket) {
+                position = after(at);
+                match (byte, closer) {
                     (b',', b'}') => {
-                        (key, position) = scan_key(text, position)?;
+                        (key, position, slot) = self.read_key(text, position, slot)?;
                         break;
                     }
                     (b',', _) => break,
-                    _ if byte == bracket => closer = self.close(position),
+                    _ if byte == closer => (closer, slot) = self.close(position),
                     (_, b'}') => return fail(Problem::ExpectedObjectEnd, at),
                     _ => return fail(Problem::ExpectedArrayEnd, at),
                 }
@@ -138,19 +158,38 @@ impl Tape {
         }
     }
 
+    /// Reads a key and its colon; returns the key, the offset after the colon and the next slot.
     #[inline(always)]
-    fn push(&mut self, key: Span, value: Span, kind: Kind) {
-        let next = (self.nodes.len() + 1) as u32;
-        self.nodes.push(Node { key, value, next, kind });
+    fn read_key(&mut self, text: &[u8], from: usize, slot: Slot) -> Parsed<(Span, usize, Slot)> {
+        if let Some(found) = self.keys.find(slot, text, from) {
+            return Ok(found);
+        }
+        std::hint::cold_path();
+        let (key, end) = scan_key(text, from)?;
+        let parent = self.open.last().map_or(0, |open| open.slot);
+        Ok((key, end, self.keys.learn((slot, parent), text, (from, end), key)))
     }
 
-    /// Ends the innermost open value, and returns the closing bracket of the one around it.
     #[inline(always)]
-    fn close(&mut self, end: usize) -> Option<u8> {
-        let (idx, next) = (self.open.pop()?, self.nodes.len() as u32);
-        let node = &mut self.nodes[idx];
-        (node.value.end, node.next) = (end as u32, next);
-        self.open.last().map(|&outer| closing_bracket(self.nodes[outer].kind))
+    fn push(&mut self, key: Span, value: Span, kind: Kind) {
+        self.nodes.push(Node {
+            key: [key.start, key.end],
+            value: [value.start, value.end],
+            next: after(self.nodes.len()) as u32,
+            kind,
+            key_has_escapes: key.has_escapes,
+            value_has_escapes: value.has_escapes,
+        });
+    }
+
+    /// Ends the innermost open value; returns the closing bracket and the slot of the one around it.
+    #[inline(always)]
+    fn close(&mut self, end: usize) -> (u8, Slot) {
+        let Some(open) = self.open.pop() else { return (0, 0) };
+        let next = self.nodes.len() as u32;
+        let node = &mut self.nodes[open.node as usize];
+        (node.value[1], node.next) = (end as u32, next);
+        (open.outer_closer, open.slot)
     }
 
     /// The record that the last successful call of [`Tape::parse`] found in `text`.
@@ -185,29 +224,30 @@ impl<'a> Value<'a> {
     /// The value as it is written; a string without its quotes.
     #[inline(always)]
     pub(super) fn text(&self) -> RawText<'a> {
-        self.slice(self.nodes[self.idx].value)
+        let node = &self.nodes[self.idx];
+        self.slice(node.value, node.value_has_escapes)
     }
 
     /// The key, if the value is the member of an object.
     #[inline(always)]
     pub(super) fn key(&self) -> RawText<'a> {
-        self.slice(self.nodes[self.idx].key)
+        let node = &self.nodes[self.idx];
+        self.slice(node.key, node.key_has_escapes)
     }
 
     #[inline(always)]
-    fn slice(&self, span: Span) -> RawText<'a> {
-        let bytes = &self.text[span.start as usize..span.end as usize];
-        RawText { bytes, has_escapes: span.has_escapes }
+    fn slice(&self, [start, end]: [u32; 2], has_escapes: bool) -> RawText<'a> {
+        RawText { bytes: &self.text[start as usize..end as usize], has_escapes }
     }
 
     /// The offset of the value in its record, with the quote of a string.
     pub(super) fn offset(&self) -> usize {
-        self.nodes[self.idx].value.start as usize - usize::from(self.kind() == Kind::String)
+        self.nodes[self.idx].value[0] as usize - usize::from(self.kind() == Kind::String)
     }
 
     /// The value as JSON, with the quotes of a string.
     pub(super) fn json(&self) -> &'a [u8] {
-        let end = self.nodes[self.idx].value.end as usize;
+        let end = self.nodes[self.idx].value[1] as usize;
         &self.text[self.offset()..end + usize::from(self.kind() == Kind::String)]
     }
 
@@ -227,7 +267,7 @@ impl<'a> Value<'a> {
     #[inline(always)]
     pub(super) fn children(&self) -> impl Iterator<Item = Value<'a>> + use<'a> {
         let parent = *self;
-        let (mut idx, end) = (self.idx + 1, self.nodes[self.idx].next as usize);
+        let (mut idx, end) = (after(self.idx), self.nodes[self.idx].next as usize);
         std::iter::from_fn(move || {
             let child = (idx < end).then(|| parent.at(idx))?;
             idx = parent.nodes[idx].next as usize;
@@ -236,13 +276,15 @@ impl<'a> Value<'a> {
     }
 }
 
+/// The next offset or index, without the cost of an overflow check.
 #[inline(always)]
-fn closing_bracket(kind: Kind) -> u8 {
-    if kind == Kind::Object { b'}' } else { b']' }
+fn after(at: usize) -> usize {
+    at.wrapping_add(1)
 }
 
-#[cold]
+#[inline(always)]
 fn fail<T>(problem: Problem, at: usize) -> Parsed<T> {
+    std::hint::cold_path();
     Err(SyntaxError { problem, at })
 }
 
@@ -259,7 +301,11 @@ fn byte_at(text: &[u8], at: usize) -> Parsed<u8> {
 fn next_token(text: &[u8], mut at: usize) -> Parsed<(u8, usize)> {
     loop {
         let byte = byte_at(text, at)?;
-        if byte > b' ' || !matches!(byte, b' ' | b'\n' | b'\r' | b'\t') {
+        if byte > b' ' {
+            return Ok((byte, at));
+        }
+        std::hint::cold_path();
+        if !matches!(byte, b' ' | b'\n' | b'\r' | b'\t') {
             return Ok((byte, at));
         }
         at += 1;
@@ -280,12 +326,16 @@ fn scan_key(text: &[u8], from: usize) -> Parsed<(Span, usize)> {
     }
 }
 
+#[inline(always)]
+fn block_at(text: &[u8], at: usize) -> Option<u8x16> {
+    text.get(at..at.wrapping_add(16))?.first_chunk().copied().map(u8x16::new)
+}
+
 /// The offset of the next quote, backslash or control character, or with `stops_at_non_ascii` also
 /// of the next byte that is not ASCII; the length of the input if there is none.
 #[inline(always)]
 fn find_special(text: &[u8], mut at: usize, stops_at_non_ascii: bool) -> usize {
-    while let Some(block) = text[at..].first_chunk::<16>() {
-        let bytes = u8x16::new(*block);
+    while let Some(bytes) = block_at(text, at) {
         let mut special = bytes.simd_eq(u8x16::splat(b'"'))
             | bytes.simd_eq(u8x16::splat(b'\\'))
             | bytes.min(u8x16::splat(0x1f)).simd_eq(bytes);
@@ -294,8 +344,8 @@ fn find_special(text: &[u8], mut at: usize, stops_at_non_ascii: bool) -> usize {
             special |= bytes;
         }
         match special.to_bitmask() {
-            0 => at += 16,
-            mask => return at + mask.trailing_zeros() as usize,
+            0 => at = at.wrapping_add(16),
+            mask => return at.wrapping_add(mask.trailing_zeros() as usize),
         }
     }
     let is_special =
@@ -307,10 +357,11 @@ fn find_special(text: &[u8], mut at: usize, stops_at_non_ascii: bool) -> usize {
 #[inline(always)]
 fn scan_string(text: &[u8], start: usize) -> Parsed<Span> {
     let at = find_special(text, start, true);
-    match text.get(at) {
-        Some(b'"') => Ok(Span::new(start, at)),
-        _ => scan_complex_string(text, start, at),
+    if text.get(at) == Some(&b'"') {
+        return Ok(Span::new(start, at));
     }
+    std::hint::cold_path();
+    scan_complex_string(text, start, at)
 }
 
 /// Scans the rest of a string that is not plain ASCII.
@@ -354,6 +405,9 @@ fn scan_escape(text: &[u8], start: usize) -> Parsed<usize> {
 /// Scans the number or word that begins with the byte `first`; returns its kind and its end.
 #[inline(always)]
 fn scan_scalar(text: &[u8], start: usize, first: u8) -> Parsed<(Kind, usize)> {
+    if let Some(end) = scan_short_number(text, start, first) {
+        return Ok((Kind::Number, end));
+    }
     let mut at = start + usize::from(first == b'-');
     at = match byte_at(text, at)? {
         b'0' => at + 1,
@@ -370,14 +424,34 @@ fn scan_scalar(text: &[u8], start: usize, first: u8) -> Parsed<(Kind, usize)> {
     Ok((Kind::Number, at))
 }
 
+/// The end of a number such as `12` or `0.5`, which has no sign or exponent and fits in one block.
+#[inline(always)]
+fn scan_short_number(text: &[u8], start: usize, first: u8) -> Option<usize> {
+    let bytes = block_at(text, start)?;
+    let digits = digit_mask(bytes);
+    // Adding 1 carries through the integer digits, to the bit of the byte after them.
+    let after_integer = digits.wrapping_add(1) & !digits;
+    let point = bytes.simd_eq(u8x16::splat(b'.')).to_bitmask() & after_integer & digits >> 1;
+    let len = (digits | point).trailing_ones() as usize;
+    let end = start.wrapping_add(len);
+    let has_valid_integer = digits & 1 != 0 && (first != b'0' || digits & 2 == 0);
+    (has_valid_integer && len < 16 && !matches!(text.get(end)?, b'.' | b'e' | b'E')).then_some(end)
+}
+
+/// One bit for each byte that is a digit.
+#[inline(always)]
+fn digit_mask(bytes: u8x16) -> u32 {
+    let values = bytes ^ u8x16::splat(b'0');
+    values.min(u8x16::splat(9)).simd_eq(values).to_bitmask()
+}
+
 /// Returns the offset after one or more digits.
 #[inline(always)]
 fn scan_digits(text: &[u8], start: usize) -> Parsed<usize> {
     let mut at = start;
     // A loop over single digits would mispredict the length of most numbers.
-    while let Some(block) = text[at..].first_chunk::<16>() {
-        let values = u8x16::new(*block) ^ u8x16::splat(b'0');
-        let count = values.min(u8x16::splat(9)).simd_eq(values).to_bitmask().trailing_ones();
+    while let Some(bytes) = block_at(text, at) {
+        let count = digit_mask(bytes).trailing_ones();
         at += count as usize;
         if count < 16 {
             break;
