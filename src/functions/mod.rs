@@ -145,6 +145,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         .chain(json_uuid::functions())
         .chain(string::functions())
         .chain(set_ops::functions())
+        .chain([list::length::array_length()])
         .chain(single)
         .collect()
 });

@@ -24,7 +24,6 @@ use datafusion::arrow::datatypes::{
 use datafusion::common::{DFSchema, Result, ScalarValue, internal_err};
 use datafusion::functions::math::{ceil, floor};
 use datafusion::functions::unicode::character_length;
-use datafusion::functions_nested::length::array_length;
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use datafusion::logical_expr::{
@@ -532,7 +531,9 @@ impl Meaning {
 
     fn written(self, arg: Expr, given: &DataType) -> Expr {
         let value = match self {
-            Meaning::Length if given.is_list() => array_length(arg),
+            Meaning::Length if given.is_list() => {
+                super::list::length::array_length().call(vec![arg])
+            }
             Meaning::Length if given.is_null() => lit(ScalarValue::Int64(None)),
             Meaning::Length => character_length().call(vec![arg]),
             Meaning::Ceil | Meaning::Floor if given.is_integer() => return arg,

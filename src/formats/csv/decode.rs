@@ -271,6 +271,28 @@ impl ColumnBuilder {
         }
     }
 
+    /// Appends `bytes[range]` if it is a string or a short number in plain notation, reading whole
+    /// words around it. Otherwise returns false and leaves the value to [`ColumnBuilder::push`].
+    #[inline]
+    pub(crate) fn push_within(&mut self, bytes: &[u8], range: std::ops::Range<usize>) -> bool {
+        let (start, end, decimal) = (range.start, range.end, self.spec.notation.decimal);
+        match &mut self.values {
+            _ if self.has_rules || self.spec.conversion.number.is_some() => false,
+            Values::Text(builder) => builder.append_prefix(&bytes[start..], range.len()),
+            Values::Double(builder) => parse::double_within(bytes, start, end, decimal, true)
+                .map(|number| builder.append_value(number))
+                .is_some(),
+            Values::Integer(builder) => {
+                super::simd::digits::Digits::read(bytes, start, end, decimal)
+                    .filter(|digits| !digits.has_mark && !digits.zero_first)
+                    .map(|digits| digits.number as i64 * if digits.negative { -1 } else { 1 })
+                    .map(|number| builder.append_value(number))
+                    .is_some()
+            }
+            _ => false,
+        }
+    }
+
     /// Takes in one value. Nothing between two delimiters is NULL; `""` is NULL except in text.
     #[inline]
     pub(crate) fn push(&mut self, text: &[u8], quoted: bool) -> Result<(), Misread> {

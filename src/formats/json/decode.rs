@@ -108,6 +108,22 @@ impl Decoder {
 
     #[inline]
     pub(super) fn push(&mut self, value: Value<'_>, records: &Records, context: &mut Context) {
+        let is_pushed = self.null_words.is_empty()
+            && match &mut self.values {
+                Values::Scalar(builder) => {
+                    let usual_kind = if builder.is_text() { Kind::String } else { Kind::Number };
+                    let text = value.plain_text().filter(|_| value.kind() == usual_kind);
+                    text.is_some_and(|(bytes, range)| builder.push_within(bytes, range))
+                }
+                _ => self.push_nested(value, records, context),
+            };
+        if !is_pushed {
+            self.push_any(value, records, context);
+        }
+    }
+
+    #[inline(never)]
+    fn push_any(&mut self, value: Value<'_>, records: &Records, context: &mut Context) {
         let kind = value.kind();
         let text = context.unescaper.decode(value.text());
         if kind == Kind::Null || is_null_word(&self.null_words, text) {

@@ -5,6 +5,23 @@
 
 use std::collections::HashMap;
 
+/// Compares keys; short ones by their first and last bytes, which is faster than calling `memcmp`.
+#[inline(always)]
+fn is_equal(one: &[u8], other: &[u8]) -> bool {
+    #[inline(always)]
+    fn have_same_ends<const LEN: usize>(one: &[u8], other: &[u8]) -> bool {
+        one.first_chunk::<LEN>() == other.first_chunk()
+            && one.last_chunk::<LEN>() == other.last_chunk()
+    }
+    one.len() == other.len()
+        && match one.len() {
+            2..4 => have_same_ends::<2>(one, other),
+            4..8 => have_same_ends::<4>(one, other),
+            8..=16 => have_same_ends::<8>(one, other),
+            _ => one == other,
+        }
+}
+
 /// Numbers the distinct keys of the objects at one path, in order of first appearance.
 #[derive(Debug, Default)]
 pub(super) struct KeyIndex {
@@ -20,7 +37,7 @@ impl KeyIndex {
     #[inline(always)]
     pub(super) fn find(&mut self, key: &[u8], previous: Option<usize>) -> Option<usize> {
         let predicted = previous.map_or(self.first, |previous| self.keys[previous].1);
-        if self.keys.get(predicted).is_some_and(|(known, _)| **known == *key) {
+        if self.keys.get(predicted).is_some_and(|(known, _)| is_equal(known, key)) {
             return Some(predicted);
         }
         self.find_unpredicted(key, previous)

@@ -179,11 +179,12 @@ struct ValueObserver {
 }
 
 impl ValueObserver {
-    #[inline]
+    #[inline(always)]
     fn observe(&mut self, value: Value<'_>, levels: usize, context: &mut Context) {
         match value.kind() {
             Kind::Null => {}
             Kind::Object | Kind::Array => self.observe_nested(value, levels, context),
+            Kind::String if self.scalars.shortcut == Shortcut::AllStrings => {}
             kind => {
                 let text = context.unescaper.decode(value.text());
                 if !is_null_word(&context.null_words, text)

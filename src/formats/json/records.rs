@@ -133,7 +133,7 @@ impl Records {
     /// The current record, after [`Next::Record`].
     #[inline]
     pub(super) fn record(&self) -> Value<'_> {
-        self.tape.root(&self.buffer[self.record_start..self.start])
+        self.tape.root(&self.buffer[self.record_start..self.filled])
     }
 
     /// The offset of the current record in the file.

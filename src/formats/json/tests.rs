@@ -168,6 +168,18 @@ fn the_tokenizer_accepts_what_serde_json_accepts() {
 }
 
 #[test]
+fn numbers_are_validated_whatever_their_length() {
+    let (mut random, mut tape) = (Random(3), Tape::default());
+    for _ in 0..20_000 {
+        let mut digit = |_| char::from(b"0011223344556789..-"[random.below(19)]);
+        let number: String = (0..20).map(&mut digit).collect();
+        let text = format!("[{}]{:32}", &number[..1 + random.below(19)], "");
+        let is_valid = serde_json::from_str::<serde::de::IgnoredAny>(&text).is_ok();
+        assert_eq!(tape.parse(text.as_bytes()).is_ok(), is_valid, "{text}");
+    }
+}
+
+#[test]
 fn a_truncated_line_is_reported_or_skipped_alone() {
     let mut random = Random(2);
     for seed in 0..100 {

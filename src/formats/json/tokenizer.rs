@@ -7,6 +7,8 @@
 
 mod key_predictor;
 
+use std::ops::Range;
+
 use wide::u8x16;
 
 use self::key_predictor::{KeyPredictor, Slot, first_slot};
@@ -226,6 +228,13 @@ impl<'a> Value<'a> {
     pub(super) fn text(&self) -> RawText<'a> {
         let node = &self.nodes[self.idx];
         self.slice(node.value, node.value_has_escapes)
+    }
+
+    /// The input and the range of [`Value::text`] in it, unless that has escape sequences.
+    #[inline(always)]
+    pub(super) fn plain_text(&self) -> Option<(&'a [u8], Range<usize>)> {
+        let Node { value: [start, end], value_has_escapes, .. } = self.nodes[self.idx];
+        (!value_has_escapes).then_some((self.text, start as usize..end as usize))
     }
 
     /// The key, if the value is the member of an object.

@@ -4,5 +4,6 @@ pub(crate) mod aggregate;
 pub(crate) mod catalog;
 pub(crate) mod compare;
 pub(crate) mod higher_order;
+pub(crate) mod length;
 pub(crate) mod range;
 pub(crate) mod set_ops;

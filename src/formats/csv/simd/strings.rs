@@ -186,7 +186,13 @@ impl TextBuilder {
 
     /// Appends a text; returns false, and leaves all as it was, if it is no UTF-8.
     pub(crate) fn append(&mut self, text: &[u8]) -> bool {
-        let Some(view) = self.view(text, text.len()) else { return false };
+        self.append_prefix(text, text.len())
+    }
+
+    /// The same for the first `len` of some bytes, which is faster if more bytes follow.
+    #[inline]
+    pub(crate) fn append_prefix(&mut self, bytes: &[u8], len: usize) -> bool {
+        let Some(view) = self.view(bytes, len) else { return false };
         self.views.push(view);
         self.nulls.append_non_null();
         true

@@ -30,8 +30,8 @@ pub(crate) use self::month_names::NamedDate;
 pub(crate) use self::null_words::{DUMP_NULL, is_null_word};
 use self::number::ungroup;
 pub(crate) use self::number::{
-    DecimalShape, decimal_within, loses_digits, number_shape, parse_decimal, parse_double,
-    parse_integer,
+    DecimalShape, decimal_within, double_within, loses_digits, number_shape, parse_decimal,
+    parse_double, parse_integer,
 };
 
 /// What type inference found out about how one column is written, beyond the user's [`Notation`].

@@ -58,7 +58,13 @@ pub(crate) fn parse_integer(text: &[u8], guessed: bool) -> Option<i64> {
 /// in a DOUBLE, so that one division rounds correctly (Clinger, "How to Read Floating Point Numbers
 /// Accurately", PLDI 1990).
 #[inline(always)]
-fn double_within(text: &[u8], start: usize, end: usize, decimal: u8, guessed: bool) -> Option<f64> {
+pub(crate) fn double_within(
+    text: &[u8],
+    start: usize,
+    end: usize,
+    decimal: u8,
+    guessed: bool,
+) -> Option<f64> {
     const POWERS: [f64; digits::LEN_MAX] =
         [1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15];
     let digits = Digits::read(text, start, end, decimal)?;
