@@ -1,7 +1,7 @@
 //! Read-ahead on a thread of its own, which lets decompression overlap with parsing.
 
 use std::io::{self, Cursor, Read};
-use std::sync::mpsc::{Receiver, sync_channel};
+use std::sync::mpsc::{Receiver, Sender, channel, sync_channel};
 
 const BLOCK_LEN_BYTES: usize = 256 * 1024;
 const BLOCKS_WAITING_MAX: usize = 8;
@@ -10,6 +10,8 @@ const BLOCKS_WAITING_MAX: usize = 8;
 pub(super) struct ReadAhead {
     /// An empty block marks the end, so that a thread that died is not taken for it.
     blocks: Receiver<io::Result<Vec<u8>>>,
+    /// Returns the blocks that were read, to be filled again.
+    spent: Sender<Vec<u8>>,
     block: Cursor<Vec<u8>>,
     is_finished: bool,
 }
@@ -17,10 +19,12 @@ pub(super) struct ReadAhead {
 impl ReadAhead {
     pub(super) fn spawn(mut input: Box<dyn Read + Send>) -> io::Result<Self> {
         let (sender, blocks) = sync_channel(BLOCKS_WAITING_MAX);
+        let (spent, reusable) = channel::<Vec<u8>>();
         std::thread::Builder::new().name("swath-read-ahead".into()).spawn(move || {
             let mut is_last = false;
             while !is_last {
-                let mut block = vec![0; BLOCK_LEN_BYTES];
+                let mut block = reusable.try_recv().unwrap_or_default();
+                block.resize(BLOCK_LEN_BYTES, 0);
                 let block = match input.read(&mut block) {
                     Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                     Err(error) => Err(error),
@@ -33,7 +37,7 @@ impl ReadAhead {
                 is_last |= sender.send(block).is_err();
             }
         })?;
-        Ok(ReadAhead { blocks, block: Cursor::default(), is_finished: false })
+        Ok(ReadAhead { blocks, spent, block: Cursor::default(), is_finished: false })
     }
 }
 
@@ -43,7 +47,9 @@ impl Read for ReadAhead {
             let block =
                 self.blocks.recv().map_err(|_| io::Error::other("the decoder failed"))??;
             self.is_finished = block.is_empty();
-            self.block = Cursor::new(block);
+            let _ = self
+                .spent
+                .send(std::mem::replace(&mut self.block, Cursor::new(block)).into_inner());
         }
         self.block.read(buffer)
     }

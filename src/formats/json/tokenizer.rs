@@ -370,12 +370,14 @@ fn scan_string(text: &[u8], start: usize) -> Parsed<Span> {
         return Ok(Span::new(start, at));
     }
     std::hint::cold_path();
-    scan_complex_string(text, start, at)
+    // Returning the result of the call directly would pass that of plain strings through memory too.
+    let (end, has_escapes) = scan_complex_string(text, at)?;
+    Ok(Span { has_escapes, ..Span::new(start, end) })
 }
 
-/// Scans the rest of a string that is not plain ASCII.
+/// Scans the rest of a string that is not plain ASCII; returns its end and whether it has escapes.
 #[inline(never)]
-fn scan_complex_string(text: &[u8], start: usize, mut at: usize) -> Parsed<Span> {
+fn scan_complex_string(text: &[u8], mut at: usize) -> Parsed<(usize, bool)> {
     let (ascii_end, mut has_escapes) = (at, false);
     loop {
         match byte_at(text, at)? {
@@ -390,7 +392,7 @@ fn scan_complex_string(text: &[u8], start: usize, mut at: usize) -> Parsed<Span>
         at = find_special(text, at, false);
     }
     match std::str::from_utf8(&text[ascii_end..at]) {
-        Ok(_) => Ok(Span { has_escapes, ..Span::new(start, at) }),
+        Ok(_) => Ok((at, has_escapes)),
         Err(error) => fail(Problem::InvalidUtf8, ascii_end + error.valid_up_to()),
     }
 }
@@ -473,7 +475,14 @@ fn scan_digits(text: &[u8], start: usize) -> Parsed<usize> {
 }
 
 /// Scans a literal whose letters begin at `letters`, which is after the sign if it has one.
+#[inline(always)]
 fn scan_word(text: &[u8], start: usize, letters: usize) -> Parsed<(Kind, usize)> {
+    match text[start..] {
+        [b'n', b'u', b'l', b'l', b',' | b'}', ..] => return Ok((Kind::Null, start + 4)),
+        [b't', b'r', b'u', b'e', b',' | b'}', ..] => return Ok((Kind::Boolean, start + 4)),
+        [b'f', b'a', b'l', b's', b'e', b',' | b'}', ..] => return Ok((Kind::Boolean, start + 5)),
+        _ => {}
+    }
     let mut end = letters;
     while end - letters <= "infinity".len() && byte_at(text, end)?.is_ascii_alphabetic() {
         end += 1;
