@@ -9,6 +9,7 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
@@ -45,10 +46,14 @@ fn replacement(plan: &Plan, _: &ConfigOptions) -> Result<Option<Plan>> {
 /// Whether an operator below the sort skips rows by the bound that the sort has found so far.
 fn is_dynamic_filter_used(sort: &SortExec) -> Result<bool> {
     let Some(filter) = sort.dynamic_expressions_produced().pop() else { return Ok(false) };
+    // The bound of a volatile key, such as that of a sample, says nothing about stored rows.
+    let is_filter = |expr: &Arc<dyn PhysicalExpr>| {
+        expr.expression_id() == filter.expression_id() && !is_volatile(expr)
+    };
     sort.input().exists(|plan| {
         let mut is_used = false;
         plan.apply_expressions(&mut |root| {
-            is_used |= root.exists(|expr| Ok(expr.expression_id() == filter.expression_id()))?;
+            is_used |= root.exists(|expr| Ok(is_filter(expr)))?;
             Ok(TreeNodeRecursion::Continue)
         })?;
         Ok(is_used)
