@@ -48,6 +48,8 @@ mod reuse;
 /// The sandbox.
 #[cfg(target_os = "linux")]
 mod roots;
+/// Our Parquet scan and hash join against plain plans.
+mod selective_scans;
 /// The shell, in a pseudo-terminal.
 mod shell;
 /// The sqllogictest files, under several settings.

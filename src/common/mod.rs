@@ -9,6 +9,7 @@ pub(crate) mod nested_types;
 pub(crate) mod notes;
 pub(crate) mod parallel;
 pub(crate) mod sql_type;
+pub(crate) mod string_store;
 pub(crate) mod string_view;
 pub(crate) mod terminal;
 pub(crate) mod units;

@@ -271,15 +271,14 @@ impl GroupKeys {
     }
 
     /// Ends the growth of the table: its groups can now be picked, and no other looked up.
-    pub(super) fn finish(&mut self) -> Result<()> {
+    pub(super) fn finish(&mut self) {
         for column in &mut self.columns {
             if let Place::Text { texts, .. } = &mut column.place {
-                texts.finish()?;
+                texts.finish();
             }
         }
-        match &mut self.table {
-            Table::StringInterner(texts) => texts.finish(),
-            _ => Ok(()),
+        if let Table::StringInterner(texts) = &mut self.table {
+            texts.finish();
         }
     }
 
@@ -727,7 +726,7 @@ mod tests {
             assert_eq!(keys.len(), known.len());
             let numbers: BTreeSet<usize> = known.values().copied().collect();
             assert!(numbers.into_iter().eq(0..keys.len()), "each group has its own number");
-            keys.finish().expect("texts");
+            keys.finish();
             let all = UInt32Array::from_iter_values(0..keys.len() as u32);
             let given = keys.pick(&all).expect("columns");
             for (group, hash) in keys.hashes(&exchange).expect("hashes").into_iter().enumerate() {

@@ -6,28 +6,22 @@ use std::hint::{black_box, select_unpredictable};
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringViewArray, UInt32Array};
-use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
+use datafusion::arrow::buffer::Buffer;
 use datafusion::arrow::compute::take;
 use datafusion::common::hash_utils::RandomState;
 use datafusion::common::{Result, exec_err};
 
 use super::group_keys::{HASH_FACTOR, HASH_START, mix};
 use super::hash_index::{HashIndex, STRIDE, UNKNOWN};
+use crate::common::string_store::{NULL_VIEW, StringStore};
 use crate::formats::dictionary_codes::Codes;
 
 /// The longest text that stands in its view.
 const INLINE_MAX: u32 = 12;
-/// No view begins like this: a text of that length does not fit into its array.
-const NULL_VIEW: u128 = u128::MAX;
 
 /// In place of the number of a dictionary value: no row has had it yet, or it is being looked up.
 const UNUSED: u32 = UNKNOWN - 1;
 const PENDING: u32 = UNKNOWN - 2;
-
-/// Long texts are kept in blocks of this size ...
-const BLOCK_LEN_MAX: usize = 1 << 21;
-/// ... the first of which are smaller.
-const BLOCK_LEN_MIN: usize = 1 << 13;
 
 /// So many views are kept at hand with their numbers, each at one of two places beside each other.
 const RECENT_COUNT: usize = 1024;
@@ -45,9 +39,7 @@ const SHARED_LEN_MAX: usize = 64 * 1024;
 #[derive(Debug)]
 pub(super) struct StringInterner {
     slots: HashIndex,
-    /// As in an array of texts: of long ones where they lie in the blocks.
-    views: Vec<u128>,
-    blocks: Vec<Vec<u8>>,
+    strings: StringStore,
     finished: StringViewArray,
     null: Option<u32>,
     recent: Recent,
@@ -162,8 +154,7 @@ impl Default for StringInterner {
     fn default() -> Self {
         StringInterner {
             slots: HashIndex::default(),
-            views: Vec::new(),
-            blocks: Vec::new(),
+            strings: StringStore::default(),
             finished: StringViewArray::new_null(0),
             null: None,
             recent: Recent::new(RECENT_COUNT),
@@ -183,23 +174,19 @@ fn look_alike(one: u128, other: u128) -> bool {
 impl StringInterner {
     /// Bytes that are held.
     pub(super) fn size(&self) -> usize {
-        let views = self.views.capacity() * size_of::<u128>();
         let codes = self.dictionary.as_ref().map_or(0, |(_, numbers)| numbers.len());
-        self.slots.size()
-            + views
-            + codes * size_of::<u32>()
-            + self.blocks.iter().map(Vec::capacity).sum::<usize>()
+        self.slots.size() + self.strings.size() + codes * size_of::<u32>()
     }
 
     /// How many there are.
     pub(super) fn len(&self) -> usize {
-        self.views.len().max(self.finished.len())
+        self.strings.views().len().max(self.finished.len())
     }
 
     /// Makes room for so many, if the table is new.
     pub(super) fn reserve(&mut self, len: usize) {
         self.slots.reserve(len);
-        self.views.reserve(len);
+        self.strings.reserve(len);
     }
 
     /// From now on no text is added: one that is new has the number [`UNKNOWN`].
@@ -295,7 +282,7 @@ impl StringInterner {
         let candidates = &mut candidates[..asked.len()];
         let are_short = asked.iter().all(|row| views[*row] as u32 <= INLINE_MAX);
         if are_short {
-            let known = self.views.as_slice();
+            let known = self.strings.views();
             for (candidate, row) in candidates.iter_mut().zip(asked) {
                 let found = (*candidate as usize).saturating_sub(1);
                 let is_it = known.get(found).is_some_and(|known| *known == views[*row]);
@@ -323,15 +310,15 @@ impl StringInterner {
 
     /// Asks for the memory of texts.
     fn touch(&self, candidates: &[u32]) {
-        if self.views.is_empty() {
+        if self.strings.views().is_empty() {
             return;
         }
         let found = |candidate: &u32| (*candidate as usize).saturating_sub(1);
-        let view = |candidate| self.views[found(candidate)] as u64;
+        let view = |candidate| self.strings.views()[found(candidate)] as u64;
         black_box(candidates.iter().fold(0, |sum, candidate| sum ^ view(candidate)));
-        let first = |candidate| match self.views[found(candidate)] {
+        let first = |candidate| match self.strings.views()[found(candidate)] {
             view if view as u32 <= INLINE_MAX || view == NULL_VIEW => 0,
-            view => self.long_text(view)[0],
+            view => self.strings.long_string(view)[0],
         };
         black_box(candidates.iter().fold(0, |sum, candidate| sum ^ first(candidate)));
     }
@@ -339,30 +326,10 @@ impl StringInterner {
     /// Whether a text is that of a row.
     #[inline]
     fn is_it(&self, number: usize, view: u128, rows: &StringViewArray, row: usize) -> bool {
-        look_alike(view, self.views[number])
+        look_alike(view, self.strings.views()[number])
             && (view as u32 <= INLINE_MAX
-                || self.long_text(self.views[number]) == rows.value(row).as_bytes())
-    }
-
-    /// A text that does not stand in its view.
-    #[inline]
-    fn long_text(&self, view: u128) -> &[u8] {
-        let (block, start) = ((view >> 64) as u32 as usize, (view >> 96) as usize);
-        &self.blocks[block][start..start + view as u32 as usize]
-    }
-
-    /// Keeps a long text; returns its view.
-    fn keep(&mut self, text: &str, view: u128) -> u128 {
-        let has_room = |block: &Vec<u8>| block.capacity() - block.len() >= text.len();
-        if !self.blocks.last().is_some_and(has_room) {
-            let len = (BLOCK_LEN_MIN << self.blocks.len().min(16)).min(BLOCK_LEN_MAX);
-            self.blocks.push(Vec::with_capacity(len.max(text.len())));
-        }
-        let block = self.blocks.len() - 1;
-        let start = self.blocks[block].len();
-        self.blocks[block].extend_from_slice(text.as_bytes());
-        // Length and first letters, block, and where it begins there.
-        u128::from(view as u64) | (block as u128) << 64 | (start as u128) << 96
+                || self.strings.long_string(self.strings.views()[number])
+                    == rows.value(row).as_bytes())
     }
 
     fn null(&mut self) -> Result<u32> {
@@ -373,13 +340,13 @@ impl StringInterner {
             return Ok(UNKNOWN);
         }
         // It has no slot: nothing else must be taken for it.
-        let number = self.views.len() as u32;
+        let number = self.strings.views().len() as u32;
         if number == UNKNOWN {
             return exec_err!(
                 "an aggregation has more than four billion distinct strings in one task"
             );
         }
-        self.views.push(NULL_VIEW);
+        self.strings.push_null();
         self.null = Some(number);
         Ok(number)
     }
@@ -393,26 +360,16 @@ impl StringInterner {
         if self.is_frozen {
             return Ok(UNKNOWN);
         }
-        let number = self.views.len();
+        let number = self.strings.views().len();
         self.slots.add(hash, number)?;
-        let is_short = view as u32 <= INLINE_MAX;
-        let view = if is_short { view } else { self.keep(rows.value(row), view) };
-        self.views.push(view);
+        self.strings.push(rows, row);
         Ok(number as u32)
     }
 
     /// Ends the growth of the table.
-    pub(super) fn finish(&mut self) -> Result<()> {
-        let mut views = std::mem::take(&mut self.views);
-        let nulls = self.null.map(|null| {
-            views[null as usize] = 0;
-            NullBuffer::new(BooleanBuffer::collect_bool(views.len(), |number| {
-                number != null as usize
-            }))
-        });
-        let blocks = std::mem::take(&mut self.blocks).into_iter().map(Buffer::from_vec);
-        self.finished = StringViewArray::try_new(views.into(), blocks.collect::<Vec<_>>(), nulls)?;
-        Ok(())
+    pub(super) fn finish(&mut self) {
+        self.dictionary = None;
+        self.finished = std::mem::take(&mut self.strings).into_array();
     }
 
     /// All texts by number, once the table has grown to its end.

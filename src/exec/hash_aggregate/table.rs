@@ -506,7 +506,7 @@ impl Table {
         give: impl Fn(&mut dyn GroupsAccumulator, &mut Vec<ArrayRef>) -> Result<()>,
     ) -> Result<Finished> {
         let Table { groups: Groups { mut keys, mut accumulators, .. }, held } = self;
-        keys.finish()?;
+        keys.finish();
         let mut columns = Vec::new();
         for accumulator in &mut accumulators {
             give(accumulator.as_mut(), &mut columns)?;
