@@ -45,6 +45,9 @@ class Swath:
         rows = list(csv.reader(io.StringIO(out)))
         each = len(rows) // times
         own = [float(text) for text in re.findall(r"Time: ([0-9.]+) s", err)]
+        # A query may come after statements that define its views; their time counts too.
+        step = len(own) // times
+        own = [sum(own[start : start + step]) for start in range(0, len(own), step)]
         if mode == "process":
             own = [seconds]
         return [Run(taken, rows[1:each], peak - self.idle) for taken in own]

@@ -15,7 +15,7 @@ use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
-use datafusion::common::{DataFusionError, Result, exec_datafusion_err};
+use datafusion::common::{DataFusionError, Result, Statistics, exec_datafusion_err};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::{Expr, TableType};
@@ -57,11 +57,16 @@ impl fmt::Debug for State {
 #[derive(Debug)]
 pub(crate) struct SharedTable {
     plan: Arc<SharedSubplanExec>,
+    estimate: Option<Statistics>,
 }
 
 impl SharedTable {
     /// Makes a table of a plan, the `id`th of its statement.
-    pub(crate) fn new(id: usize, inner: Arc<dyn ExecutionPlan>) -> Self {
+    pub(crate) fn new(
+        id: usize,
+        inner: Arc<dyn ExecutionPlan>,
+        estimate: Option<Statistics>,
+    ) -> Self {
         let written = inner.schema();
         let fields = written
             .fields()
@@ -69,7 +74,7 @@ impl SharedTable {
             .enumerate()
             .map(|(idx, field)| field.as_ref().clone().with_name(format!("c{idx}")));
         let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
-        SharedTable { plan: Arc::new(SharedSubplanExec::new(id, inner, schema)) }
+        SharedTable { plan: Arc::new(SharedSubplanExec::new(id, inner, schema)), estimate }
     }
 
     /// Which of the statement's shared plans it is, from 1.
@@ -86,6 +91,10 @@ impl TableProvider for SharedTable {
 
     fn table_type(&self) -> TableType {
         TableType::Temporary
+    }
+
+    fn statistics(&self) -> Option<Statistics> {
+        self.estimate.clone()
     }
 
     async fn scan(

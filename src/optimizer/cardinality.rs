@@ -10,13 +10,15 @@ use std::collections::HashMap;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::stats::Precision;
-use datafusion::common::{Column, ColumnStatistics, ScalarValue};
+use datafusion::common::{Column, ColumnStatistics, ScalarValue, Statistics};
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{
     Aggregate, BinaryExpr, Distinct, Expr, FetchType, JoinType, LogicalPlan, Operator, Projection,
     SkipType, TableScan,
 };
+
+use crate::formats::canonical_nan;
 
 /// The share of rows that an equality with a value keeps, when nothing is known of the column.
 const EQUAL_SHARE: f64 = 0.1;
@@ -77,6 +79,19 @@ impl Estimate {
     }
 }
 
+/// The estimate of a plan as the statistics of a table with its columns.
+pub(crate) fn statistics(plan: &LogicalPlan) -> Option<Statistics> {
+    let estimate = estimate(plan)?;
+    let mut statistics = Statistics::new_unknown(plan.schema().as_arrow());
+    statistics.num_rows = Precision::Inexact(estimate.row_count as usize);
+    for (column, known) in plan.schema().columns().iter().zip(&mut statistics.column_statistics) {
+        if let Some(domain) = estimate.domains.get(column) {
+            known.distinct_count = Precision::Inexact(domain.distinct_max as usize);
+        }
+    }
+    Some(statistics)
+}
+
 /// What a plan may give; None where a table says nothing of itself.
 pub(crate) fn estimate(plan: &LogicalPlan) -> Option<Estimate> {
     match plan {
@@ -89,11 +104,12 @@ pub(crate) fn estimate(plan: &LogicalPlan) -> Option<Estimate> {
             };
             let input = estimate(&filter.input)?;
             let having = is_of_aggregate(&filter.input);
-            let share = split_conjunction(&filter.predicate)
-                .into_iter()
-                .filter(|condition| !known.contains(condition))
-                .map(|condition| if having { HAVING_SHARE } else { share(condition, &input) })
-                .product();
+            let mut conditions = split_conjunction(&filter.predicate);
+            conditions.retain(|condition| !known.contains(condition));
+            let share = match having {
+                true => HAVING_SHARE.powi(conditions.len() as i32),
+                false => conjunction_share(conditions, &input),
+            };
             Some(input.filtered(share))
         }
         LogicalPlan::Projection(projection) => {
@@ -116,6 +132,7 @@ pub(crate) fn estimate(plan: &LogicalPlan) -> Option<Estimate> {
         LogicalPlan::Aggregate(aggregate) => grouped(aggregate),
         LogicalPlan::Distinct(Distinct::All(input))
         | LogicalPlan::Sort(datafusion::logical_expr::Sort { input, .. }) => estimate(input),
+        LogicalPlan::Window(window) => estimate(&window.input),
         LogicalPlan::Limit(limit) => {
             let mut input = estimate(&limit.input)?;
             if let (Ok(FetchType::Literal(Some(fetch))), Ok(SkipType::Literal(_))) =
@@ -133,10 +150,17 @@ pub(crate) fn estimate(plan: &LogicalPlan) -> Option<Estimate> {
                 .filter_map(|(left, right)| Some((left.try_as_col()?, right.try_as_col()?)))
                 .collect();
             let row_count = match join.join_type {
-                JoinType::LeftSemi | JoinType::LeftMark => left.row_count,
+                JoinType::LeftSemi => left.row_count * matched(&left, &right, &pairs),
+                JoinType::LeftMark => left.row_count,
                 JoinType::LeftAnti => left.row_count / 2.0,
-                JoinType::RightSemi | JoinType::RightMark => right.row_count,
+                JoinType::RightSemi => {
+                    let pairs: Vec<_> = pairs.iter().map(|(left, right)| (*right, *left)).collect();
+                    right.row_count * matched(&right, &left, &pairs)
+                }
+                JoinType::RightMark => right.row_count,
                 JoinType::RightAnti => right.row_count / 2.0,
+                // Keys that are expressions: each row of the larger side may find one partner.
+                _ if pairs.is_empty() && !join.on.is_empty() => left.row_count.max(right.row_count),
                 _ => joined(&left, &right, &pairs),
             };
             let at_least = match join.join_type {
@@ -145,9 +169,9 @@ pub(crate) fn estimate(plan: &LogicalPlan) -> Option<Estimate> {
                 JoinType::Full => left.row_count.max(right.row_count),
                 _ => 1.0,
             };
+            let unfiltered = left.unfiltered.max(right.unfiltered);
             let mut domains = left.domains;
             domains.extend(right.domains);
-            let unfiltered = left.unfiltered.max(right.unfiltered);
             Some(Estimate { row_count: row_count.max(at_least), unfiltered, domains, key: None })
         }
         LogicalPlan::EmptyRelation(_) => {
@@ -201,8 +225,9 @@ fn combinations(
     };
     let is_unknown = !knows(left, of_left) && !knows(right, of_right);
     match (left.may_be_key(of_left), right.may_be_key(of_right)) {
-        (true, false) => lefts,
-        (false, true) => rights,
+        // A filter on a dimension, such as a calendar, usually selects rows that are referred to.
+        (true, false) => rights.max(left.row_count).min(lefts),
+        (false, true) => lefts.max(right.row_count).min(rights),
         // Of two sparse keys, or two of which nothing is known, the smaller is the one referred to.
         (true, true) if of_left.len() > 1 || is_unknown => lefts.min(rights),
         _ => lefts.max(rights),
@@ -237,17 +262,16 @@ fn table(scan: &TableScan) -> Option<Estimate> {
     let statistics = provider.statistics()?;
     let row_count = *statistics.num_rows.get_value()? as f64;
     let schema = provider.schema();
-    let domains = schema
-        .fields()
-        .iter()
-        .zip(&statistics.column_statistics)
+    let is_read = |idx: usize| scan.projection.as_ref().is_none_or(|read| read.contains(&idx));
+    let domains = (schema.fields().iter().zip(&statistics.column_statistics).enumerate())
+        .filter_map(|(idx, column)| is_read(idx).then_some(column))
         .filter_map(|(field, column)| {
             let name = Column::new(Some(scan.table_name.clone()), field.name().clone());
             Some((name, domain(field.data_type(), column, row_count)?))
         })
         .collect();
     let all = Estimate { row_count, unfiltered: row_count, domains, key: None };
-    let share = scan.filters.iter().map(|filter| share(filter, &all)).product();
+    let share = conjunction_share(&scan.filters, &all);
     Some(all.filtered(share))
 }
 
@@ -340,11 +364,37 @@ fn grouped(aggregate: &Aggregate) -> Option<Estimate> {
     Some(Estimate { row_count: groups, unfiltered: groups, domains, key })
 }
 
+/// The share of rows that pass all conditions. These count as independent, except for the two bounds
+/// of a range.
+fn conjunction_share<'a>(conditions: impl IntoIterator<Item = &'a Expr>, input: &Estimate) -> f64 {
+    let (mut product, mut ranges) = (1.0, Vec::<(&Column, [f64; 2])>::new());
+    for condition in conditions {
+        let bound = match condition {
+            Expr::BinaryExpr(BinaryExpr { left, op, right }) if is_order(*op) => column_of(left)
+                .filter(|column| input.domains.get(*column).is_some_and(|it| it.bounds.is_some()))
+                .filter(|_| literal_of(right).is_some())
+                .map(|column| (column, usize::from(matches!(op, Operator::Lt | Operator::LtEq)))),
+            _ => None,
+        };
+        let Some((column, side)) = bound else {
+            product *= share(condition, input);
+            continue;
+        };
+        let at = ranges.iter().position(|(known, _)| *known == column).unwrap_or(ranges.len());
+        ranges.resize(ranges.len().max(at + 1), (column, [1.0; 2]));
+        ranges[at].1[side] = share(condition, input).min(ranges[at].1[side]);
+    }
+    let within = ranges.iter().map(|(column, [above, below])| {
+        (above + below - 1.0).max(1.0 / input.distinct_max(column))
+    });
+    product * within.product::<f64>()
+}
+
 /// The share of rows for which a condition may hold.
 pub(crate) fn share(condition: &Expr, input: &Estimate) -> f64 {
     match condition {
-        Expr::BinaryExpr(BinaryExpr { left, op: Operator::And, right }) => {
-            share(left, input) * share(right, input)
+        Expr::BinaryExpr(BinaryExpr { op: Operator::And, .. }) => {
+            conjunction_share(split_conjunction(condition), input)
         }
         Expr::BinaryExpr(BinaryExpr { left, op: Operator::Or, right }) => {
             let (left, right) = (share(left, input), share(right, input));
@@ -394,6 +444,9 @@ fn column_of(expr: &Expr) -> Option<&Column> {
     match expr {
         Expr::Column(column) => Some(column),
         Expr::Cast(cast) => column_of(&cast.expr),
+        Expr::ScalarFunction(call) if call.name() == canonical_nan::NAME => {
+            column_of(call.args.first()?)
+        }
         _ => None,
     }
 }

@@ -19,14 +19,14 @@ use crate::exec::aggregate_cache;
 use crate::exec::aggregate_cache::AggregateCache;
 use crate::exec::ordered_coalesce::{preserve_order_where_observable, preserve_partition_order};
 use crate::exec::shared_subplan::SharedTable;
-use crate::optimizer;
 use crate::optimizer::analyzer::normalize_zero;
-use crate::optimizer::logical::{common_subplan, grouping_sets};
+use crate::optimizer::logical::{build_side, common_subplan, grouping_sets};
 use crate::optimizer::physical::hash_window::{move_filters_into_arguments, use_hash_windows};
 use crate::optimizer::physical::range_join::use_range_joins;
 use crate::optimizer::physical::spill_plan::{make_spilling_plan, replace_top_n_with_sorts};
 use crate::optimizer::workarounds::window_string_view::Windows;
 use crate::optimizer::workarounds::{aggregate_dynamic_filter, window_string_view};
+use crate::optimizer::{self, cardinality};
 
 impl Session {
     /// The physical plan of a query, with as many partitions as its row order allows.
@@ -101,6 +101,9 @@ impl Session {
         if uses_own_operators {
             let which = if attempt.uses_spill_plan { Windows::Any } else { Windows::OverAllRows };
             logical = window_string_view::copied(logical, which)?;
+        }
+        if uses_own_operators && !attempt.uses_merge_joins {
+            (state, logical) = with_build_sides(state, logical)?;
         }
         let mut physical = state.query_planner().create_physical_plan(&logical, &state).await;
         if physical.as_ref().is_err_and(is_unmet) {
@@ -222,6 +225,17 @@ fn reconfigured(state: SessionState, config: SessionConfig) -> SessionState {
     SessionStateBuilder::new_from_existing(state).with_config(config).build()
 }
 
+/// Chooses the build sides of joins, unless that must be left to DataFusion.
+fn with_build_sides(
+    mut state: SessionState,
+    logical: LogicalPlan,
+) -> datafusion::error::Result<(SessionState, LogicalPlan)> {
+    let may_swap = &mut state.config_mut().options_mut().optimizer.join_reordering;
+    let chosen = if *may_swap { build_side::choose_build_sides(&logical)? } else { None };
+    *may_swap &= chosen.is_none();
+    Ok((state, chosen.unwrap_or(logical)))
+}
+
 /// Moves aggregates that a plan uses more than once, or that are very wide, into shared subplans.
 /// The finest groups of grouping sets are used once for each set.
 async fn with_shared_aggregates(
@@ -248,10 +262,12 @@ async fn share(
     first_id: usize,
 ) -> datafusion::error::Result<LogicalPlan> {
     for (idx, aggregate) in aggregates.iter().enumerate() {
-        let inner = state.query_planner().create_physical_plan(aggregate, state).await?;
+        let (own_state, inner) = with_build_sides(state.clone(), aggregate.clone())?;
+        let inner = own_state.query_planner().create_physical_plan(&inner, &own_state).await?;
         let inner = use_range_joins(use_hash_windows(inner)?, false)?;
         let inner = optimizer::use_own_operators(inner)?;
-        let table = Arc::new(SharedTable::new(first_id + idx, inner));
+        let table =
+            Arc::new(SharedTable::new(first_id + idx, inner, cardinality::statistics(aggregate)));
         logical = common_subplan::replace_with_table(logical, aggregate, table)?;
     }
     Ok(logical)

@@ -4,7 +4,8 @@
 //! A task aggregates into its local table while that reduces the number of rows. After that the
 //! table stops growing and accepts only rows of groups that it already has, as long as there are
 //! many such rows: these are the frequent keys. All other rows are partitioned to the shared
-//! tables, where they are buffered until the input ends. What a task still holds at that point goes
+//! tables, where they are buffered until the input ends. If instead the rows of a key lie together, as
+//! in sorted files, the task goes on with one small table after another. What a task still holds at that point goes
 //! to the reduce side, whose tasks share the work evenly even if one task of the map side saw most
 //! of the rows.
 
@@ -41,6 +42,12 @@ const GROUPS_NEAR: usize = 1 << 17;
 const ROWS_PER_GROUP_MIN: usize = 16;
 /// Beyond that, a task asks its table for the groups of rows while it has most of them: so many percent.
 const FREQUENT_MIN_PERCENT: usize = 75;
+/// Keys are clustered if there are this many rows for each group, although at most this many percent
+/// of the rows find their group in an earlier table.
+const CLUSTER_ROWS_MIN: usize = 2;
+const CLUSTER_FOUND_MAX_PERCENT: usize = 5;
+/// The groups of each table for clustered keys.
+const CLUSTER_TABLE_GROUPS: usize = 100_000;
 /// Rows are dealt to parts so many at a time, which the cache holds: a few less than a power of two, for which the
 /// allocator would take a block a quarter longer.
 const ROWS_DEALT: usize = 15 << 13;
@@ -108,9 +115,15 @@ struct Frequent {
     keeps_row_order: bool,
     rows: usize,
     found: usize,
+    /// Whether the lookups stopped because hardly any row found its group.
+    are_absent: bool,
 }
 
 impl Frequent {
+    fn new(keeps_row_order: bool) -> Self {
+        Frequent { are_asked_for: true, keeps_row_order, rows: 0, found: 0, are_absent: false }
+    }
+
     /// Adds the rows whose groups are there, as long as that pays; returns the others.
     fn take_in(&mut self, table: &mut Table, rows: Rows) -> Result<Rows> {
         if !self.are_asked_for {
@@ -122,6 +135,7 @@ impl Frequent {
         self.found += count - others.len();
         if self.rows >= ROWS_DEALT && !self.keeps_row_order {
             self.are_asked_for = self.found * 100 >= self.rows * FREQUENT_MIN_PERCENT;
+            self.are_absent = self.found * 100 <= self.rows * CLUSTER_FOUND_MAX_PERCENT;
             (self.rows, self.found) = (0, 0);
         }
         Ok(others)
@@ -314,7 +328,9 @@ impl Aggregation {
         let mut trial = ReductionStats { due: GROUPS_NEAR, rows: 0, groups: 0 };
         let mut passes = false;
         let keeps_row_order = self.context.spec.has_sort_keys();
-        let mut frequent = Frequent { are_asked_for: true, keeps_row_order, rows: 0, found: 0 };
+        let mut frequent = Frequent::new(keeps_row_order);
+        // The rows that the table took in before it was frozen.
+        let (mut table_rows, mut is_clustered) = (0, false);
         let mut waiting = Vec::new();
         let mut pace = YieldTimer::new();
         while let Some(batch) = input.try_next().await? {
@@ -343,14 +359,28 @@ impl Aggregation {
                     // Few rows are left of each.
                     waiting = vec![Rows::concat(&waiting)?];
                 }
+                if frequent.are_absent && table_rows >= CLUSTER_ROWS_MIN * table.groups.len() {
+                    (passes, is_clustered, frequent) =
+                        (false, true, Frequent::new(keeps_row_order));
+                }
             } else {
                 table.groups.update(&rows)?;
                 self.note(table.book());
                 trial.rows += rows.len();
-                if trial.is_lost(table.groups.len()) {
+                table_rows += rows.len();
+                if !is_clustered && trial.is_lost(table.groups.len()) {
                     table.groups.freeze();
                     passes = true;
                 }
+            }
+            if is_clustered && table.groups.len() >= CLUSTER_TABLE_GROUPS {
+                is_clustered =
+                    std::mem::take(&mut table_rows) >= CLUSTER_ROWS_MIN * table.groups.len();
+                trial = ReductionStats { due: GROUPS_NEAR, rows: 0, groups: 0 };
+                let mut next = Table::new(&self.context.spec, &self.context.memory)?;
+                next.groups.reserve(&table.groups.lens());
+                self.shared(true)?;
+                metrics.record_output(self.leave(std::mem::replace(&mut table, next))?);
             }
             if self.is_short() {
                 metrics.record_output(self.spill(&mut table)?);
@@ -526,6 +556,10 @@ impl Aggregation {
         };
         taken.add_up(&mut put)?;
         let Part { mut table, .. } = taken;
+        if left.len() > self.into {
+            let count = left.iter().map(|left| left.numbers[part].len()).sum();
+            table.groups.reserve_groups(count);
+        }
         for left in left {
             for numbers in chunks(&left.numbers[part], self.context.batch_size) {
                 table.groups.merge(&left.groups.pick(&numbers)?)?;

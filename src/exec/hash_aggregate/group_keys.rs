@@ -277,9 +277,11 @@ impl GroupKeys {
                 texts.finish();
             }
         }
-        if let Table::StringInterner(texts) = &mut self.table {
-            texts.finish();
-        }
+        of_table!(
+            &mut self.table,
+            packed => (packed.slots, packed.direct, packed.row_keys) = Default::default(),
+            texts => texts.finish()
+        );
     }
 
     /// The keys of some groups as columns, once the table has grown to its end.
@@ -520,14 +522,18 @@ impl<const N: usize> Packed<N> {
                     *candidate = if is_it { *candidate } else { 0 };
                 }
             }
+            let mut previous = 0;
             for (idx, (group, candidate)) in groups.iter_mut().zip(&*candidates).enumerate() {
                 *group = match *candidate as usize {
+                    // The rows of a new key often follow each other.
+                    0 if idx > 0 && nulls.is_empty() && keys[idx] == keys[idx - 1] => previous,
                     0 => {
                         let nulls = nulls.get(idx).copied().unwrap_or(0);
                         self.find_or_add(&keys[idx], nulls, hashes[idx])?
                     }
                     found => found - 1,
                 };
+                previous = *group;
             }
         }
         Ok(())
@@ -548,7 +554,7 @@ impl<const N: usize> Packed<N> {
             && nulls == if self.nulls.is_empty() { 0 } else { self.nulls[group] }
     }
 
-    #[inline(never)]
+    #[inline]
     fn find_or_add(&mut self, key: &[u64; N], nulls: u64, hash: u64) -> Result<usize> {
         if let Some(group) = self.slots.find(hash, |group| self.is_it(group, key, nulls)) {
             return Ok(group as usize);

@@ -42,6 +42,7 @@ impl HashIndex {
     }
 
     /// Whether entries are far away, so that it pays to ask for many at once.
+    #[inline]
     pub(super) fn are_far(&self) -> bool {
         self.slots.len() > COUNT_NEAR
     }
@@ -53,17 +54,17 @@ impl HashIndex {
         }
     }
 
-    /// Makes room for so many entries, if there is none yet.
+    /// Makes room for so many entries.
     pub(super) fn reserve(&mut self, count: usize) {
-        if self.slots.is_empty() {
-            let len = (count * SPARE_FAR).next_power_of_two();
-            let is_near = len <= COUNT_NEAR;
-            let len = if is_near { (count * SPARE_NEAR).next_power_of_two() } else { len };
-            self.slots = vec![0; len.max(COUNT_MIN)];
+        let len = (count * SPARE_FAR).next_power_of_two();
+        let len = if len <= COUNT_NEAR { (count * SPARE_NEAR).next_power_of_two() } else { len };
+        if len.max(COUNT_MIN) > self.slots.len() {
+            self.resize(len.max(COUNT_MIN));
         }
     }
 
     /// The first bits of a hash say where its slot is.
+    #[inline]
     fn shift(&self) -> u32 {
         u64::BITS - self.slots.len().trailing_zeros()
     }
@@ -84,6 +85,7 @@ impl HashIndex {
     }
 
     /// The entry of that hash which is the one.
+    #[inline]
     pub(crate) fn find(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Option<u32> {
         let mut at = (hash >> self.shift()) as usize;
         loop {
@@ -102,24 +104,38 @@ impl HashIndex {
     ///
     /// # Errors
     /// If there are too many.
+    #[inline]
     pub(crate) fn add(&mut self, hash: u64, number: usize) -> Result<()> {
-        // Of a hash there is no more than 32 bits to say where its slot is.
-        let Some(entry) = u32::try_from(number + 1).ok().filter(|_| self.slots.len() <= COUNT_MAX)
-        else {
-            return exec_err!("an aggregation has more than four billion groups in one task");
-        };
-        self.put((hash & UPPER) | u64::from(entry));
-        self.taken += 1;
+        self.put((hash & UPPER) | u64::from((number as u32).wrapping_add(1)));
+        self.taken = self.taken.wrapping_add(1);
         let spare = if self.are_far() { SPARE_FAR } else { SPARE_NEAR };
-        if self.taken * spare > self.slots.len() {
-            let old = std::mem::take(&mut self.slots);
-            self.slots = vec![0; old.len() * 2];
-            old.into_iter().filter(|slot| *slot != 0).for_each(|slot| self.put(slot));
+        if self.taken.wrapping_mul(spare) > self.slots.len() { self.grow() } else { Ok(()) }
+    }
+
+    #[cold]
+    fn grow(&mut self) -> Result<()> {
+        // Of a hash there is no more than 32 bits to say where its slot is.
+        if self.slots.len() >= COUNT_MAX {
+            return exec_err!("an aggregation has more than two billion groups in one task");
         }
+        self.resize(self.slots.len() * 2);
         Ok(())
     }
 
+    fn resize(&mut self, len: usize) {
+        let mut old = std::mem::replace(&mut self.slots, vec![0; len]);
+        // Whether a slot is taken cannot be predicted, so the entries are gathered without a branch.
+        let mut count = 0_usize;
+        for at in 0..old.len() {
+            let slot = old[at];
+            old[count] = slot;
+            count = count.wrapping_add(usize::from(slot != 0));
+        }
+        old[..count].iter().for_each(|slot| self.put(*slot));
+    }
+
     /// Puts an entry into a slot; the upper half of a hash is enough to find it.
+    #[inline]
     fn put(&mut self, entry: u64) {
         let mut at = (entry >> self.shift()) as usize;
         while self.slots[at] != 0 {

@@ -5,6 +5,7 @@
 //! table has seen after a while; a key outside it falls back to the normal lookup.
 
 use super::hash_index::STRIDE;
+use crate::common::cpu::with_best_instructions;
 
 /// With so many bits of a position its groups stay in the cache, and their numbers are as short.
 const BITS_NEAR: u32 = 16;
@@ -65,13 +66,14 @@ impl Groups {
 }
 
 impl Bits {
+    #[inline]
     fn mask(self) -> u64 {
-        u64::MAX >> (u64::BITS - self.width)
+        u64::MAX.wrapping_shr(u64::BITS.wrapping_sub(self.width))
     }
 
     #[inline]
     fn of<const N: usize>(self, key: &[u64; N]) -> u64 {
-        (key[self.word] >> self.shift) & self.mask()
+        key[self.word.min(N - 1)].wrapping_shr(self.shift) & self.mask()
     }
 
     /// The value as one that is ordered as signed numbers are.
@@ -145,11 +147,16 @@ impl PerfectHash {
     #[inline]
     pub(super) fn look_up<const N: usize>(&self, keys: &[[u64; N]], groups: &mut [usize]) -> bool {
         let mut positions = [0; STRIDE];
-        for axis in &self.axes {
-            for (position, key) in positions.iter_mut().zip(keys) {
-                *position |= axis.of(key);
-            }
-        }
+        with_best_instructions(
+            #[inline(always)]
+            || {
+                for axis in self.axes.iter().copied() {
+                    for (position, key) in positions.iter_mut().zip(keys) {
+                        *position |= axis.of(key);
+                    }
+                }
+            },
+        );
         self.find(&positions, groups)
     }
 
@@ -195,6 +202,10 @@ impl Axis {
     #[inline]
     fn of<const N: usize>(self, key: &[u64; N]) -> u32 {
         let value = self.of.of(key).wrapping_sub(self.least) & self.of.mask();
-        if value >> self.bits == 0 { (value as u32) << self.at } else { u32::MAX }
+        if value.wrapping_shr(self.bits) == 0 {
+            (value as u32).wrapping_shl(self.at)
+        } else {
+            u32::MAX
+        }
     }
 }

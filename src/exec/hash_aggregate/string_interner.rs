@@ -175,7 +175,10 @@ impl StringInterner {
     /// Bytes that are held.
     pub(super) fn size(&self) -> usize {
         let codes = self.dictionary.as_ref().map_or(0, |(_, numbers)| numbers.len());
-        self.slots.size() + self.strings.size() + codes * size_of::<u32>()
+        self.slots.size()
+            + self.strings.size()
+            + self.finished.get_buffer_memory_size()
+            + codes * size_of::<u32>()
     }
 
     /// How many there are.
@@ -368,7 +371,7 @@ impl StringInterner {
 
     /// Ends the growth of the table.
     pub(super) fn finish(&mut self) {
-        self.dictionary = None;
+        (self.dictionary, self.slots) = Default::default();
         self.finished = std::mem::take(&mut self.strings).into_array();
     }
 

@@ -28,8 +28,8 @@ use super::filters::{Filters, passing};
 use super::group_keys::GroupKeys;
 use super::hash_index::UNKNOWN;
 use super::partitioning::Exchange;
+use crate::exec::expr::accelerate;
 use crate::exec::expr::date_cast;
-use crate::exec::expr::memoize::memoize_expensive_parts;
 use crate::functions::aggregate::grouped;
 
 /// A table that is smaller is not worth a place on disk.
@@ -123,7 +123,7 @@ impl GroupingSpec {
     pub(super) fn new(partial: &AggregateExec, exchange: Exchange) -> Self {
         let input = partial.input().schema();
         let once = |expr: &Arc<dyn PhysicalExpr>| {
-            memoize_expensive_parts(expr, &input).unwrap_or_else(|_| Arc::clone(expr))
+            accelerate(expr, &input).unwrap_or_else(|_| Arc::clone(expr))
         };
         let keys = partial.group_expr().expr().iter().map(|(key, _)| once(key)).collect();
         let aggregates = partial.aggr_expr().to_vec();
@@ -357,6 +357,13 @@ impl Groups {
         self.keys.reserve(lens);
     }
 
+    /// Makes room for this many more groups, up to what the processor's cache holds.
+    pub(super) fn reserve_groups(&mut self, count: usize) {
+        let mut lens = self.lens();
+        lens.last_mut().into_iter().for_each(|len| *len += count.min(1 << 17));
+        self.reserve(&lens);
+    }
+
     /// How many texts there are in each column of texts, and how many groups.
     pub(super) fn lens(&self) -> Vec<usize> {
         self.keys.lens()
@@ -505,12 +512,14 @@ impl Table {
         self,
         give: impl Fn(&mut dyn GroupsAccumulator, &mut Vec<ArrayRef>) -> Result<()>,
     ) -> Result<Finished> {
-        let Table { groups: Groups { mut keys, mut accumulators, .. }, held } = self;
+        let Table { groups: Groups { mut keys, mut accumulators, .. }, mut held } = self;
         keys.finish();
         let mut columns = Vec::new();
         for accumulator in &mut accumulators {
             give(accumulator.as_mut(), &mut columns)?;
         }
+        let size = keys.size() + columns.iter().map(Array::get_array_memory_size).sum::<usize>();
+        held.set(size.min(held.bytes));
         Ok(Finished { keys, columns, _held: held })
     }
 }

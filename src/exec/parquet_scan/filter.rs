@@ -17,7 +17,7 @@ use datafusion::physical_expr_common::physical_expr::{
 
 use super::program::Program;
 use crate::exec::expr::conjunction::{Cost, cost, holds};
-use crate::exec::expr::memoize::{is_dictionary_due, memoize_expensive_parts};
+use crate::exec::expr::{accelerate, memoize::is_dictionary_due};
 use crate::exec::hash_join::KeyFilterExpr;
 use crate::exec::{Expr, column_indices, remap_columns};
 use crate::formats::parquet::decode::{Decoded, Dictionary};
@@ -135,7 +135,7 @@ impl Predicate {
             paused_rows: 0,
             next_pause_rows: PAUSE_ROWS_MIN,
         };
-        let expr = memoize_expensive_parts(&expr, &schema)?;
+        let expr = accelerate(&expr, &schema)?;
         Ok(Predicate { expr, inputs, schema, cost, origin, selectivity, on_dictionary: None })
     }
 

@@ -8,7 +8,7 @@ use datafusion::datasource::physical_plan::FileSource;
 use datafusion::physical_expr::simplifier::PhysicalExprSimplifier;
 
 use super::SelectiveParquetSource;
-use crate::exec::expr::memoize::memoize_expensive_parts;
+use crate::exec::expr::accelerate;
 use crate::exec::{Expr, column_indices, remap_columns};
 use crate::formats::file_source::FilePlan;
 use crate::formats::parquet::ParquetLayout;
@@ -67,8 +67,7 @@ impl Program {
         let projected = column_indices(&projection);
         let projected_schema = Arc::new(input_schema.project(&projected)?);
         let projection = remap(&projection, &projected)?;
-        let projection =
-            projection.iter().map(|expr| memoize_expensive_parts(expr, &projected_schema));
+        let projection = projection.iter().map(|expr| accelerate(expr, &projected_schema));
         let program = Program {
             file_schema: Arc::clone(&layout.schema),
             inputs,
@@ -126,7 +125,7 @@ fn list_inputs(
         .map(|(field, leaf)| {
             match leaf.and_then(|leaf| FlatColumn::new(&layout.metadata, leaf, field.data_type())) {
                 Some(column) => {
-                    let field = field.as_ref().clone().with_data_type(column.data_type.clone());
+                    let field = field.as_ref().clone().with_data_type(column.data_type());
                     (Arc::new(field.with_nullable(true)), Some(Input::File(column)))
                 }
                 None => (Arc::clone(field), None),

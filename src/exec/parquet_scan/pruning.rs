@@ -67,7 +67,7 @@ pub(super) fn required_values(program: &Program) -> Vec<(FlatColumn, Vec<ScalarV
                 |idx: usize| program.input_schema.field(idx).name() == found.column.name();
             let (_, column) = program.file_columns().find(|(idx, _)| is_named(*idx))?;
             let has_its_type =
-                found.literals.iter().all(|value| value.data_type() == column.data_type);
+                found.literals.iter().all(|value| value.data_type() == column.data_type());
             has_its_type.then(|| (column.clone(), found.literals.into_iter().collect()))
         })
         .collect()

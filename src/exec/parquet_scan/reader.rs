@@ -6,9 +6,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{
-    ArrayRef, Int64Array, RecordBatch, RecordBatchOptions, UInt32Array,
-};
+use datafusion::arrow::array::{Int64Array, RecordBatch, RecordBatchOptions, UInt32Array};
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::FileSource;
@@ -24,7 +22,6 @@ use super::pruning::required_values;
 use super::{Batches, Task, local_plan};
 use crate::common::string_view;
 use crate::exec::YieldTimer;
-use crate::formats::dictionary_codes::Codes;
 use crate::formats::parquet::decode::{ColumnReader, Decoded, FlatColumn};
 use crate::formats::parquet::{ParquetLayout, Reader};
 
@@ -221,7 +218,9 @@ impl FileReader {
         let is_sparse = window.len() * COMPACT_RATIO < window.rows.len();
         let mut arrays = Vec::with_capacity(inputs.len());
         for input in inputs {
-            arrays.push(to_output(&self.decode(*input, group, &mut window)?, is_sparse)?);
+            let finish =
+                if is_sparse { string_view::release_unused_buffers } else { |array| array };
+            arrays.push(self.decode(*input, group, &mut window)?.to_array_with_codes(finish)?);
         }
         let options = RecordBatchOptions::new().with_row_count(Some(window.len()));
         let batch = RecordBatch::try_new_with_options(Arc::clone(schema), arrays, &options)?;
@@ -303,19 +302,6 @@ impl Group {
         });
         Window { rows, selected, columns: Vec::new() }
     }
-}
-
-fn to_output(decoded: &Decoded, is_sparse: bool) -> Result<ArrayRef> {
-    let mut array = decoded.to_array()?;
-    if is_sparse {
-        array = string_view::release_unused_buffers(array);
-    }
-    Ok(match decoded {
-        Decoded::Codes { dictionary, codes, .. } => {
-            Codes { dictionary: Arc::clone(&dictionary.values), rows: codes.clone() }.attach(array)
-        }
-        Decoded::Values(_) => array,
-    })
 }
 
 fn selected_rows(selection: &RowSelection) -> VecDeque<usize> {

@@ -130,10 +130,13 @@ impl GroupsAccumulator for AvgGroupsAccumulator {
         group_count: usize,
     ) -> Result<()> {
         self.resize(group_count);
-        for_each_value(&values[0], filter, |row, value| {
-            self.counts[group_indices[row]] += 1;
-            self.totals.add(group_indices[row], value)
-        })
+        let (rows, counts) = (super::sum::counted_rows(&values[0], filter), &mut self.counts[..]);
+        let mut count = |group: usize| counts[group] = counts[group].wrapping_add(1);
+        match &rows {
+            Some(rows) => rows.set_indices().for_each(|row| count(group_indices[row])),
+            None => group_indices.iter().for_each(|group| count(*group)),
+        }
+        self.totals.add_rows(&values[0], group_indices, rows.as_ref())
     }
 
     fn merge_batch(

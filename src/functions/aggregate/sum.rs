@@ -13,6 +13,7 @@ use datafusion::arrow::array::{
     Array, ArrayRef, ArrowPrimitiveType, AsArray, BooleanArray, BooleanBufferBuilder,
     Decimal128Array, ListArray, PrimitiveArray, UInt64Array,
 };
+use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{
@@ -525,6 +526,55 @@ impl GroupTotals {
         Ok(())
     }
 
+    /// Adds the values of some rows, or of all, to their groups.
+    pub(crate) fn add_rows(
+        &mut self,
+        values: &ArrayRef,
+        groups: &[usize],
+        rows: Option<&BooleanBuffer>,
+    ) -> Result<()> {
+        match values.data_type() {
+            DataType::Int64 => {
+                self.add_slice(values.as_primitive::<Int64Type>().values(), groups, rows)
+            }
+            DataType::Decimal128(..) => {
+                self.add_slice(values.as_primitive::<Decimal128Type>().values(), groups, rows)
+            }
+            _ => {
+                let filter = rows.cloned().map(BooleanArray::from);
+                for_each_value(values, filter.as_ref(), |row, value| self.add(groups[row], value))
+            }
+        }
+    }
+
+    /// The loop touches only the lower halves. The rare rows that need more are added after it.
+    fn add_slice<T: Copy + Into<i128>>(
+        &mut self,
+        values: &[T],
+        groups: &[usize],
+        rows: Option<&BooleanBuffer>,
+    ) -> Result<()> {
+        let (lows, has_value, mut deferred) =
+            (&mut self.lows[..], &mut self.has_value[..], Vec::new());
+        let mut add = |group: usize, value: i128| {
+            let (low, (sum, carries)) = (value as i64, lows[group].overflowing_add(value as i64));
+            match carries | (value != i128::from(low)) {
+                true => defer(&mut deferred, group, value),
+                false => lows[group] = sum,
+            }
+            if let Some(has_value) = has_value.get_mut(group) {
+                *has_value = true;
+            }
+        };
+        match rows {
+            Some(rows) => rows.set_indices().for_each(|row| add(groups[row], values[row].into())),
+            None => {
+                groups.iter().zip(values).for_each(|(group, value)| add(*group, (*value).into()))
+            }
+        }
+        deferred.into_iter().try_for_each(|(group, value)| self.add(group, value))
+    }
+
     /// Adds what does not fit into the lower half.
     #[inline(never)]
     fn add_high(&mut self, group: usize, value: i128, carries: bool) -> Result<()> {
@@ -571,6 +621,21 @@ impl GroupTotals {
     }
 }
 
+#[cold]
+fn defer(deferred: &mut Vec<(usize, i128)>, group: usize, value: i128) {
+    deferred.push((group, value));
+}
+
+/// The rows that are not NULL and pass the filter; `None` if there is no filter and no NULL.
+pub(crate) fn counted_rows(
+    values: &ArrayRef,
+    filter: Option<&BooleanArray>,
+) -> Option<BooleanBuffer> {
+    let nulls = [values.nulls(), filter.and_then(Array::nulls)].into_iter().flatten();
+    let masks = nulls.filter(|nulls| nulls.null_count() > 0).map(NullBuffer::inner);
+    masks.chain(filter.map(BooleanArray::values)).cloned().reduce(|all, mask| &all & &mask)
+}
+
 fn validity(has_value: Vec<bool>) -> Option<NullBuffer> {
     (!has_value.is_empty()).then(|| NullBuffer::from(has_value))
 }
@@ -583,24 +648,9 @@ impl GroupsAccumulator for GroupTotals {
         filter: Option<&BooleanArray>,
         group_count: usize,
     ) -> Result<()> {
-        let are_all = filter.is_none() && values[0].null_count() == 0;
-        self.resize(group_count, are_all);
-        if let Some(numbers) = values[0].as_primitive_opt::<Int64Type>()
-            && are_all
-            && self.has_value.is_empty()
-        {
-            // The same in 64 bits, for nearly all sums that there are.
-            for (number, group) in numbers.values().iter().zip(group_indices) {
-                let low = &mut self.lows[*group];
-                let (sum, carries) = low.overflowing_add(*number);
-                *low = sum;
-                if carries {
-                    self.add_high(*group, i128::from(*number), true)?;
-                }
-            }
-            return Ok(());
-        }
-        for_each_value(&values[0], filter, |row, value| self.add(group_indices[row], value))
+        let rows = counted_rows(&values[0], filter);
+        self.resize(group_count, rows.is_none());
+        self.add_rows(&values[0], group_indices, rows.as_ref())
     }
 
     fn merge_batch(

@@ -2,6 +2,7 @@
 //!
 //! | Rule | Only for speed | Effect |
 //! |---|---|---|
+//! | `build_side` | yes | The smaller input of a join is its build side |
 //! | `case_to_filter` | yes | Many `sum(CASE WHEN k = 1 THEN x END)` use FILTER instead |
 //! | `common_subplan` | yes | An aggregate that is used twice is computed once |
 //! | `distinct_to_group_by` | yes | `count(DISTINCT x)` groups by `x` first |
@@ -15,6 +16,7 @@
 //! The planner calls three of them directly: `tie_break` before all other rules, and
 //! `common_subplan` and `grouping_sets` on the optimized plan.
 
+pub(crate) mod build_side;
 pub(crate) mod case_to_filter;
 pub(crate) mod common_subplan;
 pub(crate) mod distinct_to_group_by;

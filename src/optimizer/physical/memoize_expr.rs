@@ -1,5 +1,5 @@
-//! Expression memoization: expensive string functions are evaluated once for repeated strings. The
-//! expression is in [`crate::exec::expr::memoize`].
+//! Faster expressions in filters and projections: expensive string functions are evaluated once for
+//! repeated strings, and DECIMAL arithmetic in 64 bits. See [`crate::exec::expr::accelerate`].
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 
-use crate::exec::expr::memoize::memoize_expensive_parts;
+use crate::exec::expr::accelerate;
 use crate::optimizer::rule::OperatorRule;
 
 /// The rule; it comes last, as others look into expressions. (Groups see to their own.)
@@ -20,7 +20,7 @@ fn replacement(
     _: &ConfigOptions,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     if let Some(filter) = plan.downcast_ref::<FilterExec>() {
-        let predicate = memoize_expensive_parts(filter.predicate(), &filter.input().schema())?;
+        let predicate = accelerate(filter.predicate(), &filter.input().schema())?;
         if Arc::ptr_eq(&predicate, filter.predicate()) {
             return Ok(None);
         }
@@ -31,7 +31,7 @@ fn replacement(
     let schema = projection.input().schema();
     let mut is_changed = false;
     let columns = projection.expr().iter().map(|column| {
-        let expr = memoize_expensive_parts(&column.expr, &schema)?;
+        let expr = accelerate(&column.expr, &schema)?;
         is_changed |= !Arc::ptr_eq(&expr, &column.expr);
         Ok(ProjectionExpr { expr, alias: column.alias.clone() })
     });

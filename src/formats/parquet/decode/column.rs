@@ -15,12 +15,14 @@ use datafusion::arrow::error::ArrowError;
 use parquet::file::metadata::RowGroupMetaData;
 
 use super::hybrid::{HybridDecoder, read_bits};
+use super::list::Levels;
 use super::page::{ByteSource, PageHeader, PageKind, PageReader};
 use super::plain::{PlainDecoder, PlainValues, decoder_for, insert_nulls};
 use super::transcode::{BIT_PACKED, PLAIN, PLAIN_DICTIONARY, RLE, RLE_DICTIONARY, to_plain};
 use super::{Decoding, Failure, FlatColumn, Storage, TRUNCATED};
 use crate::common::cpu::with_best_instructions;
 use crate::common::error::Result;
+use crate::formats::dictionary_codes::Codes;
 
 /// If fewer than one in this many codes is selected, they are unpacked one by one.
 const SPARSE_RATIO: usize = 12;
@@ -59,6 +61,16 @@ impl Decoded {
         })
     }
 
+    /// The values, and for strings their dictionary codes. `finish` must not change the values.
+    pub(crate) fn to_array_with_codes(
+        &self,
+        finish: fn(ArrayRef) -> ArrayRef,
+    ) -> Result<ArrayRef, ArrowError> {
+        let array = finish(self.to_array()?);
+        let Decoded::Codes { dictionary, codes, .. } = self else { return Ok(array) };
+        Ok(Codes { dictionary: Arc::clone(&dictionary.values), rows: codes.clone() }.attach(array))
+    }
+
     pub(crate) fn to_array(&self) -> Result<ArrayRef, ArrowError> {
         let (dictionary, codes, may_have_nulls) = match self {
             Decoded::Values(values) => return Ok(Arc::clone(values)),
@@ -79,8 +91,9 @@ impl Decoded {
     }
 }
 
-/// A decompressed data page.
-struct Page {
+/// A decompressed data page. For a list, its rows are the entries of the column.
+pub(super) struct Page {
+    pub(super) levels: Levels,
     /// The rows of the row group that were not consumed yet.
     rows: Range<usize>,
     /// Which of the page's rows are not NULL, and the first of these rows.
@@ -103,14 +116,20 @@ pub(crate) struct ColumnReader {
     plain: Box<dyn PlainDecoder>,
     codes: Vec<u32>,
     nulls: NullBufferBuilder,
+    has_codes: Option<bool>,
     scratch: Vec<u32>,
+    /// For a list, the rows whose first entry was consumed.
+    pub(super) started_lists: usize,
 }
 
 impl ColumnReader {
     pub(crate) fn new(column: &FlatColumn, group: &RowGroupMetaData) -> Self {
         ColumnReader {
             column: column.clone(),
-            row_count: group.num_rows() as usize,
+            row_count: match column.list {
+                Some(_) => usize::try_from(group.column(column.leaf).num_values()).unwrap_or(0),
+                None => group.num_rows() as usize,
+            },
             pages: PageReader::new(group.column(column.leaf)),
             page: None,
             next_row: 0,
@@ -119,7 +138,9 @@ impl ColumnReader {
             plain: decoder_for(column),
             codes: Vec::new(),
             nulls: NullBufferBuilder::new(0),
+            has_codes: None,
             scratch: Vec::new(),
+            started_lists: 0,
         }
     }
 
@@ -134,8 +155,11 @@ impl ColumnReader {
         rows: Range<usize>,
         selected: Option<&[u32]>,
     ) -> Result<Decoded> {
-        self.read_rows(source, rows, selected)
-            .map_err(|failure| failure.in_file(source.file_name()))
+        let read = match self.column.list.clone() {
+            Some(shape) => self.read_lists(source, &shape, rows, selected),
+            None => self.read_rows(source, rows, selected),
+        };
+        read.map_err(|failure| failure.in_file(source.file_name()))
     }
 
     fn read_rows(
@@ -144,8 +168,7 @@ impl ColumnReader {
         rows: Range<usize>,
         mut selected: Option<&[u32]>,
     ) -> Decoding<Decoded> {
-        // A writer switches from codes to values when its dictionary is full.
-        let (mut parts, mut has_codes) = (Vec::new(), None);
+        let mut parts = Vec::new();
         let mut next = rows.start;
         loop {
             let first = match selected {
@@ -153,32 +176,64 @@ impl ColumnReader {
                 None if next < rows.end => next,
                 _ => break,
             };
-            let mut page = self.seek(source, first)?;
-            if has_codes.replace(page.codes.is_some()) == Some(page.codes.is_none()) {
-                parts.push(self.finish(page.codes.is_none())?);
-            }
+            let page = self.seek(source, first)?;
             next = page.rows.end.min(rows.end);
             match &mut selected {
-                None => self.consume(&mut page, next - first, None)?,
+                None => self.collect(page, next - first, None, &mut parts)?,
                 Some(rest) => {
                     let count = rest.partition_point(|row| rows.start + (*row as usize) < next);
                     let (own, base) = (&rest[..count], rest[0]);
                     let own: Vec<u32> = own.iter().map(|row| row.wrapping_sub(base)).collect();
-                    self.consume(&mut page, own[count - 1] as usize + 1, Some(&own))?;
+                    self.collect(page, own[count - 1] as usize + 1, Some(&own), &mut parts)?;
                     *rest = &rest[count..];
                 }
             }
-            self.page = Some(page);
         }
-        let Some(has_codes) = has_codes else {
-            return Ok(Decoded::Values(new_empty_array(&self.column.data_type)));
+        self.finish_parts(parts)
+    }
+
+    /// The page with the next entry of a list column, and the index of that entry in it.
+    pub(super) fn next_entries(
+        &mut self,
+        source: &mut dyn ByteSource,
+    ) -> Decoding<Option<(Page, usize)>> {
+        let next = self.page.as_ref().map_or(0, |page| page.rows.start);
+        if next == self.row_count {
+            return Ok(None);
+        }
+        let page = self.seek(source, next)?;
+        let first = page.levels.definitions.len() - page.rows.len();
+        Ok(Some((page, first)))
+    }
+
+    /// Consumes `count` rows of the current page. A writer switches from codes to values when its
+    /// dictionary is full; the rows up to such a switch become one of the `parts`.
+    pub(super) fn collect(
+        &mut self,
+        mut page: Page,
+        count: usize,
+        selected: Option<&[u32]>,
+        parts: &mut Vec<Decoded>,
+    ) -> Decoding<()> {
+        if self.has_codes.replace(page.codes.is_some()) == Some(page.codes.is_none()) {
+            parts.push(self.finish(page.codes.is_none())?);
+        }
+        self.consume(&mut page, count, selected)?;
+        self.page = Some(page);
+        Ok(())
+    }
+
+    /// All rows that the current call has collected.
+    pub(super) fn finish_parts(&mut self, mut parts: Vec<Decoded>) -> Decoding<Decoded> {
+        let Some(has_codes) = self.has_codes.take() else {
+            return Ok(Decoded::Values(new_empty_array(&self.column.value_type)));
         };
         let last = self.finish(has_codes)?;
         if parts.is_empty() {
             return Ok(last);
         }
-        let arrays =
-            parts.iter().chain([&last]).map(Decoded::to_array).collect::<Result<Vec<_>, _>>()?;
+        parts.push(last);
+        let arrays = parts.iter().map(Decoded::to_array).collect::<Result<Vec<_>, _>>()?;
         Ok(Decoded::Values(concat(&arrays.iter().map(AsRef::as_ref).collect::<Vec<_>>())?))
     }
 
@@ -235,10 +290,20 @@ impl ColumnReader {
             self.dictionary = Some(Arc::new(self.load_dictionary(source)?));
         }
         let rows = self.next_row - header.value_count..self.next_row;
-        let levels = self.pages.read_body(source, &header, &mut body)?;
-        let (validity, start) = match header.kind {
+        let raw = self.pages.read_body(source, &header, &mut body)?;
+        let mut levels = Levels::default();
+        let (validity, start) = match (&self.column.list, header.kind) {
+            (Some(shape), _) => {
+                source.check_page_size(rows.len() as u64 * 8)?;
+                let len;
+                (levels, len) = Levels::read(shape, &header, raw, &body)?;
+                let valid = BooleanBuffer::collect_bool(rows.len(), |at| {
+                    levels.definitions[at] == shape.value_level
+                });
+                (Some(valid).filter(|valid| valid.count_set_bits() < rows.len()), len)
+            }
             _ if !self.column.is_optional => (None, 0),
-            PageKind::DataV2 => (read_bits(levels, rows.len())?, 0),
+            (_, PageKind::DataV2) => (read_bits(&raw[header.level_lens[0]..], rows.len())?, 0),
             _ => read_leading_levels(&header, &body)?,
         };
         let count = validity.as_ref().map_or(rows.len(), BooleanBuffer::count_set_bits);
@@ -253,7 +318,7 @@ impl ColumnReader {
             position *= 8;
         }
         let values = PlainValues { bytes: Buffer::from_vec(body), position };
-        Ok(Page { validity: validity.map(|bits| (bits, rows.start)), rows, values, codes })
+        Ok(Page { levels, validity: validity.map(|bits| (bits, rows.start)), rows, values, codes })
     }
 
     fn load_dictionary(&mut self, source: &mut dyn ByteSource) -> Decoding<Dictionary> {
@@ -275,7 +340,7 @@ impl ColumnReader {
         )?;
         let mut nulls = NullBufferBuilder::new_with_len(count);
         nulls.append_null();
-        let values = decoder.finish(&self.column.data_type, nulls.finish())?;
+        let values = decoder.finish(&self.column.value_type, nulls.finish())?;
         Ok(Dictionary { without_null: without_nulls(&values), values })
     }
 
@@ -329,7 +394,7 @@ impl ColumnReader {
     fn finish(&mut self, has_codes: bool) -> Decoding<Decoded> {
         let nulls = self.nulls.finish().filter(|nulls| nulls.null_count() > 0);
         let Some(dictionary) = self.dictionary.clone().filter(|_| has_codes) else {
-            return Ok(Decoded::Values(self.plain.finish(&self.column.data_type, nulls)?));
+            return Ok(Decoded::Values(self.plain.finish(&self.column.value_type, nulls)?));
         };
         let (codes, null_code) =
             (std::mem::take(&mut self.codes), dictionary.values.len() as u32 - 1);

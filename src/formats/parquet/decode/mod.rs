@@ -1,16 +1,17 @@
-//! The Parquet decoder for flat columns: it decodes only selected rows, and keeps dictionaries.
+//! The Parquet decoder for flat columns and lists: it decodes only selected rows, and keeps dictionaries.
 //!
 //! ```text
 //! column (rows, NULLs) <- page (I/O, checksum, decompression)
 //!                      <- hybrid (dictionary codes, levels), plain (values), transcode (the rest)
 //! ```
 //!
-//! The `parquet` crate reads nested columns and rare types, and is the reference in the tests.
+//! The `parquet` crate reads other nested columns and rare types, and is the reference in the tests.
 //!
 //! Invariant: malformed bytes are an error. No size from the file is allocated before it is checked.
 
 mod column;
 mod hybrid;
+mod list;
 mod page;
 mod plain;
 mod snappy;
@@ -19,11 +20,14 @@ mod tests;
 mod transcode;
 mod unpack;
 
+use std::sync::Arc;
+
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use parquet::basic::{Compression, Type as PhysicalType};
 use parquet::file::metadata::ParquetMetaData;
 
 pub(crate) use self::column::{ColumnReader, Decoded, Dictionary};
+use self::list::ListShape;
 pub(crate) use self::page::ByteSource;
 use super::diagnose::undecodable;
 use crate::common::error::Error;
@@ -33,8 +37,9 @@ use crate::common::error::Error;
 pub(crate) struct FlatColumn {
     /// Its position among the leaf columns of the file.
     pub(crate) leaf: usize,
-    /// The type of the decoded values.
-    pub(crate) data_type: DataType,
+    /// The type of the values, or of the elements of a list.
+    value_type: DataType,
+    list: Option<ListShape>,
     storage: Storage,
     is_optional: bool,
 }
@@ -59,9 +64,12 @@ impl FlatColumn {
     ) -> Option<Self> {
         use DataType::*;
         let column = metadata.file_metadata().schema_descr().column(leaf);
-        if column.max_rep_level() > 0 || column.path().parts().len() > 1 {
-            return None;
-        }
+        let (item, data_type) =
+            match (data_type, column.max_rep_level(), column.path().parts().len()) {
+                (List(item), 1, 3) => (Some(item), item.data_type()),
+                (_, 0, 1) => (None, data_type),
+                _ => return None,
+            };
         let data_type = match data_type {
             Utf8 | LargeUtf8 => Utf8View,
             Binary | LargeBinary => BinaryView,
@@ -86,7 +94,25 @@ impl FlatColumn {
             (PhysicalType::BYTE_ARRAY, Utf8View | BinaryView) => Storage::ByteArray,
             _ => return None,
         };
-        Some(FlatColumn { leaf, data_type, storage, is_optional: column.max_def_level() > 0 })
+        let list = item.map(|item| ListShape {
+            item: Arc::new(item.as_ref().clone().with_data_type(data_type.clone())),
+            element_level: column.repeated_ancestor_def_level().unsigned_abs().into(),
+            value_level: column.max_def_level().unsigned_abs().into(),
+        });
+        Some(FlatColumn {
+            leaf,
+            value_type: data_type,
+            list,
+            storage,
+            is_optional: column.max_def_level() > 0,
+        })
+    }
+
+    /// The type of the decoded rows.
+    pub(crate) fn data_type(&self) -> DataType {
+        self.list
+            .as_ref()
+            .map_or_else(|| self.value_type.clone(), |list| DataType::List(Arc::clone(&list.item)))
     }
 
     /// Whether all chunks of the column in a file have a supported compression codec.

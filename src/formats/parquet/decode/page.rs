@@ -47,7 +47,7 @@ pub(super) struct PageHeader {
     pub(super) level_encoding: i32,
     /// The lengths of the repetition and definition levels of a version 2 page, which are not
     /// compressed.
-    level_lens: [usize; 2],
+    pub(super) level_lens: [usize; 2],
     is_stored_raw: bool,
     len: usize,
     checksum: Option<u32>,
@@ -110,7 +110,7 @@ impl PageReader {
         }
     }
 
-    /// Decompresses a page into `body`. Returns the definition levels of a version 2 page.
+    /// Decompresses a page into `body`. Returns the levels of a version 2 page.
     pub(super) fn read_body(
         &mut self,
         source: &mut dyn ByteSource,
@@ -135,7 +135,7 @@ impl PageReader {
         } else if len > 0 {
             decompress(codec, values, body, len).filter(|()| body.len() == len).ok_or(MALFORMED)?;
         }
-        Ok(&levels[repetitions_len..])
+        Ok(levels)
     }
 }
 

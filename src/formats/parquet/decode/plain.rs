@@ -38,11 +38,11 @@ pub(super) fn decoder_for(column: &FlatColumn) -> Box<dyn PlainDecoder> {
         Box::new(Numbers { values: Vec::new(), convert })
     }
     // Floats and unsigned integers have the bits of the signed integers.
-    match (column.storage, column.data_type.primitive_width()) {
+    match (column.storage, column.value_type.primitive_width()) {
         (Storage::Bits, _) => Box::new(Booleans(Vec::new())),
         (Storage::BigEndian(len), _) => Box::new(Decimals { values: Vec::new(), len }),
         (Storage::ByteArray, _) => {
-            let is_utf8 = column.data_type == DataType::Utf8View;
+            let is_utf8 = column.value_type == DataType::Utf8View;
             Box::new(ByteArrays { views: Vec::new(), pages: Vec::new(), is_utf8 })
         }
         (Storage::Number(4), Some(1)) => numbers(|bytes| i32::from_le_bytes(bytes) as i8),

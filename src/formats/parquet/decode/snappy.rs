@@ -10,7 +10,7 @@ use std::hint::select_unpredictable;
 
 use crate::common::cpu::with_best_instructions;
 
-/// The longest copy, and the number of bytes that the fast loop moves for any element.
+/// The longest copy, and the most bytes that the fast loop moves for an element.
 const STEP: usize = 64;
 /// What the fast loop needs after the start of an element, in the input and in the output.
 const MARGIN: usize = STEP + 16;
@@ -87,7 +87,12 @@ fn decode_short_elements<'a>(input: &'a [u8], output: &mut Vec<u8>, len: usize) 
             let from = select_unpredictable(is_literal, literal, copied);
             // SAFETY: `STEP` bytes at either source and at the target lie within their
             // allocations. The first `count` of them are initialized, because `count <= offset`.
-            unsafe { std::ptr::copy(from, target.add(written), STEP) };
+            unsafe {
+                std::ptr::copy(from, target.add(written), STEP / 2);
+                if count > STEP / 2 {
+                    std::ptr::copy(from.add(STEP / 2), target.add(written).add(STEP / 2), STEP / 2);
+                }
+            }
         }
         written = written.wrapping_add(count);
         let literal_len = (tag >> 2).wrapping_add(1);

@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use datafusion::arrow::array::{
-    ArrayRef, BooleanArray, Decimal128Array, Int64Array, RecordBatch, StringArray, UInt32Array,
+    ArrayRef, BooleanArray, Decimal128Array, Int64Array, ListArray, RecordBatch, StringArray,
+    UInt32Array,
 };
+use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::compute::{cast, take};
-use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
 use parquet::arrow::ArrowWriter;
 use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 use parquet::basic::{Compression, Encoding};
@@ -107,8 +109,28 @@ fn random_column(random: &mut Random) -> (ArrayRef, Vec<Encoding>) {
     }
 }
 
+/// Splits values into lists, among which are empty and NULL ones.
+fn random_lists(random: &mut Random, values: ArrayRef) -> ArrayRef {
+    let (mut lens, mut left, longest) = (Vec::new(), values.len(), random.pick(&[2, 5, 400]));
+    while left > 0 {
+        lens.push(random.below(longest).min(left));
+        left -= lens[lens.len() - 1];
+    }
+    let nulls = (random.below(2) == 0)
+        .then(|| lens.iter().map(|len| *len > 0 || random.below(2) == 0).collect());
+    let item = Field::new(
+        "item",
+        values.data_type().clone(),
+        values.null_count() > 0 || random.below(2) == 0,
+    );
+    Arc::new(ListArray::new(Arc::new(item), OffsetBuffer::from_lengths(lens), values, nulls))
+}
+
 fn random_file(random: &mut Random, codecs: &[Compression]) -> Bytes {
-    let (column, mut encodings) = random_column(random);
+    let (mut column, mut encodings) = random_column(random);
+    if random.below(3) == 0 {
+        column = random_lists(random, column);
+    }
     encodings.extend([Encoding::PLAIN; 2]);
     let is_optional = column.null_count() > 0 || random.below(2) == 0;
     let batch =
@@ -146,7 +168,7 @@ fn read_selections(
         .expect("rows")
         .expect("decodes");
     let column = FlatColumn::new(&metadata, 0, all.column(0).data_type()).expect("supported");
-    let expected = cast(all.column(0), &column.data_type).expect("casts");
+    let expected = cast(all.column(0), &column.data_type()).expect("casts");
     let (mut reader, mut start) = (ColumnReader::new(&column, metadata.row_group(0)), 0);
     while start < expected.len() {
         let len = (1 + random.below(900)).min(expected.len() - start);
