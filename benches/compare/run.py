@@ -2,14 +2,14 @@
 """Side by side: swath and its peers on the same files, in turn, medians and ratios.
 
     python3 -m venv /tmp/peers
-    /tmp/peers/bin/pip install duckdb chdb polars datafusion pyarrow tpchgen-cli duckdb-cli
+    /tmp/peers/bin/pip install duckdb chdb polars datafusion pyarrow tpchgen-cli duckdb-cli duckdb-extension-tpcds
     PATH=/tmp/peers/bin:$PATH python3 benches/compare/run.py clickbench --form parquet --swath target/release/swath
 
-Suites: clickbench, everyday, h2o, 1brc, tpch, wide (16 columns), small (10,000 files). The data is made once.
-Answers are compared before times are shown.
+Suites: clickbench, everyday, everyday-held-out, h2o, 1brc, tpcds, tpch, wide (16 columns), small (10,000 files).
+The data is made once. Answers are compared before times are shown.
 
 Modes:
-  first    swath as a fresh process each time, by its own timer; peers in a session (the default)
+  first    the first statement of a fresh process, for every engine (the default)
   session  each engine has answered the statement once; times are of the statement
   cold     the files are not in the page cache, each engine is a fresh process; times are of the statement
   process  the whole command, start and all: swath, with what earlier runs kept, and DuckDB's shell
@@ -61,7 +61,7 @@ def normal(rows):
 
 def data(suite, size, form):
     make = suites.SUITES[suite][1]
-    folder = os.path.join(tempfile.gettempdir(), f"swath-{suite}-{size}-{form}")
+    folder = os.path.join(tempfile.gettempdir(), f"swath-{suite.removesuffix('-held-out')}-{size}-{form}")
     done = os.path.join(folder, ".done")
     if not os.path.exists(done):
         os.makedirs(folder, exist_ok=True)

@@ -6,6 +6,7 @@ import subprocess
 import clickbench
 import everyday
 import everyday_data
+import everyday_held_out
 import tpcds
 from question import Question
 
@@ -187,6 +188,7 @@ def make_small(folder, count, form):
 SUITES = {
     "clickbench": (clickbench.questions, clickbench.make, 10_000_000),
     "everyday": (everyday.questions, everyday_data.make, 5_000_000),
+    "everyday-held-out": (everyday_held_out.questions, everyday_data.make, 5_000_000),
     "h2o": (h2o, make_h2o, 10_000_000),
     "1brc": (one_billion, make_one_billion, 100_000_000),
     "tpcds": (tpcds.questions, tpcds.make, 1),
