@@ -1,6 +1,5 @@
 //! The RLE/bit-packing hybrid encoding, which holds dictionary codes, definition levels and booleans.
 
-use datafusion::arrow::array::BooleanBufferBuilder;
 use datafusion::arrow::buffer::BooleanBuffer;
 
 use super::unpack::{unpack, value_at};
@@ -35,7 +34,7 @@ impl HybridDecoder {
     }
 
     /// Consumes up to `count` values of one run, and returns them with their count.
-    #[inline]
+    #[inline(always)]
     fn next(&mut self, bytes: &[u8], count: usize) -> Decoding<(Run, usize)> {
         while self.left == 0 {
             self.start_run(bytes)?;
@@ -48,20 +47,24 @@ impl HybridDecoder {
         Ok((run, count))
     }
 
+    #[inline(always)]
     fn start_run(&mut self, bytes: &[u8]) -> Decoding<()> {
         let header = read_varint(bytes, &mut self.position)?;
         let count = (header >> 1).min(u32::MAX.into()) as usize;
         let (start, width) = (self.position, self.width as usize);
         if header & 1 == 0 {
-            self.position += width.div_ceil(8);
-            let value = bytes.get(start..self.position).ok_or(TRUNCATED)?;
-            let value = value.iter().rev().fold(0, |value, byte| value << 8 | u32::from(*byte));
+            self.position = start.wrapping_add(width.div_ceil(8));
+            if self.position > bytes.len() {
+                return Err(TRUNCATED);
+            }
+            let value = value_at(&bytes[start..], 0, self.width.next_multiple_of(8));
             (self.run, self.left) = (Run::Repeated(value), count);
         } else {
+            let (len, available) = (count.saturating_mul(width), bytes.len() - start);
+            self.position += len.min(available);
             // Some writers do not pad the last run.
-            let len = count.saturating_mul(width).min(bytes.len() - start);
-            self.position += len;
-            self.left = (len * 8).checked_div(width).unwrap_or(count.saturating_mul(8));
+            self.left =
+                if len <= available { count.saturating_mul(8) } else { available * 8 / width };
             self.run = Run::Packed { start, next: 0 };
         }
         Ok(())
@@ -121,16 +124,31 @@ impl HybridDecoder {
 /// Decodes `count` values of one bit; `None` if all are set.
 pub(super) fn read_bits(bytes: &[u8], count: usize) -> Decoding<Option<BooleanBuffer>> {
     let mut decoder = HybridDecoder::new(1, 0)?;
-    let mut bits = BooleanBufferBuilder::new(0);
-    while bits.len() < count {
-        match decoder.next(bytes, count - bits.len())? {
-            (Run::Repeated(1), len) if len == count => return Ok(None),
-            (Run::Repeated(value @ (0 | 1)), len) => bits.append_n(len, value == 1),
-            (Run::Repeated(_), _) => return Err(Failure::Malformed("a level is out of range")),
-            (Run::Packed { start, next }, len) => {
-                bits.append_packed_range(next..next + len, &bytes[start..]);
-            }
+    let (mut words, mut done) = (Vec::<u64>::new(), 0);
+    while done < count {
+        let (run, len) = decoder.next(bytes, count - done)?;
+        match run {
+            Run::Repeated(1) if len == count => return Ok(None),
+            Run::Repeated(2..) => return Err(Failure::Malformed("a level is out of range")),
+            _ if done == 0 => words.resize(count / 64 + 2, 0),
+            _ => {}
         }
+        // At most 32 values at a time, which lie in two words.
+        for offset in (0..len).step_by(32) {
+            let width = len.wrapping_sub(offset).min(32) as u32;
+            let bits = match run {
+                Run::Repeated(value) => value.wrapping_neg() >> 32_u32.wrapping_sub(width),
+                Run::Packed { start, next } => {
+                    value_at(&bytes[start..], next.wrapping_add(offset), width)
+                }
+            };
+            let at = done.wrapping_add(offset);
+            let shifted = u128::from(bits) << (at % 64);
+            words[at / 64] |= (shifted as u64).to_le();
+            words[at / 64 + 1] = ((shifted >> 64) as u64).to_le();
+        }
+        done += len;
     }
-    Ok(Some(bits.finish()).filter(|bits| bits.count_set_bits() < count))
+    Ok(Some(BooleanBuffer::new(words.into(), 0, count))
+        .filter(|bits| bits.count_set_bits() < count))
 }

@@ -129,7 +129,7 @@ impl FlatColumn {
 #[derive(Debug)]
 enum Failure {
     Malformed(&'static str),
-    Other(Error),
+    Other(Box<Error>),
 }
 
 type Decoding<T> = Result<T, Failure>;
@@ -138,13 +138,13 @@ const TRUNCATED: Failure = Failure::Malformed("a page has fewer values than it d
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
-        Failure::Other(error)
+        Failure::Other(Box::new(error))
     }
 }
 
 impl From<datafusion::arrow::error::ArrowError> for Failure {
     fn from(error: datafusion::arrow::error::ArrowError) -> Self {
-        Failure::Other(datafusion::error::DataFusionError::from(error).into())
+        Error::from(datafusion::error::DataFusionError::from(error)).into()
     }
 }
 
@@ -152,13 +152,24 @@ impl Failure {
     fn in_file(self, file_name: &str) -> Error {
         match self {
             Failure::Malformed(cause) => undecodable(file_name, cause),
-            Failure::Other(error) => error,
+            Failure::Other(error) => *error,
         }
     }
 }
 
 /// Reads an unsigned LEB128 number at `position`, and advances it.
+#[inline(always)]
 fn read_varint(bytes: &[u8], position: &mut usize) -> Decoding<u64> {
+    match bytes.get(*position) {
+        Some(byte @ ..0x80) => {
+            *position = position.wrapping_add(1);
+            Ok(u64::from(*byte))
+        }
+        _ => read_long_varint(bytes, position),
+    }
+}
+
+fn read_long_varint(bytes: &[u8], position: &mut usize) -> Decoding<u64> {
     let mut number = 0;
     for shift in (0..u64::BITS).step_by(7) {
         let Some(byte) = bytes.get(*position) else { break };
