@@ -4,10 +4,10 @@
 //! A task aggregates into its local table while that reduces the number of rows. After that the
 //! table stops growing and accepts only rows of groups that it already has, as long as there are
 //! many such rows: these are the frequent keys. All other rows are partitioned to the shared
-//! tables, where they are buffered until the input ends. If instead the rows of a key lie together, as
-//! in sorted files, the task goes on with one small table after another. What a task still holds at that point goes
-//! to the reduce side, whose tasks share the work evenly even if one task of the map side saw most
-//! of the rows.
+//! tables, where they are buffered until the input ends, unless their groups take less memory than
+//! they do. If instead the rows of a key lie together, as in sorted files, the task goes on with one
+//! small table after another. What a task still holds at the end goes to the reduce side, whose
+//! tasks share the work evenly even if one task of the map side saw most of the rows.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -26,6 +26,7 @@ use parking_lot::Mutex;
 use super::partitioning::{HashPartitions, chunks, ranges};
 use super::spill::{self, SpillContext, SpillWriter};
 use super::table::{Finished, Rows, Table, TableReservation};
+use super::top_keys::KeyBound;
 use crate::exec::YieldTimer;
 
 /// Shared tables, about, where tasks leave the groups that they have made, ...
@@ -51,11 +52,15 @@ const CLUSTER_TABLE_GROUPS: usize = 100_000;
 /// Rows are dealt to parts so many at a time, which the cache holds: a few less than a power of two, for which the
 /// allocator would take a block a quarter longer.
 const ROWS_DEALT: usize = 15 << 13;
+/// Rows with long strings are partitioned when they have this size, so that those are still in the cache.
+const BYTES_DEALT: usize = 10 << 20;
+/// The partition that never buffers rows. It is a sample that shows how much grouping saves.
+const SAMPLE_PART: usize = 0;
 /// So many batches wait to be dealt before they are made one.
 const BATCHES_APART_MAX: usize = 256;
 /// As many pieces of rows, as they are dealt, are added to a table at once.
 const PIECES_AT_ONCE: usize = 32;
-/// Rows that take less memory than this, all parts together, wait until all have come.
+/// Rows that are smaller than their groups are buffered up to this size, all partitions together.
 const WAITING_MIN_BYTES: usize = 1 << 30;
 
 /// What all tasks share.
@@ -63,6 +68,7 @@ pub(super) struct Aggregation {
     context: Arc<SpillContext>,
     /// Tasks of the reduce side.
     into: usize,
+    bound: Option<KeyBound>,
     /// Made when the first groups come.
     shared: Mutex<Option<Arc<Shared>>>,
     /// What tasks that have come to their end have left.
@@ -147,8 +153,20 @@ struct Shared {
     parts: HashPartitions,
     /// Each until it is taken.
     tables: Vec<Mutex<Option<Part>>>,
-    /// Rows of a part wait until they take so many bytes, and more than its table.
-    waiting_min_bytes: usize,
+    /// Whether the groups of [`SAMPLE_PART`] take less memory than their rows did.
+    groups_are_smaller: AtomicBool,
+}
+
+impl Shared {
+    /// How many bytes of rows a partition may buffer.
+    fn buffer_bytes(&self, idx: usize, part: &Part, has_long_strings: bool) -> usize {
+        match self.groups_are_smaller.load(Ordering::Relaxed) {
+            _ if idx == SAMPLE_PART => 0,
+            true if has_long_strings => 0,
+            true => part.table.groups.size(),
+            false => part.table.groups.size().max(WAITING_MIN_BYTES / self.parts.count()),
+        }
+    }
 }
 
 /// The groups of some hashes, and rows that have still to be added to them.
@@ -159,6 +177,8 @@ struct Part {
     table: Table,
     rows: Vec<Piece>,
     rows_bytes: usize,
+    /// The size of all rows so far, including those in the table.
+    received_bytes: usize,
     rows_held: TableReservation,
     /// What tables of other parts have had: a table that has to grow moves all that it has.
     likely: Arc<Mutex<Lens>>,
@@ -191,15 +211,16 @@ impl Part {
         let table = Table::new(&context.spec, &context.memory)?;
         let rows_held = TableReservation::new(&context.memory);
         let likely = Arc::clone(likely);
-        Ok(Part { table, rows: Vec::new(), rows_bytes: 0, rows_held, likely })
+        Ok(Part { table, rows: Vec::new(), rows_bytes: 0, received_bytes: 0, rows_held, likely })
     }
 
     /// Takes in rows; false if there is too little memory.
-    fn push(&mut self, rows: Piece, bytes: usize, waiting_min_bytes: usize) -> Result<bool> {
+    fn push(&mut self, rows: Piece, bytes: usize, buffer_bytes: usize) -> Result<bool> {
+        self.received_bytes += bytes;
         self.rows_bytes += bytes;
         self.rows.push(rows);
         let mut has_room = self.rows_held.set(self.rows_bytes);
-        if self.rows_bytes > waiting_min_bytes.max(self.table.groups.size()) {
+        if self.rows_bytes > buffer_bytes {
             self.add_up(|_| {
                 has_room = false;
                 Ok(())
@@ -244,10 +265,11 @@ impl Part {
 
 impl Aggregation {
     /// A run for so many tasks of the reduce side.
-    pub(super) fn new(context: Arc<SpillContext>, into: usize) -> Self {
+    pub(super) fn new(context: Arc<SpillContext>, into: usize, bound: Option<KeyBound>) -> Self {
         Aggregation {
             context,
             into,
+            bound,
             shared: Mutex::default(),
             left: Mutex::default(),
             is_short: AtomicBool::new(false),
@@ -272,8 +294,8 @@ impl Aggregation {
         let likely = Arc::default();
         let part = |_| Ok(Mutex::new(Some(Part::new(&self.context, &likely)?)));
         let tables = (0..parts.count()).map(part).collect::<Result<_>>()?;
-        let waiting_min_bytes = WAITING_MIN_BYTES / parts.count();
-        Ok(Arc::clone(shared.insert(Arc::new(Shared { parts, tables, waiting_min_bytes }))))
+        let groups_are_smaller = AtomicBool::new(false);
+        Ok(Arc::clone(shared.insert(Arc::new(Shared { parts, tables, groups_are_smaller }))))
     }
 
     fn is_short(&self) -> bool {
@@ -314,7 +336,21 @@ impl Aggregation {
             self.leave(table)?;
             self.answers(&self.done()?, 0, &schema)?
         };
+        let batches = self.complete_groups(batches);
         Ok(batches.inspect_ok(move |batch| metrics.record_output(batch.num_rows())).boxed())
+    }
+
+    /// Removes the groups of which a [`KeyBound`] may have dropped rows.
+    pub(super) fn complete_groups(
+        self: &Arc<Self>,
+        batches: BoxStream<'static, Result<RecordBatch>>,
+    ) -> BoxStream<'static, Result<RecordBatch>> {
+        let aggregation = Arc::clone(self);
+        let filter = move |batch: Result<RecordBatch>| match &aggregation.bound {
+            Some(bound) => bound.filter_groups(batch?),
+            None => batch,
+        };
+        batches.map(filter).boxed()
     }
 
     /// Groups rows; what is returned has still to be left to the reduce side.
@@ -331,12 +367,18 @@ impl Aggregation {
         let mut frequent = Frequent::new(keeps_row_order);
         // The rows that the table took in before it was frozen.
         let (mut table_rows, mut is_clustered) = (0, false);
-        let mut waiting = Vec::new();
+        let (mut waiting, mut waiting_bytes) = (Vec::new(), 0);
         let mut pace = YieldTimer::new();
         while let Some(batch) = input.try_next().await? {
             pace.rest().await;
             let _timer = metrics.elapsed_compute().timer();
-            let rows = self.context.spec.look_at(&batch)?;
+            let mut rows = self.context.spec.look_at(&batch)?;
+            if let Some(bound) = &self.bound {
+                rows = bound.filter_rows(rows, table.groups.len())?;
+                if rows.len() == 0 {
+                    continue;
+                }
+            }
             if self.is_short() {
                 if std::mem::take(&mut passes) {
                     metrics.record_output(self.spill(&mut table)?);
@@ -352,8 +394,12 @@ impl Aggregation {
             if passes {
                 let rows = frequent.take_in(&mut table, rows)?;
                 metrics.record_output(rows.len());
+                waiting_bytes += rows.size().total();
                 waiting.push(rows);
-                if waiting.iter().map(Rows::len).sum::<usize>() >= ROWS_DEALT {
+                if waiting_bytes >= BYTES_DEALT
+                    || waiting.iter().map(Rows::len).sum::<usize>() >= ROWS_DEALT
+                {
+                    waiting_bytes = 0;
                     self.pass(task, &mut waiting, &mut pace).await?;
                 } else if waiting.len() >= BATCHES_APART_MAX {
                     // Few rows are left of each.
@@ -461,11 +507,14 @@ impl Aggregation {
             return Ok(());
         }
         let rows = Rows::concat(&std::mem::take(waiting))?;
-        let Shared { parts, tables, waiting_min_bytes } = &*self.shared(true)?;
+        let shared = self.shared(true)?;
+        let Shared { parts, tables, .. } = &*shared;
         let (order, ends) = parts.order(&self.context.spec.hashes(&rows)?);
         let ranges: Vec<_> = ranges(&ends).collect();
         let rows = Arc::new(rows.pick(&order)?);
-        let row_bytes = rows.size() / rows.len().max(1);
+        let size = rows.size();
+        let row_bytes = size.total() / rows.len().max(1);
+        let has_long_strings = size.long_strings > 2 * size.fixed;
         // Each task begins elsewhere, and comes back later to what another one is at.
         let first = task * parts.per_task % parts.count();
         let mut to_do: Vec<usize> = (first..parts.count()).chain(0..first).collect();
@@ -487,7 +536,12 @@ impl Aggregation {
                 };
                 let piece = Piece { all: Arc::clone(&rows), range: ranges[idx].clone() };
                 let bytes = row_bytes * piece.range.len();
-                self.note(part.push(piece, bytes, *waiting_min_bytes)?);
+                let buffer_bytes = shared.buffer_bytes(idx, part, has_long_strings);
+                self.note(part.push(piece, bytes, buffer_bytes)?);
+                if idx == SAMPLE_PART {
+                    let are_smaller = part.table.groups.size() < part.received_bytes;
+                    shared.groups_are_smaller.store(are_smaller, Ordering::Relaxed);
+                }
             }
             waits = to_do.len() == count;
         }

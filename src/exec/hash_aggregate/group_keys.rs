@@ -19,6 +19,7 @@ use super::hash_index::{HashIndex, STRIDE, UNKNOWN};
 use super::partitioning::Exchange;
 use super::perfect_hash::{Bits, PerfectHash};
 use super::string_interner::StringInterner;
+use crate::common::cpu::with_best_instructions;
 
 const WORD_BITS: u32 = u64::BITS;
 /// So many groups are made columns of at once to be hashed.
@@ -305,48 +306,73 @@ impl GroupKeys {
     }
 }
 
-/// Calls `take` with each row and the bits of its value, of long values a word of them; 0 for NULL.
+/// Sets the bits of each row's value in a word of its key.
 #[inline]
-fn each_value(column: &ArrayRef, word: usize, mut take: impl FnMut(usize, u64)) -> Result<()> {
-    let nulls = column.nulls().filter(|nulls| nulls.null_count() > 0);
-    macro_rules! each {
-        ($type:ty, $bits:expr) => {{
-            let data = column.to_data();
-            let values = &data.buffers()[0].typed_data::<$type>()[data.offset()..];
-            let values = values[..column.len()].iter().map(|value| $bits(*value)).enumerate();
-            match nulls {
-                None => values.for_each(|(row, bits)| take(row, bits)),
-                Some(nulls) => values.for_each(|(row, bits)| {
-                    take(row, if nulls.is_valid(row) { bits } else { 0 });
-                }),
+fn add_bits<T: Copy, const N: usize>(
+    keys: &mut [[u64; N]],
+    values: &[T],
+    bits: impl Fn(T) -> u64,
+    word: usize,
+    shift: u32,
+) {
+    with_best_instructions(
+        #[inline(always)]
+        move || {
+            let word = word.min(N - 1);
+            for (key, value) in keys.iter_mut().zip(values) {
+                key[word] |= bits(*value).wrapping_shl(shift);
             }
-        }};
+        },
+    );
+}
+
+/// Packs a column, or one `half` of a 128-bit column, into a word of the keys; NULL is packed as 0.
+fn add_values<const N: usize>(
+    keys: &mut [[u64; N]],
+    column: &ArrayRef,
+    half: u32,
+    word: usize,
+    shift: u32,
+) -> Result<()> {
+    let data = column.to_data();
+    macro_rules! add {
+        ($type:ty, $bits:expr) => {
+            add_bits(
+                keys,
+                &data.buffers()[0].typed_data::<$type>()[data.offset()..],
+                $bits,
+                word,
+                shift,
+            )
+        };
     }
-    match column.data_type() {
-        DataType::Boolean => {
-            let values = column.as_boolean();
-            for row in 0..values.len() {
-                take(row, u64::from(values.is_valid(row) && values.value(row)));
-            }
+    let width = width_of(column.data_type()).unwrap_or(0).min(WORD_BITS);
+    match (column.data_type(), width) {
+        (DataType::Boolean, _) => {
+            column
+                .as_boolean()
+                .values()
+                .set_indices()
+                .for_each(|row| keys[row][word] |= 1 << shift);
         }
         // Both zeros are one.
-        DataType::Float32 => {
-            each!(f32, |value: f32| if value == 0.0 { 0 } else { u64::from(value.to_bits()) });
+        (DataType::Float32, _) => {
+            add!(f32, |value: f32| if value == 0.0 { 0 } else { u64::from(value.to_bits()) });
         }
-        DataType::Float64 => {
-            each!(f64, |value: f64| if value == 0.0 { 0 } else { value.to_bits() });
+        (DataType::Float64, _) => {
+            add!(f64, |value: f64| if value == 0.0 { 0 } else { value.to_bits() });
         }
-        DataType::Decimal128(..) => {
-            let shift = word as u32 * WORD_BITS;
-            each!(i128, |value: i128| (value >> shift) as u64);
-        }
-        other => match width_of(other) {
-            Some(8) => each!(u8, u64::from),
-            Some(16) => each!(u16, u64::from),
-            Some(32) => each!(u32, u64::from),
-            Some(64) => each!(u64, |value: u64| value),
-            _ => return internal_err!("cannot pack a group key of type {other}"),
-        },
+        (DataType::Decimal128(..), _) if half == 0 => add!(i128, |value: i128| value as u64),
+        (DataType::Decimal128(..), _) => add!(i128, |value: i128| (value >> WORD_BITS) as u64),
+        (_, 8) => add!(u8, u64::from),
+        (_, 16) => add!(u16, u64::from),
+        (_, 32) => add!(u32, u64::from),
+        (_, 64) => add!(u64, |value: u64| value),
+        (other, _) => return internal_err!("cannot pack a group key of type {other}"),
+    }
+    if let Some(valid) = column.nulls().filter(|nulls| nulls.null_count() > 0) {
+        let others = !(u64::MAX >> (WORD_BITS - width) << shift);
+        (!valid.inner()).set_indices().for_each(|row| keys[row][word] &= others);
     }
     Ok(())
 }
@@ -402,27 +428,20 @@ impl<const N: usize> Packed<N> {
         for (idx, (column, array)) in places.iter_mut().zip(columns).enumerate() {
             match &mut column.place {
                 Place::Bits { word, shift, .. } => {
-                    let (word, shift) = (*word, *shift);
-                    each_value(array, 0, |row, value| keys[row][word] |= value << shift)?;
+                    add_values(keys, array, 0, *word, *shift)?;
                 }
                 Place::TwoWords { word } => {
-                    let word = *word;
-                    each_value(array, 0, |row, value| keys[row][word] = value)?;
-                    each_value(array, 1, |row, value| keys[row][word + 1] = value)?;
+                    add_values(keys, array, 0, *word, 0)?;
+                    add_values(keys, array, 1, *word + 1, 0)?;
                 }
                 Place::Text { texts, word, shift } => {
-                    let (word, shift) = (*word, *shift);
                     let numbers = texts.intern(array.as_string_view())?;
-                    for (key, number) in keys.iter_mut().zip(numbers) {
-                        key[word] |= u64::from(*number) << shift;
-                    }
+                    add_bits(keys, numbers, u64::from, *word, *shift);
                 }
             }
             if let Some(valid) = array.nulls().filter(|nulls| nulls.null_count() > 0) {
                 nulls.resize(row_count, 0);
-                for (marks, is_valid) in nulls.iter_mut().zip(valid) {
-                    *marks |= u64::from(!is_valid) << idx;
-                }
+                (!valid.inner()).set_indices().for_each(|row| nulls[row] |= 1 << idx);
             }
         }
         Ok(())
@@ -522,6 +541,12 @@ impl<const N: usize> Packed<N> {
                     *candidate = if is_it { *candidate } else { 0 };
                 }
             }
+            if !candidates.contains(&0) {
+                for (group, candidate) in groups.iter_mut().zip(&*candidates) {
+                    *group = candidate.wrapping_sub(1) as usize;
+                }
+                continue;
+            }
             let mut previous = 0;
             for (idx, (group, candidate)) in groups.iter_mut().zip(&*candidates).enumerate() {
                 *group = match *candidate as usize {
@@ -554,16 +579,15 @@ impl<const N: usize> Packed<N> {
             && nulls == if self.nulls.is_empty() { 0 } else { self.nulls[group] }
     }
 
-    #[inline]
+    #[inline(always)]
     fn find_or_add(&mut self, key: &[u64; N], nulls: u64, hash: u64) -> Result<usize> {
-        if let Some(group) = self.slots.find(hash, |group| self.is_it(group, key, nulls)) {
-            return Ok(group as usize);
-        }
-        if self.is_frozen {
-            return Ok(UNKNOWN as usize);
-        }
+        let slot = match self.slots.probe(hash, |group| self.is_it(group, key, nulls)) {
+            Ok(group) => return Ok(group as usize),
+            Err(_) if self.is_frozen => return Ok(UNKNOWN as usize),
+            Err(slot) => slot,
+        };
         let group = self.keys.len();
-        self.slots.add(hash, group)?;
+        self.slots.add_at(slot, hash, group)?;
         self.keys.push(*key);
         if nulls != 0 || !self.nulls.is_empty() {
             self.nulls.resize(group, 0);

@@ -66,7 +66,7 @@ impl HashIndex {
     /// The first bits of a hash say where its slot is.
     #[inline]
     fn shift(&self) -> u32 {
-        u64::BITS - self.slots.len().trailing_zeros()
+        u64::BITS.wrapping_sub(self.slots.len().trailing_zeros())
     }
 
     /// An entry that may be the one, for each of at most [`STRIDE`] hashes.
@@ -75,8 +75,8 @@ impl HashIndex {
         let (shift, mask) = (self.shift(), self.slots.len() - 1);
         let slots = self.slots.as_slice();
         for (candidate, hash) in candidates.iter_mut().zip(hashes) {
-            let home = (*hash >> shift) as usize & mask;
-            let (first, second) = (slots[home], slots[(home + 1) & mask]);
+            let home = hash.wrapping_shr(shift) as usize & mask;
+            let (first, second) = (slots[home], slots[home.wrapping_add(1) & mask]);
             // With branches the processor would wait for one slot after the other.
             let is_it = |slot: u64| (slot ^ hash) & UPPER == 0;
             let second = select_unpredictable(is_it(second), second as u32, 0);
@@ -87,16 +87,23 @@ impl HashIndex {
     /// The entry of that hash which is the one.
     #[inline]
     pub(crate) fn find(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Option<u32> {
-        let mut at = (hash >> self.shift()) as usize;
+        self.probe(hash, is_it).ok()
+    }
+
+    /// The entry of that hash which is the one, or else the slot for [`HashIndex::add_at`].
+    #[inline]
+    pub(super) fn probe(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Result<u32, usize> {
+        let (mut at, mask) = ((hash >> self.shift()) as usize, self.slots.len().wrapping_sub(1));
         loop {
             let slot = self.slots[at];
             if slot == 0 {
-                return None;
+                return Err(at);
             }
-            if (slot ^ hash) & UPPER == 0 && is_it((slot & !UPPER) as usize - 1) {
-                return Some(slot as u32 - 1);
+            let number = (slot as u32).wrapping_sub(1);
+            if (slot ^ hash) & UPPER == 0 && is_it(number as usize) {
+                return Ok(number);
             }
-            at = (at + 1) & (self.slots.len() - 1);
+            at = at.wrapping_add(1) & mask;
         }
     }
 
@@ -106,7 +113,13 @@ impl HashIndex {
     /// If there are too many.
     #[inline]
     pub(crate) fn add(&mut self, hash: u64, number: usize) -> Result<()> {
-        self.put((hash & UPPER) | u64::from((number as u32).wrapping_add(1)));
+        self.add_at(self.free_slot(hash), hash, number)
+    }
+
+    /// Adds an entry in the slot that a probe for its hash has just ended at.
+    #[inline]
+    pub(super) fn add_at(&mut self, at: usize, hash: u64, number: usize) -> Result<()> {
+        self.slots[at] = (hash & UPPER) | u64::from((number as u32).wrapping_add(1));
         self.taken = self.taken.wrapping_add(1);
         let spare = if self.are_far() { SPARE_FAR } else { SPARE_NEAR };
         if self.taken.wrapping_mul(spare) > self.slots.len() { self.grow() } else { Ok(()) }
@@ -131,16 +144,19 @@ impl HashIndex {
             old[count] = slot;
             count = count.wrapping_add(usize::from(slot != 0));
         }
-        old[..count].iter().for_each(|slot| self.put(*slot));
+        for entry in &old[..count] {
+            let at = self.free_slot(*entry);
+            self.slots[at] = *entry;
+        }
     }
 
-    /// Puts an entry into a slot; the upper half of a hash is enough to find it.
+    /// The slot for a new entry; the upper half of a hash is enough to find it.
     #[inline]
-    fn put(&mut self, entry: u64) {
-        let mut at = (entry >> self.shift()) as usize;
+    fn free_slot(&self, hash: u64) -> usize {
+        let mut at = (hash >> self.shift()) as usize;
         while self.slots[at] != 0 {
             at = (at + 1) & (self.slots.len() - 1);
         }
-        self.slots[at] = entry;
+        at
     }
 }

@@ -30,6 +30,7 @@ use datafusion::physical_plan::metrics::{
     BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, SpillMetrics,
 };
 use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     ChildStats, DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties,
@@ -49,6 +50,7 @@ mod perfect_hash;
 mod spill;
 mod string_interner;
 mod table;
+mod top_keys;
 
 use super::{YieldTimer, phase};
 use crate::functions::aggregate::grouped;
@@ -59,6 +61,7 @@ use group_keys::GroupKeys;
 use partitioning::Exchange;
 use spill::SpillContext;
 use table::{GroupingSpec, Table};
+use top_keys::{KeyBound, TopKeys};
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -86,6 +89,7 @@ pub(crate) struct HashAggregateExec {
     template: Arc<Template>,
     /// A [`PartialHashAggregateExec`] if there is an exchange.
     input: Plan,
+    top_keys: Option<Arc<TopKeys>>,
     state: Arc<Mutex<State>>,
     metrics: ExecutionPlanMetricsSet,
 }
@@ -112,11 +116,14 @@ impl fmt::Debug for State {
     }
 }
 
-/// The operators for an aggregate, if they can stand for it.
+/// The operators for an aggregate, if they can stand for it, or for a top-N above those.
 ///
 /// # Errors
 /// Those of making DataFusion's.
 pub(crate) fn replacement(plan: &Plan) -> Result<Option<Plan>> {
+    if let Some(sort) = plan.downcast_ref::<SortExec>() {
+        return top_keys::push_down(plan, sort);
+    }
     let Some(whole) = plan.downcast_ref::<AggregateExec>() else { return Ok(None) };
     match whole.mode() {
         AggregateMode::FinalPartitioned => {
@@ -279,7 +286,38 @@ impl HashAggregateExec {
             None => input,
         };
         let metrics = ExecutionPlanMetricsSet::new();
-        Arc::new(HashAggregateExec { template, input, state: Arc::default(), metrics })
+        Arc::new(HashAggregateExec {
+            template,
+            input,
+            top_keys: None,
+            state: Arc::default(),
+            metrics,
+        })
+    }
+
+    fn with_top_keys(&self, top_keys: TopKeys) -> Plan {
+        Arc::new(HashAggregateExec {
+            template: Arc::clone(&self.template),
+            input: Arc::clone(&self.input),
+            top_keys: Some(Arc::new(top_keys)),
+            state: Arc::default(),
+            metrics: ExecutionPlanMetricsSet::new(),
+        })
+    }
+
+    /// A new execution for `into` tasks of the reduce side.
+    fn aggregation(
+        &self,
+        partition: usize,
+        into: usize,
+        context: &TaskContext,
+    ) -> Result<Arc<Aggregation>> {
+        let bound = self.top_keys.as_ref().map(|top| KeyBound::new(top, &self.template.partial));
+        Ok(Arc::new(Aggregation::new(
+            self.spill_context(partition, context),
+            into,
+            bound.transpose()?,
+        )))
     }
 
     /// The aggregate that it stands for.
@@ -329,7 +367,7 @@ impl HashAggregateExec {
         into: usize,
         context: &Arc<TaskContext>,
     ) -> Result<Started> {
-        let aggregation = Arc::new(Aggregation::new(self.spill_context(0, context), into));
+        let aggregation = self.aggregation(0, into, context)?;
         let drive = |task: usize| {
             let input = below.input.execute(task, Arc::clone(context))?;
             let metrics = BaselineMetrics::new(&below.metrics, task);
@@ -451,7 +489,14 @@ impl ExecutionPlan for HashAggregateExec {
             _ => return internal_err!("HashAggregateExec is separated from its partial phase"),
         };
         let metrics = ExecutionPlanMetricsSet::new();
-        Ok(Arc::new(HashAggregateExec { template, input, state: Arc::default(), metrics }))
+        let top_keys = self.top_keys.clone();
+        Ok(Arc::new(HashAggregateExec {
+            template,
+            input,
+            top_keys,
+            state: Arc::default(),
+            metrics,
+        }))
     }
 
     fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {
@@ -483,15 +528,15 @@ impl ExecutionPlan for HashAggregateExec {
         let metrics = BaselineMetrics::new(&self.metrics, partition);
         let Some(below) = self.input.downcast_ref::<PartialHashAggregateExec>() else {
             let input = self.input.execute(partition, Arc::clone(&context))?;
-            let aggregation =
-                Arc::new(Aggregation::new(self.spill_context(partition, &context), 1));
+            let aggregation = self.aggregation(partition, 1, &context)?;
             let batches = aggregation.alone(input, metrics, shared).try_flatten_stream().boxed();
             return Ok(Box::pin(cooperative(RecordBatchStreamAdapter::new(schema, batches))));
         };
         let Started { aggregation, outcome } = self.started(below, &context)?;
         let batches = async move {
             let done = outcome.await.map_err(DataFusionError::Shared)?;
-            let batches = aggregation.answers(&done, partition, &shared)?;
+            let batches =
+                aggregation.complete_groups(aggregation.answers(&done, partition, &shared)?);
             Ok(batches.inspect_ok(move |batch| metrics.record_output(batch.num_rows())))
         };
         let batches = RecordBatchStreamAdapter::new(schema, batches.try_flatten_stream().boxed());

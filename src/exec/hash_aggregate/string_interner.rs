@@ -85,11 +85,6 @@ impl Recent {
     /// The numbers of texts that are known, and the rows of those that are not.
     #[inline]
     fn look_up(&mut self, views: &[u128], numbers: &mut [u32; STRIDE], missed: &mut Vec<usize>) {
-        if self.pause > 0 {
-            self.pause = self.pause.saturating_sub(views.len());
-            missed.extend(0..views.len());
-            return;
-        }
         match self.views.len() {
             RECENT_COUNT => self.find::<RECENT_COUNT>(views, numbers, missed),
             _ => self.find::<RECENT_COUNT_MAX>(views, numbers, missed),
@@ -171,6 +166,34 @@ fn look_alike(one: u128, other: u128) -> bool {
     if one as u32 <= INLINE_MAX { one == other } else { one as u64 == other as u64 }
 }
 
+/// Replaces the hashes of the views that are not inline by those of their strings.
+fn hash_long_strings(rows: &StringViewArray, views: &[u128], hashes: &mut [u64; STRIDE]) {
+    let buffers = rows.data_buffers();
+    let (mut long, mut count) = ([0; STRIDE], 0_usize);
+    for (idx, view) in views.iter().enumerate() {
+        long[count % STRIDE] = idx as u16;
+        count = count.wrapping_add(usize::from(*view as u32 > INLINE_MAX));
+    }
+    let string = |idx: &u16| {
+        let view = views[usize::from(*idx)];
+        &buffers[(view >> 64) as u32 as usize][(view >> 96) as usize..][..view as u32 as usize]
+    };
+    // Hashing branches on the length, so it would wait for one cache miss after the other.
+    let ends = |string: &[u8]| string[0] ^ string[string.len() - 1];
+    black_box(long[..count].iter().fold(0, |sum, idx| sum ^ ends(string(idx))));
+    let state = RandomState::default();
+    for idx in &long[..count] {
+        hashes[usize::from(*idx)] = state.hash_one(string(idx));
+    }
+}
+
+/// Appends the number of each code; false if some have none yet.
+#[inline]
+fn translate(codes: &[u32], known: &[u32], numbers: &mut Vec<u32>) -> bool {
+    numbers.extend(codes.iter().map(move |code| known[*code as usize]));
+    !numbers.iter().fold(false, |any, number| any | (*number == UNUSED))
+}
+
 impl StringInterner {
     /// Bytes that are held.
     pub(super) fn size(&self) -> usize {
@@ -215,8 +238,7 @@ impl StringInterner {
             Some((dictionary, known)) if Arc::ptr_eq(&dictionary, &codes.dictionary) => known,
             _ => vec![UNUSED; codes.dictionary.len()],
         };
-        numbers.extend(codes.rows.iter().map(|code| known[*code as usize]));
-        if numbers.contains(&UNUSED) {
+        if !translate(&codes.rows, &known, numbers) {
             let (mut new, mut count) = (vec![0; numbers.len()], 0_usize);
             for code in codes.rows.iter() {
                 let number = &mut known[*code as usize];
@@ -231,7 +253,7 @@ impl StringInterner {
             for (code, number) in new.values().iter().zip(numbers.drain(..)) {
                 known[*code as usize] = number;
             }
-            numbers.extend(codes.rows.iter().map(|code| known[*code as usize]));
+            translate(&codes.rows, &known, numbers);
         }
         self.dictionary = Some((codes.dictionary, known));
         Ok(())
@@ -239,19 +261,40 @@ impl StringInterner {
 
     fn intern_values(&mut self, rows: &StringViewArray, all: &mut Vec<u32>) -> Result<()> {
         self.slots.prepare();
-        self.recent.turn_to(rows.data_buffers());
         let nulls = rows.nulls().filter(|nulls| nulls.null_count() > 0);
-        let mut numbers = [0; STRIDE];
+        // A pause ends only between arrays, because `Recent` is not told about these rows' blocks.
+        let is_paused = self.recent.pause > 0;
+        match is_paused {
+            true => self.recent.pause = self.recent.pause.saturating_sub(rows.len()),
+            false => self.recent.turn_to(rows.data_buffers()),
+        }
+        let (mut numbers, mut found) = ([0; STRIDE], [0; STRIDE]);
         let mut missed = Vec::with_capacity(STRIDE);
         for (stride, views) in rows.views().chunks(STRIDE).enumerate() {
             let start = stride * STRIDE;
+            if is_paused && nulls.is_none() {
+                self.find_all(rows, views, |idx| start.wrapping_add(idx), &mut numbers)?;
+                all.extend_from_slice(&numbers[..views.len()]);
+                continue;
+            }
             missed.clear();
-            self.recent.look_up(views, &mut numbers, &mut missed);
+            match is_paused {
+                true => missed.extend(0..views.len()),
+                false => self.recent.look_up(views, &mut numbers, &mut missed),
+            }
             if let Some(nulls) = nulls {
                 missed.retain(|row| nulls.is_valid(start + row));
             }
             if !missed.is_empty() {
-                self.find_all(rows, start, &missed, &mut numbers)?;
+                let views: Vec<u128> = missed.iter().map(|row| views[*row]).collect();
+                self.find_all(rows, &views, |idx| start.wrapping_add(missed[idx]), &mut found)?;
+                missed.iter().zip(found).for_each(|(row, number)| numbers[*row] = number);
+                if !is_paused {
+                    views
+                        .iter()
+                        .zip(found)
+                        .for_each(|(view, number)| self.recent.put(*view, number));
+                }
             }
             all.extend_from_slice(&numbers[..views.len()]);
         }
@@ -262,51 +305,44 @@ impl StringInterner {
         Ok(())
     }
 
-    /// Finds or adds the texts of some rows of a stride.
+    /// Finds or adds the strings of at most [`STRIDE`] views; `row_of` gives the row of each.
     fn find_all(
         &mut self,
         rows: &StringViewArray,
-        start: usize,
-        asked: &[usize],
+        views: &[u128],
+        row_of: impl Fn(usize) -> usize,
         numbers: &mut [u32; STRIDE],
     ) -> Result<()> {
-        let views = &rows.views()[start..];
-        let mut hashes = [0; STRIDE];
-        for (hash, row) in hashes.iter_mut().zip(asked) {
-            *hash = match views[*row] {
-                view if view as u32 <= INLINE_MAX => {
-                    mix(mix(HASH_START, view as u64), (view >> u64::BITS) as u64)
-                }
-                _ => RandomState::default().hash_one(rows.value(start + row)),
-            };
+        let (mut hashes, mut are_short) = ([0; STRIDE], true);
+        for (hash, view) in hashes.iter_mut().zip(views) {
+            *hash = mix(mix(HASH_START, *view as u64), (*view >> u64::BITS) as u64);
+            are_short &= *view as u32 <= INLINE_MAX;
         }
-        let mut candidates = [0; STRIDE];
-        self.slots.candidates(&hashes[..asked.len()], &mut candidates);
-        let candidates = &mut candidates[..asked.len()];
-        let are_short = asked.iter().all(|row| views[*row] as u32 <= INLINE_MAX);
+        if !are_short {
+            hash_long_strings(rows, views, &mut hashes);
+        }
+        self.slots.candidates(&hashes[..views.len()], numbers);
+        let numbers = &mut numbers[..views.len()];
+        // A candidate becomes its number if it is the string, and UNKNOWN if not.
         if are_short {
             let known = self.strings.views();
-            for (candidate, row) in candidates.iter_mut().zip(asked) {
-                let found = (*candidate as usize).saturating_sub(1);
-                let is_it = known.get(found).is_some_and(|known| *known == views[*row]);
-                *candidate = select_unpredictable(is_it, *candidate, 0);
+            for (number, view) in numbers.iter_mut().zip(views) {
+                let found = number.wrapping_sub(1);
+                let is_it = known.get(found as usize).is_some_and(|known| known == view);
+                *number = select_unpredictable(is_it, found, UNKNOWN);
             }
         } else {
-            if self.slots.are_far() {
-                self.touch(candidates);
-            }
-            for (candidate, row) in candidates.iter_mut().zip(asked) {
-                let is_it = *candidate != 0
-                    && self.is_it(*candidate as usize - 1, views[*row], rows, start + row);
-                *candidate = if is_it { *candidate } else { 0 };
+            self.touch(numbers);
+            for (idx, (number, view)) in numbers.iter_mut().zip(views).enumerate() {
+                let found = number.wrapping_sub(1);
+                let is_it = *number != 0 && self.is_it(found as usize, *view, rows, row_of(idx));
+                *number = if is_it { found } else { UNKNOWN };
             }
         }
-        for ((candidate, row), hash) in candidates.iter().zip(asked).zip(hashes) {
-            numbers[*row] = match *candidate {
-                0 => self.find_or_add(rows, start + row, hash)?,
-                found => found - 1,
-            };
-            self.recent.put(views[*row], numbers[*row]);
+        for (idx, (number, hash)) in numbers.iter_mut().zip(&hashes).enumerate() {
+            if *number == UNKNOWN {
+                *number = self.find_or_add(rows, row_of(idx), *hash)?;
+            }
         }
         Ok(())
     }
@@ -321,7 +357,10 @@ impl StringInterner {
         black_box(candidates.iter().fold(0, |sum, candidate| sum ^ view(candidate)));
         let first = |candidate| match self.strings.views()[found(candidate)] {
             view if view as u32 <= INLINE_MAX || view == NULL_VIEW => 0,
-            view => self.strings.long_string(view)[0],
+            view => {
+                let string = self.strings.long_string(view);
+                string[0] ^ string[string.len() / 2] ^ string[string.len() - 1]
+            }
         };
         black_box(candidates.iter().fold(0, |sum, candidate| sum ^ first(candidate)));
     }
@@ -357,14 +396,13 @@ impl StringInterner {
     #[inline(never)]
     fn find_or_add(&mut self, rows: &StringViewArray, row: usize, hash: u64) -> Result<u32> {
         let view = rows.views()[row];
-        if let Some(number) = self.slots.find(hash, |number| self.is_it(number, view, rows, row)) {
-            return Ok(number);
-        }
-        if self.is_frozen {
-            return Ok(UNKNOWN);
-        }
+        let slot = match self.slots.probe(hash, |number| self.is_it(number, view, rows, row)) {
+            Ok(number) => return Ok(number),
+            Err(_) if self.is_frozen => return Ok(UNKNOWN),
+            Err(slot) => slot,
+        };
         let number = self.strings.views().len();
-        self.slots.add(hash, number)?;
+        self.slots.add_at(slot, hash, number)?;
         self.strings.push(rows, row);
         Ok(number as u32)
     }

@@ -70,6 +70,20 @@ pub(super) struct Rows {
     filters: Vec<Option<BooleanArray>>,
 }
 
+/// The bytes that rows keep alive.
+#[derive(Debug, Default, Clone, Copy)]
+pub(super) struct RowsSize {
+    pub(super) fixed: usize,
+    /// Weighted by [`LONG_TEXT_WEIGHT`].
+    pub(super) long_strings: usize,
+}
+
+impl RowsSize {
+    pub(super) fn total(self) -> usize {
+        self.fixed + self.long_strings
+    }
+}
+
 /// A hash table of groups.
 pub(super) struct Groups {
     keys: GroupKeys,
@@ -210,19 +224,24 @@ impl Rows {
         self.keys.first().map_or(0, |key| key.len())
     }
 
+    pub(super) fn keys(&self) -> &[ArrayRef] {
+        &self.keys
+    }
+
     /// Bytes that the rows keep, about.
-    pub(super) fn size(&self) -> usize {
+    pub(super) fn size(&self) -> RowsSize {
         let arguments = self.arguments.iter().flatten().filter_map(|argument| match argument {
             ColumnarValue::Array(column) => Some(column),
             ColumnarValue::Scalar(_) => None,
         });
-        let size = |column: &ArrayRef| {
-            let fixed = column.to_data().get_slice_memory_size().unwrap_or(0);
-            let long =
-                column.as_string_view_opt().map_or(0, |texts| texts.total_buffer_bytes_used());
-            fixed + long * LONG_TEXT_WEIGHT
-        };
-        self.keys.iter().chain(arguments).map(size).sum()
+        let mut size = RowsSize::default();
+        for column in self.keys.iter().chain(arguments) {
+            size.fixed += column.to_data().get_slice_memory_size().unwrap_or(0);
+            let strings = column.as_string_view_opt().filter(|it| !it.data_buffers().is_empty());
+            size.long_strings +=
+                strings.map_or(0, |strings| strings.total_buffer_bytes_used() * LONG_TEXT_WEIGHT);
+        }
+        size
     }
 
     /// Many batches as one.
@@ -377,16 +396,17 @@ impl Groups {
     /// Adds the rows whose groups are there, once the table is frozen; returns the others.
     pub(super) fn update_known(&mut self, rows: Rows) -> Result<Rows> {
         self.keys.intern(&rows.keys, &mut self.row_groups)?;
-        let is_known = |group: &usize| *group != UNKNOWN as usize;
-        let known: BooleanBuffer = self.row_groups.iter().map(is_known).collect();
+        let groups = &mut self.row_groups[..];
+        let known =
+            BooleanBuffer::collect_bool(groups.len(), |row| groups[row] != UNKNOWN as usize);
         let known_count = known.count_set_bits();
         if known_count == 0 {
             return Ok(rows);
         }
-        let others = (0..).zip(&known).filter_map(|(row, is_known)| (!is_known).then_some(row));
-        let others = rows.pick(&UInt32Array::from_iter_values(others))?;
+        let others: Vec<u32> = (!&known).set_indices_u32().collect();
         // Any group will do for a row that does not count.
-        self.row_groups.iter_mut().filter(|group| !is_known(group)).for_each(|group| *group = 0);
+        others.iter().for_each(|row| groups[*row as usize] = 0);
+        let others = rows.pick(&others.into())?;
         let are_some = known_count < rows.len();
         self.add_up(&rows, are_some.then(|| BooleanArray::from(known)).as_ref())?;
         Ok(others)

@@ -21,6 +21,7 @@ use datafusion::logical_expr::{
 };
 
 use super::{avg, sum};
+use crate::common::cpu::with_best_instructions;
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::errors::wrong_argument_type;
 
@@ -243,7 +244,7 @@ impl Total {
     #[inline]
     pub(crate) fn add(&mut self, value: f64) {
         self.sum.add(value);
-        self.count += 1;
+        self.count = self.count.wrapping_add(1);
     }
 
     #[inline]
@@ -269,15 +270,10 @@ pub(crate) fn for_each(
     filter: Option<&BooleanArray>,
     mut take: impl FnMut(usize, f64),
 ) {
-    if values.null_count() == 0 && filter.is_none() {
-        for (row, value) in values.values().iter().enumerate() {
-            take(row, *value);
-        }
-        return;
-    }
-    let passes = |row: usize| filter.is_none_or(|filter| filter.is_valid(row) && filter.value(row));
-    for row in (0..values.len()).filter(|row| values.is_valid(*row) && passes(*row)) {
-        take(row, values.value(row));
+    let numbers = &values.values()[..];
+    match sum::counted_rows(values, filter) {
+        Some(rows) => rows.set_indices().for_each(|row| take(row, numbers[row])),
+        None => numbers.iter().enumerate().for_each(|(row, value)| take(row, *value)),
     }
 }
 
@@ -401,9 +397,20 @@ impl GroupsAccumulator for CompensatedGroupsAccumulator {
         group_count: usize,
     ) -> Result<()> {
         self.totals.resize(group_count, Total::default());
-        for_each(values[0].as_primitive(), filter, |row, value| {
-            self.totals[group_indices[row]].add(value);
-        });
+        let (values, totals) = (values[0].as_primitive::<Float64Type>(), &mut self.totals[..]);
+        if values.null_count() > 0 || filter.is_some() {
+            for_each(values, filter, move |row, value| totals[group_indices[row]].add(value));
+            return Ok(());
+        }
+        let rows = group_indices.iter().zip(&values.values()[..]);
+        with_best_instructions(
+            #[inline(always)]
+            move || {
+                for (group, value) in rows {
+                    totals[*group].add(*value);
+                }
+            },
+        );
         Ok(())
     }
 

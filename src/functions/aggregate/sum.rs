@@ -203,21 +203,19 @@ pub(crate) fn for_each_value(
     filter: Option<&BooleanArray>,
     mut take: impl FnMut(usize, i128) -> Result<()>,
 ) -> Result<()> {
-    let passes = |row: usize| filter.is_none_or(|filter| filter.is_valid(row) && filter.value(row));
+    let rows = counted_rows(values, filter);
     macro_rules! each {
         ($array:expr) => {{
-            let array = $array;
-            match (array.null_count(), filter) {
-                (0, None) => {
-                    for (row, value) in array.values().iter().enumerate() {
-                        take(row, i128::from(*value))?;
+            let numbers = &$array.values()[..];
+            match &rows {
+                Some(rows) => {
+                    for row in rows.set_indices() {
+                        take(row, i128::from(numbers[row]))?;
                     }
                 }
-                _ => {
-                    for row in 0..array.len() {
-                        if array.is_valid(row) && passes(row) {
-                            take(row, i128::from(array.value(row)))?;
-                        }
+                None => {
+                    for (row, value) in numbers.iter().enumerate() {
+                        take(row, i128::from(*value))?;
                     }
                 }
             }
@@ -317,7 +315,19 @@ impl Total {
 
 impl Accumulator for Total {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        for_each_value(&values[0], None, |_, value| self.add(value))
+        let column = &values[0];
+        let Some(numbers) =
+            column.as_primitive_opt::<Int64Type>().filter(|it| it.null_count() == 0)
+        else {
+            return for_each_value(column, None, |_, value| self.add(value));
+        };
+        if !numbers.is_empty() {
+            // No array is long enough for this to overflow.
+            let add = |sum: i128, value: &i64| sum.wrapping_add(i128::from(*value));
+            self.add(numbers.values().iter().fold(0, add))?;
+            self.count += numbers.len() as u64 - 1;
+        }
+        Ok(())
     }
 
     fn retract_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
@@ -562,15 +572,17 @@ impl GroupTotals {
                 true => defer(&mut deferred, group, value),
                 false => lows[group] = sum,
             }
-            if let Some(has_value) = has_value.get_mut(group) {
-                *has_value = true;
-            }
         };
         match rows {
             Some(rows) => rows.set_indices().for_each(|row| add(groups[row], values[row].into())),
             None => {
                 groups.iter().zip(values).for_each(|(group, value)| add(*group, (*value).into()))
             }
+        }
+        match rows {
+            _ if has_value.is_empty() => {}
+            Some(rows) => rows.set_indices().for_each(|row| has_value[groups[row]] = true),
+            None => groups.iter().for_each(|group| has_value[*group] = true),
         }
         deferred.into_iter().try_for_each(|(group, value)| self.add(group, value))
     }
@@ -628,7 +640,7 @@ fn defer(deferred: &mut Vec<(usize, i128)>, group: usize, value: i128) {
 
 /// The rows that are not NULL and pass the filter; `None` if there is no filter and no NULL.
 pub(crate) fn counted_rows(
-    values: &ArrayRef,
+    values: &dyn Array,
     filter: Option<&BooleanArray>,
 ) -> Option<BooleanBuffer> {
     let nulls = [values.nulls(), filter.and_then(Array::nulls)].into_iter().flatten();
