@@ -112,7 +112,12 @@ impl PhysicalExpr for AdaptiveFilterExpr {
         if self.trial.lets_pass(rows) {
             return Ok(ColumnarValue::Scalar(ScalarValue::Boolean(Some(true))));
         }
-        let holds = self.filter.evaluate(batch)?.into_array(batch.num_rows())?;
+        // The filter above reports the error, unless another conjunct keeps that row from it.
+        let Ok(holds) = self.filter.evaluate(batch) else {
+            self.trial.judge(rows, rows);
+            return Ok(ColumnarValue::Scalar(ScalarValue::Boolean(Some(true))));
+        };
+        let holds = holds.into_array(batch.num_rows())?;
         let kept = as_boolean_array(&holds)?;
         self.trial.judge(rows, kept.true_count() as u64);
         Ok(ColumnarValue::Array(holds))

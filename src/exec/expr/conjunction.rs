@@ -25,6 +25,7 @@ use datafusion::physical_expr::{PhysicalExpr, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 
 use super::memoize::MemoizedExpr;
+use super::substring_search::SubstringSearchExpr;
 use crate::exec::{column_indices, remap_columns};
 use crate::formats::canonical_nan;
 
@@ -96,7 +97,7 @@ impl Condition {
         let narrow_schema = Arc::new(schema.project(&columns)?);
         Ok(Condition {
             cost: cost(whole, schema),
-            narrow: remap_columns(whole, &columns)?,
+            narrow: super::accelerate(&remap_columns(whole, &columns)?, &narrow_schema)?,
             whole: Arc::clone(whole),
             columns,
             schema: narrow_schema,
@@ -148,6 +149,9 @@ pub(crate) fn cost(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> Cost {
     };
     if let Some(once) = expr.downcast_ref::<MemoizedExpr>() {
         return cost(once.whole(), schema);
+    }
+    if expr.is::<SubstringSearchExpr>() {
+        return Cost::Pattern;
     }
     if let Some(number) = canonical_nan::argument(expr) {
         return cost(number, schema);

@@ -118,11 +118,14 @@ fn takes_long(expr: &Arc<dyn PhysicalExpr>) -> bool {
     seen.is_ok() && is_long && is_fixed
 }
 
-/// Whether a pattern is more than a text that is contained, or at an end.
+/// Whether a pattern needs a regular expression.
 fn is_searched(like: &LikeExpr) -> bool {
     let Some(pattern) = like.pattern().downcast_ref::<Literal>() else { return true };
     let Some(Some(pattern)) = pattern.value().try_as_str() else { return false };
-    like.case_insensitive() || pattern.trim_matches('%').contains(['%', '_'])
+    let is_unanchored = pattern.starts_with('%') && pattern.ends_with('%');
+    like.case_insensitive()
+        || pattern.contains('_')
+        || !is_unanchored && pattern.trim_matches('%').contains('%')
 }
 
 impl MemoizedExpr {

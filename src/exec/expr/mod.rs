@@ -5,10 +5,15 @@ pub(crate) mod conjunction;
 pub(crate) mod date_cast;
 mod decimal;
 pub(crate) mod memoize;
+mod substring_search;
+
+use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::Result;
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 
+use self::substring_search::SubstringSearchExpr;
 use super::Expr;
 
 /// The same expression with faster forms of its parts, for an operator of a finished plan.
@@ -16,5 +21,17 @@ use super::Expr;
 /// # Errors
 /// When a column is not of the schema.
 pub(crate) fn accelerate(expr: &Expr, schema: &SchemaRef) -> Result<Expr> {
-    decimal::with_fast_paths(memoize::memoize_expensive_parts(expr, schema)?, schema)
+    let searching = memoize::memoize_expensive_parts(expr, schema)?.transform_down(|expr| {
+        Ok(match SubstringSearchExpr::new(&expr, schema) {
+            Some(search) => {
+                Transformed::new(Arc::new(search) as Expr, true, TreeNodeRecursion::Jump)
+            }
+            // Replacing a part of it would remove it.
+            None if expr.is::<memoize::MemoizedExpr>() => {
+                Transformed::new(expr, false, TreeNodeRecursion::Jump)
+            }
+            None => Transformed::no(expr),
+        })
+    })?;
+    decimal::with_fast_paths(searching.data, schema)
 }

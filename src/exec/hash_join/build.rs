@@ -11,7 +11,7 @@ use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::common::{JoinSide, NullEquality, Result, resources_err};
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
-use datafusion::physical_expr::expressions::{DynamicFilterPhysicalExpr, lit};
+use datafusion::physical_expr::expressions::{Column, DynamicFilterPhysicalExpr, lit};
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use datafusion::physical_plan::metrics::Time;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
@@ -92,12 +92,6 @@ impl BuildSide {
                 .zip(batch.into_parts().1)
                 .for_each(|(parts, it)| parts.push(it));
         }
-        let keys = spec
-            .build_keys
-            .iter()
-            .zip(key_parts)
-            .map(|(key, parts)| merge(parts, &key.data_type(&schema)?));
-        let mut keys = keys.collect::<Result<Vec<_>>>()?;
         // One column at a time, so that few rows are in memory twice.
         let columns = column_parts.into_iter().enumerate().map(|(idx, parts)| {
             spec.uses_build_column(idx)
@@ -105,6 +99,13 @@ impl BuildSide {
                 .transpose()
         });
         let columns = columns.collect::<Result<Vec<_>>>()?;
+        let keys = spec.build_keys.iter().zip(key_parts).map(|(key, parts)| {
+            match key.downcast_ref::<Column>().and_then(|column| columns[column.index()].clone()) {
+                Some(column) => Ok(column),
+                None => merge(parts, &key.data_type(&schema)?),
+            }
+        });
+        let mut keys = keys.collect::<Result<Vec<_>>>()?;
         for filter in join.dynamic_expressions_produced() {
             let Some(filter) = filter.downcast_ref::<DynamicFilterPhysicalExpr>() else { continue };
             filter.update(match join.null_equality() {

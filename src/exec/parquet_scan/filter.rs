@@ -70,8 +70,8 @@ impl Filters {
     pub(super) fn new(program: &Program) -> Result<Self> {
         // The bounds of a range are one predicate, so that their column is decoded once.
         let mut groups: Vec<(Vec<usize>, Cost, Vec<Expr>)> = Vec::new();
-        for expr in &program.required {
-            let (inputs, cost) = (column_indices([expr]), cost(expr, &program.input_schema));
+        for (expr, &cost) in program.required.iter().zip(&program.costs) {
+            let inputs = column_indices([expr]);
             let is_alike = |group: &&mut (_, _, _)| {
                 cost == Cost::Number && (&group.0, group.1) == (&inputs, cost)
             };
@@ -82,7 +82,7 @@ impl Filters {
         }
         let predicates = groups
             .into_iter()
-            .map(|(_, _, exprs)| Predicate::new(&conjunction(exprs), None, program));
+            .map(|(_, cost, exprs)| Predicate::new(&conjunction(exprs), cost, None, program));
         let generations = vec![None; program.optional.len()];
         Ok(Filters { predicates: predicates.collect::<Result<_>>()?, generations })
     }
@@ -109,7 +109,12 @@ impl Filters {
             parts.retain(|part| part.is::<KeyFilterExpr>());
         }
         for part in parts {
-            let mut predicate = Predicate::new(part, Some(origin), program)?;
+            let cost = if part.is::<KeyFilterExpr>() {
+                Cost::Number
+            } else {
+                cost(part, &program.input_schema)
+            };
+            let mut predicate = Predicate::new(part, cost, Some(origin), program)?;
             if let Some(old) = old.iter().find(|old| old.inputs == predicate.inputs) {
                 predicate.selectivity = old.selectivity.clone();
             }
@@ -120,14 +125,10 @@ impl Filters {
 }
 
 impl Predicate {
-    fn new(expr: &Expr, origin: Option<usize>, program: &Program) -> Result<Self> {
+    fn new(expr: &Expr, cost: Cost, origin: Option<usize>, program: &Program) -> Result<Self> {
         let inputs = column_indices([expr]);
         let schema = Arc::new(program.input_schema.project(&inputs)?);
         let expr = remap_columns(expr, &inputs)?;
-        let cost = match expr.is::<KeyFilterExpr>() {
-            true => Cost::Number,
-            false => cost(&expr, &schema),
-        };
         let selectivity = Selectivity {
             kept_share: 0.3,
             rows: 0,
@@ -212,7 +213,7 @@ impl Predicate {
             && known.row_count.is_some_and(|count| is_dictionary_due(count, values.len()))
         {
             match self.evaluate_values(vec![Arc::clone(values)], values.len()) {
-                Ok(passes) => known.passes = passes.iter().collect(),
+                Ok(passes) => known.passes = unpack_bits(&passes),
                 // No selected row may have the value that it fails on.
                 Err(_) => known.row_count = None,
             }
@@ -244,6 +245,12 @@ impl Selectivity {
             self.next_pause_rows = self.next_pause_rows.saturating_mul(2);
         }
     }
+}
+
+fn unpack_bits(bits: &BooleanBuffer) -> Vec<bool> {
+    let mut values = vec![false; bits.len()];
+    bits.set_indices().for_each(|idx| values[idx] = true);
+    values
 }
 
 /// The indices of the set bits; `None` if all are set.

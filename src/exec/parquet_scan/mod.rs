@@ -27,10 +27,12 @@ use datafusion::datasource::physical_plan::{
     FileOpenFuture, FileOpener, FileScanConfig, FileScanConfigBuilder, FileSource,
 };
 use datafusion::datasource::table_schema::TableSchema;
+use datafusion::functions::core::input_file_name::InputFileNameFunc;
 use datafusion::physical_expr::expressions::DynamicFilterTracking;
 use datafusion::physical_expr::projection::ProjectionExprs;
 use datafusion::physical_expr::{PhysicalExpr, conjunction_opt, split_conjunction};
 use datafusion::physical_expr_adapter::PhysicalExprAdapterFactory;
+use datafusion::physical_expr_adapter::rewrite::expr_references_scalar_udf;
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::filter::{FilterExec, batch_filter};
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
@@ -87,6 +89,13 @@ impl SelectiveParquetSource {
         ) else {
             return Ok(None);
         };
+        // DataFusion's source replaces this call by a literal for each file.
+        if projection
+            .iter()
+            .any(|column| expr_references_scalar_udf::<InputFileNameFunc>(&column.expr))
+        {
+            return Ok(None);
+        }
         let pruning = fallback.filter().map(strip_adaptive_filters).transpose()?;
         let conjuncts = pruning.iter().flat_map(split_conjunction);
         let source = SelectiveParquetSource {

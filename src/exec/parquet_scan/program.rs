@@ -9,6 +9,7 @@ use datafusion::physical_expr::simplifier::PhysicalExprSimplifier;
 
 use super::SelectiveParquetSource;
 use crate::exec::expr::accelerate;
+use crate::exec::expr::conjunction::{Cost, cost};
 use crate::exec::{Expr, column_indices, remap_columns};
 use crate::formats::file_source::FilePlan;
 use crate::formats::parquet::ParquetLayout;
@@ -30,6 +31,8 @@ pub(super) struct Program {
     pub(super) inputs: Vec<Input>,
     pub(super) input_schema: SchemaRef,
     pub(super) required: Vec<Expr>,
+    /// The cost of each required predicate as written, without the casts that this file needs.
+    pub(super) costs: Vec<Cost>,
     pub(super) optional: Vec<Expr>,
     /// The inputs of the projection, which refers to only these, and their schema.
     pub(super) projected: (Vec<usize>, SchemaRef),
@@ -73,6 +76,7 @@ impl Program {
             inputs,
             input_schema,
             required: remap(&required, &used)?,
+            costs: source.required.iter().map(|expr| cost(expr, table.table_schema())).collect(),
             optional: remap(&optional, &used)?,
             projection: projection.collect::<Result<_>>()?,
             projected: (projected, projected_schema),
