@@ -21,6 +21,7 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::{AnalyzerRule, OptimizerConfig, OptimizerRule};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::ExecutionPlan;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -69,12 +70,12 @@ struct Start {
 
 impl Start {
     fn now() -> Self {
-        Start { at: Instant::now(), worked: worked() }
+        Start { at: Instant::now(), worked: recently_worked() }
     }
 
     /// Later by the time that has passed since a pause began.
     fn without(self, pause: Start) -> Self {
-        let later = || Some(self.worked? + worked()?.saturating_sub(pause.worked?));
+        let later = || Some(self.worked? + recently_worked()?.saturating_sub(pause.worked?));
         Start { at: self.at + pause.at.elapsed(), worked: later() }
     }
 
@@ -99,6 +100,18 @@ fn worked() -> Option<Duration> {
     let fields = stat.rsplit_once(')')?.1.split_ascii_whitespace().skip(11).take(2);
     let ticks: u64 = fields.filter_map(|field| field.parse::<u64>().ok()).sum();
     Some(Duration::from_millis(ticks * 10))
+}
+
+/// As [`worked`], but a reading is reused for one tick of that clock: the timer is paused for every
+/// table, and each reading opens a file.
+fn recently_worked() -> Option<Duration> {
+    const TICK: Duration = Duration::from_millis(10);
+    static LAST: Mutex<Option<(std::time::Instant, Duration)>> = Mutex::new(None);
+    let mut last = LAST.lock();
+    if last.is_none_or(|(at, _)| at.elapsed() >= TICK) {
+        *last = Some((std::time::Instant::now(), worked()?));
+    }
+    last.map(|(_, worked)| worked)
 }
 
 impl fmt::Debug for PlanningTimer {

@@ -36,6 +36,8 @@ const HAVING_SHARE: f64 = 0.1;
 pub(crate) struct Domain {
     /// At most so many distinct values, of all rows of the table.
     pub distinct_max: f64,
+    /// The distinct values that are expected to pass the filters of the scan.
+    pub distinct_filtered: f64,
     /// The least and the greatest, on a scale that keeps their order and distances.
     pub bounds: Option<(f64, f64)>,
 }
@@ -58,6 +60,15 @@ impl Estimate {
     pub(crate) fn distinct_max(&self, column: &Column) -> f64 {
         let known = self.domains.get(column).map_or(self.unfiltered, |domain| domain.distinct_max);
         known.min(self.unfiltered).max(1.0)
+    }
+
+    /// The number of groups by these columns.
+    pub(crate) fn group_count<'a>(&self, columns: impl IntoIterator<Item = &'a Column>) -> f64 {
+        let distinct = |column| {
+            let filtered = self.domains.get(column).map(|domain| domain.distinct_filtered);
+            self.distinct_max(column).min(filtered.unwrap_or(f64::INFINITY))
+        };
+        columns.into_iter().map(distinct).product::<f64>().min(self.row_count).max(1.0)
     }
 
     /// Whether each row may have values of its own in these columns.
@@ -272,7 +283,22 @@ fn table(scan: &TableScan) -> Option<Estimate> {
         .collect();
     let all = Estimate { row_count, unfiltered: row_count, domains, key: None };
     let share = conjunction_share(&scan.filters, &all);
-    Some(all.filtered(share))
+    let mut filtered = all.clone().filtered(share);
+    for (column, domain) in filtered.domains.iter_mut().filter(|_| !scan.filters.is_empty()) {
+        let own = scan.filters.iter().filter(|filter| only_column(filter) == Some(column));
+        let allowed = (domain.distinct_max * conjunction_share(own, &all)).max(1.0);
+        // The expected number of distinct values among rows that are drawn at random.
+        let drawn = -allowed * (-filtered.row_count / allowed).exp_m1();
+        let is_key = domain.distinct_max >= row_count;
+        domain.distinct_filtered = if is_key { filtered.row_count } else { drawn.max(1.0) };
+    }
+    Some(filtered)
+}
+
+/// The column of a condition that refers to exactly one.
+fn only_column(condition: &Expr) -> Option<&Column> {
+    let columns = condition.column_refs();
+    columns.iter().next().copied().filter(|_| columns.len() == 1)
 }
 
 fn domain(data_type: &DataType, column: &ColumnStatistics, row_count: f64) -> Option<Domain> {
@@ -285,7 +311,10 @@ fn domain(data_type: &DataType, column: &ColumnStatistics, row_count: f64) -> Op
     };
     match (distinct, bounds) {
         (None, None) => None,
-        _ => Some(Domain { distinct_max: distinct.unwrap_or(row_count), bounds }),
+        _ => {
+            let distinct_max = distinct.unwrap_or(row_count);
+            Some(Domain { distinct_max, distinct_filtered: distinct_max, bounds })
+        }
     }
 }
 
@@ -350,12 +379,11 @@ fn grouped(aggregate: &Aggregate) -> Option<Estimate> {
         .zip(&aggregate.group_expr)
         .map(|(name, expr)| (name, expr.try_as_col()))
         .collect();
-    let groups = keys
-        .iter()
-        .map(|(_, column)| column.map_or(input.unfiltered, |column| input.distinct_max(column)))
-        .product::<f64>()
-        .min(input.row_count)
-        .max(1.0);
+    let columns: Option<Vec<&Column>> = keys.iter().map(|(_, column)| *column).collect();
+    let groups = match columns {
+        Some(columns) => input.group_count(columns),
+        None => input.unfiltered.min(input.row_count).max(1.0),
+    };
     let domains = keys
         .iter()
         .filter_map(|(name, column)| Some((name.clone(), *input.domains.get((*column)?)?)))
@@ -365,9 +393,10 @@ fn grouped(aggregate: &Aggregate) -> Option<Estimate> {
 }
 
 /// The share of rows that pass all conditions. These count as independent, except for the two bounds
-/// of a range.
+/// of a range, and for conditions on one column, of which only the most selective counts.
 fn conjunction_share<'a>(conditions: impl IntoIterator<Item = &'a Expr>, input: &Estimate) -> f64 {
     let (mut product, mut ranges) = (1.0, Vec::<(&Column, [f64; 2])>::new());
+    let mut least = Vec::<(&Column, f64)>::new();
     for condition in conditions {
         let bound = match condition {
             Expr::BinaryExpr(BinaryExpr { left, op, right }) if is_order(*op) => column_of(left)
@@ -377,17 +406,27 @@ fn conjunction_share<'a>(conditions: impl IntoIterator<Item = &'a Expr>, input: 
             _ => None,
         };
         let Some((column, side)) = bound else {
-            product *= share(condition, input);
+            match only_column(condition) {
+                Some(column) => keep_least(&mut least, column, share(condition, input)),
+                None => product *= share(condition, input),
+            }
             continue;
         };
         let at = ranges.iter().position(|(known, _)| *known == column).unwrap_or(ranges.len());
         ranges.resize(ranges.len().max(at + 1), (column, [1.0; 2]));
         ranges[at].1[side] = share(condition, input).min(ranges[at].1[side]);
     }
-    let within = ranges.iter().map(|(column, [above, below])| {
-        (above + below - 1.0).max(1.0 / input.distinct_max(column))
-    });
-    product * within.product::<f64>()
+    for (column, [above, below]) in ranges {
+        keep_least(&mut least, column, (above + below - 1.0).max(1.0 / input.distinct_max(column)));
+    }
+    product * least.iter().map(|(_, share)| share).product::<f64>()
+}
+
+fn keep_least<'a>(shares: &mut Vec<(&'a Column, f64)>, column: &'a Column, share: f64) {
+    match shares.iter_mut().find(|(known, _)| *known == column) {
+        Some((_, least)) => *least = share.min(*least),
+        None => shares.push((column, share)),
+    }
 }
 
 /// The share of rows for which a condition may hold.

@@ -32,8 +32,8 @@ use analyzer::{
     string_casts, time_zones, volatile_calls,
 };
 use logical::{
-    case_to_filter, distinct_to_group_by, eliminate_group_keys, join_reorder, list_limit_pushdown,
-    recursive_nullability,
+    case_to_filter, distinct_to_group_by, eliminate_group_keys, empty_scan, join_reorder,
+    list_limit_pushdown, outer_to_inner, recursive_nullability,
 };
 use physical::{
     late_materialization, memoize_expr, parquet_filter_pushdown, partition_wise_aggregate,
@@ -121,6 +121,10 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
         let position = rules.iter().position(|rule| rule.name() == single);
         let position = position.unwrap_or(rules.len());
         rules.insert(position, Arc::new(distinct_to_group_by::RULE));
+        let position = rules.iter().position(|rule| rule.name() == "propagate_empty_relation");
+        rules.insert(position.unwrap_or(rules.len()), Arc::new(empty_scan::EmptyScan));
+        let position = rules.iter().position(|rule| rule.name() == "eliminate_outer_join");
+        rules.insert(position.unwrap_or(rules.len()), Arc::new(outer_to_inner::OuterToInner));
         rules.push(Arc::new(case_to_filter::RULE));
         rules.push(Arc::new(eliminate_group_keys::RULE));
         rules.push(Arc::new(join_reorder::JoinReorder));

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::SchemaError;
 use datafusion::error::DataFusionError;
-use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
+use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::{ExecutionPlan, collect_partitioned};
 use datafusion::prelude::SessionConfig;
@@ -20,7 +20,9 @@ use crate::exec::aggregate_cache::AggregateCache;
 use crate::exec::ordered_coalesce::{preserve_order_where_observable, preserve_partition_order};
 use crate::exec::shared_subplan::SharedTable;
 use crate::optimizer::analyzer::normalize_zero;
-use crate::optimizer::logical::{build_side, common_subplan, grouping_sets};
+use crate::optimizer::logical::{
+    aggregate_join_keys, build_side, common_subplan, eager_aggregation, grouping_sets, not_in,
+};
 use crate::optimizer::physical::hash_window::{move_filters_into_arguments, use_hash_windows};
 use crate::optimizer::physical::range_join::use_range_joins;
 use crate::optimizer::physical::spill_plan::{make_spilling_plan, replace_top_n_with_sorts};
@@ -103,7 +105,7 @@ impl Session {
             logical = window_string_view::copied(logical, which)?;
         }
         if uses_own_operators && !attempt.uses_merge_joins {
-            (state, logical) = with_build_sides(state, logical)?;
+            (state, logical) = finish_joins(state, logical)?;
         }
         let mut physical = state.query_planner().create_physical_plan(&logical, &state).await;
         if physical.as_ref().is_err_and(is_unmet) {
@@ -219,17 +221,21 @@ pub(in crate::engine) fn with_partitions(state: SessionState, count: usize) -> S
 }
 
 /// The same state for one statement under another configuration.
-fn reconfigured(state: SessionState, config: SessionConfig) -> SessionState {
+fn reconfigured(mut state: SessionState, config: SessionConfig) -> SessionState {
     // A new default catalog would replace the one that all states share.
-    let config = config.with_create_default_catalog_and_schema(false);
-    SessionStateBuilder::new_from_existing(state).with_config(config).build()
+    *state.config_mut() = config.with_create_default_catalog_and_schema(false);
+    state
 }
 
-/// Chooses the build sides of joins, unless that must be left to DataFusion.
-fn with_build_sides(
+/// Applies the last rewrites of joins, and chooses their build sides unless that must be left to
+/// DataFusion.
+fn finish_joins(
     mut state: SessionState,
     logical: LogicalPlan,
 ) -> datafusion::error::Result<(SessionState, LogicalPlan)> {
+    let logical = eager_aggregation::aggregate_before_joins(logical)?;
+    let logical = aggregate_join_keys::move_to_filters(logical)?;
+    let logical = not_in::use_plain_anti_joins(logical)?;
     let may_swap = &mut state.config_mut().options_mut().optimizer.join_reordering;
     let chosen = if *may_swap { build_side::choose_build_sides(&logical)? } else { None };
     *may_swap &= chosen.is_none();
@@ -246,11 +252,14 @@ async fn with_shared_aggregates(
     let logical = share(state, logical, &repeated, 1).await?;
     let (logical, finest) = grouping_sets::derive_from_finest(logical)?;
     let logical = share(state, logical, &finest, repeated.len() + 1).await?;
-    // All columns of a wide aggregate are used, so there is nothing to prune.
-    if finest.is_empty() && repeated.iter().all(common_subplan::is_wide) {
+    if !finest.is_empty() {
+        state.optimize(&logical)
+    } else if repeated.iter().all(common_subplan::is_wide) {
+        // All columns of a wide aggregate are used, so there is nothing to prune.
         Ok(logical)
     } else {
-        state.optimize(&logical)
+        // There are no new expressions for the analyzer.
+        state.optimizer().optimize(logical, state, |_, _| {})
     }
 }
 
@@ -262,7 +271,7 @@ async fn share(
     first_id: usize,
 ) -> datafusion::error::Result<LogicalPlan> {
     for (idx, aggregate) in aggregates.iter().enumerate() {
-        let (own_state, inner) = with_build_sides(state.clone(), aggregate.clone())?;
+        let (own_state, inner) = finish_joins(state.clone(), aggregate.clone())?;
         let inner = own_state.query_planner().create_physical_plan(&inner, &own_state).await?;
         let inner = use_range_joins(use_hash_windows(inner)?, false)?;
         let inner = optimizer::use_own_operators(inner)?;

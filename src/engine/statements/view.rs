@@ -3,15 +3,22 @@
 //! A view holds syntax, not a plan, so that every statement lists its files again. An external
 //! table is a view.
 
+use std::sync::Arc;
+
+use datafusion::catalog::TableProvider;
+use datafusion::datasource::source_as_provider;
+use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{ObjectName, ObjectType, Statement as SqlStatement};
 
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::dataset::provider::DatasetTable;
 use crate::engine::attempt::Attempt;
 use crate::engine::params::Params;
-use crate::engine::planner::Planned;
+use crate::engine::planner::{Bound, Planned, Request};
 use crate::engine::session::Session;
 use crate::engine::statement::Statement;
+use crate::optimizer::logical::tie_break;
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
 use crate::sql::binder::identifiers::view_key;
@@ -43,12 +50,31 @@ impl Session {
         let query = desugar::view_query(view);
         // The view must be valid when it is created.
         let check = Statement::new(build::statement(query.clone()), "".into());
-        Box::pin(self.plan(&check, &Params::new(), attempt)).await?;
+        Box::pin(self.check_view(&check, attempt)).await?;
         attempt.commit()?;
         if !keeps_existing {
             self.shared.views.lock().insert(name, query);
         }
         Ok(Planned::done())
+    }
+
+    /// Plans the query of a view for its errors.
+    async fn check_view(&self, statement: &Statement, attempt: &mut Attempt) -> Result<()> {
+        let mut parsed = statement.parsed.clone();
+        self.resolve_table_case(&mut parsed);
+        let request = Request { statement, params: &Params::new() };
+        let Bound { statement, keeps_order, tables: _tables, timer: _timer, .. } =
+            self.bind_statement(parsed, request, attempt).await?;
+        let query = self.logical(statement, attempt).await?;
+        if let Some(table) = only_table(&query) {
+            // Only the files can be at fault, and a scan of no columns finds that.
+            let state = self.shared.context.state();
+            table.scan(&state, Some(&Vec::new()), &[], None).await?;
+        } else {
+            let query = tie_break::break_ties(query, attempt.ties)?;
+            self.runnable(&query, keeps_order, attempt).await?;
+        }
+        Ok(())
     }
 
     pub(super) fn drops_views(&self, object_type: &ObjectType, names: &[ObjectName]) -> bool {
@@ -71,5 +97,22 @@ impl Session {
         attempt.commit()?;
         self.shared.views.lock().retain(|name, _| !names.contains(name));
         Ok(Planned::done())
+    }
+}
+
+/// The table of a query that only selects columns from files.
+fn only_table(plan: &LogicalPlan) -> Option<Arc<dyn TableProvider>> {
+    match plan {
+        LogicalPlan::TableScan(scan) => {
+            let table = source_as_provider(&scan.source).ok()?;
+            table.downcast_ref::<DatasetTable>().is_some().then_some(table)
+        }
+        LogicalPlan::SubqueryAlias(alias) => only_table(&alias.input),
+        LogicalPlan::Projection(projection)
+            if projection.expr.iter().all(|expr| expr.try_as_col().is_some()) =>
+        {
+            only_table(&projection.input)
+        }
+        _ => None,
     }
 }

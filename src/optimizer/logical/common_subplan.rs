@@ -26,7 +26,8 @@ pub(crate) fn is_wide(plan: &LogicalPlan) -> bool {
         if aggregate.group_expr.is_empty() && aggregate.aggr_expr.len() > CONSTANTS_MAX)
 }
 
-/// The largest aggregates of an optimized plan that appear more than once, or are wide.
+/// The largest aggregates of an optimized plan that appear more than once, or are wide. They
+/// include a HAVING clause that all uses have in common.
 ///
 /// # Errors
 /// Those of walking a plan.
@@ -35,7 +36,7 @@ pub(crate) fn shared_aggregates(plan: &LogicalPlan) -> Result<Vec<LogicalPlan>> 
     let mut is_recursive = false;
     plan.apply_with_subqueries(|node| {
         is_recursive |= matches!(node, LogicalPlan::RecursiveQuery(_));
-        if matches!(node, LogicalPlan::Aggregate(_)) && !depends_on_its_place(node)? {
+        if aggregate_of(node).is_some() && !depends_on_its_place(node)? {
             *counts.entry(node.clone()).or_default() += 1;
         }
         Ok(TreeNodeRecursion::Continue)
@@ -47,8 +48,9 @@ pub(crate) fn shared_aggregates(plan: &LogicalPlan) -> Result<Vec<LogicalPlan>> 
         return Ok(found);
     }
     plan.apply_with_subqueries(|node| {
-        let is_aggregate = matches!(node, LogicalPlan::Aggregate(_));
-        if is_aggregate && counts.contains_key(node) {
+        // A filter is included if every use of the aggregate has it.
+        let count = aggregate_of(node).and_then(|aggregate| counts.get(aggregate));
+        if count.is_some() && count == counts.get(node) {
             if !found.contains(node) {
                 found.push(node.clone());
             }
@@ -57,6 +59,15 @@ pub(crate) fn shared_aggregates(plan: &LogicalPlan) -> Result<Vec<LogicalPlan>> 
         Ok(TreeNodeRecursion::Continue)
     })?;
     Ok(found)
+}
+
+/// The aggregate that a plan is, or that it filters.
+fn aggregate_of(plan: &LogicalPlan) -> Option<&LogicalPlan> {
+    let input = match plan {
+        LogicalPlan::Filter(filter) => filter.input.as_ref(),
+        other => other,
+    };
+    matches!(input, LogicalPlan::Aggregate(_)).then_some(input)
 }
 
 /// Whether a plan gives other rows when it is asked again, or elsewhere.

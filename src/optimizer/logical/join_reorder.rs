@@ -90,7 +90,11 @@ fn reordered(plan: &LogicalPlan) -> Result<Option<LogicalPlan>> {
     let Some(weighed) = joins.weigh() else { return Ok(None) };
     let old = weighed.cost_of(&shape);
     let new = weighed.best();
-    let Some(new) = new.filter(|new| old.is_none_or(|old| new.cost < old.cost * GAIN_MIN)) else {
+    // Every order reads each input once, so a large input must not hide a difference.
+    let fixed: f64 = (0..weighed.inputs.len()).map(|idx| weighed.input_order(idx).row_count).sum();
+    let is_better =
+        |new: &Order| old.is_none_or(|old| new.cost - fixed < (old.cost - fixed) * GAIN_MIN);
+    let Some(new) = new.filter(is_better) else {
         return Ok(None);
     };
     let columns = plan.schema().columns().into_iter().map(Expr::Column);

@@ -2,27 +2,38 @@
 //!
 //! | Rule | Only for speed | Effect |
 //! |---|---|---|
+//! | `aggregate_join_keys` | yes | A join with grouped rows is keyed by the group keys alone |
 //! | `build_side` | yes | The smaller input of a join is its build side |
 //! | `case_to_filter` | yes | Many `sum(CASE WHEN k = 1 THEN x END)` use FILTER instead |
 //! | `common_subplan` | yes | An aggregate that is used twice is computed once |
 //! | `distinct_to_group_by` | yes | `count(DISTINCT x)` groups by `x` first |
+//! | `eager_aggregation` | yes | Rows are aggregated by their join keys before the join |
 //! | `eliminate_group_keys` | yes | Keys derived from other keys are computed per group |
+//! | `empty_scan` | yes | A scan whose filter is never true is an empty relation |
 //! | `grouping_sets` | yes | ROLLUP and CUBE derive their sets from the finest groups |
 //! | `join_reorder` | yes | Inner and semi joins are ordered by estimated size |
 //! | `list_limit_pushdown` | yes | An ordered list keeps only the items that are read |
+//! | `not_in` | yes | NOT IN with a small subquery is a plain anti join |
+//! | `outer_to_inner` | yes | An outer join whose NULLs a later join drops is an inner join |
 //! | `recursive_nullability` | no | A recursive CTE accepts nullable columns from its terms |
 //! | `tie_break` | no | The groups that a LIMIT returns do not depend on scheduling |
 //!
-//! The planner calls three of them directly: `tie_break` before all other rules, and
-//! `common_subplan` and `grouping_sets` on the optimized plan.
+//! The planner calls some of them directly: `tie_break` before all other rules; then, on the
+//! optimized plan, `common_subplan`, `grouping_sets`, `eager_aggregation`, `aggregate_join_keys`,
+//! `not_in` and `build_side`.
 
+pub(crate) mod aggregate_join_keys;
 pub(crate) mod build_side;
 pub(crate) mod case_to_filter;
 pub(crate) mod common_subplan;
 pub(crate) mod distinct_to_group_by;
+pub(crate) mod eager_aggregation;
 pub(crate) mod eliminate_group_keys;
+pub(crate) mod empty_scan;
 pub(crate) mod grouping_sets;
 pub(crate) mod join_reorder;
 pub(crate) mod list_limit_pushdown;
+pub(crate) mod not_in;
+pub(crate) mod outer_to_inner;
 pub(crate) mod recursive_nullability;
 pub(crate) mod tie_break;

@@ -1,0 +1,250 @@
+//! Eager aggregation (Yan and Larson, VLDB 1995): rows are aggregated by their join keys before they
+//! are joined with the tables that supply the group keys.
+//!
+//! ```text
+//! SELECT name, address, sum(price) FROM sales JOIN customers USING (id) GROUP BY name, address
+//!   becomes
+//! SELECT name, address, sum_merge(state)
+//! FROM (SELECT id, sum_state(price) AS state FROM sales GROUP BY id) JOIN customers USING (id)
+//! GROUP BY name, address
+//! ```
+//!
+//! Every row is then grouped by an integer, and only one row for each group is joined and grouped by
+//! strings. No key needs to be unique: a state that is joined twice is merged twice. The first
+//! aggregate also sees rows that the join drops, so its arguments must not be able to fail.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::tree_node::{Transformed, TransformedResult};
+use datafusion::common::{Column, DFSchema, Result, ScalarValue};
+use datafusion::logical_expr::{
+    Aggregate, BinaryExpr, Expr, ExprSchemable, Join, JoinType, LogicalPlan, Operator, Projection,
+};
+
+use crate::functions::aggregate::partial_state::Decomposed;
+use crate::optimizer::cardinality::estimate;
+
+/// Fewer rows are aggregated in less time than another aggregate takes to start.
+const ROWS_MIN: f64 = 100_000.0;
+/// The two aggregates must cost less than this share of the original one.
+const COST_SHARE_MAX: f64 = 0.75;
+/// The cost of a string key for each row, where a number or an aggregate function costs 1.
+const STRING_COST: f64 = 4.0;
+/// A hash table with more groups than this does not fit in the CPU cache.
+const CACHED_GROUPS_MAX: f64 = 50_000.0;
+/// Each row costs this many times more in such a table.
+const CACHE_MISS_FACTOR: f64 = 3.0;
+
+/// Splits the aggregates over inner joins for which that is estimated to pay.
+///
+/// # Errors
+/// Those of building a plan.
+pub(crate) fn aggregate_before_joins(plan: LogicalPlan) -> Result<LogicalPlan> {
+    plan.transform_up_with_subqueries(|node| {
+        let LogicalPlan::Aggregate(aggregate) = &node else { return Ok(Transformed::no(node)) };
+        let Some(placement) = choose_placement(aggregate) else { return Ok(Transformed::no(node)) };
+        Ok(split(aggregate, &placement)?.map_or(Transformed::no(node), Transformed::yes))
+    })
+    .data()
+}
+
+/// Where the first aggregate goes.
+struct Placement {
+    /// For each join from the top, whether it lies in the left input.
+    path: Vec<bool>,
+    keys: Vec<Column>,
+}
+
+/// Follows the joins towards the columns that are aggregated, and returns the cheapest placement.
+fn choose_placement(aggregate: &Aggregate) -> Option<Placement> {
+    let schema = aggregate.input.schema();
+    let is_plain = |key: &Expr| !matches!(key, Expr::GroupingSet(_)) && !key.is_volatile();
+    if !aggregate.group_expr.iter().all(is_plain) {
+        return None;
+    }
+    let arguments: BTreeSet<&Column> =
+        aggregate.aggr_expr.iter().flat_map(Expr::column_refs).collect();
+    let mut needed: BTreeSet<&Column> =
+        aggregate.group_expr.iter().flat_map(Expr::column_refs).collect();
+    let group_keys = needed.clone();
+    let is_string = |key: &&&Column| {
+        Expr::Column(Column::clone(key)).get_type(schema).is_ok_and(|found| !found.is_primitive())
+    };
+    let string_count = group_keys.iter().filter(is_string).count() as f64;
+    let call_count = aggregate.aggr_expr.len() as f64;
+    let width = call_count + group_keys.len() as f64 + string_count * (STRING_COST - 1.0);
+    let mut join = inner_join(&aggregate.input).filter(|_| string_count > 0.0)?;
+    let joined_rows = estimate(&aggregate.input)?.row_count;
+    let row_cost = |width: f64, groups: f64| {
+        width * if groups > CACHED_GROUPS_MAX { CACHE_MISS_FACTOR } else { 1.0 }
+    };
+    // The groups by the keys that come from the other inputs of the joins so far.
+    let mut joined_groups = 1.0;
+    let (mut path, mut best, mut least) = (Vec::new(), None, COST_SHARE_MAX);
+    loop {
+        let has_arguments =
+            |input: &LogicalPlan| arguments.iter().all(|column| input.schema().has_column(column));
+        let (left, right) = (estimate(&join.left)?, estimate(&join.right)?);
+        let is_left = match (has_arguments(&join.left), has_arguments(&join.right)) {
+            (false, false) => return best,
+            (true, true) => left.row_count >= right.row_count,
+            (is_left, _) => is_left,
+        };
+        let (input, own, other) =
+            if is_left { (&join.left, left, right) } else { (&join.right, right, left) };
+        path.push(is_left);
+        let supplied =
+            |key: &&Column| join.schema.has_column(key) && !input.schema().has_column(key);
+        joined_groups *= other.group_count(group_keys.iter().copied().filter(supplied));
+        let conditions = join.on.iter().flat_map(|(left, right)| [left, right]).chain(&join.filter);
+        needed.extend(conditions.flat_map(Expr::column_refs));
+        needed.retain(|column| input.schema().has_column(column));
+        let is_integral = |key: &&Column| {
+            let found = Expr::Column(Column::clone(key)).get_type(input.schema());
+            found.is_ok_and(|found| found.is_integer() || found == DataType::Date32)
+        };
+        if own.row_count >= ROWS_MIN && !needed.is_empty() && needed.iter().all(is_integral) {
+            let groups = own.group_count(needed.iter().copied());
+            let own_keys = group_keys.iter().copied().filter(|key| needed.contains(key));
+            let original = joined_rows * row_cost(width, joined_groups * own.group_count(own_keys));
+            let first = own.row_count * row_cost(call_count + needed.len() as f64, groups);
+            let share = first / original + groups / own.row_count;
+            if share < least {
+                let keys = needed.iter().copied().cloned().collect();
+                (best, least) = (Some(Placement { path: path.clone(), keys }), share);
+            }
+        }
+        let Some(next) = inner_join(input) else { return best };
+        join = next;
+    }
+}
+
+/// The inner join that a plan is, or of which it selects columns.
+fn inner_join(plan: &LogicalPlan) -> Option<&Join> {
+    match plan {
+        LogicalPlan::Projection(projection)
+            if projection.expr.iter().all(|expr| expr.try_as_col().is_some()) =>
+        {
+            inner_join(&projection.input)
+        }
+        LogicalPlan::Join(join) if join.join_type == JoinType::Inner => {
+            let keys = join.on.iter().flat_map(|(left, right)| [left, right]);
+            (!keys.chain(&join.filter).any(Expr::is_volatile)).then_some(join)
+        }
+        _ => None,
+    }
+}
+
+/// The two aggregates; `None` if a function cannot be split.
+fn split(aggregate: &Aggregate, placement: &Placement) -> Result<Option<LogicalPlan>> {
+    let schema = aggregate.input.schema();
+    let (mut states, mut merges) = (Vec::new(), Vec::new());
+    for (idx, call) in aggregate.aggr_expr.iter().enumerate() {
+        let Expr::AggregateFunction(call) = call.clone().unalias() else { return Ok(None) };
+        let is_safe = call.params.filter.is_none()
+            && call.params.args.iter().all(|argument| cannot_fail(argument, schema));
+        let Some(function) = Decomposed::new(&call, schema)?.filter(|_| is_safe) else {
+            return Ok(None);
+        };
+        let name = format!("eager state {idx}");
+        states.push(function.state(&call).alias(&name));
+        let state = Expr::Column(Column::from_name(name));
+        merges.push(function.merge(state).alias(format!("eager result {idx}")));
+    }
+    let input = insert(&aggregate.input, &placement.path, &placement.keys, &states)?;
+    let merged = Aggregate::try_new(input, aggregate.group_expr.clone(), merges)?;
+    let outputs = merged.schema.columns().into_iter().zip(aggregate.schema.iter());
+    let outputs = outputs.map(|(column, (relation, field))| {
+        Expr::Column(column).alias_qualified(relation.cloned(), field.name().as_str())
+    });
+    let split = Projection::try_new(outputs.collect(), Arc::new(LogicalPlan::Aggregate(merged)))?;
+    let is_equivalent = split.schema.has_equivalent_names_and_types(&aggregate.schema).is_ok();
+    Ok(is_equivalent.then_some(LogicalPlan::Projection(split)))
+}
+
+/// Puts the first aggregate at the end of `path`, and passes its states up.
+fn insert(
+    plan: &Arc<LogicalPlan>,
+    path: &[bool],
+    keys: &[Column],
+    states: &[Expr],
+) -> Result<Arc<LogicalPlan>> {
+    Ok(Arc::new(match (plan.as_ref(), path) {
+        (LogicalPlan::Projection(projection), [_, ..]) => {
+            let input = insert(&projection.input, path, keys, states)?;
+            let is_kept = |column: &Column| {
+                projection.schema.has_column(column)
+                    || !projection.input.schema().has_column(column)
+            };
+            let columns = input.schema().columns().into_iter().filter(is_kept).map(Expr::Column);
+            LogicalPlan::Projection(Projection::try_new(columns.collect(), input)?)
+        }
+        (LogicalPlan::Join(join), [is_left, rest @ ..]) => {
+            let (mut left, mut right) = (Arc::clone(&join.left), Arc::clone(&join.right));
+            let input = if *is_left { &mut left } else { &mut right };
+            *input = insert(input, rest, keys, states)?;
+            LogicalPlan::Join(Join::try_new(
+                left,
+                right,
+                join.on.clone(),
+                join.filter.clone(),
+                JoinType::Inner,
+                join.join_constraint,
+                join.null_equality,
+                false,
+            )?)
+        }
+        _ => {
+            let keys = keys.iter().cloned().map(Expr::Column).collect();
+            LogicalPlan::Aggregate(Aggregate::try_new(Arc::clone(plan), keys, states.to_vec())?)
+        }
+    }))
+}
+
+/// Whether an expression has a value for every row, without an overflow or another error.
+fn cannot_fail(expr: &Expr, schema: &DFSchema) -> bool {
+    match (expr, expr.get_type(schema)) {
+        (Expr::Column(_) | Expr::Literal(..), _) => true,
+        (Expr::Cast(cast), Ok(to)) => {
+            let is_widening = cast.expr.get_type(schema).is_ok_and(|from| widens(&from, &to));
+            is_widening && cannot_fail(&cast.expr, schema)
+        }
+        (Expr::BinaryExpr(BinaryExpr { left, op, right }), Ok(result)) => {
+            let is_total = match (op, result) {
+                // The precision of a result has room for every value, unless it was capped.
+                (
+                    Operator::Plus | Operator::Minus | Operator::Multiply,
+                    DataType::Decimal128(..38, _) | DataType::Float64,
+                ) => true,
+                (Operator::Divide, DataType::Float64) => {
+                    matches!(**right, Expr::Literal(ScalarValue::Float64(Some(by)), _) if by != 0.0)
+                }
+                _ => false,
+            };
+            is_total && cannot_fail(left, schema) && cannot_fail(right, schema)
+        }
+        _ => false,
+    }
+}
+
+/// Whether every value of one type is in the range of another.
+fn widens(from: &DataType, to: &DataType) -> bool {
+    let integer_digits = |data_type: &DataType| match data_type {
+        DataType::Int8 | DataType::Int16 | DataType::Int32 => Some(10),
+        DataType::Int64 => Some(19),
+        DataType::Decimal128(precision, scale) => Some(i16::from(*precision) - i16::from(*scale)),
+        _ => None,
+    };
+    match (from, to) {
+        (_, DataType::Float64) => from.is_numeric(),
+        (_, DataType::Int64) => from.is_signed_integer(),
+        // Rounding to fewer decimal places can carry into another digit.
+        (DataType::Decimal128(_, from), DataType::Decimal128(_, to)) if from > to => false,
+        (_, DataType::Decimal128(..)) => {
+            integer_digits(from).is_some_and(|digits| Some(digits) <= integer_digits(to))
+        }
+        _ => false,
+    }
+}
