@@ -15,7 +15,7 @@ use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{
     Aggregate, BinaryExpr, Distinct, Expr, FetchType, JoinType, LogicalPlan, Operator, Projection,
-    SkipType, TableScan,
+    SkipType, TableScan, Union,
 };
 
 use crate::formats::canonical_nan;
@@ -192,12 +192,7 @@ pub(crate) fn estimate(plan: &LogicalPlan) -> Option<Estimate> {
             let row_count = values.values.len() as f64;
             Some(Estimate { row_count, unfiltered: row_count, ..Estimate::default() })
         }
-        LogicalPlan::Union(union) => {
-            let inputs: Option<Vec<Estimate>> =
-                union.inputs.iter().map(|input| estimate(input)).collect();
-            let row_count = inputs?.iter().map(|input| input.row_count).sum();
-            Some(Estimate { row_count, unfiltered: row_count, ..Estimate::default() })
-        }
+        LogicalPlan::Union(union) => united(union),
         _ => None,
     }
 }
@@ -369,6 +364,28 @@ fn unaliased(expr: &Expr) -> &Expr {
         Expr::Alias(alias) => unaliased(&alias.expr),
         other => other,
     }
+}
+
+fn united(union: &Union) -> Option<Estimate> {
+    let inputs: Vec<Estimate> =
+        union.inputs.iter().map(|input| estimate(input)).collect::<Option<_>>()?;
+    let domain = |idx: usize| {
+        let (mut count, mut low, mut high) = (0.0, f64::INFINITY, f64::NEG_INFINITY);
+        for (plan, input) in union.inputs.iter().zip(&inputs) {
+            let domain = input.domains.get(&Column::from(plan.schema().qualified_field(idx)))?;
+            let bounds = domain.bounds?;
+            (count, low, high) =
+                (count + domain.distinct_max, low.min(bounds.0), high.max(bounds.1));
+        }
+        let distinct_max = f64::min(count, high - low + 1.0);
+        Some(Domain { distinct_max, distinct_filtered: distinct_max, bounds: Some((low, high)) })
+    };
+    let counted =
+        union.schema.iter().enumerate().filter(|(_, (_, field))| is_counted(field.data_type()));
+    let domains =
+        counted.filter_map(|(idx, column)| Some((Column::from(column), domain(idx)?))).collect();
+    let row_count = inputs.iter().map(|input| input.row_count).sum();
+    Some(Estimate { row_count, unfiltered: row_count, domains, key: None })
 }
 
 fn grouped(aggregate: &Aggregate) -> Option<Estimate> {

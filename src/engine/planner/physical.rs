@@ -99,6 +99,7 @@ impl Session {
         if uses_own_operators && !attempt.uses_spill_plan {
             let shared = with_shared_aggregates(&state, logical).await;
             logical = move_filters_into_arguments(shared.map_err(not_decorrelated)?)?;
+            logical = eager_aggregation::aggregate_before_joins(logical)?;
         }
         if uses_own_operators {
             let which = if attempt.uses_spill_plan { Windows::Any } else { Windows::OverAllRows };
@@ -233,7 +234,6 @@ fn finish_joins(
     mut state: SessionState,
     logical: LogicalPlan,
 ) -> datafusion::error::Result<(SessionState, LogicalPlan)> {
-    let logical = eager_aggregation::aggregate_before_joins(logical)?;
     let logical = aggregate_join_keys::move_to_filters(logical)?;
     let logical = not_in::use_plain_anti_joins(logical)?;
     let may_swap = &mut state.config_mut().options_mut().optimizer.join_reordering;
@@ -271,7 +271,8 @@ async fn share(
     first_id: usize,
 ) -> datafusion::error::Result<LogicalPlan> {
     for (idx, aggregate) in aggregates.iter().enumerate() {
-        let (own_state, inner) = finish_joins(state.clone(), aggregate.clone())?;
+        let inner = eager_aggregation::aggregate_before_joins(aggregate.clone())?;
+        let (own_state, inner) = finish_joins(state.clone(), inner)?;
         let inner = own_state.query_planner().create_physical_plan(&inner, &own_state).await?;
         let inner = use_range_joins(use_hash_windows(inner)?, false)?;
         let inner = optimizer::use_own_operators(inner)?;

@@ -13,14 +13,16 @@
 //! strings. No key needs to be unique: a state that is joined twice is merged twice. The first
 //! aggregate also sees rows that the join drops, so its arguments must not be able to fail.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, DFSchema, Result, ScalarValue};
+use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{
     Aggregate, BinaryExpr, Expr, ExprSchemable, Join, JoinType, LogicalPlan, Operator, Projection,
+    cast,
 };
 
 use crate::functions::aggregate::partial_state::Decomposed;
@@ -64,18 +66,30 @@ fn choose_placement(aggregate: &Aggregate) -> Option<Placement> {
     if !aggregate.group_expr.iter().all(is_plain) {
         return None;
     }
-    let arguments: BTreeSet<&Column> =
-        aggregate.aggr_expr.iter().flat_map(Expr::column_refs).collect();
+    let calls: Vec<&AggregateFunction> =
+        aggregate.aggr_expr.iter().map(call_of).collect::<Option<_>>()?;
+    let arguments = calls.iter().flat_map(|call| &call.params.args);
+    let arguments: BTreeSet<&Column> = arguments.flat_map(Expr::column_refs).collect();
     let mut needed: BTreeSet<&Column> =
         aggregate.group_expr.iter().flat_map(Expr::column_refs).collect();
     let group_keys = needed.clone();
+    // FILTER clauses are evaluated by the second aggregate.
+    let filters: Vec<&Expr> =
+        calls.iter().filter_map(|call| call.params.filter.as_deref()).collect();
+    needed.extend(filters.iter().flat_map(|filter| filter.column_refs()));
     let is_string = |key: &&&Column| {
         Expr::Column(Column::clone(key)).get_type(schema).is_ok_and(|found| !found.is_primitive())
     };
     let string_count = group_keys.iter().filter(is_string).count() as f64;
-    let call_count = aggregate.aggr_expr.len() as f64;
+    let call_count = calls.len() as f64;
+    let state_count = calls
+        .iter()
+        .map(|call| (call.func.name(), &call.params.args))
+        .collect::<HashSet<_>>()
+        .len() as f64;
     let width = call_count + group_keys.len() as f64 + string_count * (STRING_COST - 1.0);
-    let mut join = inner_join(&aggregate.input).filter(|_| string_count > 0.0)?;
+    let mut join =
+        inner_join(&aggregate.input).filter(|_| string_count > 0.0 || !filters.is_empty())?;
     let joined_rows = estimate(&aggregate.input)?.row_count;
     let row_cost = |width: f64, groups: f64| {
         width * if groups > CACHED_GROUPS_MAX { CACHE_MISS_FACTOR } else { 1.0 }
@@ -109,7 +123,7 @@ fn choose_placement(aggregate: &Aggregate) -> Option<Placement> {
             let groups = own.group_count(needed.iter().copied());
             let own_keys = group_keys.iter().copied().filter(|key| needed.contains(key));
             let original = joined_rows * row_cost(width, joined_groups * own.group_count(own_keys));
-            let first = own.row_count * row_cost(call_count + needed.len() as f64, groups);
+            let first = own.row_count * row_cost(state_count + needed.len() as f64, groups);
             let share = first / original + groups / own.row_count;
             if share < least {
                 let keys = needed.iter().copied().cloned().collect();
@@ -137,27 +151,66 @@ fn inner_join(plan: &LogicalPlan) -> Option<&Join> {
     }
 }
 
+fn call_of(expr: &Expr) -> Option<&AggregateFunction> {
+    match expr {
+        Expr::Alias(alias) => call_of(&alias.expr),
+        Expr::AggregateFunction(call) => Some(call),
+        _ => None,
+    }
+}
+
+/// The calls of the first and the second aggregate, where `state` is the result of the first.
+fn split_call(
+    call: &AggregateFunction,
+    state: Expr,
+    schema: &DFSchema,
+) -> Result<Option<(Expr, Expr)>> {
+    let is_safe = call.params.args.iter().all(|argument| cannot_fail(argument, schema));
+    let Some(function) = Decomposed::new(call, schema)?.filter(|_| is_safe) else {
+        return Ok(None);
+    };
+    let Some(filter) = &call.params.filter else {
+        return Ok(Some((function.state(call), function.merge(state))));
+    };
+    // A merge takes no FILTER, but the subtotals of short decimals are exact and can be summed.
+    let is_exact = call.func.name() == "sum"
+        && matches!(call.params.args[0].get_type(schema)?, DataType::Decimal128(..=18, _));
+    let (mut first, mut second) = (call.clone(), call.clone());
+    first.params.filter = None;
+    second.params.args = vec![state];
+    let calls = (Expr::AggregateFunction(first), Expr::AggregateFunction(second));
+    Ok((is_exact && !filter.is_volatile()).then_some(calls))
+}
+
 /// The two aggregates; `None` if a function cannot be split.
 fn split(aggregate: &Aggregate, placement: &Placement) -> Result<Option<LogicalPlan>> {
-    let schema = aggregate.input.schema();
     let (mut states, mut merges) = (Vec::new(), Vec::new());
+    // Calls that differ only in their FILTER share a state.
+    let mut known = Vec::new();
     for (idx, call) in aggregate.aggr_expr.iter().enumerate() {
-        let Expr::AggregateFunction(call) = call.clone().unalias() else { return Ok(None) };
-        let is_safe = call.params.filter.is_none()
-            && call.params.args.iter().all(|argument| cannot_fail(argument, schema));
-        let Some(function) = Decomposed::new(&call, schema)?.filter(|_| is_safe) else {
+        let Some(call) = call_of(call) else { return Ok(None) };
+        let id = (&call.func, &call.params.args, call.params.filter.is_some());
+        let position = known.iter().position(|other| *other == id).unwrap_or(known.len());
+        let name = format!("eager state {position}");
+        let state = Expr::Column(Column::from_name(&name));
+        let Some((first, second)) = split_call(call, state, aggregate.input.schema())? else {
             return Ok(None);
         };
-        let name = format!("eager state {idx}");
-        states.push(function.state(&call).alias(&name));
-        let state = Expr::Column(Column::from_name(name));
-        merges.push(function.merge(state).alias(format!("eager result {idx}")));
+        if position == known.len() {
+            known.push(id);
+            states.push(first.alias(name));
+        }
+        merges.push(second.alias(format!("eager result {idx}")));
     }
     let input = insert(&aggregate.input, &placement.path, &placement.keys, &states)?;
     let merged = Aggregate::try_new(input, aggregate.group_expr.clone(), merges)?;
-    let outputs = merged.schema.columns().into_iter().zip(aggregate.schema.iter());
-    let outputs = outputs.map(|(column, (relation, field))| {
-        Expr::Column(column).alias_qualified(relation.cloned(), field.name().as_str())
+    let outputs = merged.schema.iter().zip(aggregate.schema.iter());
+    let outputs = outputs.map(|(found, (relation, field))| {
+        let mut output = Expr::Column(Column::from(found));
+        if found.1.data_type() != field.data_type() {
+            output = cast(output, field.data_type().clone());
+        }
+        output.alias_qualified(relation.cloned(), field.name().as_str())
     });
     let split = Projection::try_new(outputs.collect(), Arc::new(LogicalPlan::Aggregate(merged)))?;
     let is_equivalent = split.schema.has_equivalent_names_and_types(&aggregate.schema).is_ok();
