@@ -31,6 +31,8 @@ const DIRECT_FACTOR: usize = 2;
 const DIRECT_ROWS_PER_GROUP_MIN: usize = 4;
 /// More than this share of a batch outside, and positions are of no use.
 const DIRECT_OUTSIDE_MAX: usize = 8;
+/// The rows of a batch that show whether equal keys follow each other.
+const RUN_SAMPLE: usize = 128;
 /// The bits of NULLs of a key fit into a word.
 const COLUMNS_MAX: usize = 64;
 /// Odd numbers without a pattern: digits of pi, and of the golden ratio.
@@ -42,8 +44,8 @@ pub(super) const HASH_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
 pub(super) struct GroupKeys {
     columns: Vec<Column>,
     table: Table,
-    /// Of each row that is looked up, a bit for each column of its key that is NULL; empty if there is no
-    /// NULL.
+    /// Of each row that is looked up, a bit for each fixed-width column of its key that is NULL; empty
+    /// if there is no such NULL.
     row_nulls: Vec<u64>,
 }
 
@@ -437,6 +439,8 @@ impl<const N: usize> Packed<N> {
                 Place::Text { texts, word, shift } => {
                     let numbers = texts.intern(array.as_string_view())?;
                     add_bits(keys, numbers, u64::from, *word, *shift);
+                    // NULL has a number of its own.
+                    continue;
                 }
             }
             if let Some(valid) = array.nulls().filter(|nulls| nulls.null_count() > 0) {
@@ -458,7 +462,7 @@ impl<const N: usize> Packed<N> {
             self.nulls.resize(self.keys.len(), 0);
         }
         self.slots.prepare();
-        let row_keys = std::mem::take(&mut self.row_keys);
+        let mut row_keys = std::mem::take(&mut self.row_keys);
         groups.resize(row_keys.len(), 0);
         self.row_count += row_keys.len();
         if !self.direct.is_on() && self.row_count >= self.direct_due.max(DIRECT_FIRST) {
@@ -471,9 +475,27 @@ impl<const N: usize> Packed<N> {
         }
         match self.direct.is_on() {
             true => self.by_position(&row_keys, row_nulls, groups)?,
+            false if row_nulls.is_empty() && has_runs(&row_keys) => {
+                self.by_runs(&mut row_keys, groups)?
+            }
             false => self.by_hash(&row_keys, row_nulls, groups)?,
         }
         self.row_keys = row_keys;
+        Ok(())
+    }
+
+    /// Looks up only the first key of each run of equal ones.
+    fn by_runs(&mut self, keys: &mut [[u64; N]], groups: &mut [usize]) -> Result<()> {
+        // The lengths of runs cannot be predicted, so there is no branch on them.
+        let (mut run, mut previous) = (0_usize, keys[0]);
+        for (row, group) in groups.iter_mut().enumerate() {
+            let key = keys[row];
+            run = run.wrapping_add(usize::from(!same(&key, &previous)));
+            (keys[run], *group, previous) = (key, run, key);
+        }
+        let mut run_groups = vec![0; run + 1];
+        self.by_hash(&keys[..=run], &[], &mut run_groups)?;
+        groups.iter_mut().for_each(|group| *group = run_groups[*group]);
         Ok(())
     }
 
@@ -531,7 +553,7 @@ impl<const N: usize> Packed<N> {
                 for (candidate, key) in candidates.iter_mut().zip(keys) {
                     // Where there is none, the first key is as good as any.
                     let found = (*candidate as usize).saturating_sub(1);
-                    let is_it = known.get(found).is_some_and(|known| known == key);
+                    let is_it = known.get(found).is_some_and(|known| same(known, key));
                     *candidate = select_unpredictable(is_it, *candidate, 0);
                 }
             } else {
@@ -547,18 +569,14 @@ impl<const N: usize> Packed<N> {
                 }
                 continue;
             }
-            let mut previous = 0;
             for (idx, (group, candidate)) in groups.iter_mut().zip(&*candidates).enumerate() {
                 *group = match *candidate as usize {
-                    // The rows of a new key often follow each other.
-                    0 if idx > 0 && nulls.is_empty() && keys[idx] == keys[idx - 1] => previous,
                     0 => {
                         let nulls = nulls.get(idx).copied().unwrap_or(0);
                         self.find_or_add(&keys[idx], nulls, hashes[idx])?
                     }
                     found => found - 1,
                 };
-                previous = *group;
             }
         }
         Ok(())
@@ -575,7 +593,7 @@ impl<const N: usize> Packed<N> {
 
     #[inline]
     fn is_it(&self, group: usize, key: &[u64; N], nulls: u64) -> bool {
-        self.keys[group] == *key
+        same(&self.keys[group], key)
             && nulls == if self.nulls.is_empty() { 0 } else { self.nulls[group] }
     }
 
@@ -612,6 +630,18 @@ impl<const N: usize> Packed<N> {
         };
         columns.iter().enumerate().map(each).collect()
     }
+}
+
+/// Equality without branches or a call of `memcmp`.
+#[inline]
+fn same<const N: usize>(one: &[u64; N], other: &[u64; N]) -> bool {
+    one.iter().zip(other).fold(0, |differing, (one, other)| differing | (one ^ other)) == 0
+}
+
+/// Whether at least half of the first keys repeat the one before.
+fn has_runs<const N: usize>(keys: &[[u64; N]]) -> bool {
+    let Some(first) = keys.get(..RUN_SAMPLE) else { return false };
+    first.windows(2).filter(|pair| same(&pair[0], &pair[1])).count() * 2 >= RUN_SAMPLE
 }
 
 #[inline]
@@ -816,6 +846,15 @@ mod tests {
         }
         assert_eq!(keys.len(), known.len());
         assert!(matches!(&keys.table, Table::One(packed) if packed.direct.is_on()));
+    }
+
+    #[test]
+    fn runs_of_equal_keys_keep_their_groups() {
+        let mut keys = GroupKeys::new(&[DataType::Int64]).expect("keys");
+        let numbers: Int64Array = (0..3_000).map(|row| (row / 3 % 700) << 40).collect();
+        let mut groups = Vec::new();
+        keys.intern(&[Arc::new(numbers)], &mut groups).expect("groups");
+        assert!(groups.into_iter().eq((0..3_000).map(|row| row / 3 % 700)));
     }
 
     #[test]

@@ -52,6 +52,7 @@ mod string_interner;
 mod table;
 mod top_keys;
 
+use super::expr::accelerate;
 use super::{YieldTimer, phase};
 use crate::functions::aggregate::grouped;
 use crate::functions::aggregate::partial_state::is_combinator;
@@ -126,6 +127,9 @@ pub(crate) fn replacement(plan: &Plan) -> Result<Option<Plan>> {
     }
     let Some(whole) = plan.downcast_ref::<AggregateExec>() else { return Ok(None) };
     match whole.mode() {
+        AggregateMode::Partial | AggregateMode::Single if whole.group_expr().expr().is_empty() => {
+            with_fast_arguments(whole)
+        }
         AggregateMode::FinalPartitioned => {
             let Some(exchange) = whole.input().downcast_ref::<RepartitionExec>() else {
                 return Ok(None);
@@ -147,6 +151,22 @@ pub(crate) fn replacement(plan: &Plan) -> Result<Option<Plan>> {
         }
         _ => Ok(None),
     }
+}
+
+/// An aggregate without GROUP BY whose arguments are accelerated, if any can be.
+fn with_fast_arguments(aggregate: &AggregateExec) -> Result<Option<Plan>> {
+    let (schema, mut calls) = (aggregate.input().schema(), aggregate.aggr_expr().to_vec());
+    let mut is_changed = false;
+    for call in calls.iter_mut().filter(|call| call.order_bys().is_empty() && !call.is_reversed()) {
+        let old = call.expressions();
+        let new = old.iter().map(|arg| accelerate(arg, &schema)).collect::<Result<Vec<_>>>()?;
+        if old.iter().zip(&new).any(|(old, new)| !Arc::ptr_eq(old, new))
+            && let Some(fast) = call.with_new_expressions(new, Vec::new())
+        {
+            (*call, is_changed) = (Arc::new(fast), true);
+        }
+    }
+    Ok(is_changed.then(|| Arc::new(aggregate.with_new_aggr_exprs(calls)) as Plan))
 }
 
 /// What a partial aggregate of one task gives, by a table of ours if that can hold its groups.
@@ -196,7 +216,10 @@ fn in_two_phases(single: &AggregateExec) -> Result<(AggregateExec, AggregateExec
 
 /// No order that must be kept, no limit that ends it early.
 fn is_plain(aggregate: &AggregateExec) -> bool {
-    *aggregate.input_order_mode() == InputOrderMode::Linear
+    // A constant key also counts as sorted, although the rows have no order.
+    let is_unordered = |plan: &dyn ExecutionPlan| plan.properties().output_ordering().is_none();
+    (*aggregate.input_order_mode() == InputOrderMode::Linear
+        || is_unordered(aggregate.input().as_ref()) && is_unordered(aggregate))
         && aggregate.limit_options().is_none()
         && aggregate.group_expr().is_single()
 }

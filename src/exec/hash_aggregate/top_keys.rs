@@ -5,6 +5,7 @@
 //! only gets tighter. Groups within the final bound therefore have all their rows; the others may
 //! not, and are removed from the output.
 
+use std::any::Any;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -73,8 +74,8 @@ pub(super) fn push_down(plan: &Plan, sort: &SortExec) -> Result<Option<Plan>> {
     // Tasks without an exchange each have a bound of their own, but share the filter.
     let has_one_bound =
         aggregate.exchange().is_some() || below.output_partitioning().partition_count() == 1;
-    let pushed = sort
-        .dynamic_filter_expr()
+    let pushed = (sort.dynamic_expressions_produced().into_iter())
+        .find_map(|filter| (filter as Arc<dyn Any + Send + Sync>).downcast().ok())
         .filter(|_| has_one_bound && is_input_column(partial, *first))
         .map(|filter| (filter, Arc::clone(&sort.expr().first().expr)));
     let mut input = aggregate.with_top_keys(TopKeys { count, order, pushed });

@@ -134,7 +134,7 @@ impl GroupsAccumulator for AvgGroupsAccumulator {
         let mut count = |group: usize| counts[group] = counts[group].wrapping_add(1);
         match &rows {
             Some(rows) => rows.set_indices().for_each(|row| count(group_indices[row])),
-            None => group_indices.iter().for_each(|group| count(*group)),
+            None => super::few_groups::count(group_indices, counts),
         }
         self.totals.add_rows(&values[0], group_indices, rows.as_ref())
     }

@@ -4,6 +4,7 @@ pub(crate) mod avg;
 pub(crate) mod catalog;
 pub(crate) mod compensated_sum;
 pub(crate) mod distribution;
+mod few_groups;
 pub(crate) mod grouped;
 pub(crate) mod min_max;
 pub(crate) mod mode_histogram;

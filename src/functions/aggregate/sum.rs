@@ -33,7 +33,7 @@ use datafusion::logical_expr::{
 };
 
 use super::compensated_sum::{self, Statistic};
-use super::sum_wide;
+use super::{few_groups, sum_wide};
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::math::checked_arithmetic::checked;
 
@@ -564,6 +564,12 @@ impl GroupTotals {
         groups: &[usize],
         rows: Option<&BooleanBuffer>,
     ) -> Result<()> {
+        if rows.is_none()
+            && self.has_value.is_empty()
+            && let Some(sums) = few_groups::sums(values, groups, self.lows.len())
+        {
+            return sums.enumerate().try_for_each(|(group, sum)| self.add(group, sum.into()));
+        }
         let (lows, has_value, mut deferred) =
             (&mut self.lows[..], &mut self.has_value[..], Vec::new());
         let mut add = |group: usize, value: i128| {

@@ -1,0 +1,76 @@
+//! Sums and counts of one batch for few groups.
+//!
+//! Neighbouring rows often have the same group, and each addition would wait for the one before. So
+//! every group has several partial totals, which take turns.
+
+const GROUPS_MAX: usize = 128;
+const LANES: usize = 4;
+/// Smaller batches do not repay the partial totals.
+const ROWS_MIN: usize = 1024;
+/// Values of this many bits cannot overflow 64 bits in a batch of `ROWS_MAX` rows.
+const VALUE_BITS: u32 = 47;
+const ROWS_MAX: usize = 1 << 16;
+
+/// The sum of each group's values; `None` if there are many groups, few rows or large values.
+#[inline]
+pub(super) fn sums<T: Copy + Into<i128>>(
+    values: &[T],
+    groups: &[usize],
+    group_count: usize,
+) -> Option<impl Iterator<Item = i64> + use<T>> {
+    if group_count > GROUPS_MAX || !(ROWS_MIN..=ROWS_MAX).contains(&groups.len()) {
+        return None;
+    }
+    let (mut totals, mut all_bits) = ([[0_i64; GROUPS_MAX]; LANES], 0_i128);
+    let mut add = |values: &[T], groups: &[usize]| {
+        for ((lane, value), group) in totals.iter_mut().zip(values).zip(groups) {
+            let (total, value): (_, i128) = (&mut lane[group % GROUPS_MAX], (*value).into());
+            all_bits |= value.wrapping_add(1 << (VALUE_BITS - 1));
+            *total = total.wrapping_add(value as i64);
+        }
+    };
+    let (values, last_values) = values.as_chunks::<LANES>();
+    let (groups, last_groups) = groups.as_chunks::<LANES>();
+    for (values, groups) in values.iter().zip(groups) {
+        add(values, groups);
+    }
+    add(last_values, last_groups);
+    let sum = move |group: usize| totals.iter().map(|lane| lane[group]).sum();
+    (all_bits >> VALUE_BITS == 0).then(|| (0..group_count).map(sum))
+}
+
+/// Adds one to the count of each row's group.
+pub(super) fn count(groups: &[usize], counts: &mut [u64]) {
+    let mut groups = groups;
+    if counts.len() <= GROUPS_MAX && groups.len() >= ROWS_MIN {
+        let mut lanes = [[0_u64; GROUPS_MAX]; LANES];
+        let (chunks, last) = groups.as_chunks::<LANES>();
+        for chunk in chunks {
+            for (lane, group) in lanes.iter_mut().zip(chunk) {
+                lane[group % GROUPS_MAX] = lane[group % GROUPS_MAX].wrapping_add(1);
+            }
+        }
+        for lane in &lanes {
+            counts.iter_mut().zip(lane).for_each(|(count, more)| *count += more);
+        }
+        groups = last;
+    }
+    groups.iter().for_each(|group| counts[*group] = counts[*group].wrapping_add(1));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn totals_are_exact_or_refused() {
+        let groups: Vec<usize> = (0..2_001).map(|row| row % 3).collect();
+        let sums_of = |value: i128| sums(&[value; 2_001], &groups, 3).map(Vec::from_iter);
+        assert_eq!(sums_of(-7), Some(vec![-7 * 667; 3]));
+        assert_eq!(sums_of(1 << 46), None);
+        assert_eq!(sums_of(-(1 << 64)), None);
+        let mut counts = [1; 3];
+        count(&groups, &mut counts);
+        assert_eq!(counts, [668; 3]);
+    }
+}
