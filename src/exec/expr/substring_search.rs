@@ -131,7 +131,8 @@ mod tests {
     #[test]
     fn agrees_with_like_in_any_row_order() {
         let text = |row: u32| {
-            (row % 11 > 0).then(|| format!("{:b}é", row * row % 9973).repeat(row as usize % 4))
+            (!row.is_multiple_of(11))
+                .then(|| format!("{:b}é", row * row % 9973).repeat(row as usize % 4))
         };
         let strings: ArrayRef = Arc::new((0..3000).map(text).collect::<StringViewArray>());
         let shuffled = UInt32Array::from_iter_values((0..3000).map(|row| row * 7 % 1500));

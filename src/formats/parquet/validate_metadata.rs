@@ -77,17 +77,23 @@ fn check_schema(elements: &[Element]) -> Result<(), String> {
 pub(super) fn check_pages(bytes: &[u8], row_count: u64, memory_bytes: Option<usize>) -> Result<()> {
     let mut thrift = Thrift(bytes);
     while let Some(Page { len_bytes, word_count, value_count }) = thrift.page() {
-        if word_count / 8 > len_bytes {
-            let message = format!("a dictionary of {len_bytes} bytes declares {word_count} values");
-            return Err(Error::data(message)
-                .with_code(ErrorCode::BadFileFormat)
-                .hint("the file is corrupt; write it again"));
-        }
+        check_dictionary_size(len_bytes, word_count)?;
         // A row is decoded whole, and each value of its lists has two levels of two bytes.
         let needed_bytes = len_bytes.max((value_count / row_count.max(1)).saturating_mul(4));
         check_page_size(needed_bytes, memory_bytes)?;
     }
     Ok(())
+}
+
+/// Fails if a dictionary declares more values than it has bits.
+pub(super) fn check_dictionary_size(len_bytes: u64, value_count: u64) -> Result<()> {
+    if value_count / 8 <= len_bytes {
+        return Ok(());
+    }
+    let message = format!("a dictionary of {len_bytes} bytes declares {value_count} values");
+    Err(Error::data(message)
+        .with_code(ErrorCode::BadFileFormat)
+        .hint("the file is corrupt; write it again"))
 }
 
 /// Fails if a page needs more than the memory limit.

@@ -290,11 +290,13 @@ impl ColumnReader {
             self.dictionary = Some(Arc::new(self.load_dictionary(source)?));
         }
         let rows = self.next_row - header.value_count..self.next_row;
+        if self.column.list.is_some() {
+            source.check_page_size(rows.len() as u64 * 8)?;
+        }
         let raw = self.pages.read_body(source, &header, &mut body)?;
         let mut levels = Levels::default();
         let (validity, start) = match (&self.column.list, header.kind) {
             (Some(shape), _) => {
-                source.check_page_size(rows.len() as u64 * 8)?;
                 let len;
                 (levels, len) = Levels::read(shape, &header, raw, &body)?;
                 let valid = BooleanBuffer::collect_bool(rows.len(), |at| {
@@ -328,9 +330,6 @@ impl ColumnReader {
             .ok_or(Failure::Malformed("a page refers to a dictionary that is missing"))?;
         let (mut body, count) = (Vec::new(), header.value_count);
         self.pages.read_body(source, header, &mut body)?;
-        if count / 8 > body.len() {
-            return Err(Failure::Malformed("a dictionary declares more values than it has bytes"));
-        }
         // The column's own decoder may hold values of the current call.
         let mut decoder = decoder_for(&self.column);
         decoder.read(

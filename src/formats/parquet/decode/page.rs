@@ -10,9 +10,10 @@ use parquet::basic::Compression;
 use parquet::file::metadata::ColumnChunkMetaData;
 
 use super::super::buffer_pool::Buffer;
-use super::super::thrift::{FALSE, STRUCT, Thrift};
+use super::super::thrift::{FALSE, Thrift};
+use super::super::validate_metadata::check_dictionary_size;
 use super::{Decoding, Failure, snappy};
-use crate::common::error::Result;
+use crate::common::error::{Place, Result};
 
 /// The length of a read that has to include a header, which is rarely longer than 100 bytes.
 const HEADER_READ_BYTES: usize = 4096;
@@ -118,6 +119,10 @@ impl PageReader {
         body: &mut Vec<u8>,
     ) -> Decoding<&[u8]> {
         const MALFORMED: Failure = Failure::Malformed("cannot decompress a page");
+        if header.kind == PageKind::Dictionary {
+            check_dictionary_size(header.len as u64, header.value_count as u64)
+                .map_err(|error| error.at(Place::file(source.file_name())))?;
+        }
         source.check_page_size(header.len.max(header.value_count / 8) as u64)?;
         let (codec, len) = (self.codec, (header.body.end - header.body.start) as usize);
         let len_max = DATA_READ_BYTES.max(len + HEADER_READ_BYTES);
@@ -182,7 +187,8 @@ fn parse_header(bytes: &[u8], offset: u64) -> Option<PageHeader> {
             (2, _) => header.len = size(thrift)?,
             (3, _) => stored_len = Some(size(thrift)?),
             (4, _) => header.checksum = Some(thrift.int()?.cast_unsigned()),
-            (5 | 7 | 8, STRUCT) => {
+            // As in the `parquet` crate, a field is what its number says, whatever its type.
+            (5 | 7 | 8, _) => {
                 details = match id {
                     5 => PageKind::Data,
                     7 => PageKind::Dictionary,

@@ -15,6 +15,11 @@ const STEP: usize = 64;
 /// What the fast loop needs after the start of an element, in the input and in the output.
 const MARGIN: usize = STEP + 16;
 
+/// [`decode_pairs`] earns a credit for each byte and pays this much each time it stops. It is not
+/// tried again once its credit is used up, as happens early in text.
+const PAIR_EXIT_BYTES: usize = 48;
+const PAIR_CREDIT_MAX: usize = 4096;
+
 /// For each tag, the length of its element and the part of the offset that the tag holds. A literal
 /// has an offset that no length exceeds, and a long element a length that no offset reaches.
 static ELEMENTS: [(u32, u32); 256] = {
@@ -44,11 +49,12 @@ pub(super) fn decompress(input: &[u8], output: &mut Vec<u8>, len: usize) -> Opti
         return None;
     }
     output.reserve(len);
+    let mut pair_credit = PAIR_CREDIT_MAX / 4;
     with_best_instructions(
         #[inline(always)]
         || {
             while !input.is_empty() {
-                input = decode_short_elements(input, output, len);
+                input = decode_short_elements(input, output, len, &mut pair_credit);
                 input = decode_element(input, output, len)?;
             }
             (output.len() == len).then_some(())
@@ -59,12 +65,29 @@ pub(super) fn decompress(input: &[u8], output: &mut Vec<u8>, len: usize) -> Opti
 /// Decodes elements up to one that is long, invalid or near the end. Returns the rest of the input,
 /// which is not empty unless `input` is.
 #[inline(always)]
-fn decode_short_elements<'a>(input: &'a [u8], output: &mut Vec<u8>, len: usize) -> &'a [u8] {
+fn decode_short_elements<'a>(
+    input: &'a [u8],
+    output: &mut Vec<u8>,
+    len: usize,
+    pair_credit: &mut usize,
+) -> &'a [u8] {
     assert!(len <= output.capacity());
     let (read_end, write_end) = (input.len().saturating_sub(MARGIN), len.saturating_sub(MARGIN));
     let (source, target) = (input.as_ptr(), output.as_mut_ptr());
     let (mut read, mut written) = (0, output.len());
     while read < read_end && written < write_end {
+        if *pair_credit > 0 {
+            let before = written;
+            // SAFETY: `MARGIN` bytes follow both ends.
+            (read, written) =
+                unsafe { decode_pairs((source, read, read_end), (target, written, write_end)) };
+            *pair_credit = (*pair_credit + written - before)
+                .saturating_sub(PAIR_EXIT_BYTES)
+                .min(PAIR_CREDIT_MAX);
+            if read >= read_end || written >= write_end {
+                break;
+            }
+        }
         // SAFETY: `MARGIN` bytes follow `read`.
         let (tag, trailer) = unsafe {
             (usize::from(*source.add(read)), source.add(read).add(1).cast::<u16>().read_unaligned())
@@ -103,6 +126,60 @@ fn decode_short_elements<'a>(input: &'a [u8], output: &mut Vec<u8>, len: usize) 
     unsafe { output.set_len(written) };
     &input[read..]
 }
+
+/// Decodes elements in steps of an optional short literal and a short copy, which is what
+/// fixed-width values compress to: their low bytes differ, and their high bytes repeat. Stops at any
+/// other element, and returns the offsets that it reached.
+///
+/// # Safety
+/// `MARGIN` bytes are accessible after each offset below the ends, and `written` are initialized.
+#[inline(always)]
+unsafe fn decode_pairs(
+    (source, mut read, read_end): (*const u8, usize, usize),
+    (target, mut written, write_end): (*mut u8, usize, usize),
+) -> (usize, usize) {
+    while read < read_end && written < write_end {
+        // SAFETY: a step reads at most 9 bytes and writes at most 20. A copy starts within the
+        // written bytes, and its first `count` bytes end there.
+        unsafe {
+            let word = u64::from_le(source.add(read).cast::<u64>().read_unaligned());
+            // A literal of up to four bytes leaves the whole copy in the word.
+            let (tag, is_literal) = (word as u8 as usize, word & 0xf3 == 0);
+            let literal_len = select_unpredictable(is_literal, (tag >> 2).wrapping_add(1), 0);
+            let copy_at =
+                read.wrapping_add(select_unpredictable(is_literal, (tag >> 2).wrapping_add(2), 0));
+            std::ptr::copy_nonoverlapping(source.add(read).add(1), target.add(written), 8);
+            let after_literal = (word >> 16).wrapping_shr((word as u32) << 1);
+            let element = select_unpredictable(is_literal, after_literal, word) as u32;
+            let (count, offset_base, mask) = SHORT_COPIES[element as u8 as usize];
+            let offset = usize::from((element >> 8) as u16 & mask | offset_base);
+            let copy_to = written.wrapping_add(literal_len);
+            if offset < count as usize || offset > copy_to {
+                break;
+            }
+            std::ptr::copy(target.add(copy_to).sub(offset), target.add(copy_to), 16);
+            written = copy_to.wrapping_add(count as usize);
+            read = copy_at.wrapping_add(1).wrapping_add(element as usize & 3);
+        }
+    }
+    (read, written)
+}
+
+/// For the tag of a copy of up to 16 bytes, its length, the part of the offset that the tag holds,
+/// and the bits of the offset that follow. Other tags have a length that no offset reaches.
+static SHORT_COPIES: [(u32, u16, u16); 256] = {
+    let mut copies = [(u32::MAX, 0, 0); 256];
+    let mut tag = 0;
+    while tag < 256 {
+        match tag & 3 {
+            1 => copies[tag as usize] = ((tag >> 2 & 7) + 4, (tag as u16 >> 5) << 8, 0xff),
+            2 if tag >> 2 < 16 => copies[tag as usize] = ((tag >> 2) + 1, 0, 0xffff),
+            _ => {}
+        }
+        tag += 1;
+    }
+    copies
+};
 
 /// Writes `count` bytes at `target` that repeat the `offset` bytes before it.
 ///
@@ -155,7 +232,9 @@ mod tests {
     use super::*;
 
     fn sample(random: &mut Random) -> Vec<u8> {
-        let mut bytes = Vec::new();
+        let (spread, count) = (1 << random.below(40), random.below(2) * random.below(900));
+        let mut bytes: Vec<u8> =
+            (0..count).flat_map(|_| (random.below(spread) as u64).to_le_bytes()).collect();
         for _ in 0..random.below(200) {
             let count = 1 + random.below([4, 20, 300][bytes.len() % 3]);
             if bytes.is_empty() || random.below(2) == 0 {
