@@ -33,7 +33,7 @@ use analyzer::{
 };
 use logical::{
     case_to_filter, distinct_to_group_by, eliminate_group_keys, empty_scan, join_reorder,
-    list_limit_pushdown, outer_to_inner, recursive_nullability,
+    list_limit_pushdown, outer_to_inner, postpone_left_join, recursive_nullability,
 };
 use physical::{
     late_materialization, memoize_expr, parquet_filter_pushdown, partition_wise_aggregate,
@@ -127,6 +127,7 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
         rules.insert(position.unwrap_or(rules.len()), Arc::new(outer_to_inner::OuterToInner));
         rules.push(Arc::new(case_to_filter::RULE));
         rules.push(Arc::new(eliminate_group_keys::RULE));
+        rules.push(Arc::new(postpone_left_join::PostponeLeftJoin));
         rules.push(Arc::new(join_reorder::JoinReorder));
         rules.push(Arc::new(list_limit_pushdown::ListLimitPushdown));
     }

@@ -17,6 +17,10 @@ use crate::formats::csv::zone_map::ZoneMap;
 
 /// What a value in text is taken to be long, delimiter included, where rows were never counted.
 const VALUE_LEN_BYTES: usize = 8;
+/// The usual length of the header of a dictionary page.
+const PAGE_HEADER_LEN_BYTES: usize = 16;
+/// If no dictionary page is longer than this, each is assumed to hold all values of its column.
+const SMALL_DICTIONARY_LEN_BYTES: usize = 4096;
 
 impl DatasetTable {
     /// Row count of a Parquet file with its partition values, minima and maxima of some of the table's columns:
@@ -58,8 +62,37 @@ impl DatasetTable {
             known.extend(statistics);
         }
         let merged = self.merge_statistics(&known, self.dataset.files.len(), schema);
-        let statistics = merged.unwrap_or_else(|| Statistics::new_unknown(schema));
+        let mut statistics = merged.unwrap_or_else(|| Statistics::new_unknown(schema));
+        for (field, column) in schema.fields().iter().zip(&mut statistics.column_statistics) {
+            if column.distinct_count == Precision::Absent
+                && let Some(count) = self.estimate_distinct_strings(field.name(), column)
+            {
+                column.distinct_count = Precision::Inexact(count);
+            }
+        }
         Statistics { num_rows: Precision::Inexact(row_count), ..statistics }
+    }
+
+    /// The distinct values of a string column, from the size of its small dictionary pages in the
+    /// first file. Most writers do not store distinct counts.
+    fn estimate_distinct_strings(&self, name: &str, column: &ColumnStatistics) -> Option<usize> {
+        let len = |bound: &Precision<ScalarValue>| Some(bound.get_value()?.try_as_str()??.len());
+        // Each value has a prefix of four bytes.
+        let value_len = 4 + (len(&column.min_value)? + len(&column.max_value)?) / 2;
+        let groups =
+            self.dataset.files.first()?.layout.as_ref().ok()?.parquet()?.metadata.row_groups();
+        let leaf = groups
+            .first()?
+            .columns()
+            .iter()
+            .position(|chunk| chunk.column_path().parts() == [name])?;
+        let page_len = groups.iter().try_fold(0, |longest: usize, group| {
+            let chunk = group.columns().get(leaf)?;
+            let len = chunk.data_page_offset().checked_sub(chunk.dictionary_page_offset()?)?;
+            Some(longest.max(usize::try_from(len).ok()?))
+        })?;
+        let count = page_len.saturating_sub(PAGE_HEADER_LEN_BYTES).div_ceil(value_len);
+        (page_len <= SMALL_DICTIONARY_LEN_BYTES).then_some(count.max(1))
     }
 
     /// Statistics of files together; what is known of some of them says nothing of all.

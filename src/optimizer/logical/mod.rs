@@ -15,6 +15,7 @@
 //! | `list_limit_pushdown` | yes | An ordered list keeps only the items that are read |
 //! | `not_in` | yes | NOT IN with a small subquery is a plain anti join |
 //! | `outer_to_inner` | yes | An outer join whose NULLs a later join drops is an inner join |
+//! | `postpone_left_join` | yes | Inner joins that do not add rows run before a left join |
 //! | `recursive_nullability` | no | A recursive CTE accepts nullable columns from its terms |
 //! | `tie_break` | no | The groups that a LIMIT returns do not depend on scheduling |
 //!
@@ -35,5 +36,6 @@ pub(crate) mod join_reorder;
 pub(crate) mod list_limit_pushdown;
 pub(crate) mod not_in;
 pub(crate) mod outer_to_inner;
+pub(crate) mod postpone_left_join;
 pub(crate) mod recursive_nullability;
 pub(crate) mod tie_break;
