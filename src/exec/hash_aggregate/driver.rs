@@ -116,9 +116,6 @@ impl ReductionStats {
 /// How much of what comes has its group in the table of a task that no longer grows.
 struct Frequent {
     are_asked_for: bool,
-    /// The lookups never stop, because rows that bypass the table would be merged before the earlier
-    /// rows in it.
-    keeps_row_order: bool,
     rows: usize,
     found: usize,
     /// Whether the lookups stopped because hardly any row found its group.
@@ -126,8 +123,8 @@ struct Frequent {
 }
 
 impl Frequent {
-    fn new(keeps_row_order: bool) -> Self {
-        Frequent { are_asked_for: true, keeps_row_order, rows: 0, found: 0, are_absent: false }
+    fn new() -> Self {
+        Frequent { are_asked_for: true, rows: 0, found: 0, are_absent: false }
     }
 
     /// Adds the rows whose groups are there, as long as that pays; returns the others.
@@ -139,7 +136,7 @@ impl Frequent {
         let others = table.groups.update_known(rows)?;
         self.rows += count;
         self.found += count - others.len();
-        if self.rows >= ROWS_DEALT && !self.keeps_row_order {
+        if self.rows >= ROWS_DEALT {
             self.are_asked_for = self.found * 100 >= self.rows * FREQUENT_MIN_PERCENT;
             self.are_absent = self.found * 100 <= self.rows * CLUSTER_FOUND_MAX_PERCENT;
             (self.rows, self.found) = (0, 0);
@@ -237,8 +234,8 @@ impl Part {
             self.table.groups.reserve(&self.likely.lock().of(row_count));
         }
         for pieces in std::mem::take(&mut self.rows).chunks(PIECES_AT_ONCE) {
-            let rows: Vec<Rows> =
-                pieces.iter().map(|piece| piece.all.slice(&piece.range)).collect();
+            let rows = pieces.iter().map(|piece| piece.all.slice(&piece.range));
+            let rows = rows.collect::<Result<Vec<_>>>()?;
             self.table.groups.update(&Rows::concat(&rows)?)?;
             if !self.table.book() {
                 make_room(&mut self.table)?;
@@ -364,7 +361,7 @@ impl Aggregation {
         let mut trial = ReductionStats { due: GROUPS_NEAR, rows: 0, groups: 0 };
         let mut passes = false;
         let keeps_row_order = self.context.spec.has_sort_keys();
-        let mut frequent = Frequent::new(keeps_row_order);
+        let mut frequent = Frequent::new();
         // The rows that the table took in before it was frozen.
         let (mut table_rows, mut is_clustered) = (0, false);
         let (mut waiting, mut waiting_bytes) = (Vec::new(), 0);
@@ -405,9 +402,16 @@ impl Aggregation {
                     // Few rows are left of each.
                     waiting = vec![Rows::concat(&waiting)?];
                 }
-                if frequent.are_absent && table_rows >= CLUSTER_ROWS_MIN * table.groups.len() {
-                    (passes, is_clustered, frequent) =
-                        (false, true, Frequent::new(keeps_row_order));
+                if keeps_row_order {
+                    // Rows that bypass the table must not be merged before the earlier ones in it.
+                    if !frequent.are_asked_for && table.groups.len() > 0 {
+                        let empty = Table::new(&self.context.spec, &self.context.memory)?;
+                        metrics
+                            .record_output(self.merge_now(std::mem::replace(&mut table, empty))?);
+                    }
+                } else if frequent.are_absent && table_rows >= CLUSTER_ROWS_MIN * table.groups.len()
+                {
+                    (passes, is_clustered, frequent) = (false, true, Frequent::new());
                 }
             } else {
                 table.groups.update(&rows)?;
@@ -449,6 +453,23 @@ impl Aggregation {
             let numbers = self.shared(false)?.parts.deal(&groups.hashes(&self.context.spec)?);
             let left = Arc::new(TaskRemainder { groups, numbers });
             self.left.lock().push(left);
+        }
+        Ok(count)
+    }
+
+    /// Merges the groups of a table into the shared tables.
+    fn merge_now(&self, table: Table) -> Result<usize> {
+        let (count, shared) = (table.groups.len(), self.shared(true)?);
+        let groups = table.into_states()?;
+        let numbers = shared.parts.deal(&groups.hashes(&self.context.spec)?);
+        for (part, numbers) in shared.tables.iter().zip(&numbers) {
+            let states = groups.pick(numbers)?;
+            let mut part = part.lock();
+            let Some(Part { table, .. }) = part.as_mut() else {
+                return internal_err!("groups arrived for a finalized hash partition");
+            };
+            table.groups.merge(&states)?;
+            self.note(table.book());
         }
         Ok(count)
     }
@@ -506,10 +527,14 @@ impl Aggregation {
         if waiting.is_empty() {
             return Ok(());
         }
-        let rows = Rows::concat(&std::mem::take(waiting))?;
+        let mut hashes = Vec::with_capacity(waiting.iter().map(Rows::len).sum());
+        for rows in &*waiting {
+            hashes.extend(self.context.spec.hashes(rows)?);
+        }
+        let rows = Rows::concat_coded(&std::mem::take(waiting))?;
         let shared = self.shared(true)?;
         let Shared { parts, tables, .. } = &*shared;
-        let (order, ends) = parts.order(&self.context.spec.hashes(&rows)?);
+        let (order, ends) = parts.order(&hashes);
         let ranges: Vec<_> = ranges(&ends).collect();
         let rows = Arc::new(rows.pick(&order)?);
         let size = rows.size();

@@ -20,6 +20,7 @@ use super::partitioning::Exchange;
 use super::perfect_hash::{Bits, PerfectHash};
 use super::string_interner::StringInterner;
 use crate::common::cpu::with_best_instructions;
+use crate::formats::dictionary_codes::Codes;
 
 const WORD_BITS: u32 = u64::BITS;
 /// So many groups are made columns of at once to be hashed.
@@ -33,6 +34,8 @@ const DIRECT_ROWS_PER_GROUP_MIN: usize = 4;
 const DIRECT_OUTSIDE_MAX: usize = 8;
 /// The rows of a batch that show whether equal keys follow each other.
 const RUN_SAMPLE: usize = 128;
+/// Output strings carry dictionary codes if there are this many rows for each distinct one.
+const CODED_ROWS_MIN: usize = 4;
 /// The bits of NULLs of a key fit into a word.
 const COLUMNS_MAX: usize = 64;
 /// Odd numbers without a pattern: digits of pi, and of the golden ratio.
@@ -675,8 +678,14 @@ impl Column {
         let buffer = match &self.place {
             Place::Text { texts, word, shift } => {
                 let numbers = keys.iter().map(|key| (key[*word] >> *shift) as u32);
-                let numbers = UInt32Array::from_iter_values(numbers);
-                return Ok(cast(&take(texts.finished(), &numbers, None)?, &self.data_type)?);
+                let (numbers, dictionary) =
+                    (UInt32Array::from_iter_values(numbers), texts.finished());
+                let strings = cast(&take(dictionary, &numbers, None)?, &self.data_type)?;
+                if dictionary.len() * CODED_ROWS_MIN > numbers.len() {
+                    return Ok(strings);
+                }
+                let rows = numbers.values().clone();
+                return Ok(Codes { dictionary: Arc::clone(dictionary), rows }.attach(strings));
             }
             Place::TwoWords { word } => Buffer::from_iter(keys.iter().map(|key| {
                 (i128::from(key[*word + 1] as i64) << WORD_BITS) | i128::from(key[*word])
@@ -707,7 +716,6 @@ mod tests {
     use datafusion::arrow::util::display::array_value_to_string;
 
     use super::*;
-    use crate::formats::dictionary_codes::Codes;
 
     /// Columns of every kind of place, with NULL in most.
     fn columns(start: u64, count: u64) -> Vec<ArrayRef> {

@@ -40,6 +40,7 @@ use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
 
+mod coded_keys;
 mod driver;
 mod filters;
 pub(super) mod group_ids;

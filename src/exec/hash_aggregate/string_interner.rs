@@ -40,7 +40,7 @@ const SHARED_LEN_MAX: usize = 64 * 1024;
 pub(super) struct StringInterner {
     slots: HashIndex,
     strings: StringStore,
-    finished: StringViewArray,
+    finished: ArrayRef,
     null: Option<u32>,
     recent: Recent,
     /// The dictionary of the last rows that had codes, and the number of each of its values.
@@ -150,7 +150,7 @@ impl Default for StringInterner {
         StringInterner {
             slots: HashIndex::default(),
             strings: StringStore::default(),
-            finished: StringViewArray::new_null(0),
+            finished: Arc::new(StringViewArray::new_null(0)),
             null: None,
             recent: Recent::new(RECENT_COUNT),
             dictionary: None,
@@ -410,11 +410,11 @@ impl StringInterner {
     /// Ends the growth of the table.
     pub(super) fn finish(&mut self) {
         (self.dictionary, self.slots) = Default::default();
-        self.finished = std::mem::take(&mut self.strings).into_array();
+        self.finished = Arc::new(std::mem::take(&mut self.strings).into_array());
     }
 
     /// All texts by number, once the table has grown to its end.
-    pub(super) fn finished(&self) -> &StringViewArray {
+    pub(super) fn finished(&self) -> &ArrayRef {
         &self.finished
     }
 }

@@ -24,12 +24,14 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 
+use super::coded_keys;
 use super::filters::{Filters, passing};
 use super::group_keys::GroupKeys;
 use super::hash_index::UNKNOWN;
 use super::partitioning::Exchange;
 use crate::exec::expr::accelerate;
 use crate::exec::expr::date_cast;
+use crate::formats::dictionary_codes::take_with_codes;
 use crate::functions::aggregate::grouped;
 
 /// A table that is smaller is not worth a place on disk.
@@ -237,7 +239,8 @@ impl Rows {
         let mut size = RowsSize::default();
         for column in self.keys.iter().chain(arguments) {
             size.fixed += column.to_data().get_slice_memory_size().unwrap_or(0);
-            let strings = column.as_string_view_opt().filter(|it| !it.data_buffers().is_empty());
+            let values = column.as_any_dictionary_opt().map_or(column, |coded| coded.values());
+            let strings = values.as_string_view_opt().filter(|it| !it.data_buffers().is_empty());
             size.long_strings +=
                 strings.map_or(0, |strings| strings.total_buffer_bytes_used() * LONG_TEXT_WEIGHT);
         }
@@ -246,15 +249,28 @@ impl Rows {
 
     /// Many batches as one.
     pub(super) fn concat(batches: &[Rows]) -> Result<Rows> {
-        let [first, rest @ ..] = batches else { return internal_err!("no batches to aggregate") };
-        if rest.is_empty() {
-            return Ok(first.clone());
-        }
+        Rows::concat_with(batches, |parts| Ok(concat(parts)?))
+    }
+
+    /// Many batches as one, to be buffered. Only [`Rows::slice`] gives rows that can be grouped.
+    pub(super) fn concat_coded(batches: &[Rows]) -> Result<Rows> {
+        Rows::concat_with(batches, |parts| match coded_keys::encode(parts)? {
+            Some(coded) => Ok(coded),
+            None => Ok(concat(parts)?),
+        })
+    }
+
+    fn concat_with(
+        batches: &[Rows],
+        concat_key: fn(&[&dyn Array]) -> Result<ArrayRef>,
+    ) -> Result<Rows> {
+        let Some(first) = batches.first() else { return internal_err!("no batches to aggregate") };
         let one = |columns: &mut dyn Iterator<Item = &ArrayRef>| -> Result<ArrayRef> {
             Ok(concat(&columns.map(|column| column.as_ref()).collect::<Vec<&dyn Array>>())?)
         };
-        let keys =
-            (0..first.keys.len()).map(|key| one(&mut batches.iter().map(|rows| &rows.keys[key])));
+        let keys = (0..first.keys.len()).map(|key| {
+            concat_key(&batches.iter().map(|rows| rows.keys[key].as_ref()).collect::<Vec<_>>())
+        });
         let argument = |aggregate: usize, at: usize| {
             let parts = batches.iter().map(|rows| &rows.arguments[aggregate][at]);
             let mut columns = parts.filter_map(|part| match part {
@@ -282,23 +298,23 @@ impl Rows {
         })
     }
 
-    /// Rows that stand together.
-    pub(super) fn slice(&self, range: &Range<usize>) -> Rows {
+    /// Consecutive rows, with their keys decoded.
+    pub(super) fn slice(&self, range: &Range<usize>) -> Result<Rows> {
         let slice = |column: &ArrayRef| column.slice(range.start, range.len());
         let argument = |argument: &ColumnarValue| match argument {
             ColumnarValue::Array(column) => ColumnarValue::Array(slice(column)),
             constant => constant.clone(),
         };
         let filter = |filter: &BooleanArray| filter.slice(range.start, range.len());
-        Rows {
-            keys: self.keys.iter().map(slice).collect(),
+        Ok(Rows {
+            keys: self.keys.iter().map(slice).map(coded_keys::decode).collect::<Result<_>>()?,
             arguments: self
                 .arguments
                 .iter()
                 .map(|all| all.iter().map(argument).collect())
                 .collect(),
             filters: self.filters.iter().map(|one| one.as_ref().map(filter)).collect(),
-        }
+        })
     }
 
     /// The rows of these numbers.
@@ -313,8 +329,9 @@ impl Rows {
             Ok(Some(as_boolean_array(&take(filter, numbers, None)?)?.clone()))
         });
         let arguments = self.arguments.iter().map(|all| all.iter().map(argument).collect());
+        let key = |column: &ArrayRef| Ok(take_with_codes(column, numbers, |taken| taken)?);
         Ok(Rows {
-            keys: self.keys.iter().map(pick).collect::<Result<_>>()?,
+            keys: self.keys.iter().map(key).collect::<Result<_>>()?,
             filters: filters.collect::<Result<_>>()?,
             arguments: arguments.collect::<Result<_>>()?,
         })

@@ -1,0 +1,70 @@
+//! Dictionary encoding of buffered string keys: a row takes two bytes instead of the sixteen of a
+//! string view.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, DictionaryArray, UInt16Array};
+use datafusion::arrow::compute::{concat, take};
+use datafusion::arrow::datatypes::UInt16Type;
+use datafusion::common::Result;
+
+use crate::formats::dictionary_codes::Codes;
+
+/// With fewer rows for each dictionary value, little is saved.
+const ROWS_PER_VALUE_MIN: usize = 4;
+
+/// Concatenates arrays into a dictionary array, if they all have codes of small dictionaries.
+pub(super) fn encode(parts: &[&dyn Array]) -> Result<Option<ArrayRef>> {
+    let row_count: usize = parts.iter().map(|part| part.len()).sum();
+    let values_max = (row_count / ROWS_PER_VALUE_MIN).min(u16::MAX.into());
+    let (mut dictionaries, mut codes) = (Vec::<ArrayRef>::new(), Vec::new());
+    // The positions of the last dictionary among all values.
+    let mut last = 0..0;
+    for part in parts.iter().filter(|part| !part.is_empty()) {
+        let Some(Codes { dictionary, rows }) = Codes::find(*part) else { return Ok(None) };
+        if !dictionaries.last().is_some_and(|known| Arc::ptr_eq(known, &dictionary)) {
+            last = last.end..last.end + dictionary.len();
+            if last.end > values_max || dictionary.data_type() != part.data_type() {
+                return Ok(None);
+            }
+            dictionaries.push(dictionary);
+        }
+        let start = last.start as u16;
+        codes.reserve_exact(row_count - codes.len());
+        codes.extend(rows.iter().map(|code| (*code as u16).wrapping_add(start)));
+    }
+    if dictionaries.is_empty() {
+        return Ok(None);
+    }
+    let values = concat(&dictionaries.iter().map(AsRef::as_ref).collect::<Vec<_>>())?;
+    Ok(Some(Arc::new(DictionaryArray::try_new(UInt16Array::from(codes), values)?)))
+}
+
+/// The strings of an array from [`encode`]; any other array as it is.
+pub(super) fn decode(column: ArrayRef) -> Result<ArrayRef> {
+    match column.as_dictionary_opt::<UInt16Type>() {
+        Some(coded) => Ok(take(coded.values(), coded.keys(), None)?),
+        None => Ok(column),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::array::StringViewArray;
+
+    use super::*;
+
+    #[test]
+    fn arrays_with_different_dictionaries_keep_their_strings() {
+        let part = |name: &str| {
+            let string = |row: usize| (row % 7 != 3).then(|| format!("{name} {}", row % 5));
+            let plain: ArrayRef = Arc::new((0..200).map(string).collect::<StringViewArray>());
+            Codes::compute(&plain, 6).expect("few values").attach(plain)
+        };
+        let (short, long) = (part("short"), part("longer than a view"));
+        let parts = [short.as_ref(), short.as_ref(), long.as_ref()];
+        let coded = encode(&parts).expect("no error").expect("codes");
+        assert_eq!(&decode(coded).expect("strings"), &concat(&parts).expect("strings"));
+        assert!(encode(&[short.as_ref(), &long.slice(1, 100)]).expect("no error").is_none());
+    }
+}
