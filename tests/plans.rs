@@ -32,7 +32,8 @@ fn tables(dir: &std::path::Path) {
     make(
         "facts",
         "SELECT value AS id, CASE WHEN value % 11 > 0 THEN value % 500 END AS a, value % 7 AS b,
-             CAST(value % 1000 AS DOUBLE) / 8 AS x, repeat(md5(CAST(value AS VARCHAR)), 4) AS text
+             CAST(value % 1000 AS DOUBLE) / 8 AS x, CAST(value % 97 AS DECIMAL(7, 2)) AS price,
+             repeat(md5(CAST(value AS VARCHAR)), 4) AS text
          FROM range({part} * 60000, ({part} + 1) * 60000)",
     );
     make(
@@ -96,6 +97,34 @@ const QUESTIONS: &[&str] = &[
          middle AS m2, tiny AS t3, tiny AS t4
          WHERE s1.a = s2.a AND s2.a = s3.a AND s3.a = s4.a AND s1.c = t1.c AND t1.b = t2.b AND m1.n = s4.a
          AND m2.n = m1.n AND t3.c = t2.c AND t4.b = t3.b AND s2.c IN (SELECT c FROM middle)",
+    // Aggregates before joins: repeated and NULL join keys, filters, and an argument that can fail.
+    "SELECT name, count(*), sum(id), avg(x), min(x), count(facts.a) FROM facts JOIN small ON facts.b = small.c GROUP BY name",
+    "SELECT name, tiny.c, count(*), max(x) FROM facts, small, tiny
+         WHERE facts.b = small.c AND tiny.b = small.c AND facts.b + 1 > tiny.c GROUP BY ALL",
+    "SELECT name, sum(x / 2) FROM facts JOIN small ON facts.a = small.a GROUP BY name",
+    "SELECT name, sum(id // (b - 6)) FROM facts JOIN small ON facts.b = small.c GROUP BY name",
+    "SELECT c, sum(CAST(b AS DECIMAL(22, 2))) FILTER (WHERE name = 'name 7'), count(*)
+         FROM facts JOIN small ON facts.b = small.c GROUP BY c",
+    "SELECT c, sum(price) FILTER (WHERE name = 'name 7'), sum(price) FILTER (WHERE name = 'name 8'), count(*)
+         FROM facts JOIN small ON facts.b = small.c GROUP BY c",
+    // Outer joins below inner joins.
+    "SELECT count(*), sum(n) FROM small LEFT JOIN middle ON small.a = middle.n JOIN tiny ON tiny.b = middle.c",
+    "SELECT count(*), count(n), count(name) FROM small FULL JOIN middle ON small.a = middle.n + 9 JOIN tiny ON tiny.b = small.c",
+    "SELECT count(*), count(n), count(name) FROM small FULL JOIN middle ON small.a = middle.n + 9 JOIN tiny ON tiny.b = middle.c",
+    "SELECT count(*), count(n) FROM small LEFT JOIN middle ON small.a = middle.n
+         JOIN small AS other ON other.a IS NOT DISTINCT FROM middle.a",
+    "SELECT count(*), sum(n), sum(id) FROM facts LEFT JOIN middle ON facts.id = middle.n
+         JOIN tiny ON tiny.b = facts.b WHERE tiny.c = 2",
+    // NOT IN with an empty subquery, with a NULL in it, and without.
+    "SELECT count(*), 'empty' FROM facts WHERE a NOT IN (SELECT a FROM small WHERE name = 'name 5x')",
+    "SELECT count(*), 'null' FROM facts WHERE a NOT IN (SELECT a FROM small WHERE c = 0)",
+    "SELECT count(*) FROM facts WHERE a NOT IN (SELECT n FROM middle WHERE n < 50)",
+    // A join with groups and their results, and a branch of a union that a constant excludes.
+    "SELECT n FROM middle WHERE c = 1 AND n = (SELECT min(id) FROM facts WHERE facts.a = middle.a)",
+    "SELECT total FROM (SELECT 'f' AS kind, sum(id) AS total FROM facts JOIN tiny USING (b) GROUP BY c
+         UNION ALL SELECT 'm', sum(n) FROM middle JOIN tiny USING (c) GROUP BY b) WHERE kind = 'm'",
+    "WITH sums AS (SELECT a, sum(id) AS total FROM facts GROUP BY a HAVING count(*) > 218)
+         SELECT a, total FROM sums WHERE total > (SELECT avg(total) FROM sums)",
     // Aggregates that are used more than once.
     "WITH sums AS (SELECT a, sum(id) AS total FROM facts GROUP BY a)
          SELECT a, total FROM sums WHERE total = (SELECT max(total) FROM sums)",
@@ -258,6 +287,11 @@ fn small_inputs_are_joined_first_and_sums_are_shared() {
     let rollup = format!("SELECT sum(x) FROM '{}' GROUP BY ROLLUP (a, b)", path("facts"));
     let rollup = plan(&tuned, &rollup);
     assert_eq!(rollup.matches("Shared subplan 1, computed once").count(), 3, "{rollup}");
+    let (facts, small) = (path("facts"), path("small"));
+    let eager = format!("SELECT name, sum(x) FROM '{facts}' JOIN '{small}' ON b = c GROUP BY name");
+    assert_eq!(plan(&tuned, &eager).matches("Aggregate (final").count(), 2, "{eager}");
+    let not_in = format!("SELECT id FROM '{facts}' WHERE a NOT IN (SELECT a FROM '{small}')");
+    assert!(plan(&tuned, &not_in).contains("RightAnti"), "{not_in}");
     let sample = plan(&tuned, &format!("FROM '{}' USING SAMPLE 1000 ROWS", path("facts")));
     assert!(sample.contains("Top-N filter"), "{sample}");
     let sums = (0..9).map(|add| format!("sum(CAST(b AS INTEGER) + {add})")).collect::<Vec<_>>();

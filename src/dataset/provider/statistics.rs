@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{Schema, SchemaRef};
+use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
 use datafusion::common::stats::Precision;
 use datafusion::common::{ColumnStatistics, Statistics};
 use datafusion::scalar::ScalarValue;
@@ -63,7 +63,17 @@ impl DatasetTable {
         }
         let merged = self.merge_statistics(&known, self.dataset.files.len(), schema);
         let mut statistics = merged.unwrap_or_else(|| Statistics::new_unknown(schema));
+        let layouts =
+            self.dataset.files.iter().filter_map(|file| file.layout.as_ref().ok()?.parquet());
+        let group_count = layouts.map(|layout| layout.metadata.num_row_groups()).max().unwrap_or(1);
         for (field, column) in schema.fields().iter().zip(&mut statistics.column_statistics) {
+            // A stored count is that of one row group. Others may hold other values, as far as the
+            // bounds have room for them.
+            if let Precision::Inexact(count) = &mut column.distinct_count
+                && let Some(room) = value_range(&column.min_value, &column.max_value)
+            {
+                *count = count.saturating_mul(group_count).min(room);
+            }
             if column.distinct_count == Precision::Absent
                 && let Some(count) = self.estimate_distinct_strings(field.name(), column)
             {
@@ -143,6 +153,18 @@ impl DatasetTable {
         statistics.column_statistics.extend(constants.map(|value| constant(value, row_count)));
         statistics
     }
+}
+
+/// The number of integers or dates from one bound to the other.
+fn value_range(min: &Precision<ScalarValue>, max: &Precision<ScalarValue>) -> Option<usize> {
+    let number = |bound: &Precision<ScalarValue>| match bound.get_value()? {
+        ScalarValue::Date32(days) => days.map(i64::from),
+        value if value.data_type().is_integer() => {
+            i64::try_from(value.cast_to(&DataType::Int64).ok()?).ok()
+        }
+        _ => None,
+    };
+    usize::try_from(number(max)?.checked_sub(number(min)?)?).ok()?.checked_add(1)
 }
 
 /// The statistics of a column that has one value throughout.

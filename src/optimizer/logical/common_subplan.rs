@@ -63,10 +63,13 @@ pub(crate) fn shared_aggregates(plan: &LogicalPlan) -> Result<Vec<LogicalPlan>> 
 
 /// The aggregate that a plan is, or that it filters.
 fn aggregate_of(plan: &LogicalPlan) -> Option<&LogicalPlan> {
-    let input = match plan {
-        LogicalPlan::Filter(filter) => filter.input.as_ref(),
-        other => other,
-    };
+    let mut input = plan;
+    if let LogicalPlan::Filter(filter) = plan {
+        input = &filter.input;
+        while let LogicalPlan::Projection(projection) = input {
+            input = &projection.input;
+        }
+    }
     matches!(input, LogicalPlan::Aggregate(_)).then_some(input)
 }
 
