@@ -7,6 +7,13 @@ pub mod tokenizer;
 pub mod simd;
 
 /// Where these files look for each other.
+#[path = "../../../src/common/cpu.rs"]
+pub mod cpu;
+
+pub mod common {
+    pub use crate::cpu;
+}
+
 pub mod formats {
     pub mod csv {
         pub use crate::tokenizer;
