@@ -105,7 +105,27 @@ fn excess(value: i128) -> i64 {
     (value >> 64) as i64 ^ (value as i64 >> 63)
 }
 
-/// Applies an operation to each pair of values; `None` if one needs more than 64 bits.
+/// Applies an operation to the operands of each row; `None` if one needs more than 64 bits.
+///
+/// This is a plain loop because iterator adapters are not inlined across codegen units.
+#[inline(always)]
+fn map_rows(
+    row_count: usize,
+    operands: impl Fn(usize) -> (i128, i128),
+    mut operation: impl FnMut(i64, i64) -> i128,
+) -> Option<Vec<i128>> {
+    let mut results = vec![0; row_count];
+    let mut all_excess = 0;
+    let mut row = 0;
+    while row < row_count {
+        let (left, right) = operands(row);
+        all_excess |= excess(left) | excess(right);
+        results[row] = operation(left as i64, right as i64);
+        row += 1;
+    }
+    (all_excess == 0).then_some(results)
+}
+
 fn combine(
     left: &ColumnarValue,
     right: &ColumnarValue,
@@ -113,58 +133,49 @@ fn combine(
 ) -> Option<Decimal128Array> {
     use ColumnarValue::{Array, Scalar};
     use ScalarValue::Decimal128;
-    let mut all_excess = 0;
-    let mut apply = |left: i128, right: i128| {
-        all_excess |= excess(left) | excess(right);
-        operation(left as i64, right as i64)
-    };
-    fn values(array: &ArrayRef) -> impl Iterator<Item = i128> {
-        array.as_primitive::<Decimal128Type>().values().iter().copied()
+    fn values(array: &ArrayRef) -> &[i128] {
+        array.as_primitive::<Decimal128Type>().values()
     }
-    let (results, nulls): (Vec<i128>, _) = match (left, right) {
+    let (results, nulls) = match (left, right) {
         (Array(left), Array(right)) => {
-            let results = values(left).zip(values(right)).map(|(left, right)| apply(left, right));
-            (results.collect(), NullBuffer::union(left.nulls(), right.nulls()))
+            let nulls = NullBuffer::union(left.nulls(), right.nulls());
+            let (left, right) = (values(left), values(right).get(..left.len())?);
+            (map_rows(left.len(), |row| (left[row], right[row]), operation)?, nulls)
         }
-        (Array(left), Scalar(Decimal128(Some(right), ..))) => {
-            (values(left).map(|left| apply(left, *right)).collect(), left.nulls().cloned())
+        (Array(array), Scalar(Decimal128(Some(right), ..))) => {
+            let (left, right) = (values(array), *right);
+            (map_rows(left.len(), |row| (left[row], right), operation)?, array.nulls().cloned())
         }
-        (Scalar(Decimal128(Some(left), ..)), Array(right)) => {
-            (values(right).map(|right| apply(*left, right)).collect(), right.nulls().cloned())
+        (Scalar(Decimal128(Some(left), ..)), Array(array)) => {
+            let (left, right) = (*left, values(array));
+            (map_rows(right.len(), |row| (left, right[row]), operation)?, array.nulls().cloned())
         }
         _ => return None,
     };
-    (all_excess == 0).then(|| Decimal128Array::new(results.into(), nulls))
+    Some(Decimal128Array::new(results.into(), nulls))
 }
 
 fn rescale(array: &ArrayRef, factor: i64, bound: u128) -> Option<Decimal128Array> {
-    let (mut all_excess, mut greatest) = (0, 0);
-    let mut apply = |value: i128| {
-        all_excess |= excess(value);
-        greatest = greatest.max((value as i64).unsigned_abs());
-        widening_mul(value as i64, factor)
+    let mut greatest = 0;
+    let apply = |value: i64, _| {
+        greatest = greatest.max(value.unsigned_abs());
+        widening_mul(value, factor)
     };
-    let results: Vec<i128> = match array.data_type() {
-        DataType::Int32 => array
-            .as_primitive::<Int32Type>()
-            .values()
-            .iter()
-            .map(|it| apply((*it).into()))
-            .collect(),
-        DataType::Int64 => array
-            .as_primitive::<Int64Type>()
-            .values()
-            .iter()
-            .map(|it| apply((*it).into()))
-            .collect(),
-        _ => array
-            .as_primitive_opt::<Decimal128Type>()?
-            .values()
-            .iter()
-            .map(|it| apply(*it))
-            .collect(),
+    let results = match array.data_type() {
+        DataType::Int32 => {
+            let values: &[i32] = array.as_primitive::<Int32Type>().values();
+            map_rows(values.len(), |row| (values[row].into(), 0), apply)?
+        }
+        DataType::Int64 => {
+            let values: &[i64] = array.as_primitive::<Int64Type>().values();
+            map_rows(values.len(), |row| (values[row].into(), 0), apply)?
+        }
+        _ => {
+            let values: &[i128] = array.as_primitive_opt::<Decimal128Type>()?.values();
+            map_rows(values.len(), |row| (values[row], 0), apply)?
+        }
     };
-    let fits = all_excess == 0 && u128::from(greatest) * u128::from(factor.unsigned_abs()) < bound;
+    let fits = u128::from(greatest) * u128::from(factor.unsigned_abs()) < bound;
     fits.then(|| Decimal128Array::new(results.into(), array.nulls().cloned()))
 }
 
