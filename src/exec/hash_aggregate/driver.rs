@@ -564,7 +564,8 @@ impl Aggregation {
                 let buffer_bytes = shared.buffer_bytes(idx, part, has_long_strings);
                 self.note(part.push(piece, bytes, buffer_bytes)?);
                 if idx == SAMPLE_PART {
-                    let are_smaller = part.table.groups.size() < part.received_bytes;
+                    // A table needs as much again to grow.
+                    let are_smaller = 2 * part.table.groups.size() < part.received_bytes;
                     shared.groups_are_smaller.store(are_smaller, Ordering::Relaxed);
                 }
             }

@@ -636,9 +636,9 @@ impl<const N: usize> Packed<N> {
 }
 
 /// Equality without branches or a call of `memcmp`.
-#[inline]
+#[inline(always)]
 fn same<const N: usize>(one: &[u64; N], other: &[u64; N]) -> bool {
-    one.iter().zip(other).fold(0, |differing, (one, other)| differing | (one ^ other)) == 0
+    (0..N).fold(0, |differing, word| differing | (one[word] ^ other[word])) == 0
 }
 
 /// Whether at least half of the first keys repeat the one before.

@@ -91,7 +91,7 @@ impl HashIndex {
     }
 
     /// The entry of that hash which is the one, or else the slot for [`HashIndex::add_at`].
-    #[inline]
+    #[inline(always)]
     pub(super) fn probe(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Result<u32, usize> {
         let (mut at, mask) = ((hash >> self.shift()) as usize, self.slots.len().wrapping_sub(1));
         loop {
@@ -117,7 +117,7 @@ impl HashIndex {
     }
 
     /// Adds an entry in the slot that a probe for its hash has just ended at.
-    #[inline]
+    #[inline(always)]
     pub(super) fn add_at(&mut self, at: usize, hash: u64, number: usize) -> Result<()> {
         self.slots[at] = (hash & UPPER) | u64::from((number as u32).wrapping_add(1));
         self.taken = self.taken.wrapping_add(1);

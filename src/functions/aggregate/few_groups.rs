@@ -22,19 +22,23 @@ pub(super) fn sums<T: Copy + Into<i128>>(
         return None;
     }
     let (mut totals, mut all_bits) = ([[0_i64; GROUPS_MAX]; LANES], 0_i128);
-    let mut add = |values: &[T], groups: &[usize]| {
-        for ((lane, value), group) in totals.iter_mut().zip(values).zip(groups) {
-            let (total, value): (_, i128) = (&mut lane[group % GROUPS_MAX], (*value).into());
-            all_bits |= value.wrapping_add(1 << (VALUE_BITS - 1));
-            *total = total.wrapping_add(value as i64);
-        }
-    };
     let (values, last_values) = values.as_chunks::<LANES>();
     let (groups, last_groups) = groups.as_chunks::<LANES>();
+    let mut add = |lane: usize, value: T, group: usize| {
+        let (total, value): (_, i128) = (&mut totals[lane][group % GROUPS_MAX], value.into());
+        all_bits |= value.wrapping_add(1 << (VALUE_BITS - 1));
+        *total = total.wrapping_add(value as i64);
+    };
+    // An inner `zip` would not be inlined.
     for (values, groups) in values.iter().zip(groups) {
-        add(values, groups);
+        add(0, values[0], groups[0]);
+        add(1, values[1], groups[1]);
+        add(2, values[2], groups[2]);
+        add(3, values[3], groups[3]);
     }
-    add(last_values, last_groups);
+    for (value, group) in last_values.iter().zip(last_groups) {
+        add(0, *value, *group);
+    }
     let sum = move |group: usize| totals.iter().map(|lane| lane[group]).sum();
     (all_bits >> VALUE_BITS == 0).then(|| (0..group_count).map(sum))
 }
@@ -45,10 +49,15 @@ pub(super) fn count(groups: &[usize], counts: &mut [u64]) {
     if counts.len() <= GROUPS_MAX && groups.len() >= ROWS_MIN {
         let mut lanes = [[0_u64; GROUPS_MAX]; LANES];
         let (chunks, last) = groups.as_chunks::<LANES>();
+        let mut add = |lane: usize, group: usize| {
+            let count = &mut lanes[lane][group % GROUPS_MAX];
+            *count = count.wrapping_add(1);
+        };
         for chunk in chunks {
-            for (lane, group) in lanes.iter_mut().zip(chunk) {
-                lane[group % GROUPS_MAX] = lane[group % GROUPS_MAX].wrapping_add(1);
-            }
+            add(0, chunk[0]);
+            add(1, chunk[1]);
+            add(2, chunk[2]);
+            add(3, chunk[3]);
         }
         for lane in &lanes {
             counts.iter_mut().zip(lane).for_each(|(count, more)| *count += more);

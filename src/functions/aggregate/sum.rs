@@ -7,7 +7,7 @@
 
 use std::collections::hash_map::{Entry, HashMap};
 use std::mem::size_of;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use datafusion::arrow::array::{
     Array, ArrayRef, ArrowPrimitiveType, AsArray, BooleanArray, BooleanBufferBuilder,
@@ -654,6 +654,17 @@ pub(crate) fn counted_rows(
     masks.chain(filter.map(BooleanArray::values)).cloned().reduce(|all, mask| &all & &mask)
 }
 
+/// An array of ones. Those of about the size of a pre-aggregation table share their memory, because
+/// hundreds of such tables may wait to be merged.
+fn ones(len: usize) -> UInt64Array {
+    const SHARED_LEN: usize = 1 << 17;
+    static SHARED: LazyLock<UInt64Array> = LazyLock::new(|| vec![1; SHARED_LEN].into());
+    match (SHARED_LEN / 2..=SHARED_LEN).contains(&len) {
+        true => SHARED.slice(0, len),
+        false => vec![1; len].into(),
+    }
+}
+
 fn validity(has_value: Vec<bool>) -> Option<NullBuffer> {
     (!has_value.is_empty()).then(|| NullBuffer::from(has_value))
 }
@@ -692,7 +703,7 @@ impl GroupsAccumulator for GroupTotals {
         let (sums, has_value) = self.take(emit_to)?;
         // Whoever adds them up again only asks whether there was a value.
         let counts: UInt64Array = match has_value.is_empty() {
-            true => vec![1; sums.len()].into(),
+            true => ones(sums.len()),
             false => has_value.iter().map(|has_value| u64::from(*has_value)).collect(),
         };
         let sums = Decimal128Array::new(sums.into(), validity(has_value))
