@@ -55,7 +55,7 @@ pub(crate) fn means(
                 DataType::Decimal128(_, scale) => 10_f64.powi(i32::from(*scale)),
                 _ => 1.0,
             };
-            let mean = |(sum, count): (i128, u64)| sum as f64 / unit / count as f64;
+            let mean = |(sum, count): (i128, u64)| sum as f64 / (unit * count as f64);
             Ok(Arc::new(totals.map(|total| total.map(mean)).collect::<Float64Array>()))
         }
     }
