@@ -14,6 +14,7 @@ use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::{SortOptions, filter_record_batch, take};
 use datafusion::arrow::row::{OwnedRow, RowConverter, SortField};
 use datafusion::common::cast::as_boolean_array;
+use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::PhysicalExpr;
@@ -74,9 +75,11 @@ pub(super) fn push_down(plan: &Plan, sort: &SortExec) -> Result<Option<Plan>> {
     // Tasks without an exchange each have a bound of their own, but share the filter.
     let has_one_bound =
         aggregate.exchange().is_some() || below.output_partitioning().partition_count() == 1;
+    // DataFusion pushes dynamic filters below limits, which would then take other rows.
+    let has_limit = below.exists(|node| Ok(node.fetch().is_some()))?;
     let pushed = (sort.dynamic_expressions_produced().into_iter())
         .find_map(|filter| (filter as Arc<dyn Any + Send + Sync>).downcast().ok())
-        .filter(|_| has_one_bound && is_input_column(partial, *first))
+        .filter(|_| has_one_bound && !has_limit && is_input_column(partial, *first))
         .map(|filter| (filter, Arc::clone(&sort.expr().first().expr)));
     let mut input = aggregate.with_top_keys(TopKeys { count, order, pushed });
     if projection.is_some() {
