@@ -191,10 +191,15 @@ struct Shared {
     tallies: Mutex<BTreeMap<(NoteKind, String), Tally>>,
 }
 
+/// Orders positions in the input: a file name, the offset of a split and a line within it.
+pub(crate) type InputOrder = (String, u64, u64);
+
 #[derive(Debug, Clone)]
 struct Tally {
     count: u64,
     first: String,
+    /// Where `first` lies in the input, if that is known.
+    order: Option<InputOrder>,
     /// The file in which it was first seen, if that is known.
     file: Option<Arc<str>>,
 }
@@ -292,11 +297,29 @@ impl Notes {
     /// Counts something that happens per row. `subject` says what; `first` gives its first
     /// position.
     pub fn tally(&self, kind: NoteKind, subject: &str, count: u64, first: impl FnOnce() -> String) {
+        self.tally_in_order(kind, subject, count, None, first);
+    }
+
+    /// Like [`Notes::tally`], but keeps the earliest position, whichever task reports first.
+    pub(crate) fn tally_in_order(
+        &self,
+        kind: NoteKind,
+        subject: &str,
+        count: u64,
+        order: Option<InputOrder>,
+        first: impl FnOnce() -> String,
+    ) {
         let mut tallies = self.shared.tallies.lock();
-        tallies
-            .entry((kind, subject.to_string()))
-            .and_modify(|tally| tally.count += count)
-            .or_insert_with(|| Tally { count, first: first(), file: self.file.clone() });
+        let key = (kind, subject.to_string());
+        let count = match tallies.get_mut(&key) {
+            Some(tally) if order.is_none() || tally.order <= order => {
+                tally.count += count;
+                return;
+            }
+            Some(tally) => tally.count + count,
+            None => count,
+        };
+        tallies.insert(key, Tally { count, first: first(), order, file: self.file.clone() });
     }
 
     /// Whether there are no notes. Counts are ignored.
@@ -309,8 +332,8 @@ impl Notes {
         let notes = std::mem::take(&mut *part.shared.notes.lock());
         self.shared.notes.lock().absorb(notes);
         let tallies = std::mem::take(&mut *part.shared.tallies.lock());
-        for ((kind, subject), Tally { count, first, .. }) in tallies {
-            self.tally(kind, &subject, count, || first);
+        for ((kind, subject), Tally { count, first, order, .. }) in tallies {
+            self.tally_in_order(kind, &subject, count, order, || first);
         }
         for quantity in Quantity::ALL {
             let count = quantity.of(part.counts()).swap(0, Ordering::Relaxed);
@@ -423,6 +446,16 @@ mod tests {
         let list = notes.list();
         assert_eq!(list.len(), 1);
         assert_eq!(list[0].message, "`NA` read as NULL in `x` (3 times, first at a.csv:3)");
+    }
+
+    #[test]
+    fn the_earliest_position_replaces_one_that_was_reported_before() {
+        let notes = Notes::default();
+        for offset in [500, 0, 900] {
+            let order = Some(("a.json".to_string(), offset, 1));
+            notes.tally_in_order(NoteKind::Widened, "x", 1, order, || offset.to_string());
+        }
+        assert_eq!(notes.list()[0].message, "x (3 times, first at 0)");
     }
 
     #[test]

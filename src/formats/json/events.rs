@@ -50,6 +50,7 @@ impl Events {
     pub(super) fn report(
         &mut self,
         file: &str,
+        split_offset: u64,
         notes: &Notes,
         uncounted_lines: impl Fn() -> Option<u64>,
     ) {
@@ -88,7 +89,8 @@ impl Events {
                     format!("replaced unpaired surrogate escapes in `{path}` with U+FFFD"),
                 ),
             };
-            notes.tally(kind, &subject, count, || match uncounted_lines() {
+            let order = Some((file.to_string(), split_offset, line));
+            notes.tally_in_order(kind, &subject, count, order, || match uncounted_lines() {
                 Some(before) => format!("{file}:{}", before + line),
                 None => file.to_string(),
             });

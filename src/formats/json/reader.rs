@@ -170,7 +170,8 @@ impl JsonReader {
         let batch = self.finish_batch(kept);
         let (name, notes) = (self.records.file_name(), &self.policy.request.notes);
         let batch = batch.map_err(|error| Error::data(error.to_string()).at(Place::file(name)))?;
-        self.context.events.report(name, notes, || match &self.uncounted {
+        let split_offset = self.uncounted.as_ref().map_or(0, |(_, offset)| *offset);
+        self.context.events.report(name, split_offset, notes, || match &self.uncounted {
             Some((file, offset)) => count_lines(file, *offset),
             None => Some(0),
         });
