@@ -72,7 +72,7 @@ enum Place {
         word: usize,
     },
     Text {
-        texts: Box<StringInterner>,
+        strings: Box<StringInterner>,
         word: usize,
         shift: u32,
     },
@@ -80,7 +80,7 @@ enum Place {
 
 #[derive(Debug)]
 enum Table {
-    /// A single column of texts: its table says it all.
+    /// A single column of strings: its table says it all.
     StringInterner(Box<StringInterner>),
     One(Packed<1>),
     Two(Packed<2>),
@@ -92,9 +92,9 @@ enum Table {
 
 /// Does the same with whichever table it is.
 macro_rules! of_table {
-    ($table:expr, $packed:ident => $then:expr, $texts:ident => $other:expr) => {
+    ($table:expr, $packed:ident => $then:expr, $strings:ident => $other:expr) => {
         match $table {
-            Table::StringInterner($texts) => $other,
+            Table::StringInterner($strings) => $other,
             Table::One($packed) => $then,
             Table::Two($packed) => $then,
             Table::Three($packed) => $then,
@@ -148,7 +148,7 @@ fn layout(types: &[DataType]) -> Option<(Vec<Column>, usize)> {
             let shift = taken[word];
             taken[word] += width;
             match is_text(&types[idx]) {
-                true => Place::Text { texts: Box::default(), word, shift },
+                true => Place::Text { strings: Box::default(), word, shift },
                 false => Place::Bits { width, word, shift },
             }
         };
@@ -204,26 +204,26 @@ impl GroupKeys {
 
     /// How many groups there are.
     pub(super) fn len(&self) -> usize {
-        of_table!(&self.table, packed => packed.keys.len(), texts => texts.len())
+        of_table!(&self.table, packed => packed.keys.len(), strings => strings.len())
     }
 
-    /// How many texts there are in each column of texts, and how many groups.
+    /// How many strings there are in each column of strings, and how many groups.
     pub(super) fn lens(&self) -> Vec<usize> {
-        let texts = self.columns.iter().filter_map(|column| match &column.place {
-            Place::Text { texts, .. } => Some(texts.len()),
+        let strings = self.columns.iter().filter_map(|column| match &column.place {
+            Place::Text { strings, .. } => Some(strings.len()),
             _ => None,
         });
-        texts.chain([self.len()]).collect()
+        strings.chain([self.len()]).collect()
     }
 
     /// Makes room for so many, if the table is new.
     pub(super) fn reserve(&mut self, lens: &[usize]) {
         let mut lens = lens.iter();
         for column in &mut self.columns {
-            if let Place::Text { texts, .. } = &mut column.place
+            if let Place::Text { strings, .. } = &mut column.place
                 && let Some(len) = lens.next()
             {
-                texts.reserve(*len);
+                strings.reserve(*len);
             }
         }
         let Some(len) = lens.next() else { return };
@@ -233,18 +233,18 @@ impl GroupKeys {
                 packed.slots.reserve(*len);
                 packed.keys.reserve(*len);
             },
-            texts => texts.reserve(*len)
+            strings => strings.reserve(*len)
         );
     }
 
     /// Bytes that are held.
     pub(super) fn size(&self) -> usize {
-        let texts = self.columns.iter().map(|column| match &column.place {
-            Place::Text { texts, .. } => texts.size(),
+        let strings = self.columns.iter().map(|column| match &column.place {
+            Place::Text { strings, .. } => strings.size(),
             _ => 0,
         });
-        texts.sum::<usize>()
-            + of_table!(&self.table, packed => packed.size(), texts => texts.size())
+        strings.sum::<usize>()
+            + of_table!(&self.table, packed => packed.size(), strings => strings.size())
     }
 
     /// The group of each row, by its number.
@@ -258,8 +258,8 @@ impl GroupKeys {
                 packed.fill(&mut self.columns, &columns, nulls)?;
                 packed.intern(&self.columns, nulls, groups)
             },
-            texts => {
-                let numbers = texts.intern(columns[0].as_string_view())?;
+            strings => {
+                let numbers = strings.intern(columns[0].as_string_view())?;
                 groups.extend(numbers.iter().map(|number| *number as usize));
                 Ok(())
             }
@@ -269,24 +269,24 @@ impl GroupKeys {
     /// From now on no group is added: the rows of one that is new have the number [`UNKNOWN`].
     pub(super) fn freeze(&mut self) {
         self.columns.iter_mut().for_each(|column| {
-            if let Place::Text { texts, .. } = &mut column.place {
-                texts.freeze();
+            if let Place::Text { strings, .. } = &mut column.place {
+                strings.freeze();
             }
         });
-        of_table!(&mut self.table, packed => packed.is_frozen = true, texts => texts.freeze());
+        of_table!(&mut self.table, packed => packed.is_frozen = true, strings => strings.freeze());
     }
 
     /// Ends the growth of the table: its groups can now be picked, and no other looked up.
     pub(super) fn finish(&mut self) {
         for column in &mut self.columns {
-            if let Place::Text { texts, .. } = &mut column.place {
-                texts.finish();
+            if let Place::Text { strings, .. } = &mut column.place {
+                strings.finish();
             }
         }
         of_table!(
             &mut self.table,
             packed => (packed.slots, packed.direct, packed.row_keys) = Default::default(),
-            texts => texts.finish()
+            strings => strings.finish()
         );
     }
 
@@ -295,7 +295,7 @@ impl GroupKeys {
         of_table!(
             &self.table,
             packed => packed.pick(&self.columns, groups),
-            texts => Ok(vec![cast(&take(texts.finished(), groups, None)?, &self.columns[0].data_type)?])
+            strings => Ok(vec![cast(&take(strings.finished(), groups, None)?, &self.columns[0].data_type)?])
         )
     }
 
@@ -439,8 +439,8 @@ impl<const N: usize> Packed<N> {
                     add_values(keys, array, 0, *word, 0)?;
                     add_values(keys, array, 1, *word + 1, 0)?;
                 }
-                Place::Text { texts, word, shift } => {
-                    let numbers = texts.intern(array.as_string_view())?;
+                Place::Text { strings, word, shift } => {
+                    let numbers = strings.intern(array.as_string_view())?;
                     add_bits(keys, numbers, u64::from, *word, *shift);
                     // NULL has a number of its own.
                     continue;
@@ -676,10 +676,10 @@ impl Column {
         nulls: Option<NullBuffer>,
     ) -> Result<ArrayRef> {
         let buffer = match &self.place {
-            Place::Text { texts, word, shift } => {
+            Place::Text { strings, word, shift } => {
                 let numbers = keys.iter().map(|key| (key[*word] >> *shift) as u32);
                 let (numbers, dictionary) =
-                    (UInt32Array::from_iter_values(numbers), texts.finished());
+                    (UInt32Array::from_iter_values(numbers), strings.finished());
                 let strings = cast(&take(dictionary, &numbers, None)?, &self.data_type)?;
                 if dictionary.len() * CODED_ROWS_MIN > numbers.len() {
                     return Ok(strings);
@@ -814,13 +814,13 @@ mod tests {
     fn texts_with_codes_have_the_groups_of_those_without() {
         let text =
             |row: u64| (!row.is_multiple_of(7)).then(|| format!("a long text: {}", row % 90));
-        let texts: ArrayRef = Arc::new((0..5_000).map(text).collect::<StringViewArray>());
+        let strings: ArrayRef = Arc::new((0..5_000).map(text).collect::<StringViewArray>());
         let numbers: ArrayRef = Arc::new((0..5_000).map(|row| row % 13).collect::<Int64Array>());
         let flag = |row: u64| Some(["yes", "no"][usize::from(row.is_multiple_of(3))]);
         let flags: ArrayRef = Arc::new((0..5_000).map(flag).collect::<StringViewArray>());
         let others: ArrayRef =
             Arc::new((0..5_000).map(|row| flag(row / 2)).collect::<StringViewArray>());
-        for columns in [vec![Arc::clone(&texts)], vec![numbers, texts], vec![flags, others]] {
+        for columns in [vec![Arc::clone(&strings)], vec![numbers, strings], vec![flags, others]] {
             let types: Vec<_> = columns.iter().map(|column| column.data_type().clone()).collect();
             let coded = |one: &ArrayRef| match Codes::compute(one, 256) {
                 Some(codes) => codes.into_array().expect("takes"),

@@ -296,24 +296,24 @@ mod tests {
             r"^b?([^b]*)(?:bc)?b?$",
             r"^(?:ü)?([^a]*)a([^\n]*)$",
         ];
-        // All texts of up to five of these letters.
+        // All strings of up to five of these letters.
         let letters = ["a", "b", "c", "\n", "ü", "/"];
-        let mut texts = vec![String::new()];
+        let mut strings = vec![String::new()];
         for start in 0..6_usize.pow(5) / 5 {
             let longer: Vec<String> =
-                letters.iter().map(|letter| texts[start].clone() + letter).collect();
-            texts.extend(longer);
+                letters.iter().map(|letter| strings[start].clone() + letter).collect();
+            strings.extend(longer);
         }
         let hosts =
             ["http://www.a/", "https://www./x", "http://wwwa/\n", "http:///", "http://www.a"];
-        texts.extend(hosts.map(String::from));
+        strings.extend(hosts.map(String::from));
         let mut found = 0;
         for pattern in patterns {
             let regex = Regex::new(pattern).expect("a pattern");
             for group in 1..regex.captures_len() {
                 let Some(steps) = Steps::new(pattern, group as u32) else { continue };
                 found += 1;
-                for text in &texts {
+                for text in &strings {
                     let expected = regex.captures(text).map(|groups| groups.get(group));
                     let expected = expected.map(|group| group.expect("always there").range());
                     assert_eq!(steps.group(text), expected, "{pattern} in {text:?}");
@@ -340,16 +340,16 @@ mod tests {
             "b+(?:a1)?(/*)",
         ];
         let letters = ["a", "b", "1", "/", "\n", "ü"];
-        let mut texts = vec![String::new()];
+        let mut strings = vec![String::new()];
         for start in 0..6_usize.pow(5) / 5 {
-            texts.extend(letters.map(|letter| texts[start].clone() + letter));
+            strings.extend(letters.map(|letter| strings[start].clone() + letter));
         }
-        texts.push("/".repeat(20) + "a/");
+        strings.push("/".repeat(20) + "a/");
         for pattern in patterns {
             let regex = Regex::new(pattern).expect("a pattern");
             for group in 0..regex.captures_len() {
                 let search = Search::new(pattern, group as u32).expect(pattern);
-                for text in &texts {
+                for text in &strings {
                     let Some(found) = search.group(text) else { continue };
                     let expected = regex.captures(text).and_then(|groups| groups.get(group));
                     assert_eq!(found, expected.map(|found| found.range()), "{pattern} in {text:?}");
