@@ -2,6 +2,8 @@
 //!
 //! A panic affects only the item that caused it, so that the caller can name the file.
 
+use std::num::NonZeroUsize;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Does work for each of `count` things on some threads, in no order; None where it panicked.
@@ -30,4 +32,11 @@ pub(crate) fn in_parallel<T: Send>(
     };
     done.sort_by_key(|(idx, _)| *idx);
     done.into_iter().map(|(_, result)| result).collect()
+}
+
+/// The number of cores that the process may use.
+pub(crate) fn core_count() -> usize {
+    // Asking the system takes several file reads.
+    static COUNT: OnceLock<usize> = OnceLock::new();
+    *COUNT.get_or_init(|| std::thread::available_parallelism().map_or(1, NonZeroUsize::get))
 }

@@ -8,8 +8,8 @@ use std::fs::{File, TryLockError};
 use std::io::ErrorKind;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
 
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::memory_pool::{
@@ -60,9 +60,7 @@ pub(crate) fn resident_bytes() -> Option<usize> {
 
 /// The default number of threads: one for each core that the process may use.
 pub(crate) fn default_threads() -> usize {
-    // Asking the system takes several file reads.
-    static COUNT: OnceLock<usize> = OnceLock::new();
-    *COUNT.get_or_init(|| std::thread::available_parallelism().map_or(1, NonZeroUsize::get))
+    crate::common::parallel::core_count()
 }
 
 /// The memory pool, column cache and spill directory that the statements of an engine share.

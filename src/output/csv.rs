@@ -12,12 +12,10 @@ use super::format::{FileOptions, RowWriter};
 use super::parallel_encoder::ParallelEncoder;
 use super::scalar_text::{Scalars, TimestampStyle};
 use super::value::{Values, names};
+use crate::common::string_view::INLINE_LEN_MAX;
 
 /// The characters in the text of numbers, dates, timestamps and booleans, besides alphanumerics.
 const SCALAR_PUNCTUATION: &[u8] = b"+-.: ";
-
-/// A string view holds a string of up to this length itself.
-const INLINE_LEN_MAX: usize = 12;
 
 /// Writes delimited text with a header.
 pub(super) struct CsvWriter<W> {

@@ -22,10 +22,9 @@ mod walk;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fs;
-use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
 
 use globset::{GlobBuilder, GlobMatcher};
 
@@ -38,7 +37,7 @@ pub(crate) use self::suggest::with_nearest;
 use self::walk::walk_pattern;
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::NoteKind;
-use crate::common::parallel::in_parallel;
+use crate::common::parallel::{core_count, in_parallel};
 use crate::common::units::show_count;
 use crate::formats::source_file::{Identity, SourceFile, StreamSource};
 use crate::output::commit::State;
@@ -163,12 +162,6 @@ impl Listing {
         self.globs.insert(component.to_string(), glob.clone());
         Ok(glob)
     }
-}
-
-fn core_count() -> usize {
-    // Asking the system takes several file reads.
-    static COUNT: OnceLock<usize> = OnceLock::new();
-    *COUNT.get_or_init(|| std::thread::available_parallelism().map_or(1, NonZeroUsize::get))
 }
 
 /// The folders that were listed, as they were before.

@@ -17,7 +17,6 @@ use datafusion::common::cast::as_boolean_array;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::Operator;
-use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::{
     BinaryExpr, Column, DynamicFilterPhysicalExpr, is_null, lit,
 };
@@ -31,6 +30,7 @@ use parking_lot::Mutex;
 use super::filters::passing;
 use super::table::Rows;
 use super::{HashAggregateExec, Plan};
+use crate::exec::Expr;
 
 /// The largest N for which keys are kept.
 const COUNT_MAX: usize = 20_000;
@@ -38,8 +38,6 @@ const COUNT_MAX: usize = 20_000;
 const GROUPS_MIN: usize = 1024;
 /// Rows of each batch that may tighten the bound.
 const SAMPLE_ROWS: usize = 128;
-
-type Expr = Arc<dyn PhysicalExpr>;
 
 /// The groups that a top-N needs.
 #[derive(Debug)]
