@@ -53,8 +53,8 @@ mod storage;
 pub use common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 pub use common::notes::{Note, NoteKind, Notes};
 pub use engine::{
-    Answer, AnswerKind, AnswerStream, Engine, EngineBuilder, Handle, Param, Params, Session,
-    Statement, Watch,
+    Answer, AnswerKind, AnswerStream, CompactOptions, CompactReport, Engine, EngineBuilder, Handle,
+    Param, Params, Session, Statement, Watch,
 };
 pub use exec::progress::Progress;
 pub use exec::stage_graph::StageGraph;

@@ -12,6 +12,8 @@ mod cluster;
 mod column_cache;
 /// Notes, standard input and appends that depend on how a statement uses its columns.
 mod column_use;
+/// Compaction keeps the rows, types and values.
+mod compact;
 mod csv_shape;
 mod diagnostics;
 mod docs;

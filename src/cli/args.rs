@@ -134,6 +134,14 @@ pub(super) struct Args {
     #[arg(long, value_name = "TIME", default_value = "2s")]
     pub(super) every: String,
 
+    /// Size limit of the files that `swath compact` writes [default: 128MB]
+    #[arg(long, value_name = "SIZE")]
+    pub(super) target_size: Option<String>,
+
+    /// Report what `swath compact` would merge, and change nothing
+    #[arg(long)]
+    pub(super) dry_run: bool,
+
     /// Disable the file statistics cache (see `swath cache`)
     #[arg(long)]
     pub(super) no_cache: bool,

@@ -6,6 +6,7 @@
 mod args;
 #[cfg(feature = "cluster")]
 mod cluster;
+mod compact;
 mod credentials;
 mod one_shot;
 mod subcommands;
@@ -70,6 +71,7 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
         error.kind()
     };
     let task = subcommands::parse_task(&args.sql, args.format.as_deref()).map_err(shown)?;
+    compact::check_flags(args, matches!(task, Some(Task::Compact(_)))).map_err(shown)?;
     match &task {
         Some(Task::MetadataCache(what)) => return run_cache_command(what).map_err(shown),
         Some(Task::Completions(shell)) => {
@@ -85,6 +87,9 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     let sql_from_stdin = !args.has_statement() && !std::io::stdin().is_terminal();
     let engine = engine(args, sql_from_stdin).map_err(shown)?;
     let _sweep = Sweep(&engine);
+    if let Some(Task::Compact(location)) = &task {
+        return compact::run(location, args, &engine, settings, &interrupt).map_err(shown);
+    }
     if let Some(Task::Watch(sql)) = &task {
         let every = crate::common::units::parse_duration(&args.every).map_err(shown)?;
         if args.output.is_some() {

@@ -17,7 +17,7 @@ use crate::console::inspect_queries;
 use crate::output::OutputFormat;
 
 /// Name, arguments, what it does.
-const SUBCOMMANDS: [(&str, &str, &str); 11] = [
+const SUBCOMMANDS: [(&str, &str, &str); 12] = [
     ("schema", "PATH...", "Show column names and types"),
     ("head", "PATH...", "Show the first 10 rows"),
     ("summarize", "PATH...", "Show the range, quantiles and NULL percentage of each column"),
@@ -25,6 +25,7 @@ const SUBCOMMANDS: [(&str, &str, &str); 11] = [
     ("sniff", "PATH...", "Show the detected format and a call that reads it explicitly"),
     ("check", "PATH...", "Validate the files; exit with code 3 if there are problems"),
     ("convert", "PATH FILE", "Write all rows to FILE, in the format given by its extension"),
+    ("compact", "PATH", "Merge the small files of a directory or a Delta table"),
     ("watch", "SQL", "Rerun a query whenever its files change"),
     ("cache", "stats|clear", "Show the size of the disk cache, or clear it"),
     ("completions", "SHELL", "Print a completion script for bash, zsh, fish, elvish or powershell"),
@@ -38,6 +39,8 @@ pub(super) enum Task {
     Statements { texts: Vec<String>, format: Option<OutputFormat> },
     /// The same; each row that they find is something wrong.
     Check { texts: Vec<String> },
+    /// The location of a dataset to compact.
+    Compact(String),
     /// A statement to watch.
     Watch(String),
     /// Something to do with the cache.
@@ -83,6 +86,7 @@ pub(super) fn parse_task(words: &[String], format: Option<&str>) -> Result<Optio
                 format: None,
             }
         }
+        ("compact", [location]) => Task::Compact(location.clone()),
         ("watch", [sql]) => Task::Watch(sql.clone()),
         ("cache", [what]) => Task::MetadataCache(what.clone()),
         ("completions", [shell]) => {
@@ -110,10 +114,11 @@ pub(super) fn help_of(words: &[String]) -> Option<String> {
     let asks = rest.iter().any(|word| word == "--help" || word == "-h");
     let (name, arguments, help) = SUBCOMMANDS.iter().find(|(name, ..)| name == verb && asks)?;
     let call = format!("swath {name} {arguments}");
-    Some(format!(
-        "{help}\n\nUsage: {}\n\nThe options listed by `swath --help` also apply, such as --format csv and -o FILE.\n",
-        call.trim_end()
-    ))
+    let options = match *name {
+        "compact" => super::compact::HELP,
+        _ => "The options listed by `swath --help` also apply, such as --format csv and -o FILE.",
+    };
+    Some(format!("{help}\n\nUsage: {}\n\n{options}\n", call.trim_end()))
 }
 
 /// The verb that may have been meant, or what to do with a path alone.

@@ -10,6 +10,7 @@ mod attempt;
 mod builder;
 mod cancel;
 mod catalog;
+mod compact;
 mod config;
 mod execute;
 mod instance;
@@ -29,6 +30,7 @@ mod watch;
 
 pub use self::answer::{Answer, AnswerKind, AnswerStream, Handle};
 pub use self::builder::EngineBuilder;
+pub use self::compact::{CompactOptions, CompactReport};
 pub use self::instance::Engine;
 use self::instance::{Inner, done};
 pub use self::params::{Param, Params};

@@ -267,7 +267,7 @@ impl PageStore for Shared {
 
 /// The pages of a column chunk as they stand in the file, each with its checksum, and what is to be said of
 /// them in the footer.
-fn with_checksums(
+pub(super) fn with_checksums(
     blobs: Vec<Bytes>,
     mut close: ColumnCloseResult,
 ) -> Result<(Chunk, ColumnCloseResult)> {
@@ -362,7 +362,7 @@ fn with_checksum(header: &[u8], body: &[u8]) -> Option<(Bytes, bool)> {
 }
 
 /// Pages that follow each other.
-struct Chunk {
+pub(super) struct Chunk {
     blobs: VecDeque<Bytes>,
     len: usize,
 }
@@ -390,7 +390,7 @@ impl ChunkReader for Chunk {
 }
 
 /// What is left to be read of pages.
-struct Blob(VecDeque<Bytes>);
+pub(super) struct Blob(VecDeque<Bytes>);
 
 impl Blob {
     fn skip(&mut self, mut count: usize) {

@@ -10,6 +10,7 @@
 //! links point, nothing outside it is modified.
 
 mod journal;
+mod replace;
 mod stage;
 
 use std::collections::BTreeSet;
@@ -21,6 +22,7 @@ use std::time::SystemTime;
 
 use self::journal::{Change, Journal, check_journal, done_name};
 pub(crate) use self::journal::{JOURNAL, State};
+pub(crate) use self::replace::Replacement;
 use self::stage::Stage;
 use super::atomic_file::OutputFile;
 use super::fs_ops::Disk;
@@ -31,6 +33,8 @@ use crate::common::error::{Error, ErrorCode, Result};
 
 /// In hexadecimal digits, the longest name of a batch fits into that of a file.
 const BATCH_LEN_MAX: usize = 120;
+/// Starts the name of a staging directory in the journal.
+const STAGE_PREFIX: &str = "stage-";
 
 /// What to do when the folder already holds files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -59,6 +63,8 @@ pub(crate) struct Commit {
     stage: Stage,
     /// The staged files: folder below the target, and name.
     files: Vec<(String, String)>,
+    /// The files that a [`Replacement`] removes, as they were when they were read.
+    replaced: Vec<(PathBuf, fs::Metadata)>,
 }
 
 impl Commit {
@@ -102,7 +108,7 @@ impl Commit {
         let is_root = target.parent().is_some_and(|parent| !options.roots.holds(parent));
         let (outside, within) = (split(&target), target.join(JOURNAL));
         let outside = outside.map(|(parent, name)| (parent, format!(".{name}.swath-")));
-        let within = (within.as_path(), "stage-".to_string());
+        let within = (within.as_path(), STAGE_PREFIX.to_string());
         for (folder, prefix) in outside.iter().filter(|_| !is_root).chain([&within]) {
             disk.sweep(folder, prefix);
         }
@@ -127,6 +133,7 @@ impl Commit {
             id,
             stage,
             files: Vec::new(),
+            replaced: Vec::new(),
         }))
     }
 
@@ -135,7 +142,6 @@ impl Commit {
     /// # Errors
     /// When it cannot be created.
     pub(crate) fn create(&mut self, folder: &str, extension: &str) -> Result<OutputFile> {
-        self.gate.check()?;
         let number = self.files.len();
         // Others write into a folder that exists.
         let name = if self.is_beside() {
@@ -143,7 +149,11 @@ impl Commit {
         } else {
             format!("part-{}-{number:05}.{extension}", self.id)
         };
-        let folder = self.resolve_partition(folder);
+        self.stage_file(self.resolve_partition(folder), name)
+    }
+
+    fn stage_file(&mut self, folder: String, name: String) -> Result<OutputFile> {
+        self.gate.check()?;
         self.stage.create_dir_all(Path::new(&folder)).map_err(|error| self.to_error(&error))?;
         let file = OutputFile::staged(&self.staged_path(&folder, &name), &name, &self.disk.0)?;
         self.files.push((folder, name));
@@ -313,9 +323,10 @@ impl Commit {
     fn publish_through_journal(&self) -> io::Result<bool> {
         let Some(journal) = self.lock_journal()? else { return Ok(false) };
         self.check_staged()?;
+        self.check_replaced()?;
         let add: Vec<PathBuf> =
             self.files.iter().map(|(folder, name)| Path::new(folder).join(name)).collect();
-        let mut remove = Vec::new();
+        let mut remove: Vec<PathBuf> = self.replaced.iter().map(|(path, _)| path.clone()).collect();
         if self.if_exists == IfExists::ReplacePartitions {
             let folders: BTreeSet<&str> =
                 self.files.iter().map(|(folder, _)| folder.as_str()).collect();
@@ -565,7 +576,7 @@ mod tests {
     use std::io::Write;
 
     /// What a reader finds: each file's path without its number, and its text.
-    fn read(target: &Path) -> BTreeSet<(String, String)> {
+    pub(super) fn read(target: &Path) -> BTreeSet<(String, String)> {
         let state = State::of(target).expect("readable").unwrap_or_default();
         let left_out: BTreeSet<&Path> = state.left_out().collect();
         let mut files = Vec::new();
@@ -579,7 +590,7 @@ mod tests {
             .collect()
     }
 
-    fn write(
+    pub(super) fn write(
         target: &Path,
         how: IfExists,
         batch: Option<&str>,
@@ -611,11 +622,11 @@ mod tests {
         Commit::begin(target, &options).expect("begins").expect("has no batch")
     }
 
-    fn set(files: &[(&str, &str)]) -> BTreeSet<(String, String)> {
+    pub(super) fn set(files: &[(&str, &str)]) -> BTreeSet<(String, String)> {
         files.iter().map(|(folder, text)| ((*folder).into(), (*text).into())).collect()
     }
 
-    const OLD: [(&str, &str); 3] = [("k=1", "a"), ("k=2", "b"), ("k=2", "c")];
+    pub(super) const OLD: [(&str, &str); 3] = [("k=1", "a"), ("k=2", "b"), ("k=2", "c")];
     const NEW: [(&str, &str); 2] = [("k=2", "d"), ("k=3", "e")];
 
     #[test]

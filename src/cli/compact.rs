@@ -1,0 +1,78 @@
+//! `swath compact`: runs a compaction and prints its report as one row.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use datafusion::arrow::array::{ArrayRef, RecordBatch, UInt64Array};
+
+use super::args::Args;
+use crate::common::error::{Error, Result};
+use crate::common::notes::Notes;
+use crate::common::units::parse_bytes;
+use crate::console::{Interrupt, Settings, show_rows};
+use crate::engine::{CompactOptions, Engine};
+use crate::output::OutputFormat;
+
+/// What `swath compact --help` says after the usage line.
+pub(super) const HELP: &str = "\
+Options:
+  --target-size SIZE  Size limit of merged files; files under half of it are merged [default: 128MB]
+  --dry-run           Report what would be merged, and change nothing
+
+The options --format, --threads, --memory, --timeout and --allow-dir also apply.";
+
+/// Rejects flags that would be ignored. A statement must not write in spite of `--dry-run`.
+pub(super) fn check_flags(args: &Args, is_compact: bool) -> Result<()> {
+    let flags = match is_compact {
+        true => vec![
+            ("-o", args.output.is_some()),
+            ("-c", !args.commands.is_empty()),
+            ("-f", !args.files.is_empty()),
+            ("--csv-* options", !args.csv_options.is_empty()),
+        ],
+        false => vec![("--dry-run", args.dry_run), ("--target-size", args.target_size.is_some())],
+    };
+    let Some((flag, _)) = flags.into_iter().find(|(_, is_given)| *is_given) else { return Ok(()) };
+    let message = match is_compact {
+        true => format!("`swath compact` does not support {flag}"),
+        false => format!("{flag} applies only to `swath compact`"),
+    };
+    Err(Error::usage(message).hint("usage: swath compact PATH [--target-size SIZE] [--dry-run]"))
+}
+
+pub(super) fn run(
+    location: &str,
+    args: &Args,
+    engine: &Engine,
+    settings: &Settings,
+    interrupt: &Interrupt,
+) -> Result<()> {
+    let started = Instant::now();
+    let mut options = CompactOptions::default().dry_run(args.dry_run);
+    if let Some(size) = &args.target_size {
+        options = options.target_size(parse_bytes(size)? as u64);
+    }
+    let report = engine.default_session().compact(location, &options, &interrupt.start());
+    interrupt.end();
+    let report = report?;
+    let columns = [
+        ("files_removed", report.files_removed),
+        ("files_added", report.files_added),
+        ("bytes_removed", report.bytes_removed),
+        ("bytes_added", report.bytes_added),
+    ];
+    let column =
+        |(name, count): (_, u64)| (name, Arc::new(UInt64Array::from(vec![count])) as ArrayRef);
+    let row = RecordBatch::try_from_iter(columns.map(column))
+        .map_err(|error| Error::internal(error.to_string()))?;
+    let format = settings.format.unwrap_or(OutputFormat::Table);
+    show_rows(&row.schema(), &[row], format, &settings.table, None)?;
+    let notes = Notes::default();
+    report.notes.into_iter().for_each(|note| notes.add(note.kind, note.message));
+    if args.dry_run {
+        let message = "dry run: nothing was changed, and the added files and bytes are estimates";
+        notes.add(crate::NoteKind::NotWritten, message);
+    }
+    settings.report.statement(&notes, 1, started.elapsed());
+    Ok(())
+}

@@ -1,0 +1,404 @@
+//! Compaction of a local directory of plain files.
+//!
+//! ```text
+//! listing -> small files by directory -> groups that can be merged -> staged files -> commit
+//! ```
+//!
+//! A merged file is closed only when it is no longer small, so each group is left with at most one
+//! small file, and a second run finds nothing to do.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::fs::{self, Metadata};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use super::{CompactReport, Job, count_fitting, parquet, text};
+use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::notes::{NoteKind, Notes};
+use crate::common::parallel::in_parallel;
+use crate::common::units::show_count;
+use crate::dataset::listing;
+use crate::formats::compression::Compression;
+use crate::formats::csv::Depth;
+use crate::formats::source_file::{Identity, SourceFile};
+use crate::formats::{self, FileLayout, FormatOptions, InputFormat};
+use crate::output::commit::Replacement;
+use crate::output::{OutputFile, key_and_value};
+use crate::storage::table_format::{check_no_table_below, check_outside_table};
+
+/// The logs in which other tools record the names of data files.
+const FILE_INDEXES: [&str; 2] = ["_metadata", "_spark_metadata"];
+/// How many files a note names.
+const NAMES_MAX: usize = 3;
+
+/// A small file that can be merged with others of the same [`MergeKey`].
+pub(super) struct Candidate {
+    pub(super) source: Arc<SourceFile>,
+    pub(super) layout: FileLayout,
+    /// The canonical path.
+    path: PathBuf,
+    metadata: Metadata,
+    stem: String,
+    /// With that of the compression, as in `csv.gz`.
+    extension: String,
+}
+
+/// What the files of a group have in common.
+#[derive(PartialEq)]
+struct MergeKey {
+    extension: String,
+    permissions: fs::Permissions,
+    content: ContentKey,
+}
+
+#[derive(PartialEq)]
+enum ContentKey {
+    Parquet(parquet::Key),
+    Text(text::Key),
+}
+
+/// Why a file is not merged, as a note says it.
+pub(super) type Reason = String;
+
+/// The small files that stay, by reason.
+#[derive(Default)]
+struct Kept(Mutex<BTreeMap<Reason, Vec<String>>>);
+
+impl Kept {
+    fn add(&self, file: &SourceFile, reason: impl Into<Reason>) {
+        self.0.lock().entry(reason.into()).or_default().push(file.name.clone());
+    }
+
+    fn report(self, notes: &Notes) {
+        for (reason, mut names) in self.0.into_inner() {
+            names.sort();
+            let more = match names.split_off(names.len().min(NAMES_MAX)).len() {
+                0 => String::new(),
+                count => format!(" and {} more", show_count(count as u64)),
+            };
+            let message = format!("did not merge {}{more}: {reason}", names.join(", "));
+            notes.add(NoteKind::Skipped, message);
+        }
+    }
+}
+
+/// Compacts all datasets in a directory, and adds what it commits to `report`.
+pub(super) fn compact(
+    directory: &Path,
+    job: &Job,
+    report: &mut CompactReport,
+    notes: &Notes,
+) -> Result<()> {
+    let (name, places) = (directory.to_string_lossy().into_owned(), &job.places);
+    places.roots.check_target(directory)?;
+    if !directory.is_dir() {
+        let why = if directory.exists() { "it is not a directory" } else { "no such directory" };
+        return Err(Error::data(format!("cannot compact {name}: {why}"))
+            .with_code(ErrorCode::UndefinedFile)
+            .hint("name the directory of a dataset or of one of its partitions, without a glob"));
+    }
+    check_outside_table(directory, &places.objects, &places.roots)?;
+    check_no_table_below(directory, &places.roots)?;
+    let top = fs::canonicalize(directory).map_err(|error| Error::io("open", &name, &error))?;
+    let files = listing::list(&[name], places)?.files;
+    let kept = Kept::default();
+    let mut datasets: BTreeMap<PathBuf, Vec<_>> = BTreeMap::new();
+    for (folder, files) in find_small_files(directory, &top, files, job, &kept)? {
+        datasets
+            .entry(dataset_root(&folder, &top).to_path_buf())
+            .or_default()
+            .push((folder, files));
+    }
+    for (root, mut folders) in datasets {
+        job.gate.come_back();
+        if !job.options.is_dry_run {
+            let parents = folders.iter().flat_map(|(folder, _)| folder.ancestors());
+            let parents: BTreeSet<_> = parents.filter(|path| path.starts_with(&root)).collect();
+            for folder in parents {
+                Replacement::recover(folder, &places.roots, &job.gate)?;
+            }
+        }
+        folders.retain(|(_, files)| files.len() > 1);
+        let groups = group_files(&root, &folders, job, &kept)?;
+        if job.options.is_dry_run {
+            groups.iter().for_each(|group| estimate(group, job, report));
+        } else if !groups.is_empty() {
+            merge_and_commit(&root, &groups, job, &kept, report)?;
+        }
+    }
+    kept.report(notes);
+    Ok(())
+}
+
+/// The directory whose journal orders the commits to `folder`: writers share a journal only along
+/// `key=value` directories.
+fn dataset_root<'a>(folder: &'a Path, top: &'a Path) -> &'a Path {
+    let is_partition =
+        |path: &Path| path.file_name().and_then(|name| key_and_value(name.to_str()?)).is_some();
+    folder.ancestors().find(|path| *path == top || !is_partition(path)).unwrap_or(top)
+}
+
+/// A file with its canonical path.
+type Located = (Arc<SourceFile>, PathBuf);
+
+/// The small files of each directory that has files. `top` is the canonical path of `directory`.
+fn find_small_files(
+    directory: &Path,
+    top: &Path,
+    files: Vec<Arc<SourceFile>>,
+    job: &Job,
+    kept: &Kept,
+) -> Result<BTreeMap<PathBuf, Vec<Located>>> {
+    let (mut located, mut linked) = (Vec::new(), HashSet::new());
+    let base = std::path::absolute(directory).unwrap_or_default();
+    for file in files {
+        // Members of archives have no path.
+        let Some(path) = file.path() else { continue };
+        let fail = |error| Error::io("open file", &file.name, &error);
+        let canonical = fs::canonicalize(path).map_err(fail)?;
+        let absolute = std::path::absolute(path).map_err(fail)?;
+        if !absolute.strip_prefix(&base).is_ok_and(|relative| top.join(relative) == canonical) {
+            linked.insert(canonical.clone());
+        }
+        located.push((file, canonical));
+    }
+    let mut folders: BTreeMap<PathBuf, Vec<Located>> = BTreeMap::new();
+    for (file, path) in located {
+        let is_small = job.options.is_small(file.identity.len);
+        if linked.contains(&path) {
+            if is_small {
+                kept.add(&file, "a symbolic link leads to the file");
+            }
+        } else if let Some(folder) = path.parent() {
+            let files = folders.entry(folder.to_path_buf()).or_default();
+            files.extend(is_small.then_some((file, path)));
+        }
+    }
+    Ok(folders)
+}
+
+/// Inspects the files, and returns the groups of at least two that can be merged.
+fn group_files(
+    root: &Path,
+    folders: &[(PathBuf, Vec<Located>)],
+    job: &Job,
+    kept: &Kept,
+) -> Result<Vec<Vec<Candidate>>> {
+    let files: Vec<&Located> = folders.iter().flat_map(|(_, files)| files).collect();
+    let mut inspected =
+        in_parallel(files.len(), job.thread_count, |idx| inspect(files[idx], job)).into_iter();
+    let mut all = Vec::new();
+    for (folder, files) in folders {
+        let index = find_file_index(folder, root);
+        let mut keyed = Vec::new();
+        for ((file, _), inspected) in files.iter().zip(inspected.by_ref()) {
+            match (index, inspected.unwrap_or_else(|| Ok(Err("malformed data".into())))?) {
+                (Some(index), _) => kept.add(file, format!("{index} refers to files by name")),
+                (None, Ok(candidate)) => keyed.push(candidate),
+                (None, Err(reason)) => kept.add(file, reason),
+            }
+        }
+        let groups = group_by_key(keyed);
+        let is_mixed = groups.len() > 1;
+        for group in groups {
+            match &group[..] {
+                [alone] if is_mixed => kept.add(
+                    &alone.source,
+                    "no other small file in the directory has the same format, schema, metadata \
+                     and permissions",
+                ),
+                [_] => {}
+                _ => all.push(group),
+            }
+        }
+    }
+    Ok(all)
+}
+
+/// Finds a log of another tool that would become invalid if the files of `folder` were replaced.
+fn find_file_index(folder: &Path, root: &Path) -> Option<&'static str> {
+    let outermost = dataset_root(root, Path::new("/"));
+    let mut parents = folder.ancestors().take_while(|parent| parent.starts_with(outermost));
+    parents.find_map(|parent| FILE_INDEXES.into_iter().find(|name| parent.join(name).exists()))
+}
+
+/// Groups items by key, and keeps their order.
+fn group_by_key<K: PartialEq, T>(items: impl IntoIterator<Item = (K, T)>) -> Vec<Vec<T>> {
+    let mut groups: Vec<(K, Vec<T>)> = Vec::new();
+    for (key, item) in items {
+        match groups.iter_mut().rfind(|(known, _)| *known == key) {
+            Some((_, group)) => group.push(item),
+            None => groups.push((key, vec![item])),
+        }
+    }
+    groups.into_iter().map(|(_, group)| group).collect()
+}
+
+fn inspect((source, path): &Located, job: &Job) -> Result<Result<(MergeKey, Candidate), Reason>> {
+    job.gate.check()?;
+    let metadata =
+        fs::symlink_metadata(path).map_err(|error| Error::io("open file", &source.name, &error))?;
+    if Identity::of(&metadata) != source.identity {
+        let error = Error::data("the file changed after it was listed");
+        return Err(error.at(Place::file(&source.name)).transient());
+    }
+    let layout = match formats::inspect(source, &FormatOptions::default(), Depth::Deep) {
+        Ok(layout) => layout,
+        Err(error) if error.is_transient() => return Err(error),
+        Err(error) => return Ok(Err(error.message().to_string())),
+    };
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let plain = Compression::strip_extension(&name);
+    // The extension decides how an output file is compressed.
+    let suffixes =
+        [(Compression::None, ""), (Compression::Gzip, ".gz"), (Compression::Zstd, ".zst")];
+    if !suffixes.contains(&(layout.compression, &name[plain.len()..])) {
+        return Ok(Err("only gzip in .gz files and Zstandard in .zst files can be written".into()));
+    }
+    let (stem, extension) = match plain.rsplit_once('.') {
+        Some((stem, _)) => (stem, name[stem.len() + 1..].to_string()),
+        None => (plain, format!("{}{}", layout.format.reader().label(), &name[plain.len()..])),
+    };
+    let content = match layout.format {
+        InputFormat::Parquet => parquet::Key::new(&layout).map(ContentKey::Parquet),
+        InputFormat::Csv | InputFormat::Json => {
+            text::Key::new(source, &layout)?.map(ContentKey::Text)
+        }
+        format => Err(format!("{format} files are not supported")),
+    };
+    Ok(content.map(|content| {
+        let permissions = metadata.permissions();
+        let key = MergeKey { extension: extension.clone(), permissions, content };
+        let (source, path, stem) = (Arc::clone(source), path.clone(), stem.to_string());
+        (key, Candidate { source, layout, path, metadata, stem, extension })
+    }))
+}
+
+fn lens<'a>(files: &'a [&Candidate]) -> impl Iterator<Item = u64> + 'a {
+    files.iter().map(|file| file.source.identity.len)
+}
+
+/// Counts what merging would do if it did not change the total size.
+fn estimate(group: &[Candidate], job: &Job, report: &mut CompactReport) {
+    let files: Vec<&Candidate> = group.iter().collect();
+    let mut rest = &files[..];
+    while rest.len() > 1 {
+        let merged;
+        (merged, rest) = rest.split_at(count_fitting(lens(rest), job.options.target_len_bytes));
+        report.record(lens(merged), lens(merged).sum());
+    }
+}
+
+/// The size of a new file, and the files that it replaces.
+type Merged<'a> = (u64, Vec<&'a Candidate>);
+
+fn merge_and_commit(
+    root: &Path,
+    groups: &[Vec<Candidate>],
+    job: &Job,
+    kept: &Kept,
+    report: &mut CompactReport,
+) -> Result<()> {
+    let commit = Mutex::new(Replacement::begin(root, &job.places.roots, &job.gate)?);
+    let task_count = job.thread_count.clamp(1, groups.len());
+    let merger = Merger { root, job, commit, kept, task_count };
+    let merge = |idx: usize| merger.merge_group(&groups[idx].iter().collect::<Vec<_>>());
+    let mut merged: Vec<Merged<'_>> = Vec::new();
+    for result in in_parallel(groups.len(), task_count, merge) {
+        merged.extend(result.ok_or_else(|| Error::internal("merging files failed"))??);
+    }
+    let replaced = merged.iter().flat_map(|(_, files)| files);
+    let replaced = replaced.map(|file| (relative(&file.path, root).into(), file.metadata.clone()));
+    merger.commit.into_inner().publish(replaced.collect())?;
+    merged.iter().for_each(|(len, files)| report.record(lens(files), *len));
+    Ok(())
+}
+
+fn relative<'a>(path: &'a Path, root: &Path) -> &'a Path {
+    path.strip_prefix(root).unwrap_or(path)
+}
+
+/// Stages the merged files of one dataset.
+struct Merger<'a> {
+    root: &'a Path,
+    job: &'a Job,
+    commit: Mutex<Replacement>,
+    kept: &'a Kept,
+    /// How many groups are merged at one time.
+    task_count: usize,
+}
+
+impl Merger<'_> {
+    fn merge_group<'c>(&self, mut files: &[&'c Candidate]) -> Result<Vec<Merged<'c>>> {
+        let mut merged = Vec::new();
+        while let [first, _, ..] = files {
+            let folder = relative(first.path.parent().unwrap_or(self.root), self.root);
+            let file = self.commit.lock().create(
+                &folder.to_string_lossy(),
+                &first.stem,
+                &first.extension,
+            )?;
+            let output = Output { file: &file, job: self.job, task_count: self.task_count };
+            let count = match first.layout.format {
+                InputFormat::Parquet => Some(parquet::merge(files, &output)?),
+                _ => text::merge(files, &output)?,
+            };
+            let Some(count) = count else {
+                self.commit.lock().discard(file);
+                merged.extend(self.merge_by_types(files)?);
+                break;
+            };
+            fs::set_permissions(file.target(), first.metadata.permissions())
+                .map_err(|error| Error::cannot_write(file.target(), &error))?;
+            merged.push((output.metadata()?.len(), files[..count].to_vec()));
+            files = &files[count..];
+        }
+        Ok(merged)
+    }
+
+    /// Merges text files that would be read differently as one file, in groups of equal types.
+    fn merge_by_types<'c>(&self, files: &[&'c Candidate]) -> Result<Vec<Merged<'c>>> {
+        let groups = group_by_key(files.iter().map(|file| (text::types(&[&file.layout]), *file)));
+        if groups.len() == 1 {
+            let reason = "the merged file would be read with other rows or types";
+            files.iter().for_each(|file| self.kept.add(&file.source, reason));
+            return Ok(Vec::new());
+        }
+        let merged: Result<Vec<_>> = groups.iter().map(|group| self.merge_group(group)).collect();
+        Ok(merged?.concat())
+    }
+}
+
+/// A merged file that is being written.
+pub(super) struct Output<'a> {
+    pub(super) file: &'a OutputFile,
+    pub(super) job: &'a Job,
+    /// How many outputs share the threads and the memory.
+    pub(super) task_count: usize,
+}
+
+impl Output<'_> {
+    /// Passes runs of files to `append` until the output is no longer small, and returns how many
+    /// files it has passed. The output is measured because it can be far smaller than its inputs.
+    pub(super) fn fill(
+        &self,
+        files: &[&Candidate],
+        mut append: impl FnMut(&[&Candidate]) -> Result<()>,
+    ) -> Result<usize> {
+        let (options, mut count, mut len) = (&self.job.options, 0, 0);
+        while count < files.len() && options.is_small(len) {
+            let end = count + count_fitting(lens(&files[count..]), options.target_len_bytes - len);
+            append(&files[count..end])?;
+            (count, len) = (end, self.metadata()?.len());
+        }
+        Ok(count)
+    }
+
+    pub(super) fn metadata(&self) -> Result<Metadata> {
+        // The stage is gone if another writer has replaced the directory.
+        let path = self.file.target();
+        fs::metadata(path).map_err(|error| Error::io("write", &path.to_string_lossy(), &error))
+    }
+}

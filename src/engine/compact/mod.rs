@@ -1,0 +1,194 @@
+//! Compaction: merges the small files of each partition into larger ones.
+//!
+//! Invariant: the table has the same rows, types and values before and after. Files for which that
+//! cannot be ensured stay as they are, with a note.
+
+mod directory;
+mod parquet;
+mod text;
+
+use std::path::Path;
+
+use super::answer::Handle;
+use super::cancel::Cancellation;
+use super::{Engine, Session, done};
+use crate::common::commit_gate::CommitGate;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::notes::{Note, Notes};
+use crate::dataset::listing::{self, StorageContext};
+use crate::storage::object_store;
+
+const TARGET_LEN_DEFAULT_BYTES: u64 = 128_000_000;
+/// How often a compaction starts again because another writer changed its files.
+const RETRIES_MAX: usize = 5;
+
+/// The options of [`Engine::compact`].
+#[derive(Debug, Clone)]
+pub struct CompactOptions {
+    target_len_bytes: u64,
+    is_dry_run: bool,
+}
+
+impl Default for CompactOptions {
+    fn default() -> Self {
+        CompactOptions { target_len_bytes: TARGET_LEN_DEFAULT_BYTES, is_dry_run: false }
+    }
+}
+
+impl CompactOptions {
+    /// Sets the approximate size limit of merged files, 128 MB by default. Files of less than half
+    /// this size are merged.
+    #[must_use]
+    pub fn target_size(self, bytes: u64) -> Self {
+        CompactOptions { target_len_bytes: bytes, ..self }
+    }
+
+    /// If true, nothing is written, and the report is an estimate.
+    #[must_use]
+    pub fn dry_run(self, is_dry_run: bool) -> Self {
+        CompactOptions { is_dry_run, ..self }
+    }
+
+    fn is_small(&self, len_bytes: u64) -> bool {
+        len_bytes.saturating_mul(2) < self.target_len_bytes
+    }
+}
+
+/// What a compaction did. The counts are 0 if there was nothing to merge.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct CompactReport {
+    /// The number of files that were merged.
+    pub files_removed: u64,
+    /// The number of files that replace them.
+    pub files_added: u64,
+    /// The total size of the files that were merged.
+    pub bytes_removed: u64,
+    /// The total size of the files that replace them.
+    pub bytes_added: u64,
+    /// Why small files were not merged.
+    pub notes: Vec<Note>,
+}
+
+impl CompactReport {
+    /// Counts a new file and the files that it replaces.
+    fn record(&mut self, removed_lens: impl IntoIterator<Item = u64>, added_len: u64) {
+        for len in removed_lens {
+            self.files_removed += 1;
+            self.bytes_removed += len;
+        }
+        self.files_added += 1;
+        self.bytes_added += added_len;
+    }
+}
+
+/// The options and resources of one compaction.
+struct Job {
+    options: CompactOptions,
+    places: StorageContext,
+    gate: CommitGate,
+    thread_count: usize,
+    /// The size limit of all row groups that are in memory at one time.
+    row_group_len_max_bytes: usize,
+}
+
+impl Job {
+    fn run(&self, location: &str) -> Result<CompactReport> {
+        let mut report = CompactReport::default();
+        let mut retry_count = 0;
+        loop {
+            let notes = Notes::default();
+            match self.attempt(location, &mut report, &notes) {
+                Ok(()) => return Ok(CompactReport { notes: notes.list(), ..report }),
+                Err(error) if error.is_transient() && retry_count < RETRIES_MAX => retry_count += 1,
+                Err(error) => return Err(error),
+            }
+            self.gate.come_back();
+        }
+    }
+
+    /// Adds to `report` only what it has committed.
+    fn attempt(&self, location: &str, report: &mut CompactReport, notes: &Notes) -> Result<()> {
+        if object_store::is_url(location) && !location.starts_with("file://") {
+            let shown = object_store::shown(location);
+            return Err(Error::usage(format!(
+                "cannot compact {shown}: plain files in an object store cannot be replaced atomically"
+            ))
+            .with_code(ErrorCode::FeatureNotSupported));
+        }
+        let path = listing::resolve(location, &self.places)?;
+        directory::compact(Path::new(&path), self, report, notes)
+    }
+}
+
+/// How many of the first files fit into `room` bytes; at least one.
+fn count_fitting(lens: impl IntoIterator<Item = u64>, room: u64) -> usize {
+    let mut total = 0_u64;
+    let fits = |len: &u64| {
+        total = total.saturating_add(*len);
+        total <= room
+    };
+    lens.into_iter().take_while(fits).count().max(1)
+}
+
+impl Session {
+    /// [`Engine::compact`] with a handle that cancels it.
+    ///
+    /// # Errors
+    /// As [`Engine::compact`].
+    pub fn compact(
+        &self,
+        location: &str,
+        options: &CompactOptions,
+        cancel: &Handle,
+    ) -> Result<CompactReport> {
+        let stop = Cancellation::new(cancel.clone(), self.shared.engine.options.timeout);
+        let job = Job {
+            options: options.clone(),
+            places: self.places().clone(),
+            gate: stop.gate.clone(),
+            thread_count: self.thread_count(),
+            row_group_len_max_bytes: self.row_group_len_max_bytes(),
+        };
+        let location = location.to_string();
+        let work = async move {
+            let mut task =
+                Box::pin(done(Some(tokio::task::spawn_blocking(move || job.run(&location)))));
+            let mut has_ended = false;
+            let result = stop
+                .bounded(async {
+                    let result = (&mut task).await;
+                    has_ended = true;
+                    result?
+                })
+                .await;
+            if !has_ended {
+                // It stops at its next look at the gate, and deletes its staged files.
+                let _ = task.await;
+            }
+            result
+        };
+        pollster::block_on(self.shared.engine.spawn(work))?
+    }
+}
+
+impl Engine {
+    /// Merges the small files of each partition of a local directory or a Delta table, in one
+    /// commit. The rows stay the same.
+    ///
+    /// ```
+    /// # fn main() -> swath::Result<()> {
+    /// let engine = swath::Engine::open()?;
+    /// let options = swath::CompactOptions::default().target_size(64_000_000).dry_run(true);
+    /// let report = engine.compact("testdata/sales", &options)?;
+    /// println!("{} files would become {}", report.files_removed, report.files_added);
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// When the location is neither of those, a file is damaged, or the commit fails.
+    pub fn compact(&self, location: &str, options: &CompactOptions) -> Result<CompactReport> {
+        self.session.compact(location, options, &Handle::default())
+    }
+}

@@ -1,0 +1,127 @@
+//! Merging of plain Parquet files: which of them belong together, and which of their row groups
+//! become one.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use datafusion::arrow::datatypes::{DataType, Fields};
+use parquet::arrow::ARROW_SCHEMA_META_KEY;
+use parquet::file::metadata::RowGroupMetaData;
+use parquet::file::properties::DEFAULT_MAX_ROW_GROUP_ROW_COUNT;
+use parquet::schema::types::TypePtr;
+use serde_json::Value;
+
+use super::directory::{Candidate, Output, Reason};
+use crate::common::error::{Error, Result};
+use crate::formats::FileLayout;
+use crate::output::{OutputFormat, ParquetConcat, StoredRowGroup};
+
+/// What Parquet files must have in common to be merged.
+#[derive(PartialEq)]
+pub(super) struct Key {
+    columns: Vec<TypePtr>,
+    arrow_fields: Fields,
+    metadata: BTreeMap<String, Option<String>>,
+}
+
+impl Key {
+    pub(super) fn new(layout: &FileLayout) -> Result<Self, Reason> {
+        let footer = layout.parquet().ok_or("not a Parquet file")?;
+        let file = footer.metadata.file_metadata();
+        for field in footer.schema.flattened_fields() {
+            if let DataType::Dictionary(keys, _) = field.data_type()
+                && (keys.primitive_width() < Some(4) || field.dict_is_ordered() == Some(true))
+            {
+                return Err(format!(
+                    "the categorical column `{}` could exceed its index type or change its order",
+                    field.name()
+                ));
+            }
+        }
+        let stored = file.key_value_metadata().into_iter().flatten();
+        let stored = stored.map(|pair| (pair.key.clone(), pair.value.clone()));
+        let decoded = footer.schema.metadata().iter();
+        let decoded = decoded.map(|(key, value)| (key.clone(), Some(value.clone())));
+        let mut metadata: BTreeMap<_, _> = decoded.chain(stored).collect();
+        // It is compared in its decoded form, because it holds a copy of the pandas metadata.
+        metadata.remove(ARROW_SCHEMA_META_KEY);
+        if let Some(Some(pandas)) = metadata.get_mut("pandas") {
+            remove_row_numbers(pandas)?;
+        }
+        Ok(Key {
+            columns: file.schema_descr().root_schema().get_fields().to_vec(),
+            arrow_fields: footer.schema.fields().clone(),
+            metadata,
+        })
+    }
+}
+
+/// Removes a range index without a name from pandas metadata. It only numbers the rows of one file,
+/// and readers ignore a range that does not match the row count.
+fn remove_row_numbers(pandas: &mut String) -> Result<(), Reason> {
+    let Ok(mut parsed) = serde_json::from_str::<Value>(pandas) else { return Ok(()) };
+    let Some(Value::Array(indexes)) = parsed.get_mut("index_columns") else { return Ok(()) };
+    if indexes.iter().any(|index| index["kind"] == "range" && !index["name"].is_null()) {
+        return Err("the values of a pandas index are stored in the metadata".into());
+    }
+    indexes.retain(|index| index["kind"] != "range");
+    *pandas = parsed.to_string();
+    Ok(())
+}
+
+/// Merges the first files into the output, and returns how many.
+pub(super) fn merge(files: &[&Candidate], output: &Output<'_>) -> Result<usize> {
+    let first = files.first().and_then(|file| file.layout.parquet());
+    let first = first.ok_or_else(|| Error::internal("a Parquet file has no footer"))?;
+    let sample = files.iter().find_map(|file| row_groups(file).next());
+    let mut writer = ParquetConcat::new(output.file.handle(), &first.metadata, sample)?;
+    let thread_count = output.job.thread_count / output.task_count;
+    let len_max = output.job.row_group_len_max_bytes / output.task_count;
+    let mut total_row_count = 0;
+    let count = output.fill(files, |files| {
+        let (mut pending, mut row_count, mut len) = (Vec::new(), 0, 0);
+        for file in files {
+            for group in row_groups(file) {
+                output.job.gate.check()?;
+                let group_row_count = group.num_rows() as usize;
+                let is_full =
+                    row_count + group_row_count > DEFAULT_MAX_ROW_GROUP_ROW_COUNT || len >= len_max;
+                if is_full && !pending.is_empty() {
+                    writer.append(&std::mem::take(&mut pending), thread_count)?;
+                    (row_count, len) = (0, 0);
+                }
+                let stored = read_row_group(file, group)?;
+                len += stored.chunks.iter().map(Bytes::len).sum::<usize>();
+                row_count += group_row_count;
+                total_row_count += group_row_count as u64;
+                pending.push(stored);
+            }
+        }
+        if pending.is_empty() { Ok(()) } else { writer.append(&pending, thread_count) }
+    })?;
+    writer.finish()?;
+    output.file.check(OutputFormat::Parquet, total_row_count)?;
+    Ok(count)
+}
+
+/// The row groups of a file that have rows.
+fn row_groups(file: &Candidate) -> impl Iterator<Item = &RowGroupMetaData> {
+    let footer = file.layout.parquet().into_iter();
+    footer.flat_map(|footer| footer.metadata.row_groups()).filter(|group| group.num_rows() > 0)
+}
+
+fn read_row_group<'a>(
+    file: &'a Candidate,
+    metadata: &'a RowGroupMetaData,
+) -> Result<StoredRowGroup<'a>> {
+    let open = file.source.open()?;
+    let mut chunks = Vec::new();
+    for column in metadata.columns() {
+        let (start, len) = column.byte_range();
+        let mut bytes = vec![0; len as usize];
+        open.read_exact_at(&mut bytes, start)?;
+        chunks.push(bytes.into());
+    }
+    open.verify()?;
+    Ok(StoredRowGroup { file_name: &file.source.name, metadata, chunks })
+}

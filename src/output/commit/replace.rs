@@ -1,0 +1,216 @@
+//! File replacement: a commit that removes given files and adds others with the same rows.
+//!
+//! It is optimistic. The files are read without a lock, and the commit fails with a transient error
+//! if one of them has changed or been removed since. Files that were added meanwhile stay.
+
+use std::collections::{BTreeSet, HashSet};
+use std::fs::{self, Metadata};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::journal::check_journal;
+use super::{Commit, IfExists, JOURNAL, STAGE_PREFIX, State, is_same};
+use crate::common::commit_gate::CommitGate;
+use crate::common::error::{Error, Result};
+use crate::output::fs_ops::Disk;
+use crate::output::{OutputFile, PartitionedWriteOptions};
+use crate::storage::sandbox::Sandbox;
+
+/// Follows the stem of the first replaced file in the name of a new one.
+const MARKER: &str = ".compacted-";
+/// Leaves room for the marker, the ID and the extension in a file name of 255 bytes.
+const STEM_LEN_MAX_BYTES: usize = 180;
+
+/// A commit that replaces files. If it is dropped before it is published, nothing changes.
+#[derive(Debug)]
+pub(crate) struct Replacement {
+    commit: Commit,
+    created_count: usize,
+}
+
+impl Replacement {
+    /// Starts a commit to an existing directory.
+    ///
+    /// # Errors
+    /// When the directory cannot be written to.
+    pub(crate) fn begin(target: &Path, roots: &Sandbox, gate: &CommitGate) -> Result<Self> {
+        let options = PartitionedWriteOptions {
+            roots: roots.clone(),
+            gate: gate.clone(),
+            if_exists: IfExists::Append,
+            ..PartitionedWriteOptions::default()
+        };
+        match Commit::begin(target, &options)? {
+            Some(commit) if !commit.is_beside() => Ok(Replacement { commit, created_count: 0 }),
+            _ => Err(Error::cannot_write(target, &io::ErrorKind::NotFound.into())),
+        }
+    }
+
+    /// Cleans up after killed writers. A directory that needs no cleanup is not written to.
+    ///
+    /// # Errors
+    /// When the journal cannot be read, or a file cannot be deleted.
+    pub(crate) fn recover(target: &Path, roots: &Sandbox, gate: &CommitGate) -> Result<()> {
+        let fail = |error: io::Error| Error::cannot_write(target, &error);
+        let Some(state) = State::of(target).map_err(fail)? else { return Ok(()) };
+        if state.changes.is_empty() {
+            check_journal(&target.join(JOURNAL)).map_err(fail)?;
+            Disk(roots.clone()).sweep(&target.join(JOURNAL), STAGE_PREFIX);
+            return Ok(());
+        }
+        let commit = Replacement::begin(target, roots, gate)?.commit;
+        let locked = commit.lock_dataset().and_then(|_held| commit.lock_journal());
+        locked.map(drop).map_err(|error| commit.to_error(&error))
+    }
+
+    /// Stages a file whose name sorts next to `{stem}.{extension}`, so that readers meet rows and
+    /// columns in the same order as before.
+    ///
+    /// # Errors
+    /// When it cannot be created.
+    pub(crate) fn create(
+        &mut self,
+        folder: &str,
+        stem: &str,
+        extension: &str,
+    ) -> Result<OutputFile> {
+        let stem = stem.split_once(MARKER).map_or(stem, |(original, _)| original);
+        let stem = &stem[..stem.floor_char_boundary(STEM_LEN_MAX_BYTES)];
+        let name = format!("{stem}{MARKER}{}-{}.{extension}", self.commit.id, self.created_count);
+        self.created_count += 1;
+        self.commit.stage_file(folder.to_string(), name)
+    }
+
+    /// Deletes a staged file, which is then not part of the commit.
+    pub(crate) fn discard(&mut self, file: OutputFile) {
+        let commit = &mut self.commit;
+        let is_staged_as =
+            |(folder, name): &(String, String)| commit.staged_path(folder, name) == file.target();
+        if let Some(idx) = commit.files.iter().position(is_staged_as) {
+            commit.files.remove(idx);
+        }
+        commit.disk.discard(file.target());
+    }
+
+    /// Adds the staged files and removes the `replaced` ones: paths below the target, each with
+    /// its metadata from before it was read.
+    ///
+    /// # Errors
+    /// When a replaced file has changed or the disk fails. The directory is then as it was.
+    pub(crate) fn publish(mut self, replaced: Vec<(PathBuf, Metadata)>) -> Result<()> {
+        self.commit.replaced = replaced;
+        self.commit.publish().map(drop)
+    }
+}
+
+impl Commit {
+    /// Fails unless each replaced file is still part of the dataset, and unchanged. The caller
+    /// holds the lock.
+    pub(super) fn check_replaced(&self) -> io::Result<()> {
+        let parents = self.replaced.iter().flat_map(|(path, _)| path.ancestors().skip(1));
+        // A writer that died in a partition leaves files that only its own journal marks as removed.
+        let mut removed = HashSet::new();
+        for parent in parents.collect::<BTreeSet<_>>() {
+            let state = State::of(&self.target.join(parent))?.unwrap_or_default();
+            removed.extend(state.left_out().map(|path| parent.join(path)));
+        }
+        for (path, then) in &self.replaced {
+            let is_unchanged = |now: Metadata| {
+                is_same(then, &now)
+                    && (then.len(), then.modified().ok()) == (now.len(), now.modified().ok())
+            };
+            if removed.contains(path)
+                || !fs::symlink_metadata(self.target.join(path)).is_ok_and(is_unchanged)
+            {
+                let message =
+                    format!("another writer changed {} after it was read", path.display());
+                return Err(io::Error::new(io::ErrorKind::ResourceBusy, message));
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use super::super::tests::{OLD, read, set, write};
+    use super::*;
+    use crate::output::fs_ops;
+
+    const MERGED: [(&str, &str); 2] = [("k=1", "a"), ("k=2", "bc")];
+
+    /// Merges the files of `k=2`, and calls `meanwhile` just before the commit.
+    fn merge(target: &Path, meanwhile: impl FnOnce()) -> Result<()> {
+        let replaced = ["k=2/part-00001.csv", "k=2/part-00002.csv"]
+            .map(|path| (path.into(), fs::metadata(target.join(path)).expect("exists")));
+        let mut commit = Replacement::begin(target, &Sandbox::default(), &CommitGate::default())?;
+        let unused = commit.create("k=2", "part-00001", "csv")?;
+        commit.create("k=2", "part-00001", "csv")?.handle().write_all(b"bc").expect("written");
+        commit.discard(unused);
+        meanwhile();
+        commit.publish(replaced.into())
+    }
+
+    fn dataset() -> (tempfile::TempDir, PathBuf) {
+        let dir = tempfile::tempdir().expect("dir");
+        let target = dir.path().join("t");
+        write(&target, IfExists::Error, None, &OLD).expect("old");
+        (dir, target)
+    }
+
+    #[test]
+    fn a_kill_at_any_step_leaves_the_old_or_the_new_files() {
+        for steps in 0.. {
+            let (_dir, target) = dataset();
+            fs_ops::STEPS_LEFT.set(steps);
+            fs_ops::DIES.set(true);
+            let merged = merge(&target, || {});
+            let left = fs_ops::STEPS_LEFT.replace(usize::MAX);
+            let expected = set(if merged.is_ok() { &MERGED } else { &OLD });
+            assert_eq!(read(&target), expected, "after {steps} steps");
+            Replacement::recover(&target, &Sandbox::default(), &CommitGate::default())
+                .expect("recovers");
+            // Programs that ignore the journal now see the same.
+            fs::remove_dir_all(target.join(JOURNAL)).ok();
+            assert_eq!(read(&target), expected, "after {steps} steps and recovery");
+            if left > 0 {
+                assert!(merged.is_ok() && steps > 10, "{steps}");
+                break;
+            }
+        }
+    }
+
+    #[test]
+    fn a_concurrent_append_is_kept() {
+        let (_dir, target) = dataset();
+        let append = || drop(write(&target, IfExists::Append, None, &[("k=2", "d")]));
+        merge(&target, append).expect("merges");
+        assert_eq!(read(&target), set(&[("k=1", "a"), ("k=2", "bc"), ("k=2", "d")]));
+    }
+
+    #[test]
+    fn a_concurrent_change_of_a_replaced_file_fails_the_commit() {
+        let changes: [fn(&Path); 4] = [
+            |target| drop(write(target, IfExists::ReplacePartitions, None, &[("k=2", "d")])),
+            |target| drop(write(target, IfExists::Overwrite, None, &OLD)),
+            |target| fs::write(target.join("k=2/part-00002.csv"), "cd").expect("written"),
+            |target| {
+                let change = r#"{"add":[],"remove":["part-00002.csv"]}"#;
+                fs::create_dir(target.join("k=2/.swath")).expect("created");
+                fs::write(target.join("k=2/.swath/commit-1"), change).expect("written");
+            },
+        ];
+        for change in changes {
+            let (_dir, target) = dataset();
+            let mut changed = BTreeSet::new();
+            let merged = merge(&target, || {
+                change(&target);
+                changed = read(&target);
+            });
+            assert!(merged.expect_err("conflicts").is_transient());
+            assert_eq!(read(&target), changed);
+        }
+    }
+}
