@@ -27,6 +27,7 @@ mod library;
 /// Inferred notations: their notes, and values beyond the sample.
 mod notation;
 /// Object stores, over their real protocol.
+mod object_listing;
 mod objects;
 /// Files as other programs write and read them.
 mod oracle;

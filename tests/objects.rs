@@ -538,7 +538,7 @@ fn a_confined_statement_is_not_sent_out_of_the_roots() {
 
 /// An engine for a server of its own, and the directory that holds the bucket `test`. `intercept`
 /// also gets the path of the object `x.csv`.
-fn intercepted(
+pub(crate) fn intercepted(
     intercept: impl Fn(&str, &Path) -> Option<u16> + Send + Sync + 'static,
 ) -> (Engine, tempfile::TempDir) {
     let root = tempfile::tempdir().expect("a directory");

@@ -5,6 +5,7 @@
 //!                  -> inspect those too  -> plan again and execute
 //! ```
 //!
+//! Directories of an object store are listed on request in the same way (see `dataset::unlisted`).
 //! It also tracks the provisional layouts of an attempt (see `formats::json::provisional`).
 //!
 //! Invariant: a file that was not inspected is never read. Which files are inspected depends only
@@ -15,13 +16,35 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::listing::{self, Listing, StorageContext};
+use super::OpenRequest;
+use super::limit::RowCounts;
+use super::listing::{self, Deferral, Listing, RemoteAccess};
+use super::unlisted::is_placeholder;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::formats::json::{Confirmation, unconfirmed};
 use crate::formats::source_file::SourceFile;
+use crate::storage::object_store::{Scope, is_url};
 
 /// Locations of so many files are looked at whole: it takes no time, and shows every column.
-const FILES_MAX: usize = 256;
+pub(super) const INSPECTED_FILES_MAX: usize = 256;
+
+/// What the syntax of a statement suggests about its scans. Hints decide only where inspection
+/// starts: a scan asks for every file that it needs.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct ScanHints {
+    pub has_filter: bool,
+    /// The number of rows, with the offset, of a `LIMIT` that may take the first rows of a table.
+    pub limit: Option<usize>,
+}
+
+/// What the listing of a dataset leaves to its inspection.
+#[derive(Debug, Default)]
+pub(super) struct Deferred {
+    /// Placeholders for the directories that were not listed.
+    pub unlisted: Vec<Arc<SourceFile>>,
+    /// The limit of [`ScanHints`], if files are to be inspected only until it is reached.
+    pub limit: Option<usize>,
+}
 
 /// What the attempts at one statement have found that they must see; all clones are one.
 #[derive(Debug, Clone, Default)]
@@ -43,6 +66,16 @@ struct Inner {
     listings: HashMap<Vec<String>, Listing>,
     /// Those of the previous attempt, if it ended only to inspect more files.
     reusable_listings: HashMap<Vec<String>, Listing>,
+    /// The listings of object stores, which all attempts share.
+    remote: RemoteAccess,
+    /// Whether no directory may stay unlisted.
+    lists_all: bool,
+    /// By dataset, from its listing until its inspection.
+    deferred: HashMap<u64, Deferred>,
+    /// The names of the sampled files of partly listed locations.
+    samples: HashMap<Vec<String>, HashSet<String>>,
+    /// Of the datasets of this attempt that are inspected only until a limit is reached.
+    row_counts: HashMap<u64, Arc<RowCounts>>,
     /// Whether large JSON files may get provisional layouts.
     may_sample: bool,
     /// The datasets of this attempt that have provisional layouts, by their numbers.
@@ -121,42 +154,102 @@ impl FileSelection {
         self.0.lock().is_glance
     }
 
-    /// Lists locations, unless the attempt that asked for more of their files has just done so.
-    pub(super) fn list(&self, locations: &[String], places: &StorageContext) -> Result<Listing> {
-        if let Some(listing) = self.0.lock().reusable_listings.remove(locations) {
-            return Ok(listing);
+    /// Lists the locations of a dataset, as far as earlier attempts have not done so.
+    pub(super) fn list(&self, request: &OpenRequest<'_>) -> Result<Listing> {
+        let locations = request.locations;
+        let (reused, remote, limit) = {
+            let mut inner = self.0.lock();
+            let may_skip =
+                !inner.all && !inner.is_glance && locations.iter().all(|one| is_url(one));
+            let deferral = choose_deferral(request).filter(|_| may_skip && !inner.lists_all);
+            let remote = RemoteAccess { deferral, ..inner.remote.clone() };
+            let limit = request.hints.limit.filter(|_| may_skip);
+            (inner.reusable_listings.remove(locations), remote, limit)
+        };
+        let mut listing = match reused {
+            Some(listing) => listing,
+            None => listing::list_with(locations, request.places, &remote)?,
+        };
+        let unlisted = std::mem::take(&mut listing.unlisted);
+        let mut inner = self.0.lock();
+        if unlisted.is_empty() && listing.files.len() > INSPECTED_FILES_MAX && !inner.is_glance {
+            inner.listings.insert(locations.to_vec(), listing.duplicate());
         }
-        let listing = listing::list(locations, places)?;
-        if listing.files.len() > FILES_MAX && !self.is_glance() {
-            self.0.lock().listings.insert(locations.to_vec(), listing.duplicate());
-        }
+        inner.deferred.insert(request.id, Deferred { unlisted, limit });
         Ok(listing)
     }
 
-    /// Whether to look at each file; the statement chooses among them by their paths.
+    /// Starts the inspection of a dataset. Nothing is deferred unless [`Self::list`] found its files.
+    pub(super) fn take_deferred(&self, dataset: u64) -> Deferred {
+        let mut inner = self.0.lock();
+        inner.row_counts.remove(&dataset);
+        inner.deferred.remove(&dataset).unwrap_or_default()
+    }
+
+    /// The names of up to `count` + 1 evenly spaced files of a partly listed location. They are
+    /// chosen once, so that no attempt inspects a new sample.
+    pub(super) fn fixed_sample(
+        &self,
+        locations: &[String],
+        files: &[Arc<SourceFile>],
+        count: usize,
+    ) -> HashSet<String> {
+        let choose = || {
+            let listed: Vec<_> = files.iter().filter(|file| !is_placeholder(file)).collect();
+            let spaced = listed.iter().step_by(listed.len().div_ceil(count).max(1));
+            spaced.chain(listed.last()).map(|file| file.name.clone()).collect()
+        };
+        self.0.lock().samples.entry(locations.to_vec()).or_insert_with(choose).clone()
+    }
+
+    /// Whether to inspect each file: those of a sample, and those that scans have asked for.
     pub(super) fn choose(
         &self,
-        names: &[&str],
-        chooses_by_path: bool,
+        files: &[Arc<SourceFile>],
         is_sampled: impl Fn(usize) -> bool,
     ) -> Vec<bool> {
         let mut inner = self.0.lock();
-        if inner.all || !chooses_by_path || names.len() <= FILES_MAX {
-            return vec![true; names.len()];
-        }
-        let is_wanted =
-            |(idx, name): (usize, &&str)| is_sampled(idx) || inner.wanted.contains(*name);
-        let chosen: Vec<bool> = names.iter().enumerate().map(is_wanted).collect();
+        let is_wanted = |(idx, file): (usize, &Arc<SourceFile>)| {
+            (inner.all || is_sampled(idx) || inner.wanted.contains(&file.name))
+                && !is_placeholder(file)
+        };
+        let chosen: Vec<bool> = files.iter().enumerate().map(is_wanted).collect();
         inner.is_partial |= chosen.contains(&false);
         chosen
     }
 
-    /// Asks for files that a scan would read; the error says that it cannot do so yet.
-    pub(super) fn ask(&self, names: impl Iterator<Item = String>) -> Error {
+    /// Whether a scan has asked for a file.
+    pub(super) fn is_wanted(&self, name: &str) -> bool {
+        self.0.lock().wanted.contains(name)
+    }
+
+    pub(super) fn set_row_counts(&self, dataset: u64, counts: RowCounts) {
+        self.0.lock().row_counts.insert(dataset, Arc::new(counts));
+    }
+
+    pub(super) fn row_counts(&self, dataset: u64) -> Option<Arc<RowCounts>> {
+        self.0.lock().row_counts.get(&dataset).cloned()
+    }
+
+    /// Asks for files that a scan would read, and for the listings of placeholders. The error says
+    /// that the scan cannot run yet.
+    pub(super) fn ask<'a>(&self, files: impl Iterator<Item = (&'a SourceFile, Scope)>) -> Error {
         let mut inner = self.0.lock();
-        inner.wanted.extend(names);
+        for (file, scope) in files {
+            if is_placeholder(file) {
+                inner.remote.cache.lock().request(file, scope);
+            } else {
+                inner.wanted.insert(file.name.clone());
+            }
+        }
         inner.has_asked = true;
         unseen()
+    }
+
+    /// Asks for the listings of all directories; the error says that this attempt lacks them.
+    pub(super) fn ask_for_all_directories(&self) -> Error {
+        self.0.lock().lists_all = true;
+        self.ask(std::iter::empty())
     }
 
     /// From now on all files are looked at.
@@ -189,6 +282,11 @@ impl FileSelection {
         let was_partial = std::mem::take(&mut inner.is_partial);
         let listings = std::mem::take(&mut inner.listings);
         inner.reusable_listings.clear();
+        if error.is_transient() {
+            // Objects have changed since they were listed.
+            inner.remote = RemoteAccess::default();
+            inner.samples.clear();
+        }
         if std::mem::take(&mut inner.has_asked) {
             inner.reusable_listings = listings;
             return true;
@@ -197,6 +295,21 @@ impl FileSelection {
         let may_help = was_partial && matches!(error.kind(), ErrorKind::Sql | ErrorKind::Data);
         inner.all |= may_help;
         may_help
+    }
+}
+
+/// Why directories of a dataset may stay unlisted. Several locations are already a selection, and a
+/// sample of each would cost more than it saves.
+fn choose_deferral(request: &OpenRequest<'_>) -> Option<Deferral> {
+    match (request.locations, request.hints) {
+        ([one], _) if one.contains('{') => None,
+        ([_], ScanHints { limit: Some(_), .. }) => Some(Deferral::Limit),
+        ([_], ScanHints { has_filter: true, .. })
+            if !request.options.no_partitions && !request.mentioned.is_empty() =>
+        {
+            Some(Deferral::Filter(request.mentioned.clone()))
+        }
+        _ => None,
     }
 }
 

@@ -9,12 +9,15 @@ use std::sync::{Arc, OnceLock};
 use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
 
 use super::duplicates::report_duplicates;
+use super::file_selection::{Deferred, INSPECTED_FILES_MAX};
 use super::hive_partitions::{KeyTyping, Partitions};
 use super::layout_cache::Layouts;
+use super::limit::RowCounts;
 use super::metadata_cache::Entry;
 use super::null_columns::untype_null_columns;
 use super::options::ReadOptions;
 use super::snapshot::Snapshot;
+use super::unlisted::{add_placeholders, is_placeholder};
 use super::{
     Dataset, DatasetFile, OpenRequest, REQUESTS_MAX, file_selection, hive_partitions, in_parallel,
     is_worth_caching, options_key, provider, schema_merge,
@@ -32,6 +35,8 @@ use crate::storage::object_store::shown;
 
 /// How many files are sampled in the middle and at the end as well.
 const DEEP_FILES_MAX: usize = 24;
+/// The size of the sample where requests are to be saved. It divides [`DEEP_FILES_MAX`].
+const SMALL_SAMPLE_FILES: usize = 4;
 
 impl Dataset {
     /// Inspects the files of a snapshot and merges their schemas. Blocks on I/O.
@@ -40,20 +45,37 @@ impl Dataset {
     /// When no file can be read, or the schemas cannot be merged.
     pub(super) fn from_snapshot(mut snapshot: Snapshot, request: OpenRequest<'_>) -> Result<Self> {
         let OpenRequest { locations, options, notes, .. } = &request;
+        let Deferred { unlisted, limit } = request.seen.take_deferred(request.id);
+        let listed_count = snapshot.files.len();
+        let listed = add_placeholders(&mut snapshot, unlisted, !options.no_partitions);
+        let is_partly_listed = listed.is_some();
         let mut partitions = std::mem::take(&mut snapshot.partitions);
         let files = &snapshot.files;
         // The key is written to disk, so it must not contain credentials.
         let shown: Vec<String> = locations.iter().map(|location| shown(location)).collect();
-        let location_key = format!("{shown:?}\n{}", options_key(options));
+        // The layouts of a few directories must not replace those of all.
+        let extent = if is_partly_listed { "\npartly listed" } else { "" };
+        let location_key = format!("{shown:?}\n{}{extent}", options_key(options));
         let known =
             Layouts::load(request.layouts, request.cache, &location_key, files, &options.format);
         let names = snapshot.file_names();
         let is_glance = request.seen.is_glance();
         let is_mentioned = |field: &Field| request.mentioned.contains(&field.name().to_lowercase());
         let chooses_by_path = options.filename || partitions.fields.iter().any(is_mentioned);
-        let depth = |idx| if is_glance { Depth::Head } else { depth_of(idx, names.len()) };
+        let sample = is_partly_listed
+            .then(|| request.seen.fixed_sample(locations, files, SMALL_SAMPLE_FILES));
+        let depth = |idx: usize| match &sample {
+            Some(sample) if sample.contains(names[idx]) => Depth::Deep,
+            None if !is_glance => depth_of(idx, names.len()),
+            _ => Depth::Head,
+        };
         let is_sampled = |idx| depth(idx) == Depth::Deep;
-        let seen = request.seen.choose(&names, chooses_by_path, is_sampled);
+        let seen = request.seen.choose(files, |idx| match limit {
+            _ if is_partly_listed => is_sampled(idx),
+            _ if names.len() <= INSPECTED_FILES_MAX => true,
+            Some(_) => is_in_small_sample(idx, names.len()),
+            None => !chooses_by_path || is_sampled(idx),
+        });
         // A file that is pruned by its path is not read, so no scan would confirm its layout.
         let may_sample = request.seen.may_sample() && !chooses_by_path;
         let look = |idx: usize| known.of(&files[idx], depth(idx), may_sample);
@@ -77,7 +99,7 @@ impl Dataset {
         let mut options = options.clone();
         options.name_types(&readable[0].1.columns)?;
         options.report_ignored(&readable.iter().map(|(_, layout)| layout.format).collect(), notes);
-        report_sampling(&seen, notes);
+        report_sampling(&seen, listed_count, notes);
         for (name, layout) in &readable {
             layout.notes.iter().for_each(|note| notes.of_file(name).add_file_note(note));
         }
@@ -90,7 +112,12 @@ impl Dataset {
         };
         let zone = request.zone.as_ref();
         let typing = KeyTyping { options: &options, zone, was_varchar: &was_varchar };
-        partitions.assign_types(&names, &typing, notes)?;
+        let typed = partitions.assign_types(&names, &typing, notes);
+        if listed.is_some_and(|listed| typed.is_err() || !listed.agrees_with(&partitions, &typing))
+        {
+            return Err(request.seen.ask_for_all_directories());
+        }
+        typed?;
         let entries = load_cache_entries(files, &layouts, &request);
         let mut columns = merge_columns(&readable, &entries, &partitions, &options, &request)?;
         if columns.is_empty() {
@@ -118,7 +145,7 @@ impl Dataset {
         options.file_row_number &= !has(provider::FILE_ROW_NUMBER);
         let schema = provider::table_schema(&columns, &partitions, &options);
         let counts = notes.counts();
-        Counts::bump(&counts.files_total, files.len() as u64);
+        Counts::bump(&counts.files_total, listed_count as u64);
         Counts::bump(&counts.partitions_total, partitions.count as u64);
         let files = snapshot
             .files
@@ -139,7 +166,7 @@ impl Dataset {
                     .map(Arc::new),
             })
             .collect();
-        Ok(Dataset {
+        let dataset = Dataset {
             id: request.id,
             files,
             skipped: snapshot.skipped,
@@ -152,7 +179,25 @@ impl Dataset {
             cache: request.cache.cloned(),
             column_cache: request.column_cache,
             seen: request.seen.clone(),
-        })
+        };
+        if let Some(limit) = limit {
+            dataset.count_first_rows(limit);
+        }
+        Ok(dataset)
+    }
+
+    /// Counts the rows of the files that a scan with a limit may read, unless all are inspected.
+    fn count_first_rows(&self, limit: usize) {
+        if self.files.iter().all(|file| file.is_seen) {
+            return;
+        }
+        let first = self.files.iter().position(|file| !is_placeholder(&file.source));
+        let is_needed = |(idx, file): &(usize, &DatasetFile)| {
+            file.is_seen && (Some(*idx) == first || self.seen.is_wanted(&file.source.name))
+        };
+        let files = self.files.iter().enumerate().filter(is_needed);
+        let files: Vec<&DatasetFile> = files.map(|(_, file)| file).collect();
+        self.seen.set_row_counts(self.id, RowCounts::count(self, &files, limit));
     }
 }
 
@@ -289,19 +334,30 @@ fn depth_of(idx: usize, file_count: usize) -> Depth {
     if idx.is_multiple_of(stride) || idx + 1 == file_count { Depth::Deep } else { Depth::Head }
 }
 
+/// Whether a file is one of a few among those that [`depth_of`] samples.
+fn is_in_small_sample(idx: usize, file_count: usize) -> bool {
+    let stride = file_count.div_ceil(DEEP_FILES_MAX).max(1) * (DEEP_FILES_MAX / SMALL_SAMPLE_FILES);
+    idx.is_multiple_of(stride) || idx + 1 == file_count
+}
+
 /// Says of how many files the columns and types are, if not of all.
-fn report_sampling(seen: &[bool], notes: &Notes) {
+fn report_sampling(seen: &[bool], listed_count: usize, notes: &Notes) {
     let count = seen.iter().filter(|seen| **seen).count();
-    if count < seen.len() {
-        notes.add(
-            NoteKind::Layout,
-            format!(
-                "schema inferred from {} of {} files: those that are read, plus a sample",
-                show_count(count as u64),
-                show_count(seen.len() as u64),
-            ),
-        );
+    if count == seen.len() {
+        return;
     }
+    let (kind, unlisted) = match seen.len() - listed_count {
+        0 => ("files", String::new()),
+        1 => ("listed files", "; 1 directory was not listed".to_string()),
+        count => {
+            ("listed files", format!("; {} directories were not listed", show_count(count as u64)))
+        }
+    };
+    let (count, total) = (show_count(count as u64), show_count(listed_count as u64));
+    let message = format!(
+        "schema inferred from {count} of {total} {kind}: those that are read, plus a sample{unlisted}"
+    );
+    notes.add(NoteKind::Layout, message);
 }
 
 /// Looks at the files that are to be seen, in parallel.

@@ -11,6 +11,7 @@ pub(crate) mod file_selection;
 pub(crate) mod hive_partitions;
 mod inspect;
 mod layout_cache;
+mod limit;
 pub(crate) mod listing;
 pub(crate) mod metadata_cache;
 mod null_columns;
@@ -22,6 +23,7 @@ pub(crate) mod schema_merge;
 mod snapshot;
 pub(crate) mod stray_value;
 pub(crate) mod table_functions;
+mod unlisted;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
@@ -118,6 +120,8 @@ pub(crate) struct OpenRequest<'a> {
     pub spelling: &'a HashMap<String, String>,
     /// What the statement mentions, in lower case; columns among it.
     pub mentioned: &'a HashSet<String>,
+    /// Whether the statement may need only some of the files.
+    pub hints: file_selection::ScanHints,
     /// What earlier tries have found that they must see.
     pub seen: &'a FileSelection,
     /// Layouts seen before.

@@ -33,7 +33,7 @@ impl Snapshot {
     /// # Errors
     /// When a location matches no file, cannot be listed, or is part of a table with a log.
     pub(super) fn from_listing(request: &OpenRequest<'_>) -> Result<Self> {
-        let mut listing = request.seen.list(request.locations, request.places)?;
+        let mut listing = request.seen.list(request)?;
         if let Some(table) = listing.find_table(request.locations, request.places)? {
             if !request.options.ignore_table_log {
                 return Err(table_error(&table, request.locations));

@@ -20,7 +20,7 @@ use crate::common::error::ErrorCode;
 use crate::common::error::{Error, ErrorKind, Place, Result};
 use crate::common::notes::Notes;
 use crate::common::units::format_bytes;
-use crate::dataset::file_selection::FileSelection;
+use crate::dataset::file_selection::{FileSelection, ScanHints};
 use crate::exec::resources::resident_bytes;
 use crate::formats::parquet::InFlight;
 use crate::optimizer::logical::tie_break::Ties;
@@ -41,6 +41,8 @@ pub(crate) struct Attempt {
     pub(super) in_flight: InFlight,
     /// Which files of large locations are looked at.
     pub(super) seen: FileSelection,
+    /// Set only while the tables that a statement reads are opened.
+    pub(super) scan_hints: ScanHints,
     pub(super) started: std::time::Instant,
     /// Whether joins sort their inputs, which can spill, and do not hash one in memory.
     pub(super) uses_merge_joins: bool,
@@ -74,6 +76,7 @@ impl Default for Attempt {
             sources: Vec::new(),
             in_flight: InFlight::default(),
             seen: FileSelection::default(),
+            scan_hints: ScanHints::default(),
             started: std::time::Instant::now(),
             uses_merge_joins: false,
             uses_spill_plan: false,

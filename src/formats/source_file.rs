@@ -439,7 +439,14 @@ impl SourceFile {
         Ok(Some(&self.small.get_or_init(|| small).0))
     }
 
-    fn is_small(&self) -> bool {
+    /// The bytes of a range, if an earlier read has left them in memory.
+    pub(crate) fn in_memory(&self, range: &Range<u64>) -> Option<&[u8]> {
+        let (start, end) = (usize::try_from(range.start).ok()?, usize::try_from(range.end).ok()?);
+        self.small.get()?.0.get(start..end)
+    }
+
+    /// Whether the file is read as a whole, and only once.
+    pub(crate) fn is_small(&self) -> bool {
         match &self.bytes {
             Bytes::Local(..) => self.identity.len <= SMALL_LEN_MAX_BYTES,
             Bytes::Object(_) => self.identity.len <= SMALL_OBJECT_LEN_MAX_BYTES,

@@ -22,15 +22,18 @@ pub(super) fn expand_braces(text: &str) -> Result<Vec<String>> {
             .with_code(ErrorCode::LimitExceeded)
             .hint("to read many files, use a list: read_csv(['a.csv', 'b.csv'])"));
     }
+    // The query of a web address belongs to the server, and often holds JSON.
+    let path_len = text.find('?').filter(|_| object_store::is_web(text)).unwrap_or(text.len());
+    let (text, query) = text.split_at(path_len);
     let mut done = Vec::new();
     let mut open = vec![text.to_string()];
     let mut made_bytes = 0;
     while let Some(text) = open.pop() {
         let Some((start, end, parts)) = first_brace(&text) else {
-            done.push(text);
+            done.push(text + query);
             continue;
         };
-        made_bytes += parts.len() * text.len();
+        made_bytes += parts.len() * (text.len() + query.len());
         // Behind a star, each of them is another walk through the same folders.
         let count_max = if text[..start].contains(['*', '?']) { WALKS_MAX } else { BRACES_MAX };
         if open.len() + done.len() + parts.len() > count_max || made_bytes > BRACES_LEN_MAX_BYTES {
@@ -108,6 +111,8 @@ mod tests {
         check("{08..11}", &["08", "09", "10", "11"]);
         check("{1..3}/{x,y}", &["1/x", "1/y", "2/x", "2/y", "3/x", "3/y"]);
         check("{a,{b,c}}", &["a", "b", "c"]);
+        check("http://h/{a,b}?f={1,2}", &["http://h/a?f={1,2}", "http://h/b?f={1,2}"]);
+        check("s3://b/?{a,b}", &["s3://b/?a", "s3://b/?b"]);
         check("{}{x}", &["{}{x}"]);
     }
 }

@@ -14,6 +14,8 @@ mod braces;
 mod directory;
 mod pattern;
 mod remote;
+mod remote_cache;
+mod remote_walk;
 mod select;
 mod skip;
 mod suggest;
@@ -31,6 +33,7 @@ use globset::{GlobBuilder, GlobMatcher};
 use self::archive::PendingArchive;
 use self::braces::expand_braces;
 use self::pattern::Named;
+pub(super) use self::remote::{Deferral, RemoteAccess};
 pub(crate) use self::skip::{SkipReason, is_hidden};
 use self::suggest::no_match_error;
 pub(crate) use self::suggest::with_nearest;
@@ -97,6 +100,9 @@ pub struct Listing {
     tables: BTreeSet<(String, TableFormat)>,
     /// The paths whose parents the walk did not see: where it started, and symbolic links.
     starts: BTreeSet<String>,
+    /// Placeholders for the directories of an object store that were not listed.
+    pub(super) unlisted: Vec<Arc<SourceFile>>,
+    remote: RemoteAccess,
     folders: DirectoryStates,
     roots: Sandbox,
     /// Compiled patterns: those of braces share theirs.
@@ -134,6 +140,7 @@ impl Listing {
             notes: self.notes.clone(),
             tables: self.tables.clone(),
             starts: self.starts.clone(),
+            remote: self.remote.clone(),
             roots: self.roots.clone(),
             ..Listing::default()
         }
@@ -251,8 +258,18 @@ impl StorageContext {
 /// # Errors
 /// When a location matches nothing or cannot be read.
 pub fn list(locations: &[String], places: &StorageContext) -> Result<Listing> {
+    list_with(locations, places, &RemoteAccess::default())
+}
+
+/// [`list`], with what a statement already knows of object stores.
+pub(super) fn list_with(
+    locations: &[String],
+    places: &StorageContext,
+    remote: &RemoteAccess,
+) -> Result<Listing> {
     for _ in 0..LISTINGS_MAX {
-        let mut listing = Listing { roots: places.roots.clone(), ..Listing::default() };
+        let (roots, remote) = (places.roots.clone(), remote.clone());
+        let mut listing = Listing { roots, remote, ..Listing::default() };
         let listed = list_once(locations, places, &mut listing);
         if !listing.folders.are_unchanged() {
             continue;

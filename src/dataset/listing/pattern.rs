@@ -17,6 +17,17 @@ pub(super) enum Step {
     AnyDepth,
 }
 
+impl Step {
+    /// Whether it matches every directory of a typical dataset, as `*` and `year=*` do.
+    pub(super) fn is_wildcard(&self) -> bool {
+        match self {
+            Step::Literal(_) => false,
+            Step::Glob(glob) => glob.text == "*" || glob.text.ends_with("=*"),
+            Step::AnyDepth => true,
+        }
+    }
+}
+
 /// A component with wildcards.
 #[derive(Debug, Clone)]
 pub(super) struct Glob {
@@ -94,10 +105,19 @@ pub(super) struct Match<'a> {
 
 /// All ways in which the relative path of a file matches the start of a pattern.
 pub(super) fn match_path<'a>(path: &str, steps: &'a [Step]) -> Vec<Match<'a>> {
+    match_names(path, true, steps)
+}
+
+/// The same for a directory. Nothing below it can match if there is no way.
+pub(super) fn match_directory<'a>(path: &str, steps: &'a [Step]) -> Vec<Match<'a>> {
+    match_names(path, false, steps)
+}
+
+fn match_names<'a>(path: &str, ends_in_file: bool, steps: &'a [Step]) -> Vec<Match<'a>> {
     let mut matches = vec![Match { rest: steps, named: Named::Explicitly, skip: None }];
-    let mut names = path.split('/').peekable();
+    let mut names = path.split('/').filter(|name| ends_in_file || !name.is_empty()).peekable();
     while let Some(name) = names.next() {
-        let is_file = names.peek().is_none();
+        let is_file = ends_in_file && names.peek().is_none();
         for before in std::mem::take(&mut matches) {
             advance(before, name, is_file, &mut matches);
         }

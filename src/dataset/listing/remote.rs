@@ -1,19 +1,40 @@
-//! Object store listing: glob matching on keys.
+//! Object store listing: resolves a URL to one object, an archive, or the objects below a prefix.
 //!
-//! A store has keys but no directories, so all keys under the prefix without globs are listed and
-//! then matched against the pattern. The skip rules are the same as on a local disk.
+//! The listed keys are matched against the pattern, with the same skip rules as on a local disk.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+
 use super::archive::PendingArchive;
 use super::pattern::{Named, compile, has_glob};
+use super::remote_cache::{RemoteCache, url_of};
+use super::remote_walk::list_tree;
 use super::suggest::suggest_entry;
-use super::{FILES_MAX, Listing, StorageContext};
+use super::{Listing, StorageContext};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::formats::source_file::SourceFile;
 use crate::storage::archive::archive_prefixes;
-use crate::storage::object_store::{Object, bucket_and_key, is_web, shown};
+use crate::storage::object_store::{bucket_and_key, is_web, shown};
+
+/// How a statement lists object stores.
+#[derive(Debug, Clone, Default)]
+pub(in crate::dataset) struct RemoteAccess {
+    /// Shared by all locations and attempts of the statement.
+    pub cache: Arc<Mutex<RemoteCache>>,
+    /// Set if directories may stay unlisted until a scan asks for them.
+    pub deferral: Option<Deferral>,
+}
+
+/// Why a statement may need only some directories of a location.
+#[derive(Debug, Clone)]
+pub(in crate::dataset) enum Deferral {
+    /// It has a filter, and mentions these lower-case names, which may be partition keys.
+    Filter(HashSet<String>),
+    /// It reads only the first rows.
+    Limit,
+}
 
 /// Adds the objects that a URL matches.
 pub(super) fn walk(pattern: &str, places: &StorageContext, listing: &mut Listing) -> Result<()> {
@@ -22,32 +43,65 @@ pub(super) fn walk(pattern: &str, places: &StorageContext, listing: &mut Listing
         return walk_web(pattern, places, listing);
     }
     let parts: Vec<&str> = pattern.split('/').filter(|part| !part.is_empty()).collect();
-    // The scheme and the bucket.
-    let (root, parts) = parts.split_at(2.min(parts.len()));
-    let plain_count = parts.iter().take_while(|part| !has_glob(part)).count();
-    let url = |parts: &[&str]| [&[root[0], ""], &root[1..], parts].concat().join("/");
     // A key may really be called `a[1].csv`.
-    let may_be_key = !pattern.contains(['*', '?']) && !pattern.ends_with('/');
-    if may_be_key && let Some(object) = places.objects.find(&url(parts))? {
-        listing.starts.insert(object.name.clone());
-        return listing.select(SourceFile::object(object), Named::Explicitly);
+    let found = match pattern.contains(['*', '?']) || pattern.ends_with('/') {
+        true => Ok(None),
+        false => listing.remote.cache.lock().find(&join_url(&parts), &places.objects),
+    };
+    // An empty object may mark a directory, and a policy may allow only the keys below a prefix.
+    let may_be_directory = match &found {
+        Ok(file) => file.as_ref().is_none_or(|file| file.identity.len == 0),
+        Err(error) => error.code() == ErrorCode::InsufficientPrivilege,
+    };
+    if may_be_directory {
+        match walk_prefix(pattern, &parts, places, listing) {
+            Ok(true) => return Ok(()),
+            Ok(false) => {}
+            // If both are refused, the error of the lookup has the hint about credentials.
+            Err(error) => return Err(found.err().unwrap_or(error)),
+        }
     }
+    let Some(file) = found? else { return Ok(()) };
+    listing.starts.insert(file.name.clone());
+    listing.select(file, Named::Explicitly)
+}
+
+/// The URL of a scheme, a bucket and the components of a key.
+fn join_url(parts: &[&str]) -> String {
+    let (scheme, rest) = parts.split_at(1.min(parts.len()));
+    [scheme, &[""], rest].concat().join("/")
+}
+
+/// Adds the matching objects below the part of a pattern that has no globs. Returns whether there
+/// is anything below that part.
+fn walk_prefix(
+    pattern: &str,
+    parts: &[&str],
+    places: &StorageContext,
+    listing: &mut Listing,
+) -> Result<bool> {
     if enter_archive(pattern, places, listing)? {
-        return Ok(());
+        return Ok(true);
     }
-    let (plain, patterns) = parts.split_at(plain_count);
+    // After the scheme and the bucket.
+    let plain_count = parts.iter().skip(2).take_while(|part| !has_glob(part)).count();
+    let (plain, patterns) = parts.split_at(parts.len().min(2 + plain_count));
     let steps = compile(&patterns.join("/"), pattern, listing)?;
-    let folder = url(plain);
-    for object in without_directories(places.objects.list(&folder, FILES_MAX)?) {
-        let below = object.url.strip_prefix(&folder).and_then(|key| key.strip_prefix('/'));
-        let Some(below) = below.map(str::to_string) else { continue };
-        listing.select_path(SourceFile::object(object), &below, &steps)?;
+    let root = join_url(plain);
+    let (files, unlisted) = list_tree(&root, &steps, &listing.remote, &places.objects)?;
+    for file in &files {
+        let below = url_of(file).strip_prefix(&root).and_then(|key| key.strip_prefix('/'));
+        if let Some(below) = below {
+            listing.select_path(Arc::clone(file), below, &steps)?;
+        }
     }
+    let placeholders = places.objects.placeholders(&root, &unlisted)?.into_iter();
+    listing.unlisted.extend(placeholders.map(|object| Arc::new(SourceFile::object(object))));
     // The whole bucket has no parents.
-    if !plain.is_empty() {
-        listing.starts.insert(folder);
+    if plain_count > 0 {
+        listing.starts.insert(root);
     }
-    Ok(())
+    Ok(!files.is_empty())
 }
 
 fn walk_web(pattern: &str, places: &StorageContext, listing: &mut Listing) -> Result<()> {
@@ -82,19 +136,6 @@ fn enter_archive(pattern: &str, places: &StorageContext, listing: &mut Listing) 
         }
     }
     Ok(false)
-}
-
-/// Removes the empty objects with which some tools and stores represent directories.
-fn without_directories(mut objects: Vec<Object>) -> Vec<Object> {
-    if objects.iter().any(|object| object.len_bytes() == 0) {
-        let ancestors = objects
-            .iter()
-            .flat_map(|object| object.url.match_indices('/').map(|(end, _)| &object.url[..end]));
-        let distinct: HashSet<&str> = ancestors.collect();
-        let directories: HashSet<String> = distinct.into_iter().map(str::to_string).collect();
-        objects.retain(|object| object.len_bytes() > 0 || !directories.contains(&object.url));
-    }
-    objects
 }
 
 /// An error for a URL that stands for nothing, with the nearest thing that exists.
@@ -136,6 +177,8 @@ mod tests {
             ("t/_x/c.csv", b"x"),
             ("t/deep/_x/d.csv", b"x"),
             ("t/deep/er/b.csv", b"x"),
+            ("t", b""),
+            ("t/deep", b""),
             ("one.csv", b"x"),
             ("c[1].csv", b"x"),
         ]);

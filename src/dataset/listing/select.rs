@@ -21,7 +21,12 @@ use crate::storage::archive::is_archive_name;
 
 impl Listing {
     /// Applies the skip rules to a file whose path is not hidden.
-    pub(super) fn select(&mut self, file: SourceFile, named: Named<'_>) -> Result<()> {
+    pub(super) fn select(
+        &mut self,
+        file: impl Into<Arc<SourceFile>>,
+        named: Named<'_>,
+    ) -> Result<()> {
+        let file: Arc<SourceFile> = file.into();
         let name = file_name(&file.name);
         let verdict = match named {
             Named::Explicitly => Verdict::Read,
@@ -33,20 +38,23 @@ impl Listing {
             _ if file.identity.len == 0 && !file.is_stream() => {
                 let is_data = named == Named::Explicitly
                     || verdict != Verdict::Skip(SkipReason::NotData) && has_data_extension(name);
-                self.skip(file.name, if is_data { SkipReason::Empty } else { SkipReason::NotData });
+                self.skip(
+                    file.name.clone(),
+                    if is_data { SkipReason::Empty } else { SkipReason::NotData },
+                );
             }
             Verdict::Skip(SkipReason::Log) if named != Named::ByDirectory => {
-                self.undecided.push((Arc::new(file), SkipReason::Log));
+                self.undecided.push((file, SkipReason::Log));
             }
-            Verdict::Skip(reason) => self.skip(file.name, reason),
-            Verdict::Ambiguous => self.undecided.push((Arc::new(file), SkipReason::SideFile)),
+            Verdict::Skip(reason) => self.skip(file.name.clone(), reason),
+            Verdict::Ambiguous => self.undecided.push((file, SkipReason::SideFile)),
             Verdict::Read
                 if is_archive_name(name) || named == Named::Explicitly && is_opaque(&file) =>
             {
-                let (file, is_named) = (Arc::new(file), named == Named::Explicitly);
+                let is_named = named == Named::Explicitly;
                 self.archives.push(PendingArchive { file, steps: Vec::new(), is_named });
             }
-            Verdict::Read => self.add(Arc::new(file))?,
+            Verdict::Read => self.add(file)?,
         }
         Ok(())
     }
@@ -54,10 +62,11 @@ impl Listing {
     /// Selects a file from a flat list of paths, if its relative path matches the steps.
     pub(super) fn select_path(
         &mut self,
-        file: SourceFile,
+        file: impl Into<Arc<SourceFile>>,
         path: &str,
         steps: &[Step],
     ) -> Result<()> {
+        let file: Arc<SourceFile> = file.into();
         tables::detect_in_path(&file.name, path, self);
         let mut matches = match_path(path, steps);
         let is_archive = is_archive_name(path) && file.identity.len > 0;
@@ -65,11 +74,10 @@ impl Listing {
         matches.sort_by_key(|found| (found.skip, found.rest.len()));
         let Some(best) = matches.first() else { return Ok(()) };
         match best.skip {
-            Some(SkipReason::Hidden) => self.skip(file.name, why_hidden(path)),
-            Some(reason) => self.skip(file.name, reason),
+            Some(SkipReason::Hidden) => self.skip(file.name.clone(), why_hidden(path)),
+            Some(reason) => self.skip(file.name.clone(), reason),
             None if best.rest.is_empty() => self.select(file, best.named)?,
             None => {
-                let file = Arc::new(file);
                 for found in matches.iter().filter(|found| found.skip.is_none()) {
                     let (file, steps) = (Arc::clone(&file), found.rest.to_vec());
                     self.archives.push(PendingArchive { file, steps, is_named: false });

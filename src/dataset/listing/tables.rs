@@ -21,7 +21,7 @@ use crate::storage::table_format::{LocalSearch, Table, TableFormat};
 /// For how many directories of one list of objects the parents are checked.
 const REMOTE_DIRECTORIES_MAX: usize = 8;
 /// The log of a Spark streaming job. Only a failed batch leaves files that it does not list.
-const STREAMING_LOG: &str = "_spark_metadata";
+pub(super) const STREAMING_LOG: &str = "_spark_metadata";
 
 /// Records a local directory if it is the root of a table. Its `names`, if known, save the lookups.
 pub(super) fn detect_in_directory(at: &Path, names: Option<&[Entry]>, listing: &mut Listing) {
@@ -93,7 +93,7 @@ impl Listing {
                 if remote.len() == REMOTE_DIRECTORIES_MAX || !remote.insert(directory) {
                     continue;
                 }
-                Table::near_object(start, &places.objects)?
+                self.remote.cache.lock().table_near(start, &places.objects)?
             } else {
                 search.enclosing(&Path::new(".").join(start), &places.roots)
             };

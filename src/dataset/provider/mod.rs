@@ -11,6 +11,7 @@
 mod adapter;
 mod derived_columns;
 mod parquet_scan;
+mod required_files;
 mod row_scan;
 mod statistics;
 
@@ -350,6 +351,7 @@ impl TableProvider for DatasetTable {
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let files = self.prune_partitions(state, filters)?;
+        let files = self.required_files(state, files, filters, limit)?;
         self.dataset.notes.use_files(files.iter().map(|file| file.source.name.as_str()));
         let counts = self.dataset.notes.counts();
         if self.dataset.partitions.count > 0 {
@@ -359,11 +361,6 @@ impl TableProvider for DatasetTable {
         }
         let all: Vec<usize> = (0..self.dataset.schema.fields().len()).collect();
         let projection = projection.unwrap_or(&all);
-        let unseen = || files.iter().filter(|file| !file.is_seen);
-        if unseen().next().is_some() {
-            let names = unseen().map(|file| file.source.name.clone());
-            return Err(DataFusionError::from(self.dataset.seen.ask(names)));
-        }
         // A file that was not understood is an error now that it would be read.
         for file in &files {
             if let Err(error) = &file.layout {

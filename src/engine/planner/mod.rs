@@ -18,6 +18,7 @@ pub(super) mod logical;
 pub(super) mod open;
 pub(super) mod physical;
 mod resolve;
+mod scan_hints;
 
 use std::sync::Arc;
 
@@ -118,7 +119,8 @@ impl Session {
         // Taken first, because every later step changes how expressions print.
         let headers = headers(&statement);
         self.resolve(&mut statement, request, attempt).await?;
-        let tables = self.open(&mut statement, attempt).await?;
+        let hints = scan_hints::find_scan_hints(&statement, &request.statement.parsed);
+        let tables = self.open(&mut statement, hints, attempt).await?;
         let is_summary = request.statement.summarize;
         attempt.inputs = Inputs::new(&statement, is_summary, &tables, attempt);
         let state = self.shared.context.state();

@@ -18,6 +18,7 @@ use datafusion::sql::sqlparser::ast::{
 
 use crate::common::error::{Error, Result};
 use crate::common::notes::Notes;
+use crate::dataset::file_selection::ScanHints;
 use crate::dataset::options::ReadOptions;
 use crate::dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME};
 use crate::dataset::table_functions::{check, files, sniff};
@@ -105,6 +106,7 @@ impl Session {
     pub(super) async fn open(
         &self,
         statement: &mut DfStatement,
+        scan_hints: ScanHints,
         attempt: &Attempt,
     ) -> Result<Registered<'_>> {
         // A sample of the files is not enough for stdin, which cannot be read twice, or for a
@@ -120,6 +122,7 @@ impl Session {
         let mut spelling: HashMap<String, String> =
             columns.map(|column| (column.to_lowercase(), column)).collect();
         let mentioned = identifiers::mentioned(statement);
+        let hinted = Attempt { scan_hints, ..attempt.clone() };
         let mut tables = Vec::with_capacity(attempt.sources.len());
         for (idx, mut source) in attempt.sources.iter().cloned().enumerate() {
             // First, because a later `rejects()` must not get the types of this statement.
@@ -129,6 +132,7 @@ impl Session {
             }
             let table = match source.purpose {
                 Purpose::Answer => self.open_nested_statement(&source, attempt).await?,
+                Purpose::Read => self.open_source(&mentioned, &source, &spelling, &hinted).await?,
                 _ => self.open_source(&mentioned, &source, &spelling, attempt).await?,
             };
             for field in table.provider.schema().fields() {
@@ -239,6 +243,7 @@ impl Session {
             misfits: &self.known_mismatches(source),
             spelling,
             mentioned,
+            hints: attempt.scan_hints,
             seen: &attempt.seen,
             layouts: &self.shared.layouts,
             zone: zone.filter(|zone| zone != type_planner::UTC).map(Into::into),

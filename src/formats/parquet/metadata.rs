@@ -126,9 +126,9 @@ fn read_footer(file: &Arc<SourceFile>) -> Result<(ParquetMetaData, BTreeSet<usiz
         return Err(fail(format!("it has only {len} bytes")));
     }
     // A small file is read as a whole, and once.
-    let read = |bytes: &mut [u8], offset| match file.path() {
-        Some(_) => file.read_at(bytes, offset),
-        None => file.open()?.read_exact_at(bytes, offset),
+    let read = |bytes: &mut [u8], offset| match file.path().is_some() || file.is_small() {
+        true => file.read_at(bytes, offset),
+        false => file.open()?.read_exact_at(bytes, offset),
     };
     let guess = FOOTER_GUESS_LEN_BYTES.min(len);
     let mut tail = vec![0; guess as usize];

@@ -270,7 +270,13 @@ impl Reader {
     ) -> Result<Vec<bytes::Bytes>> {
         ranges.iter().try_for_each(|range| self.check(range))?;
         let len: u64 = ranges.iter().map(|range| range.end.saturating_sub(range.start)).sum();
-        let bytes = object.ranges(ranges.clone()).await?;
+        let copy =
+            |range: &Range<u64>| self.file.in_memory(range).map(bytes::Bytes::copy_from_slice);
+        let in_memory: Option<Vec<_>> = ranges.iter().map(copy).collect();
+        let bytes = match in_memory {
+            Some(bytes) => bytes,
+            None => object.ranges(ranges.clone()).await?,
+        };
         self.count(len);
         bytes
             .iter()

@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! connect   builds the store for a bucket or host from settings that the caller passes in
-//! (here)    the store registry, lookup, listing, and blocking on requests
+//! (here)    the store registry, lookup, and blocking on requests
+//! list      listings of prefixes, recursive or of one level
 //! read      range reads of one version of an object, with read-ahead
 //! write     atomic uploads
 //! trace     optional logging of each request
@@ -13,6 +14,7 @@
 //! sandbox.
 
 mod connect;
+mod list;
 mod read;
 mod trace;
 mod write;
@@ -24,16 +26,15 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::sync::{Arc, LazyLock, OnceLock};
-use std::time::Duration;
 
-use futures::{StreamExt, TryStreamExt};
 use object_store::path::Path;
-use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt};
+use object_store::{GetOptions, ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 
 use super::sandbox::Sandbox;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Place, Result};
+pub(crate) use list::{Entries, Scope};
 pub(crate) use read::{Object, ObjectReader, is_same_state};
 use trace::{Trace, Traced};
 pub(crate) use write::already_exists;
@@ -42,9 +43,6 @@ pub(crate) use write::already_exists;
 static REQUESTS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
     Builder::new_multi_thread().worker_threads(2).thread_name("swath-requests").enable_all().build()
 });
-
-/// Nobody waits longer to see what is in a folder.
-const LOOK_WAIT: Duration = Duration::from_secs(2);
 
 /// A registry of object stores, each connected on first use. Cheap to clone.
 #[derive(Clone, Default)]
@@ -127,15 +125,6 @@ pub(crate) fn shown(url: &str) -> String {
     }
 }
 
-/// What lies directly under a prefix.
-#[derive(Debug, Default)]
-pub struct Folder {
-    /// The names of the folders.
-    pub folders: Vec<String>,
-    /// The names of the objects.
-    pub objects: Vec<String>,
-}
-
 impl Objects {
     /// Creates a registry with settings such as `aws_region`, `aws_access_key_id`, `google_application_credentials`,
     /// `azure_storage_account_name`. The names are those of the environment variables.
@@ -214,100 +203,6 @@ impl Objects {
             Err(object_store::Error::NotFound { .. }) => Ok(None),
             Err(error) => Err(failed(Action::ReadMetadata, url, &error)),
         }
-    }
-
-    /// Lists the objects under a prefix recursively, up to `count_max` of them.
-    ///
-    /// # Errors
-    /// When the request fails or is denied, or there are more objects.
-    pub fn list(&self, url: &str, count_max: usize) -> Result<Vec<Object>> {
-        let (store, prefix) = self.place(url)?;
-        let asked = Arc::clone(&store);
-        let listed = wait(async move {
-            let mut listing = asked.list(Some(&prefix));
-            let mut metas: Vec<ObjectMeta> = Vec::new();
-            while let Some(meta) = listing.try_next().await? {
-                metas.push(meta);
-                if metas.len() > count_max {
-                    break;
-                }
-            }
-            Ok(metas)
-        })?;
-        let metas = listed.map_err(|error| failed(Action::List, url, &error))?;
-        if metas.len() > count_max {
-            let message = format!("the location contains more than {count_max} objects");
-            let error = Error::new(ErrorKind::Limit, message).at(Place::file(shown(url)));
-            return Err(error.hint("specify a subdirectory"));
-        }
-        let root = split(url).map_or("", |(root, _)| root);
-        let object = |meta: ObjectMeta| {
-            Object::new(format!("{root}/{}", meta.location), Arc::clone(&store), meta)
-        };
-        Ok(metas.into_iter().map(object).collect())
-    }
-
-    /// Lists the direct children of a prefix, for completion and suggestions, with a short timeout.
-    ///
-    /// # Errors
-    /// When the request fails, is denied or times out.
-    pub fn look_into(&self, url: &str) -> Result<Folder> {
-        let (store, prefix) = self.place(url)?;
-        let looked = async move {
-            let listing = store.list_with_delimiter(Some(&prefix));
-            tokio::time::timeout(LOOK_WAIT, listing).await
-        };
-        let listed = wait(looked)?
-            .map_err(|_| {
-                Error::data("the request to the object store timed out")
-                    .with_code(ErrorCode::ConnectionFailure)
-                    .at(Place::file(shown(url)))
-            })?
-            .map_err(|error| failed(Action::List, url, &error))?;
-        let name = |path: &Path| path.filename().unwrap_or_default().to_string();
-        Ok(Folder {
-            folders: listed.common_prefixes.iter().map(name).collect(),
-            objects: listed.objects.iter().map(|meta| name(&meta.location)).collect(),
-        })
-    }
-
-    /// Lists the first `count_max` keys under each of some prefixes in the bucket of `url`,
-    /// concurrently and without the prefix. A prefix that may not be listed is empty.
-    ///
-    /// # Errors
-    /// When the store fails or cannot be reached.
-    pub(crate) fn probe_prefixes(
-        &self,
-        url: &str,
-        prefixes: &[String],
-        count_max: usize,
-    ) -> Result<Vec<Vec<String>>> {
-        let ((store, _), (bucket, _)) = (self.place(url)?, bucket_and_key(url)?);
-        let probe = |prefix: &String| {
-            let is_allowed = self.0.roots.check_url(&format!("{bucket}/{prefix}")).is_ok();
-            let path = Path::parse(prefix).ok().filter(|_| is_allowed);
-            let store = Arc::clone(&store);
-            async move {
-                let Some(path) = path else { return Ok(Vec::new()) };
-                let mut listing = store.list(Some(&path)).take(count_max);
-                let mut names = Vec::new();
-                while let Some(listed) = listing.next().await {
-                    match listed {
-                        Ok(meta) => {
-                            let key: &str = meta.location.as_ref();
-                            let name = key.get(path.as_ref().len() + 1..).unwrap_or_default();
-                            names.push(name.to_string());
-                        }
-                        Err(error) if is_refused(&error) => break,
-                        Err(error) => return Err(error),
-                    }
-                }
-                Ok(names)
-            }
-        };
-        let probes: Vec<_> = prefixes.iter().map(probe).collect();
-        wait(futures::future::try_join_all(probes))?
-            .map_err(|error| failed(Action::List, url, &error))
     }
 
     /// Rejects a URL that cannot be written to.

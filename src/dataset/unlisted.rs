@@ -1,0 +1,57 @@
+//! Placeholders for the directories of an object store that a statement has not listed.
+//!
+//! A placeholder is among the files of a dataset as a file that was not inspected. Its name ends
+//! with `/`, so it has the partition values of its directory, and these take part in the inference
+//! of key types. A scan whose filters do not exclude it asks for its listing.
+
+use std::sync::Arc;
+
+use super::hive_partitions::{self, KeyTyping, Partitions};
+use super::snapshot::Snapshot;
+use crate::common::notes::Notes;
+use crate::formats::source_file::SourceFile;
+use crate::storage::object_store::is_web;
+
+/// Whether a file stands for a directory that was not listed.
+pub(super) fn is_placeholder(file: &SourceFile) -> bool {
+    file.as_object().is_some_and(|object| object.url.ends_with('/') && !is_web(&object.url))
+}
+
+/// The names and the untyped partitions of the files that were listed.
+pub(super) struct Listed {
+    names: Vec<String>,
+    partitions: Partitions,
+}
+
+/// Adds placeholders to the files of a snapshot. Returns `None` if there are none.
+pub(super) fn add_placeholders(
+    snapshot: &mut Snapshot,
+    placeholders: Vec<Arc<SourceFile>>,
+    has_partitions: bool,
+) -> Option<Listed> {
+    if placeholders.is_empty() {
+        return None;
+    }
+    let names = snapshot.files.iter().map(|file| file.name.clone()).collect();
+    snapshot.files.extend(placeholders);
+    snapshot.files.sort_by(|a, b| a.name.cmp(&b.name));
+    let all = match has_partitions {
+        // Placeholders lack the keys further down, which is not worth a note.
+        true => hive_partitions::find(&snapshot.file_names(), &Notes::default()),
+        false => {
+            Partitions { values: vec![Vec::new(); snapshot.files.len()], ..Partitions::default() }
+        }
+    };
+    let all = Partitions { count: snapshot.partitions.count, ..all };
+    Some(Listed { names, partitions: std::mem::replace(&mut snapshot.partitions, all) })
+}
+
+impl Listed {
+    /// Whether the keys and their types are the same without the placeholders. If they are not, they
+    /// depend on whether the unlisted directories hold any data files.
+    pub(super) fn agrees_with(mut self, all: &Partitions, typing: &KeyTyping<'_>) -> bool {
+        let names: Vec<&str> = self.names.iter().map(String::as_str).collect();
+        self.partitions.assign_types(&names, typing, &Notes::default()).is_ok()
+            && self.partitions.fields == all.fields
+    }
+}
