@@ -58,6 +58,8 @@ mod shell;
 /// The sqllogictest files, under several settings.
 mod slt;
 mod spreadsheets;
+/// Credentials, retries and web servers, against scripted servers.
+mod store_client;
 /// Plain reads and writes of Delta Lake, Iceberg and Hudi tables are refused.
 mod table_formats;
 /// Files that change, break or are truncated while they are read.

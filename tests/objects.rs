@@ -228,7 +228,7 @@ fn what_is_missing_is_named_with_what_is_there() {
 fn swath(args: &[&str], variables: &[(&str, String)]) -> (i32, String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
     command.args(args).env_clear().envs(variables.iter().map(|(name, value)| (name, value)));
-    let output = command.output().expect("runs");
+    let output = command.env("AWS_EC2_METADATA_DISABLED", "true").output().expect("runs");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (output.status.code().unwrap_or(-1), text(&output.stdout), text(&output.stderr))
 }

@@ -23,6 +23,7 @@ use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::parse_bytes;
 use crate::dataset::listing::StorageContext;
 use crate::exec::resources::{SpillDirectory, default_memory_bytes, default_threads};
+use crate::storage::object_store::Objects;
 use crate::storage::sandbox::Sandbox;
 
 /// How often the processes of a cluster are looked after by the one that started them.
@@ -355,7 +356,7 @@ fn serve(role: Role) -> Result<()> {
                 work_dir: folder.path().to_path_buf(),
                 places: StorageContext {
                     roots: Sandbox::of_flags(&limits.allowed_dirs)?,
-                    objects: super::credentials::objects(),
+                    objects: Objects::default().with_env(),
                     ..StorageContext::default()
                 },
                 key: common.key.read()?,

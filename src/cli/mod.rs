@@ -7,7 +7,6 @@ mod args;
 #[cfg(feature = "cluster")]
 mod cluster;
 mod compact;
-mod credentials;
 mod one_shot;
 mod subcommands;
 
@@ -154,12 +153,11 @@ fn run_cache_command(what: &str) -> Result<()> {
 
 /// The engine with the limits that the flags give.
 fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
-    let objects = credentials::objects();
+    let mut builder = Engine::builder().credentials_from_env().whole_process();
     if args.trace_requests {
         // A stderr that is closed is no reason to stop.
-        objects.set_trace(|line| drop(writeln!(std::io::stderr(), "{line}")));
+        builder = builder.trace_requests(|line| drop(writeln!(std::io::stderr(), "{line}")));
     }
-    let mut builder = Engine::builder().objects(objects).whole_process();
     if let Some(memory) = &args.memory {
         builder = builder.memory(memory)?;
     }

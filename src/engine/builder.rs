@@ -167,20 +167,30 @@ impl EngineBuilder {
 
     /// Sets an object store option. The names are those of the usual environment variables, in
     /// lower case: `aws_region`, `aws_access_key_id`, `aws_endpoint_url`,
-    /// `google_application_credentials`, `azure_storage_account_name` and so on. The library never
-    /// reads the environment. Values are never displayed and never sent to a cluster; executors use
-    /// their own.
+    /// `google_application_credentials`, `azure_storage_account_name` and so on. The environment
+    /// is read only after [`EngineBuilder::credentials_from_env`]. Values are never displayed and
+    /// never sent to a cluster; executors use their own.
     #[must_use]
     pub fn object_store_option(mut self, name: &str, value: &str) -> Self {
         self.places.objects = self.places.objects.with(name, value);
         self
     }
 
-    /// Sets all object store options at once.
+    /// Takes object store credentials and settings from where the command line does: the `AWS_*`,
+    /// `GOOGLE_*` and `AZURE_*` variables, AWS profiles, the default credentials of `gcloud`, and
+    /// the role of the machine or container. Nothing is read until a statement uses a store.
+    /// Options and credentials given with [`EngineBuilder::object_store_option`] take precedence.
+    #[must_use]
+    pub fn credentials_from_env(mut self) -> Self {
+        self.places.objects = self.places.objects.with_env();
+        self
+    }
+
+    /// Logs a line for each object store request.
     #[cfg(feature = "shell")]
     #[must_use]
-    pub(crate) fn objects(mut self, objects: crate::storage::object_store::Objects) -> Self {
-        self.places.objects = objects;
+    pub(crate) fn trace_requests(self, trace: fn(&str)) -> Self {
+        self.places.objects.set_trace(trace);
         self
     }
 
@@ -242,6 +252,7 @@ impl EngineBuilder {
     /// When threads cannot be started or the spill directory cannot be used.
     pub fn build(mut self) -> Result<Engine> {
         self.places = self.places.confined();
+        self.places.objects = self.places.objects.with_temp_dir(self.spill_dir.clone());
         let RuntimeResources { environment, column_cache, spill_directory } =
             crate::exec::resources::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
         let workers = Workers::new(

@@ -98,6 +98,10 @@ fn inode(_metadata: &Metadata) -> (u64, u64) {
     (0, 0)
 }
 
+fn now_ns() -> i128 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_nanos() as i128)
+}
+
 /// One file in one location.
 #[derive(Debug)]
 pub struct SourceFile {
@@ -109,6 +113,8 @@ pub struct SourceFile {
     /// When anything about the file was changed last, even its times; 0 where the system does not
     /// say.
     changed_ns: i128,
+    /// When its identity was read; 0 where it has none.
+    listed_ns: i128,
     /// All bytes of a small file, once they were read.
     small: OnceLock<Small>,
 }
@@ -159,6 +165,7 @@ impl SourceFile {
             identity: Identity::of(metadata),
             bytes: Bytes::Local(path, roots),
             changed_ns: changed_ns(metadata),
+            listed_ns: now_ns(),
             small: OnceLock::new(),
         }
     }
@@ -174,6 +181,7 @@ impl SourceFile {
             },
             bytes: Bytes::Object(Arc::new(object)),
             changed_ns: 0,
+            listed_ns: now_ns(),
             small: OnceLock::new(),
         }
     }
@@ -185,6 +193,7 @@ impl SourceFile {
             identity: Identity::default(),
             bytes: Bytes::Stream(stream),
             changed_ns: 0,
+            listed_ns: 0,
             small: OnceLock::new(),
         }
     }
@@ -219,6 +228,7 @@ impl SourceFile {
             identity: Identity { len, ..Identity::default() },
             bytes: Bytes::Private(bytes),
             changed_ns: 0,
+            listed_ns: 0,
             small: OnceLock::new(),
         })
     }
@@ -232,6 +242,7 @@ impl SourceFile {
             name,
             identity: Identity { len: entry.len, inode, ..archive.identity },
             changed_ns: archive.changed_ns,
+            listed_ns: archive.listed_ns,
             bytes: Bytes::Member(Box::new(Member::new(archive, entry))),
             small: OnceLock::new(),
         }
@@ -337,16 +348,15 @@ impl SourceFile {
         (self.identity, self.changed_ns)
     }
 
-    /// Whether the file was left alone long enough for a change to show in its time of modification.
+    /// Whether the file was old enough when it was listed for any later change to alter its times.
     pub fn is_settled(&self) -> bool {
         let settled_ns = match self.outermost().as_object() {
             Some(object) if object.has_tag() => return true,
             Some(_) => SETTLED_OBJECT_NS,
             None => SETTLED_NS,
         };
-        let now =
-            SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_nanos() as i128);
-        now - self.identity.modified_ns > settled_ns && now - self.changed_ns > CLOCK_NS
+        self.listed_ns - self.identity.modified_ns > settled_ns
+            && self.listed_ns - self.changed_ns > CLOCK_NS
     }
 
     /// Opens a file and checks that it is still the one that was listed; of an object each read

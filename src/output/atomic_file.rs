@@ -124,7 +124,7 @@ impl OutputFile {
         if target.to_str().is_some_and(object_store::is_url) {
             Objects::check_writable(&target.to_string_lossy())?;
             check_outside_table(target, objects, roots)?;
-            let stage = NamedTempFile::new().map_err(fail)?;
+            let stage = NamedTempFile::new_in(objects.temp_dir()).map_err(fail)?;
             let file = stage.as_file().try_clone().map_err(fail)?;
             let compressor = Arc::new(Mutex::new(Compressor::new(file, target).map_err(fail)?));
             let stage = Stage::Upload { file: stage, objects: objects.clone(), may_replace: true };

@@ -1,10 +1,11 @@
 //! Object stores: remote files under `s3://`, `gs://`, `az://` and `https://` URLs.
 //!
 //! ```text
-//! connect   builds the store for a bucket or host from settings that the caller passes in
+//! connect   builds the store for a bucket or host: credentials, retries and timeouts
 //! (here)    the store registry, lookup, and blocking on requests
 //! list      listings of prefixes, recursive or of one level
 //! read      range reads of one version of an object, with read-ahead
+//! download  lookup on web servers, and local copies of what cannot be read in ranges
 //! write     atomic uploads
 //! trace     optional logging of each request
 //! ```
@@ -14,6 +15,7 @@
 //! sandbox.
 
 mod connect;
+mod download;
 mod list;
 mod read;
 mod trace;
@@ -24,11 +26,12 @@ use std::fmt;
 use std::future::Future;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
+use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::sync::{Arc, LazyLock, OnceLock};
 
 use object_store::path::Path;
-use object_store::{GetOptions, ObjectStore, ObjectStoreExt};
+use object_store::{ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 
@@ -55,9 +58,15 @@ type Lookup = fn() -> Vec<(String, String)>;
 
 #[derive(Default)]
 struct Inner {
-    settings: OnceLock<Settings>,
-    /// Gives them when a store is first named.
+    settings: Settings,
+    /// Gives further settings when a store is connected.
     lookup: Option<Lookup>,
+    /// Whether the environment and the files of the cloud vendors' tools supply the rest.
+    reads_env: bool,
+    #[cfg(feature = "cloud")]
+    aws_credentials: connect::CredentialCache,
+    /// Where uploads and downloads are kept, if not in the system's temporary directory.
+    temp_dir: Option<PathBuf>,
     trace: OnceLock<Trace>,
     roots: Sandbox,
     /// By the part of the URL before the key.
@@ -66,7 +75,7 @@ struct Inner {
 
 impl fmt::Debug for Objects {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set().entries(self.0.settings.get().into_iter().flat_map(Settings::keys)).finish()
+        f.debug_set().entries(self.0.settings.keys()).finish()
     }
 }
 
@@ -129,7 +138,7 @@ impl Objects {
     /// Creates a registry with settings such as `aws_region`, `aws_access_key_id`, `google_application_credentials`,
     /// `azure_storage_account_name`. The names are those of the environment variables.
     pub fn new(settings: impl IntoIterator<Item = (String, String)>) -> Self {
-        Objects(Arc::new(Inner { settings: lower(settings).into(), ..Inner::default() }))
+        Objects(Arc::new(Inner { settings: lower(settings), ..Inner::default() }))
     }
 
     /// Creates a registry that looks up its settings when a store is first used.
@@ -140,9 +149,27 @@ impl Objects {
     /// Returns this registry with one more setting.
     #[must_use]
     pub fn with(self, name: &str, value: &str) -> Self {
-        let mut settings = self.settings().clone();
+        let mut settings = self.0.settings.clone();
         settings.insert(name.to_lowercase(), value.to_string());
-        Objects(Arc::new(Inner { settings: settings.into(), ..self.copy() }))
+        Objects(Arc::new(Inner { settings, ..self.copy() }))
+    }
+
+    /// Returns this registry with the settings and credentials of the environment as defaults.
+    /// Nothing is read until a store is used.
+    #[must_use]
+    pub(crate) fn with_env(&self) -> Self {
+        Objects(Arc::new(Inner { reads_env: true, ..self.copy() }))
+    }
+
+    /// Returns this registry with a directory for uploads and downloads.
+    #[must_use]
+    pub(crate) fn with_temp_dir(&self, temp_dir: Option<PathBuf>) -> Self {
+        Objects(Arc::new(Inner { temp_dir, ..self.copy() }))
+    }
+
+    /// The directory for files that wait for their upload, and for downloads.
+    pub(crate) fn temp_dir(&self) -> PathBuf {
+        self.0.temp_dir.clone().unwrap_or_else(std::env::temp_dir)
     }
 
     /// These, as far as they lie in some roots.
@@ -155,15 +182,14 @@ impl Objects {
         Inner {
             settings: self.0.settings.clone(),
             lookup: self.0.lookup,
+            reads_env: self.0.reads_env,
+            #[cfg(feature = "cloud")]
+            aws_credentials: connect::CredentialCache::default(),
+            temp_dir: self.0.temp_dir.clone(),
             trace: self.0.trace.clone(),
             roots: self.0.roots.clone(),
             stores: Mutex::new(self.0.stores.lock().clone()),
         }
-    }
-
-    fn settings(&self) -> &Settings {
-        let lookup = || lower(self.0.lookup.map(|lookup| lookup()).unwrap_or_default());
-        self.0.settings.get_or_init(lookup)
     }
 
     /// Registers the store for URLs that start with `root`, such as `s3://bucket`.
@@ -179,25 +205,14 @@ impl Objects {
     /// When the request fails or is denied.
     pub fn find(&self, url: &str) -> Result<Option<Object>> {
         let (store, key) = self.place(url)?;
-        if key.as_ref().is_empty() && !is_web(url) {
+        if is_web(url) {
+            return wait(download::find(url.to_string(), store, key, self.temp_dir()))?;
+        }
+        if key.as_ref().is_empty() {
             return Ok(None);
         }
         let asked = Arc::clone(&store);
-        let is_web = is_web(url);
-        let found = wait(async move {
-            if is_web {
-                // Not every address that may be read may be asked about, nor the other way round.
-                let one = GetOptions::new().with_range(Some(0..1));
-                match asked.get_opts(&key, one).await {
-                    Ok(result) => return Ok(result.meta),
-                    Err(object_store::Error::NotFound { path, source }) => {
-                        return Err(object_store::Error::NotFound { path, source });
-                    }
-                    Err(_) => {}
-                }
-            }
-            asked.head(&key).await
-        })?;
+        let found = wait(async move { asked.head(&key).await })?;
         match found {
             Ok(meta) => Ok(Some(Object::new(url.to_string(), store, meta))),
             Err(object_store::Error::NotFound { .. }) => Ok(None),
@@ -256,8 +271,7 @@ impl Objects {
         if let Some(store) = self.0.stores.lock().get(root) {
             return Ok((Arc::clone(store), path));
         }
-        let store =
-            self.traced(root, connect::connect(root, self.settings(), &self.0.roots).map_err(at)?);
+        let store = self.traced(root, connect::connect(root, &self.0).map_err(at)?);
         Ok((Arc::clone(self.0.stores.lock().entry(root.to_string()).or_insert(store)), path))
     }
 }
@@ -345,6 +359,10 @@ impl fmt::Display for Action {
 fn failed(action: Action, url: &str, error: &object_store::Error) -> Error {
     use object_store::Error as Store;
     let place = Place::file(shown(url));
+    if let Some(own) = own_cause(error) {
+        let message = format!("cannot {action}: {}", own.message());
+        return own.clone().reworded(message, str::to_string).at(place);
+    }
     match error {
         Store::NotFound { .. }
             if action == Action::Write || reason(error).contains("NoSuchBucket") =>
@@ -375,6 +393,18 @@ fn failed(action: Action, url: &str, error: &object_store::Error) -> Error {
             refused
         }
     }
+}
+
+/// An error and its causes, outermost first.
+fn causes<'e>(
+    error: &'e (dyn std::error::Error + 'static),
+) -> impl Iterator<Item = &'e (dyn std::error::Error + 'static)> {
+    std::iter::successors(Some(error), |&error| error.source())
+}
+
+/// The error with which our transport or credential provider ended a request, if one of them did.
+fn own_cause(error: &object_store::Error) -> Option<&Error> {
+    causes(error).find_map(|cause| cause.downcast_ref())
 }
 
 /// Whether a request can never succeed, as opposed to a failure of the store or the network.
@@ -411,10 +441,10 @@ fn changed(url: &str) -> Error {
 }
 
 /// The cause at the bottom of an error: what the store says, where it says something.
-fn reason(error: &object_store::Error) -> String {
-    let mut cause: &dyn std::error::Error = error;
-    while let Some(deeper) = cause.source() {
-        cause = deeper;
+fn reason(error: &(dyn std::error::Error + 'static)) -> String {
+    let cause = causes(error).last().unwrap_or(error);
+    if let Some(own) = cause.downcast_ref::<Error>() {
+        return own.message().to_string();
     }
     let text = cause.to_string();
     let element = |name: &str| {

@@ -2,20 +2,20 @@
 
 use std::collections::VecDeque;
 use std::fmt;
-use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use futures::{StreamExt, TryStreamExt};
-use object_store::{GetOptions, GetRange, ObjectMeta, ObjectStore};
+use object_store::{GetOptions, GetRange, GetResult, ObjectMeta, ObjectStore};
 use parking_lot::Mutex;
+use tempfile::SpooledTempFile;
 
 use super::connect::is_azure;
+use super::download::copy_body;
 use super::{Action, GivenUp, Pending, changed, digest, failed, is_web, reason, shown, wait};
-use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::error::{Error, Place, Result};
 
 /// What a reader asks for first; most of what is read to its end is shorter.
 const FIRST_LEN_BYTES: u64 = 1 << 20;
@@ -24,13 +24,8 @@ const BLOCK_LEN_BYTES: u64 = 4 << 20;
 const REST_LEN_BYTES: u64 = 64 << 10;
 /// Requests of a reader that are under way at once.
 const AHEAD_MAX: usize = 2;
-/// A store that sends nothing for so long is an error.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
 /// Ranges that lie nearer to one another are read as one.
 const GAP_LEN_MAX_BYTES: u64 = 1 << 20;
-
-/// The bytes of an answer, as they come.
-type Parts = futures::stream::BoxStream<'static, object_store::Result<Bytes>>;
 
 /// An object as it was when it was found.
 pub struct Object {
@@ -43,7 +38,7 @@ pub struct Object {
     /// The tag of the first answer: not every store lists them.
     first_tag: OnceLock<String>,
     /// All of it, where a server cannot give parts.
-    whole: OnceLock<Mutex<File>>,
+    whole: OnceLock<Mutex<SpooledTempFile>>,
     fetching: tokio::sync::Mutex<()>,
 }
 
@@ -58,6 +53,11 @@ impl Object {
         let name = shown(&url);
         let (first_tag, whole, fetching) = Default::default();
         Object { url, name, store, meta, first_tag, whole, fetching }
+    }
+
+    /// Returns this object with a local copy of its bytes, from which all reads are served.
+    pub(super) fn with_copy(self, copy: SpooledTempFile) -> Self {
+        Object { whole: Mutex::new(copy).into(), ..self }
     }
 
     /// Length in bytes.
@@ -84,8 +84,17 @@ impl Object {
         self.meta.e_tag.as_deref().is_some_and(is_strong) && !is_web(&self.url)
     }
 
-    /// Whether one state can be told from another at all.
+    /// Whether a later statement or another process can tell this version from others. On the web
+    /// that takes a strong ETag, because many servers send a fixed date.
     pub fn has_state(&self) -> bool {
+        match is_web(&self.url) {
+            true => self.meta.e_tag.as_deref().is_some_and(is_strong),
+            false => self.has_validator(),
+        }
+    }
+
+    /// Whether responses carry anything by which a change between two of them is noticed.
+    fn has_validator(&self) -> bool {
         self.meta.e_tag.is_some() || self.meta.last_modified.timestamp() != 0
     }
 
@@ -171,7 +180,7 @@ impl Object {
             return Err(Error::data("the requested byte range extends past the end of the object")
                 .at(Place::file(&self.name)));
         }
-        if !self.has_state() {
+        if !self.has_validator() {
             // Parts of it might belong to different states.
             self.fetch().await?;
         }
@@ -184,13 +193,11 @@ impl Object {
                 self.of_whole(range)
             }
             Err(error) => Err(failed(Action::Read, &self.url, &error)),
-            Ok((meta, mut stream)) => {
-                self.check(&meta)?;
+            Ok(response) => {
+                self.check(&response.meta)?;
                 let len = range.end - range.start;
-                let mut parts: Vec<Bytes> = Vec::new();
-                while let Some(part) = self.next(&mut stream).await? {
-                    parts.push(part);
-                }
+                let parts = response.into_stream().try_collect::<Vec<Bytes>>().await;
+                let mut parts = parts.map_err(|error| failed(Action::Read, &self.url, &error))?;
                 let bytes = match &mut parts[..] {
                     [one] => std::mem::take(one),
                     parts => parts.concat().into(),
@@ -205,31 +212,13 @@ impl Object {
         }
     }
 
-    async fn get(&self, range: Option<Range<u64>>) -> object_store::Result<(ObjectMeta, Parts)> {
+    async fn get(&self, range: Option<Range<u64>>) -> object_store::Result<GetResult> {
         let options = GetOptions {
             range: range.map(GetRange::Bounded),
             if_match: self.strong_tag().map(|tag| self.condition(tag)),
             ..GetOptions::default()
         };
-        let asked = self.store.get_opts(&self.meta.location, options);
-        let silent = |elapsed: tokio::time::error::Elapsed| object_store::Error::Generic {
-            store: "store",
-            source: Box::new(elapsed),
-        };
-        let result = tokio::time::timeout(SILENCE_MAX, asked).await.map_err(silent)??;
-        Ok((result.meta.clone(), result.into_stream()))
-    }
-
-    /// The next bytes of an answer.
-    async fn next(&self, parts: &mut Parts) -> Result<Option<Bytes>> {
-        let next = tokio::time::timeout(SILENCE_MAX, parts.try_next()).await;
-        let next = next.map_err(|_| {
-            Error::data("cannot read the object: timed out waiting for data")
-                .with_code(ErrorCode::ConnectionFailure)
-                .at(Place::file(&self.name))
-                .hint("check the network connection and try again")
-        })?;
-        next.map_err(|error| failed(Action::Read, &self.url, &error))
+        self.store.get_opts(&self.meta.location, options).await
     }
 
     /// Refuses another state than the one that was found: not every server heeds conditions.
@@ -248,22 +237,15 @@ impl Object {
 
     /// Fetches all of it into a file without a name.
     async fn fetch(&self) -> Result<()> {
-        let fail =
-            |error: io::Error| Error::io("create a local copy of the object", &self.name, &error);
         // Readers of its parts want it all at once.
         let _one = self.fetching.lock().await;
         if self.whole.get().is_some() {
             return Ok(());
         }
-        let (meta, mut stream) =
+        let response =
             self.get(None).await.map_err(|error| failed(Action::Read, &self.url, &error))?;
-        self.check(&meta)?;
-        let mut file = tempfile::tempfile().map_err(fail)?;
-        let mut len = 0;
-        while let Some(bytes) = self.next(&mut stream).await? {
-            len += bytes.len() as u64;
-            file.write_all(&bytes).map_err(fail)?;
-        }
+        self.check(&response.meta)?;
+        let (file, len) = copy_body(&self.url, response, &std::env::temp_dir()).await?;
         if len != self.meta.size {
             let message = format!("the server returned {len} bytes, expected {}", self.meta.size);
             return Err(Error::data(message).at(Place::file(&self.name)).transient());
