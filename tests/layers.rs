@@ -20,11 +20,12 @@ const LAYERS: [&[&str]; 14] = [
 ];
 
 /// Crates that only one module may name.
-const OWNED: [(&str, &str); 7] = [
+const OWNED: [(&str, &str); 8] = [
     ("ballista_core", "cluster"),
     ("ballista_executor", "cluster"),
     ("ballista_scheduler", "cluster"),
     ("clap", "cli"),
+    ("delta_kernel", "storage"),
     ("globset", "dataset"),
     ("rustyline", "shell"),
     ("tonic", "cluster"),

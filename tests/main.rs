@@ -15,6 +15,8 @@ mod column_use;
 /// Compaction keeps the rows, types and values.
 mod compact;
 mod csv_shape;
+/// Reading Delta Lake tables.
+mod delta_read;
 mod diagnostics;
 mod docs;
 /// The same rows give the same table however they are split into files, and wherever those are.

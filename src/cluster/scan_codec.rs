@@ -50,7 +50,7 @@ use crate::formats::csv::{Depth, Piece};
 use crate::formats::file_source::{
     FilePlan, MIXED_LABEL, RowSource, merge_projections, visit_exprs,
 };
-use crate::formats::parquet::{InFlight, ParquetReaderFactory};
+use crate::formats::parquet::{InFlight, ParquetReaderFactory, TableView};
 use crate::formats::source_file::SourceFile;
 use crate::formats::text::parse::{Conversion, DateOrder, Notation};
 use crate::formats::{FileLayout, FormatOptions, Found, InputFormat, Wanted, parquet};
@@ -165,6 +165,8 @@ struct SentFile {
     compression: Compression,
     /// Where the bytes tell too little, or it took long to find out.
     layout: Option<FileLayout>,
+    /// The column mapping and the deleted rows, if the file belongs to a table with a log.
+    view: Option<Arc<TableView>>,
     dataset_file_count: usize,
 }
 
@@ -253,16 +255,13 @@ pub(super) struct SentSource {
 /// Why a scan cannot be sent.
 pub(super) type Unsent = String;
 
-/// The same groups of files, with something else that goes with each file.
-fn map_file_groups<T: Send + Sync + 'static, E>(
+/// Copies groups of files. `attach` gets each file and a copy without its extensions.
+fn map_file_groups<E>(
     groups: &[FileGroup],
-    mut with: impl FnMut(&PartitionedFile) -> std::result::Result<T, E>,
+    mut attach: impl FnMut(&PartitionedFile, PartitionedFile) -> std::result::Result<PartitionedFile, E>,
 ) -> std::result::Result<Vec<FileGroup>, E> {
     let mut file = |file: &PartitionedFile| {
-        let with = with(file)?;
-        let mut file = PartitionedFile { extensions: Default::default(), ..file.clone() };
-        file.extensions.insert(with);
-        Ok(file)
+        attach(file, PartitionedFile { extensions: Default::default(), ..file.clone() })
     };
     let group = |group: &FileGroup| {
         let files = group.files().iter().map(&mut file).collect::<std::result::Result<_, E>>();
@@ -294,7 +293,7 @@ pub(super) fn sent(scan: &DataSourceExec) -> std::result::Result<Arc<dyn Executi
     };
     let mut files: HashMap<*const SourceFile, Arc<SentFile>> = HashMap::new();
     let mut cuts: HashMap<*const Splits, Arc<Cuts>> = HashMap::new();
-    let groups = map_file_groups(&config.file_groups, |file| {
+    let groups = map_file_groups(&config.file_groups, |file, copy| {
         let plan = file.extension::<FilePlan>().ok_or("a scanned file has no plan")?;
         let known = files.get(&Arc::as_ptr(&plan.file)).cloned();
         let sent = known.or_else(|| describe_file(plan).map(Arc::new));
@@ -306,7 +305,7 @@ pub(super) fn sent(scan: &DataSourceExec) -> std::result::Result<Arc<dyn Executi
                 .or_insert_with(|| Arc::new(piece.splits.cuts().clone()));
             (Arc::clone(cuts), piece.idx)
         });
-        Ok::<_, Unsent>(Sent { file: sent, piece })
+        Ok::<_, Unsent>(copy.with_extension(Sent { file: sent, piece }))
     })?;
     let schema = source.table_schema().clone();
     let projection = match source.projection() {
@@ -338,6 +337,7 @@ fn describe_file(plan: &FilePlan) -> Option<SentFile> {
         format: layout.format,
         compression: layout.compression,
         layout: says_all.then(|| layout.clone()),
+        view: layout.parquet().and_then(|footer| footer.view.clone()),
         dataset_file_count: plan.dataset_file_count,
     })
 }
@@ -490,7 +490,7 @@ pub(super) fn decode(
     let files: Vec<Arc<SentFile>> = wire.files.into_iter().map(Arc::new).collect();
     let cuts: Vec<Arc<Cuts>> = wire.cuts.into_iter().map(Arc::new).collect();
     let mut entries = wire.groups.iter().flatten();
-    let groups = map_file_groups(&config.file_groups, |_| {
+    let groups = map_file_groups(&config.file_groups, |_, copy| {
         let Some(entry) = entries.next() else {
             return internal_err!("an encoded scan has fewer entries than files");
         };
@@ -504,7 +504,7 @@ pub(super) fn decode(
             },
             None => None,
         };
-        Ok(Sent { file: Arc::clone(sent), piece })
+        Ok(copy.with_extension(Sent { file: Arc::clone(sent), piece }))
     })?;
     let config = FileScanConfigBuilder::from(config).with_file_groups(groups).build();
     Ok(DataSourceExec::from_data_source(config))
@@ -581,7 +581,7 @@ fn open_scan(
     };
     let mut files: HashMap<*const SentFile, FilePlan> = HashMap::new();
     let mut splits: HashMap<*const Cuts, Arc<Splits>> = HashMap::new();
-    let groups = map_file_groups(&config.file_groups, |file| {
+    let groups = map_file_groups(&config.file_groups, |file, copy| {
         let Some(sent) = file.extension::<Sent>() else {
             return internal_err!("a scanned file has no description");
         };
@@ -601,7 +601,7 @@ fn open_scan(
             });
             plan.piece = Some(Piece { splits: Arc::clone(splits), idx: *idx });
         }
-        Ok(plan)
+        Ok(plan.attach_to(copy))
     })?;
     let config = FileScanConfigBuilder::from(config.clone())
         .with_source(source)
@@ -646,7 +646,10 @@ impl Layouts {
 impl Host {
     fn open(&self, sent: &SentFile) -> crate::Result<FilePlan> {
         let file = Arc::new(sent.seen.found(self)?);
-        let layout = self.layouts.of(&file, sent)?;
+        let mut layout = self.layouts.of(&file, sent)?;
+        if let Some(view) = &sent.view {
+            layout = Arc::new(Arc::clone(view).apply(&layout, &file.name)?);
+        }
         Ok(FilePlan::whole(file, layout, sent.dataset_file_count))
     }
 }

@@ -6,6 +6,8 @@
 //!          -> merge the schemas by column name -> DatasetTable
 //! ```
 
+#[cfg(feature = "delta")]
+pub(crate) mod delta;
 mod duplicates;
 pub(crate) mod file_selection;
 pub(crate) mod hive_partitions;
@@ -20,7 +22,7 @@ mod partition_types;
 pub(crate) mod provider;
 pub(crate) mod pruning;
 pub(crate) mod schema_merge;
-mod snapshot;
+pub(crate) mod snapshot;
 pub(crate) mod stray_value;
 pub(crate) mod table_functions;
 mod unlisted;
@@ -125,7 +127,7 @@ pub(crate) struct OpenRequest<'a> {
     /// What earlier tries have found that they must see.
     pub seen: &'a FileSelection,
     /// Layouts seen before.
-    pub layouts: &'a LayoutCache,
+    pub layouts: &'a Arc<LayoutCache>,
     /// The zone in which instants are shown, if it is not UTC.
     pub zone: Option<Arc<str>>,
     /// What was learned of files before.

@@ -53,7 +53,9 @@ impl OptionValue {
                 "false" => OptionValue::Flag(false),
                 _ => return Err(fail()),
             },
-            "LINES" | "ROWS" | "BYTES" => OptionValue::Number(text.parse().map_err(|_| fail())?),
+            "LINES" | "ROWS" | "BYTES" | "NUMBER" => {
+                OptionValue::Number(text.parse().map_err(|_| fail())?)
+            }
             "LIST" => OptionValue::List(text.split(',').map(str::to_string).collect()),
             // As in `read_csv`: `{'year': 'VARCHAR'}`.
             "MAP" if text.trim().starts_with('{') => {
@@ -109,8 +111,21 @@ pub(crate) struct ReadOptions {
     pub first_schema: bool,
     /// `ignore_table_log`: the data files of a table format may be read as plain files.
     pub ignore_table_log: bool,
+    /// The location must be a Delta Lake table, as in `delta_scan`.
+    pub is_delta: bool,
+    /// The version of a table to read, if not the latest.
+    pub as_of: Option<AsOf>,
     /// The options in the call that only some formats have.
     pub format_specific: Vec<&'static str>,
+}
+
+/// Time travel: which version of a table is read.
+#[derive(Debug, Clone)]
+#[cfg_attr(not(feature = "delta"), expect(dead_code, reason = "only tables have versions"))]
+pub(crate) enum AsOf {
+    Version(u64),
+    /// In the session time zone, unless it has an offset.
+    Timestamp(String),
 }
 
 /// One option, for help, flags and "did you mean".
@@ -180,7 +195,7 @@ fn own_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub(crate) const OPTIONS: [OptionDoc; 37] = [
+pub(crate) const OPTIONS: [OptionDoc; 39] = [
     csv("delim", "TEXT", "Field delimiter, of one or more characters [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
@@ -239,6 +254,12 @@ pub(crate) const OPTIONS: [OptionDoc; 37] = [
     ),
     any("hive_partitioning", "BOOL", "Read key=value directory names as columns [true]"),
     any("hive_types_autocast", "BOOL", "Infer the types of partition keys [true]"),
+    any("version", "NUMBER", "Version of a Delta Lake table to read [the latest]"),
+    any(
+        "timestamp",
+        "TEXT",
+        "Read the version of a Delta Lake table that was current at this time",
+    ),
     any(
         "ignore_table_log",
         "BOOL",
@@ -271,10 +292,16 @@ pub(crate) const OPTIONS: [OptionDoc; 37] = [
 impl ReadOptions {
     /// The initial options of a table function such as `read_csv`, if a format has that function.
     pub(crate) fn for_function(name: &str) -> Option<Self> {
-        let format = InputFormat::for_function(name)?;
-        let mut options = ReadOptions::default();
+        let is_delta = name == "delta_scan";
+        let format = if is_delta { InputFormat::Parquet } else { InputFormat::for_function(name)? };
+        let mut options = ReadOptions { is_delta, ..ReadOptions::default() };
         options.format.format = Some(format);
         Some(options)
+    }
+
+    /// Whether reading the location as plain files would ignore what the user asked for.
+    pub(crate) fn requires_log(&self) -> bool {
+        self.is_delta || self.as_of.is_some()
     }
 
     /// Sets one option by name; `parse_type` reads a type's name as SQL does.
@@ -401,6 +428,17 @@ impl ReadOptions {
             "compression" => _ = text(name, value)?,
             "filename" => self.filename = flag(name, value)?,
             "file_row_number" => self.file_row_number = flag(name, value)?,
+            "version" | "timestamp" if self.as_of.is_some() => {
+                return Err(Error::sql("only one of `version` and `timestamp` can be specified")
+                    .with_code(ErrorCode::InvalidParameterValue));
+            }
+            "version" => match value {
+                OptionValue::Number(number @ 0..) => {
+                    self.as_of = Some(AsOf::Version(number.unsigned_abs()));
+                }
+                _ => return Err(wrong(name, "a version number from 0", value)),
+            },
+            "timestamp" => self.as_of = Some(AsOf::Timestamp(text(name, value)?.to_string())),
             "ignore_table_log" => self.ignore_table_log = flag(name, value)?,
             "hive_types_autocast" => self.string_partitions = !flag(name, value)?,
             "sheet" => {

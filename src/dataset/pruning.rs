@@ -7,13 +7,18 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, BooleanArray, UInt64Array};
 use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::catalog::Session;
 use datafusion::common::pruning::{PrunableStatistics, PruningStatistics};
 use datafusion::common::stats::Precision;
-use datafusion::common::{Column, ColumnStatistics, Statistics};
-use datafusion::physical_expr::PhysicalExpr;
+use datafusion::common::{Column, ColumnStatistics, Statistics, ToDFSchema};
+use datafusion::error::Result;
+use datafusion::logical_expr::Expr;
+use datafusion::logical_expr::expr_rewriter::unnormalize_col;
+use datafusion::physical_expr::conjunction;
 use datafusion::physical_optimizer::pruning::{PruningPredicate, PruningPredicateBuilder};
 use datafusion::scalar::ScalarValue;
 
+use super::provider::contains_subquery;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::csv::zone_map::{ColumnBounds, Zone, ZoneMap};
 use crate::formats::parquet::ParquetLayout;
@@ -28,14 +33,21 @@ pub(crate) struct FilePruner {
 impl FilePruner {
     /// A skipper for a filter over the columns of `schema`; None if it says nothing of bounds. `names` are those
     /// under which columns of files are remembered; what has none there, such as a partition key, has no bounds.
-    pub(crate) fn new(
-        filter: Arc<dyn PhysicalExpr>,
+    pub(crate) fn from_filters(
+        state: &dyn Session,
+        filters: &[Expr],
         schema: &SchemaRef,
         names: HashMap<String, String>,
-    ) -> Option<Self> {
+    ) -> Result<Option<Self>> {
+        let df_schema = Arc::clone(schema).to_dfschema()?;
+        let filters = filters
+            .iter()
+            .filter(|filter| !filter.is_volatile() && !contains_subquery(filter))
+            .map(|filter| state.create_physical_expr(unnormalize_col(filter.clone()), &df_schema))
+            .collect::<Result<Vec<_>>>()?;
         let builder = PruningPredicateBuilder::new().with_file_schema(Arc::clone(schema));
-        let predicate = builder.build(filter)?;
-        Some(FilePruner { predicate, schema: Arc::clone(schema), names })
+        let predicate = builder.build(conjunction(filters));
+        Ok(predicate.map(|predicate| FilePruner { predicate, schema: Arc::clone(schema), names }))
     }
 
     /// Which files may have rows of the answer, by what is known of each over the columns of the table.

@@ -1,8 +1,7 @@
 //! Snapshots: the files of a table at one moment, with their partition values.
 //!
-//! Resolving a snapshot inspects no data file. Every snapshot comes from a directory listing;
-//! a table format such as Delta Lake would build one from its log, and everything after that is
-//! shared.
+//! Resolving a snapshot inspects no data file. It comes from a directory listing; the files of a
+//! Delta Lake table come from its log instead (`super::delta`).
 
 use std::sync::Arc;
 
@@ -14,7 +13,7 @@ use crate::common::notes::{NoteKind, NoteTag, Notes};
 use crate::common::units::quote_literal;
 use crate::formats::source_file::SourceFile;
 use crate::storage::object_store::shown;
-use crate::storage::table_format::Table;
+use crate::storage::table_format::{Table, TableFormat};
 
 /// The files of a table at one moment.
 #[derive(Debug)]
@@ -33,6 +32,9 @@ impl Snapshot {
     /// # Errors
     /// When a location matches no file, cannot be listed, or is part of a table with a log.
     pub(super) fn from_listing(request: &OpenRequest<'_>) -> Result<Self> {
+        if request.options.requires_log() {
+            return Err(no_delta_support());
+        }
         let mut listing = request.seen.list(request)?;
         if let Some(table) = listing.find_table(request.locations, request.places)? {
             if !request.options.ignore_table_log {
@@ -85,18 +87,34 @@ impl Snapshot {
     }
 }
 
+/// The error for a statement that needs a log in a build without the `delta` feature.
+pub(crate) fn no_delta_support() -> Error {
+    Error::sql("this build of swath does not support Delta Lake")
+        .with_code(ErrorCode::FeatureNotSupported)
+        .hint("build it with the `delta` feature")
+}
+
 fn table_error(Table { format, root }: &Table, locations: &[String]) -> Error {
     let quoted: Vec<String> = locations.iter().map(|text| quote_literal(&shown(text))).collect();
     let argument = match &quoted[..] {
         [one] => one.clone(),
         all => format!("[{}]", all.join(", ")),
     };
+    let alternative = match format {
+        TableFormat::Delta if cfg!(feature = "delta") => {
+            format!(
+                "read the table by its root, and filter with WHERE: FROM delta_scan({})",
+                quote_literal(root)
+            )
+        }
+        _ => format!("export the current rows to Parquet with a tool that supports {format}"),
+    };
     Error::data(format!(
         "cannot read the {format} table {root} as plain files: they include deleted and outdated rows"
     ))
     .with_code(ErrorCode::FeatureNotSupported)
     .at(Place::file(root))
-    .hint(format!("export the current rows to Parquet with a tool that supports {format}"))
+    .hint(alternative)
     .hint(format!(
         "to read all files, including deleted rows: read_parquet({argument}, ignore_table_log => true)"
     ))

@@ -7,7 +7,7 @@ use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
 
-use crate::dataset::provider::DatasetTable;
+use crate::dataset::provider::file_bytes;
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::logical::tie_break::{Ties, needs_single_task};
 
@@ -73,8 +73,8 @@ fn share_in_order(plan: &LogicalPlan, is_head: bool, is_filtered: bool) -> Optio
 
 fn share_of(scan: &TableScan) -> Option<f64> {
     let provider = source_as_provider(&scan.source).ok()?;
-    if let Some(table) = provider.downcast_ref::<DatasetTable>() {
-        return Some(table.len_bytes() as f64 / IN_ORDER_LEN_MAX_BYTES as f64);
+    if let Some(len_bytes) = file_bytes(provider.as_ref()) {
+        return Some(len_bytes as f64 / IN_ORDER_LEN_MAX_BYTES as f64);
     }
     if let Some(table) = provider.downcast_ref::<MemTable>() {
         let rows = table.batches.iter().map(|partition| {

@@ -53,7 +53,7 @@ pub(super) struct Shared {
     pub(super) macros: Mutex<Macros>,
     /// Prepared statements by lower-case name.
     pub(super) prepared: Mutex<HashMap<String, Prepared>>,
-    pub(super) layouts: LayoutCache,
+    pub(super) layouts: Arc<LayoutCache>,
     /// Values that did not fit, by location. A type stays widened once it had to be.
     pub(super) misfits: Mutex<HashMap<String, Vec<ObservedMismatch>>>,
     /// The options of the last read of each location that could skip rows, for `rejects()`.
@@ -84,7 +84,7 @@ impl Session {
                 views: Mutex::default(),
                 macros: Mutex::default(),
                 prepared: Mutex::default(),
-                layouts: LayoutCache::default(),
+                layouts: Arc::default(),
                 misfits: Mutex::default(),
                 rejecting: Mutex::default(),
                 has_udfs: AtomicBool::new(false),

@@ -7,6 +7,8 @@ use super::answer::{Answer, Handle};
 use super::params::Params;
 use super::{Session, Statement};
 use crate::common::error::{ErrorKind, Result};
+#[cfg(feature = "delta")]
+use crate::dataset::delta;
 use crate::dataset::listing;
 
 /// How long a stop may go unnoticed.
@@ -104,6 +106,15 @@ impl Watch {
     fn state(&self) -> Result<u64> {
         let mut hasher = DefaultHasher::new();
         for source in self.session.sources(&self.statement, &self.params)? {
+            #[cfg(feature = "delta")]
+            if delta::hash_state(
+                &source.locations,
+                &source.options,
+                self.session.places(),
+                &mut hasher,
+            ) {
+                continue;
+            }
             // That nothing is there is a state too.
             let listing = listing::list(&source.locations, self.session.places());
             for file in listing.iter().flat_map(|listing| &listing.files) {

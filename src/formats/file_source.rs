@@ -86,6 +86,14 @@ impl FilePlan {
         }
     }
 
+    /// Attaches this plan to a file of a scan, with the rows to skip if a table has deleted some.
+    pub(crate) fn attach_to(self, mut file: PartitionedFile) -> PartitionedFile {
+        if let Some(access) = self.layout.parquet().and_then(|footer| footer.access_plan()) {
+            file = file.with_extension(access);
+        }
+        file.with_extension(self)
+    }
+
     /// The length of what is read.
     pub(crate) fn len_bytes(&self) -> u64 {
         match (&self.piece, self.row_group) {

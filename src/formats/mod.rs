@@ -194,6 +194,7 @@ impl FileLayout {
             FormatDetails::Csv(csv) => format!("{csv:?}"),
             FormatDetails::Excel(sheet) => format!("{sheet:?}"),
             FormatDetails::Json(json) => json.reading_key(),
+            FormatDetails::Parquet(ParquetLayout { view: Some(view), .. }) => view.key(),
             FormatDetails::None | FormatDetails::Parquet(_) => String::new(),
         }
     }

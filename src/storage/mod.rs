@@ -1,6 +1,9 @@
-//! Storage: object stores, the file system sandbox, the disk cache and table format detection.
+//! Storage: object stores, the file system sandbox, the disk cache and table formats.
 
 pub(crate) mod archive;
+pub(crate) mod column_mapping;
+#[cfg(feature = "delta")]
+pub(crate) mod delta;
 pub(crate) mod disk_cache;
 pub(crate) mod object_store;
 pub(crate) mod sandbox;

@@ -75,7 +75,7 @@ impl TableFormat {
     }
 
     /// Whether a local directory is the root of a table of this format.
-    fn is_root(self, directory: &Path, roots: &Sandbox) -> bool {
+    pub(crate) fn is_root(self, directory: &Path, roots: &Sandbox) -> bool {
         let log = directory.join(self.log_directory());
         if !roots.holds(&log) || !log.is_dir() {
             return false;

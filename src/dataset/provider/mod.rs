@@ -11,6 +11,7 @@
 mod adapter;
 mod derived_columns;
 mod parquet_scan;
+mod partition_filter;
 mod required_files;
 mod row_scan;
 mod statistics;
@@ -19,11 +20,9 @@ use std::collections::HashSet;
 use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
-use datafusion::arrow::array::{Array, AsArray, RecordBatch, RecordBatchOptions};
-use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
-use datafusion::common::{Statistics, ToDFSchema};
+use datafusion::common::Statistics;
 use datafusion::datasource::TableType;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::{FileGroup, FileScanConfigBuilder, FileSource};
@@ -31,9 +30,7 @@ use datafusion::datasource::source::DataSourceExec;
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::object_store::ObjectStoreUrl;
-use datafusion::logical_expr::expr_rewriter::unnormalize_col;
-use datafusion::logical_expr::{Expr, Operator, TableProviderFilterPushDown};
-use datafusion::physical_expr::conjunction;
+use datafusion::logical_expr::{Expr, TableProviderFilterPushDown};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::union::UnionExec;
@@ -43,12 +40,12 @@ use super::hive_partitions::Partitions;
 use super::options::ReadOptions;
 use super::pruning::FilePruner;
 use super::{Dataset, DatasetFile};
-use crate::common::error::nearest;
-use crate::common::notes::{Counts, NoteKind};
+use crate::common::notes::Counts;
 use crate::formats::Wanted;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::file_source::{FilePlan, RowSource};
 pub(crate) use adapter::CaselessAdapterFactory;
+pub(super) use partition_filter::{depends_only_on, matching_partitions};
 
 /// The column that `filename => true` adds.
 pub(crate) const FILENAME: &str = "filename";
@@ -110,11 +107,6 @@ impl DatasetTable {
         DatasetTable { dataset, known: OnceLock::new(), file_counts }
     }
 
-    /// Bytes of its files.
-    pub(crate) fn len_bytes(&self) -> u64 {
-        self.dataset.files.iter().map(|file| file.source.identity.len).sum()
-    }
-
     /// The dataset.
     pub(crate) fn dataset(&self) -> &Arc<Dataset> {
         &self.dataset
@@ -135,13 +127,7 @@ impl DatasetTable {
     /// Whether a filter can be decided by looking at a file's path alone.
     fn decides_by_path(&self, filter: &Expr) -> bool {
         let constants = self.file_constants();
-        let columns = filter.column_refs();
-        // What names no column is decided here too: a NULL that is left of `NOT IN (1, NULL)` holds for no file.
-        !filter.is_volatile()
-            && columns
-                .iter()
-                .all(|column| constants.iter().any(|field| *field.name() == column.name))
-            && !contains_subquery(filter)
+        depends_only_on(filter, |name| constants.iter().any(|field| field.name() == name))
     }
 
     /// The files for which the filters on partition columns hold.
@@ -152,40 +138,9 @@ impl DatasetTable {
         if deciding.is_empty() || files.is_empty() {
             return Ok(files);
         }
-        let fields: Fields = self.file_constants().into();
-        let schema = Arc::new(Schema::new(fields));
-        let rows: Vec<Vec<ScalarValue>> =
-            files.iter().map(|file| self.constants_of(file)).collect();
-        let arrays = (0..schema.fields().len())
-            .map(|idx| ScalarValue::iter_to_array(rows.iter().map(|row| row[idx].clone())))
-            .collect::<Result<Vec<_>>>()?;
-        let options = RecordBatchOptions::new().with_row_count(Some(files.len()));
-        let batch = RecordBatch::try_new_with_options(Arc::clone(&schema), arrays, &options)?;
-        let df_schema = Arc::clone(&schema).to_dfschema()?;
-        let mut keep = vec![true; files.len()];
-        for filter in deciding {
-            let holds = state
-                .create_physical_expr(unnormalize_col(filter.clone()), &df_schema)?
-                .evaluate(&batch)?
-                .into_array(files.len())?;
-            let holds = cast(&holds, &DataType::Boolean)?;
-            let holds = holds.as_boolean();
-            if holds.true_count() == 0
-                && let Some((key, text)) = equal_text(filter)
-                && let Ok(idx) = schema.index_of(key)
-            {
-                let known: HashSet<&str> =
-                    rows.iter().filter_map(|row| row[idx].try_as_str().flatten()).collect();
-                if let Some(nearest) = nearest(text, known) {
-                    let found =
-                        format!("no partition matches {key}={text}; did you mean {nearest}?");
-                    self.dataset.notes.add(NoteKind::Layout, found);
-                }
-            }
-            for (idx, keep) in keep.iter_mut().enumerate() {
-                *keep &= holds.is_valid(idx) && holds.value(idx);
-            }
-        }
+        let rows: Vec<_> = files.iter().map(|file| self.constants_of(file)).collect();
+        let (fields, notes) = (self.file_constants().into(), &self.dataset.notes);
+        let keep = matching_partitions(state, fields, &rows, deciding.into_iter(), notes)?;
         Ok(files.into_iter().zip(keep).filter(|(_, keep)| *keep).map(|(file, _)| file).collect())
     }
 
@@ -199,16 +154,9 @@ impl DatasetTable {
         if filters.is_empty() || !self.dataset.files.iter().any(has_bounds) {
             return Ok(None);
         }
-        let schema = &self.dataset.schema;
-        let df_schema = Arc::clone(schema).to_dfschema()?;
-        let filters = filters
-            .iter()
-            .filter(|filter| !filter.is_volatile() && !contains_subquery(filter))
-            .map(|filter| state.create_physical_expr(unnormalize_col(filter.clone()), &df_schema))
-            .collect::<Result<Vec<_>>>()?;
         let columns = self.dataset.columns.iter();
         let names = columns.map(|column| (column.name.clone(), column.learned_name())).collect();
-        Ok(FilePruner::new(conjunction(filters), schema, names))
+        FilePruner::from_filters(state, filters, &self.dataset.schema, names)
     }
 
     /// A scan over files of one kind, with the table's columns `projection`.
@@ -244,10 +192,19 @@ impl DatasetTable {
     }
 
     fn plan_file(&self, file: &DatasetFile, plan: FilePlan) -> PartitionedFile {
-        PartitionedFile::new(file.source.name.clone(), plan.len_bytes())
-            .with_partition_values(self.constants_of(file))
-            .with_extension(plan)
+        let planned = PartitionedFile::new(file.source.name.clone(), plan.len_bytes());
+        plan.attach_to(planned.with_partition_values(self.constants_of(file)))
     }
+}
+
+/// The bytes of the files of a table; `None` if it is not stored in files.
+pub(crate) fn file_bytes(table: &dyn TableProvider) -> Option<u64> {
+    #[cfg(feature = "delta")]
+    if let Some(table) = table.downcast_ref::<super::delta::DeltaTable>() {
+        return Some(table.len_bytes());
+    }
+    let files = &table.downcast_ref::<DatasetTable>()?.dataset.files;
+    Some(files.iter().map(|file| file.source.identity.len).sum())
 }
 
 /// A scan of the columns `names` of a source.
@@ -404,16 +361,5 @@ impl TableProvider for DatasetTable {
             1 => Ok(scans.remove(0)),
             _ => UnionExec::try_new(scans),
         }
-    }
-}
-
-/// The column and the text of `column = 'text'`.
-fn equal_text(filter: &Expr) -> Option<(&str, &str)> {
-    let Expr::BinaryExpr(both) = filter else { return None };
-    match (both.op, both.left.as_ref(), both.right.as_ref()) {
-        (Operator::Eq, Expr::Column(column), Expr::Literal(value, _)) => {
-            Some((column.name(), value.try_as_str().flatten()?))
-        }
-        _ => None,
     }
 }

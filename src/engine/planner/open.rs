@@ -18,9 +18,12 @@ use datafusion::sql::sqlparser::ast::{
 
 use crate::common::error::{Error, Result};
 use crate::common::notes::Notes;
+#[cfg(feature = "delta")]
+use crate::dataset::delta::{self, DeltaTable};
 use crate::dataset::file_selection::ScanHints;
 use crate::dataset::options::ReadOptions;
-use crate::dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME};
+use crate::dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME, file_bytes};
+use crate::dataset::snapshot::no_delta_support;
 use crate::dataset::table_functions::{check, files, sniff};
 use crate::dataset::{Dataset, OpenRequest};
 use crate::engine::attempt::Attempt;
@@ -43,6 +46,11 @@ pub(in crate::engine) struct OpenTable {
 
 impl OpenTable {
     pub(in crate::engine) fn as_dataset(&self) -> Option<&DatasetTable> {
+        self.provider.downcast_ref()
+    }
+
+    #[cfg(feature = "delta")]
+    pub(in crate::engine) fn as_delta(&self) -> Option<&DeltaTable> {
         self.provider.downcast_ref()
     }
 
@@ -86,6 +94,11 @@ impl<'a> Registered<'a> {
     /// The tables, in the order of the statement's sources.
     pub(super) fn iter(&self) -> impl Iterator<Item = &OpenTable> {
         self.tables.iter()
+    }
+
+    /// The bytes of the files of all tables.
+    pub(in crate::engine) fn len_bytes(&self) -> u64 {
+        self.tables.iter().filter_map(|table| file_bytes(table.provider.as_ref())).sum()
     }
 
     pub(in crate::engine) fn datasets(&self) -> impl Iterator<Item = &DatasetTable> {
@@ -180,23 +193,14 @@ impl Session {
             (self.clone(), mentioned.clone(), spelling.clone(), attempt.clone());
         let paused = attempt.clock.pause();
         let opened = tokio::task::spawn_blocking(move || {
-            let dataset = session.open_dataset(&source, &mentioned, &spelling, &owned)?;
-            let thread_count = session.shared.engine.options.thread_count();
-            let description = describe_files(source.purpose, &dataset, thread_count)?;
-            Ok::<_, Error>((dataset, description))
+            session.open_table(&source, &mentioned, &spelling, &owned)
         });
-        let (dataset, description) = opened
+        let (provider, stored) = opened
             .await
             .map_err(|error| Error::internal(format!("a reader task failed: {error}")))??;
         drop(paused);
         // A column of the files takes precedence over a virtual column of the same name.
-        hidden.retain(|name| {
-            !dataset.columns.iter().any(|column| column.name.eq_ignore_ascii_case(name))
-        });
-        let provider: Arc<dyn TableProvider> = match description {
-            None => Arc::new(DatasetTable::new(Arc::new(dataset))),
-            Some(batch) => Arc::new(MemTable::try_new(batch.schema(), vec![vec![batch]])?),
-        };
+        hidden.retain(|name| !stored.iter().any(|column| column.eq_ignore_ascii_case(name)));
         Ok(OpenTable { name, provider, hidden })
     }
 
@@ -209,14 +213,14 @@ impl Session {
         }
     }
 
-    /// Lists and inspects the files of a source. It blocks.
-    fn open_dataset(
+    /// Opens a source as a table, and returns it with the names of its stored columns. It blocks.
+    fn open_table(
         &self,
         source: &Source,
         mentioned: &HashSet<String>,
         spelling: &HashMap<String, String>,
         attempt: &Attempt,
-    ) -> Result<Dataset> {
+    ) -> Result<(Arc<dyn TableProvider>, Vec<String>)> {
         let engine = &self.shared.engine;
         // For a function that describes files, the findings are the result and not notes.
         let notes = match source.purpose {
@@ -235,7 +239,7 @@ impl Session {
             && !self.reuses
             && !attempt.remote.is_set()
             && !engine.options.plain_plans;
-        Dataset::open(OpenRequest {
+        let request = OpenRequest {
             id: source.id,
             locations: &source.locations,
             options: source.options.clone(),
@@ -252,7 +256,33 @@ impl Session {
             thread_count: engine.options.thread_count(),
             notes: &notes,
             in_flight: &attempt.in_flight,
-        })
+        };
+        let thread_count = request.thread_count;
+        #[cfg(feature = "delta")]
+        {
+            let zone = request.zone.clone().unwrap_or_else(|| type_planner::UTC.into());
+            if source.purpose == Purpose::History {
+                let history = delta::history_table(&source.locations, request.places, &zone)?;
+                return Ok((memory_table(history)?, Vec::new()));
+            }
+            let clock = attempt.clock.clone();
+            let run_untimed = Arc::new(move |work: &mut dyn FnMut()| {
+                let _paused = clock.pause();
+                work();
+            });
+            if let Some(table) = DeltaTable::open(&request, &zone, run_untimed)? {
+                if source.purpose != Purpose::Read {
+                    return Ok(dataset_table(
+                        source.purpose,
+                        table.open_all_files()?,
+                        thread_count,
+                    )?);
+                }
+                let stored = table.version().columns.iter().map(|it| it.name.clone()).collect();
+                return Ok((Arc::new(table), stored));
+            }
+        }
+        Ok(dataset_table(source.purpose, Dataset::open(request)?, thread_count)?)
     }
 
     /// The columns of all tables that a statement names.
@@ -357,19 +387,29 @@ fn names_of(table: &dyn TableProvider) -> Vec<String> {
     table.schema().fields().iter().map(|field| field.name().clone()).collect()
 }
 
-/// The result of a table function that describes files instead of reading their rows.
-fn describe_files(
+/// The rows of a dataset, or the result of a table function that describes its files; and the names
+/// of its stored columns.
+fn dataset_table(
     purpose: Purpose,
-    dataset: &Dataset,
+    dataset: Dataset,
     thread_count: usize,
-) -> Result<Option<RecordBatch>, DataFusionError> {
-    Ok(Some(match purpose {
-        Purpose::Read | Purpose::Answer => return Ok(None),
-        Purpose::Sniff => sniff::sniff_table(dataset)?,
-        Purpose::Rejects => check::rejects_table(&check::pass(dataset, thread_count))?,
-        Purpose::Check => check::findings_table(dataset, thread_count)?,
-        Purpose::Files => files::files_table(dataset)?,
-        Purpose::Partitions => files::partitions_table(dataset)?,
-        Purpose::Parquet => files::parquet_table(dataset)?,
-    }))
+) -> Result<(Arc<dyn TableProvider>, Vec<String>), DataFusionError> {
+    let stored = dataset.columns.iter().map(|column| column.name.clone()).collect();
+    let description = match purpose {
+        Purpose::Read | Purpose::Answer => {
+            return Ok((Arc::new(DatasetTable::new(Arc::new(dataset))), stored));
+        }
+        Purpose::History => return Err(no_delta_support().into()),
+        Purpose::Sniff => sniff::sniff_table(&dataset)?,
+        Purpose::Rejects => check::rejects_table(&check::pass(&dataset, thread_count))?,
+        Purpose::Check => check::findings_table(&dataset, thread_count)?,
+        Purpose::Files => files::files_table(&dataset)?,
+        Purpose::Partitions => files::partitions_table(&dataset)?,
+        Purpose::Parquet => files::parquet_table(&dataset)?,
+    };
+    Ok((memory_table(description)?, stored))
+}
+
+fn memory_table(batch: RecordBatch) -> Result<Arc<dyn TableProvider>> {
+    Ok(Arc::new(MemTable::try_new(batch.schema(), vec![vec![batch]])?))
 }

@@ -9,7 +9,6 @@ use datafusion::sql::sqlparser::ast::{
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
-use crate::dataset::provider::DatasetTable;
 use crate::engine::attempt::Attempt;
 use crate::engine::planner::{Bound, Planned, Request};
 use crate::engine::session::Session;
@@ -31,7 +30,7 @@ impl Session {
         attempt: &mut Attempt,
     ) -> Result<Planned> {
         let bound = self.bind_statement(query, request, attempt).await?;
-        let len_bytes: u64 = bound.tables.datasets().map(DatasetTable::len_bytes).sum();
+        let len_bytes = bound.tables.len_bytes();
         // The size of a generated series is unknown.
         let is_exact = len_bytes <= EXACT_LEN_MAX_BYTES
             && !identifiers::sql_of(&bound.statement).is_some_and(has_series);

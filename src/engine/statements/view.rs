@@ -12,7 +12,7 @@ use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{ObjectName, ObjectType, Statement as SqlStatement};
 
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::provider::DatasetTable;
+use crate::dataset::provider::file_bytes;
 use crate::engine::attempt::Attempt;
 use crate::engine::params::Params;
 use crate::engine::planner::{Bound, Planned, Request};
@@ -105,7 +105,7 @@ fn only_table(plan: &LogicalPlan) -> Option<Arc<dyn TableProvider>> {
     match plan {
         LogicalPlan::TableScan(scan) => {
             let table = source_as_provider(&scan.source).ok()?;
-            table.downcast_ref::<DatasetTable>().is_some().then_some(table)
+            file_bytes(table.as_ref()).is_some().then_some(table)
         }
         LogicalPlan::SubqueryAlias(alias) => only_table(&alias.input),
         LogicalPlan::Projection(projection)

@@ -75,12 +75,18 @@ pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Resul
         compression,
         columns,
         notes,
-        details: FormatDetails::Parquet(ParquetLayout { metadata, sanitized, schema, range_index }),
+        details: FormatDetails::Parquet(ParquetLayout {
+            metadata,
+            sanitized,
+            schema,
+            range_index,
+            view: None,
+        }),
     })
 }
 
 /// The schema of a footer in Arrow types. That of the file looked at last is remembered: those of a folder have the same.
-fn arrow_schema(file: &FileMetaData) -> Result<SchemaRef, ParquetError> {
+pub(super) fn arrow_schema(file: &FileMetaData) -> Result<SchemaRef, ParquetError> {
     type Known = (SchemaDescPtr, Option<Vec<KeyValue>>, SchemaRef);
     static LAST: Mutex<Option<Known>> = Mutex::new(None);
     let (described, pairs) = (file.schema_descr(), file.key_value_metadata());
@@ -206,7 +212,7 @@ fn check_offsets(metadata: &ParquetMetaData, len: u64) -> Result<(), String> {
 }
 
 /// Runs a decoder; its errors and panics become errors of the file.
-fn catch_decoder_errors<T>(
+pub(super) fn catch_decoder_errors<T>(
     name: &str,
     decode: impl FnOnce() -> Result<T, ParquetError>,
 ) -> Result<T> {

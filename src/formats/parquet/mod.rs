@@ -13,6 +13,8 @@ mod range_index;
 mod reader;
 mod sanitize;
 mod statistics;
+#[cfg_attr(not(feature = "delta"), expect(dead_code, reason = "only table formats make views"))]
+mod table_view;
 mod thrift;
 pub(crate) mod uuid;
 mod validate_metadata;
@@ -36,6 +38,7 @@ use crate::common::error::{Error, Result};
 pub(crate) use diagnose::InFlight;
 pub(crate) use range_index::RangeIndex;
 pub(crate) use reader::{ParquetReaderFactory, Reader, source};
+pub(crate) use table_view::TableView;
 
 /// The Parquet format. Scans normally use [`source`] instead of [`FileFormat::open`].
 pub(super) struct ParquetFormat;
@@ -116,6 +119,8 @@ pub struct ParquetLayout {
     pub schema: SchemaRef,
     /// A column that is stored only in the metadata, and therefore not in `schema`.
     pub(crate) range_index: Option<RangeIndex>,
+    /// Set if the file belongs to a table with a log.
+    pub(crate) view: Option<Arc<TableView>>,
 }
 
 impl fmt::Debug for ParquetLayout {
@@ -125,9 +130,10 @@ impl fmt::Debug for ParquetLayout {
 }
 
 impl ParquetLayout {
-    /// Rows in the file.
+    /// Rows in the file, without those that a table has deleted.
     pub fn row_count(&self) -> u64 {
-        u64::try_from(self.metadata.file_metadata().num_rows()).unwrap_or(0)
+        let stored = u64::try_from(self.metadata.file_metadata().num_rows()).unwrap_or(0);
+        stored.saturating_sub(self.deleted_rows().len() as u64)
     }
 
     /// The chunks of a column that the decoder gives as just this type; None for what is nested or cast.
@@ -137,7 +143,8 @@ impl ParquetLayout {
             DataType::Utf8View => viewed(found) == DataType::Utf8View,
             other => found == other && (other.is_primitive() || *other == DataType::Boolean),
         };
-        if !is_given {
+        // The column cache holds whole row groups.
+        if !is_given || !self.deleted_rows().is_empty() {
             return None;
         }
         let schema = self.metadata.file_metadata().schema_descr();
@@ -186,13 +193,11 @@ pub struct Chunk {
 
 /// Bytes that a column takes in a file, its nested ones included.
 pub(crate) fn compressed_len(metadata: &ParquetMetaData, name: &str) -> u64 {
-    let columns = metadata.row_groups().iter().flat_map(|group| group.columns());
-    columns
-        .filter(|column| {
-            let path = column.column_path().parts();
-            path.first().is_some_and(|first| first.eq_ignore_ascii_case(name))
-        })
-        .map(|column| u64::try_from(column.compressed_size()).unwrap_or(0))
+    let schema = metadata.file_metadata().schema_descr();
+    let chunks = metadata.row_groups().iter().flat_map(|group| group.columns().iter().enumerate());
+    chunks
+        .filter(|(leaf, _)| schema.get_column_root(*leaf).name().eq_ignore_ascii_case(name))
+        .map(|(_, chunk)| u64::try_from(chunk.compressed_size()).unwrap_or(0))
         .sum()
 }
 

@@ -41,7 +41,11 @@ impl ParquetLayout {
                 _ => return None,
             };
             let known = self.column_statistics(decoded, field.data_type(), row_count);
-            Some(known.unwrap_or_default())
+            // The extremes and the NULLs may be among the deleted rows.
+            Some(match self.deleted_rows() {
+                [] => known.unwrap_or_default(),
+                _ => known.unwrap_or_default().to_inexact(),
+            })
         });
         Some(Statistics {
             num_rows: Precision::Exact(row_count),

@@ -14,8 +14,9 @@ use std::ops::ControlFlow;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    Array, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
-    ObjectName, ObjectNamePart, Query, TableFactor, UnaryOperator, Value, VisitorMut,
+    Array, BinaryOperator, DataType as SqlType, Expr, FunctionArg, FunctionArgExpr,
+    FunctionArguments, Ident, ObjectName, ObjectNamePart, Query, TableFactor, UnaryOperator, Value,
+    VisitorMut,
 };
 
 use crate::common::error::{Error, ErrorCode, Result};
@@ -55,8 +56,15 @@ pub(crate) const TABLE_FUNCTIONS: [&str; TABLE_FUNCTION_COUNT] = {
     }
     names
 };
-const BEFORE_READ_FUNCTIONS: [&str; 5] =
-    ["check", "files", "generate_series", "parquet_metadata", "partitions"];
+const BEFORE_READ_FUNCTIONS: [&str; 7] = [
+    "check",
+    "delta_scan",
+    "files",
+    "generate_series",
+    "history",
+    "parquet_metadata",
+    "partitions",
+];
 const AFTER_READ_FUNCTIONS: [&str; 2] = ["rejects", "sniff"];
 const TABLE_FUNCTION_COUNT: usize =
     BEFORE_READ_FUNCTIONS.len() + FORMATS.len() + AFTER_READ_FUNCTIONS.len();
@@ -78,6 +86,8 @@ pub(crate) enum Purpose {
     Partitions,
     /// What the footers of its Parquet files say: `parquet_metadata('path')`.
     Parquet,
+    /// The commits of a Delta Lake table: `history('path')`.
+    History,
     /// The answer of a statement, which stands in the place of the location: `FROM (DESCRIBE t)`.
     Answer,
 }
@@ -92,6 +102,7 @@ impl Purpose {
             "files" => Some(Purpose::Files),
             "partitions" => Some(Purpose::Partitions),
             "parquet_metadata" => Some(Purpose::Parquet),
+            "history" => Some(Purpose::History),
             ANSWER_OF => Some(Purpose::Answer),
             _ => None,
         }
@@ -408,6 +419,11 @@ fn value(expr: &Expr) -> Result<OptionValue> {
             });
             OptionValue::Map(pairs.collect::<Result<_>>()?)
         }
+        // `timestamp => TIMESTAMP '2024-03-01 12:00:00'`, and parameters of such a type.
+        Expr::TypedString(typed) => {
+            OptionValue::Text(build::text_of(&typed.value.value).ok_or_else(fail)?.to_string())
+        }
+        Expr::Cast { expr, data_type: SqlType::Timestamp(..) | SqlType::Date, .. } => value(expr)?,
         // Control characters are hard to type: `delim => chr(1)`.
         Expr::Function(call) if call.name.to_string().eq_ignore_ascii_case("chr") => {
             let FunctionArguments::List(list) = &call.args else { return Err(fail()) };

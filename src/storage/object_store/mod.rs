@@ -18,6 +18,8 @@ mod connect;
 mod download;
 mod list;
 mod read;
+#[cfg(feature = "delta")]
+mod small_objects;
 mod trace;
 mod write;
 

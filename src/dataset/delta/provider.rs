@@ -1,0 +1,182 @@
+//! The `TableProvider` of a Delta Lake table: chooses the files of a scan from the log alone.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::stats::Precision;
+use datafusion::common::{ColumnStatistics, Statistics};
+use datafusion::datasource::TableType;
+use datafusion::error::Result;
+use datafusion::logical_expr::{Expr, TableProviderFilterPushDown};
+use datafusion::physical_plan::ExecutionPlan;
+
+use super::DeltaTable;
+use super::statistics::file_statistics;
+use crate::common::error::Error;
+use crate::dataset::Dataset;
+use crate::dataset::provider::{DatasetTable, depends_only_on, matching_partitions};
+use crate::dataset::pruning::FilePruner;
+use crate::storage::delta::DataFile;
+
+/// The estimated size of a value, for files without a row count.
+const VALUE_LEN_BYTES: u64 = 4;
+/// Bounds for choosing between plans are estimated from at most about this many files.
+const ESTIMATE_FILES_MAX: usize = 64;
+
+impl DeltaTable {
+    fn is_partition_filter(&self, filter: &Expr) -> bool {
+        let fields = self.partition_fields();
+        depends_only_on(filter, |name| fields.iter().any(|field| field.name() == name))
+    }
+
+    /// The positions of the files that may have matching rows.
+    fn prune(&self, state: &dyn Session, filters: &[Expr]) -> Result<Vec<usize>> {
+        let table = self.0.as_ref();
+        let (on_partitions, on_rows): (Vec<Expr>, Vec<Expr>) =
+            filters.iter().cloned().partition(|filter| self.is_partition_filter(filter));
+        let mut positions: Vec<usize> = (0..table.files.len()).collect();
+        if !on_partitions.is_empty() {
+            let values: Vec<_> =
+                table.files.iter().map(|file| file.partition_values.clone()).collect();
+            let (fields, filters) = (self.partition_fields().into(), on_partitions.iter());
+            let matches = matching_partitions(state, fields, &values, filters, &table.notes)?;
+            positions.retain(|idx| matches[*idx]);
+        }
+        let Some(pruner) =
+            FilePruner::from_filters(state, &on_rows, &table.schema, Default::default())?
+        else {
+            return Ok(positions);
+        };
+        let is_filtered = |idx: &usize| {
+            let name = &table.version.columns[*idx].name;
+            on_rows
+                .iter()
+                .any(|filter| filter.column_refs().iter().any(|column| column.name == *name))
+        };
+        let wanted: Vec<usize> = (0..table.version.columns.len()).filter(is_filtered).collect();
+        let statistics = self.logged_statistics(&positions, &wanted);
+        let mut survives =
+            pruner.surviving_files(statistics.into_iter().map(Arc::new).collect()).into_iter();
+        positions.retain(|_| survives.next().unwrap_or(true));
+        Ok(positions)
+    }
+
+    /// The statistics of some files over the columns of the table.
+    fn logged_statistics(&self, positions: &[usize], wanted: &[usize]) -> Vec<Statistics> {
+        let table = self.0.as_ref();
+        let files: Vec<&DataFile> = positions.iter().map(|idx| &table.files[*idx]).collect();
+        let mut all = file_statistics(&files, &table.version.columns, wanted);
+        for (statistics, file) in all.iter_mut().zip(files) {
+            let columns = &mut statistics.column_statistics;
+            columns.resize(table.schema.fields().len(), ColumnStatistics::new_unknown());
+            for (idx, value) in table.version.partition_columns.iter().zip(&file.partition_values) {
+                columns[*idx] = ColumnStatistics::new_unknown();
+                if !value.is_null() {
+                    columns[*idx].min_value = Precision::Exact(value.clone());
+                    columns[*idx].max_value = Precision::Exact(value.clone());
+                }
+            }
+        }
+        all
+    }
+
+    fn estimate_statistics(&self) -> Statistics {
+        let table = self.0.as_ref();
+        let row_len = VALUE_LEN_BYTES * table.schema.fields().len().max(1) as u64;
+        let row_count = table.files.iter().fold(0_u64, |sum, file| {
+            sum.saturating_add(live_row_count(file).unwrap_or(file.len_bytes / row_len))
+        });
+        // Files are in the order of their writes, so the first and last often have the extremes.
+        let (count, step) = (table.files.len(), table.files.len().div_ceil(ESTIMATE_FILES_MAX));
+        let sample: Vec<usize> =
+            (0..count).filter(|idx| idx % step == 0 || idx + 1 == count).collect();
+        let all: Vec<usize> = (0..table.version.columns.len()).collect();
+        let merged =
+            Statistics::try_merge_iter(&self.logged_statistics(&sample, &all), &table.schema);
+        Statistics {
+            num_rows: Precision::Inexact(usize::try_from(row_count).unwrap_or(usize::MAX)),
+            ..merged.map_or_else(|_| Statistics::new_unknown(&table.schema), Statistics::to_inexact)
+        }
+    }
+
+    /// Opens the files at `positions`, or only the first ones if these have `limit` rows.
+    fn open_for_scan(&self, positions: &[usize], limit: Option<usize>) -> crate::Result<Dataset> {
+        if let Some(limit) = limit.map(|limit| limit as u64) {
+            let mut row_count = 0_u64;
+            let enough = positions.iter().position(|idx| {
+                row_count =
+                    row_count.saturating_add(live_row_count(&self.0.files[*idx]).unwrap_or(1));
+                row_count >= limit
+            });
+            if let Some(last) = enough {
+                let dataset = self.open_files(&positions[..=last])?;
+                let footers =
+                    dataset.files.iter().filter_map(|file| file.layout.as_ref().ok()?.parquet());
+                if footers.map(|footer| footer.row_count()).sum::<u64>() >= limit {
+                    return Ok(dataset);
+                }
+            }
+        }
+        self.open_files(positions)
+    }
+}
+
+fn live_row_count(file: &DataFile) -> Option<u64> {
+    file.stored_row_count?.checked_sub(file.deleted_row_count)
+}
+
+#[async_trait]
+impl TableProvider for DeltaTable {
+    fn schema(&self) -> SchemaRef {
+        Arc::clone(&self.0.schema)
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Base
+    }
+
+    fn supports_filters_pushdown(
+        &self,
+        filters: &[&Expr],
+    ) -> Result<Vec<TableProviderFilterPushDown>> {
+        let support = |filter: &&Expr| match self.is_partition_filter(filter) {
+            true => TableProviderFilterPushDown::Exact,
+            false => TableProviderFilterPushDown::Inexact,
+        };
+        Ok(filters.iter().map(support).collect())
+    }
+
+    fn statistics(&self) -> Option<Statistics> {
+        Some(self.0.statistics.get_or_init(|| self.estimate_statistics()).clone())
+    }
+
+    async fn scan(
+        &self,
+        state: &dyn Session,
+        projection: Option<&Vec<usize>>,
+        filters: &[Expr],
+        limit: Option<usize>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let positions = self.prune(state, filters)?;
+        let mut filters = filters.to_vec();
+        filters.retain(|filter| !self.is_partition_filter(filter));
+        let (table, row_limit) = (self.clone(), limit.filter(|_| filters.is_empty()));
+        let opened = tokio::task::spawn_blocking(move || {
+            let mut opened = None;
+            (table.0.run_untimed)(&mut || {
+                opened = Some(table.open_for_scan(&positions, row_limit))
+            });
+            opened
+        });
+        let failed = || Error::internal("the task that opens data files failed");
+        let dataset = opened.await.ok().flatten().ok_or_else(failed)??;
+        // The dataset has its partition columns last.
+        let all: Vec<usize> = (0..self.0.schema.fields().len()).collect();
+        let names = projection.unwrap_or(&all).iter().map(|idx| self.0.schema.field(*idx).name());
+        let projection =
+            names.map(|name| dataset.schema.index_of(name)).collect::<Result<_, _>>()?;
+        DatasetTable::new(Arc::new(dataset)).scan(state, Some(&projection), &filters, limit).await
+    }
+}

@@ -1,0 +1,215 @@
+//! A Parquet file as a table format sees it: with the table's column names and without its
+//! deleted rows.
+//!
+//! The names are replaced in the footer, so statistics, pruning and both decoders need not know
+//! about column mapping. The view is part of [`FileLayout::reading_key`], so caches tell a file
+//! with a deletion vector from the same file without it.
+
+use std::hash::Hash;
+use std::sync::Arc;
+
+use datafusion::datasource::physical_plan::parquet::{ParquetAccessPlan, RowGroupAccess};
+use parquet::arrow::arrow_reader::RowSelection;
+use parquet::basic::Repetition;
+use parquet::errors::{ParquetError, Result as ParquetResult};
+use parquet::file::metadata::{FileMetaData, ParquetMetaData, ParquetMetaDataBuilder};
+use parquet::schema::types::{SchemaDescPtr, SchemaDescriptor, Type, TypePtr};
+use serde::{Deserialize, Serialize};
+
+use super::metadata::{arrow_schema, catch_decoder_errors};
+use super::{ParquetLayout, viewed};
+use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::formats::{FileColumn, FileLayout, FormatDetails, Found};
+use crate::storage::column_mapping::{ColumnMapping, MappedField, StoredAs};
+
+/// What the log of a table says about one of its files.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct TableView {
+    pub mapping: Option<Arc<ColumnMapping>>,
+    /// The positions of the deleted rows, in ascending order.
+    pub deleted_rows: Vec<u64>,
+}
+
+impl TableView {
+    /// The layout of the file `name` in the table.
+    pub(crate) fn apply(self: Arc<Self>, layout: &FileLayout, name: &str) -> Result<FileLayout> {
+        let invalid = |message: &str| {
+            Error::data(message).with_code(ErrorCode::BadFileFormat).at(Place::file(name))
+        };
+        let stored =
+            layout.parquet().ok_or_else(|| invalid("a data file is not a Parquet file"))?;
+        if self.deleted_rows.last().is_some_and(|row| *row >= stored.row_count()) {
+            return Err(invalid("the deletion vector names a row that the file does not have"));
+        }
+        let mut viewed_layout = ParquetLayout { range_index: None, ..stored.clone() };
+        if let Some(mapping) = &self.mapping {
+            catch_decoder_errors(name, || viewed_layout.rename_columns(mapping))?;
+        }
+        viewed_layout.view = Some(self);
+        let columns = viewed_layout.schema.fields().iter().map(|field| FileColumn {
+            name: field.name().clone(),
+            found: Found::Typed(viewed(field.data_type())),
+        });
+        Ok(FileLayout {
+            format: layout.format,
+            compression: layout.compression,
+            columns: columns.collect(),
+            details: FormatDetails::Parquet(viewed_layout),
+            notes: Vec::new(),
+        })
+    }
+
+    /// Identifies the view in the keys of caches.
+    pub(crate) fn key(&self) -> String {
+        let hash = |seed| {
+            let mut hasher = twox_hash::XxHash64::with_seed(seed);
+            self.hash(&mut hasher);
+            std::hash::Hasher::finish(&hasher)
+        };
+        format!("{:016x}{:016x}", hash(0), hash(1))
+    }
+}
+
+impl ParquetLayout {
+    pub(crate) fn deleted_rows(&self) -> &[u64] {
+        self.view.as_ref().map_or(&[], |view| &view.deleted_rows)
+    }
+
+    /// The plan that skips the deleted rows, if there are any. Every scan of the file must use it.
+    pub(crate) fn access_plan(&self) -> Option<ParquetAccessPlan> {
+        let mut rest = Some(self.deleted_rows()).filter(|rows| !rows.is_empty())?;
+        let mut first_row = 0;
+        let groups = self.metadata.row_groups().iter().map(|group| {
+            let (start, row_count) = (first_row, group.num_rows().unsigned_abs());
+            first_row += row_count;
+            let deleted;
+            (deleted, rest) = rest.split_at(rest.partition_point(|row| *row < first_row));
+            if deleted.is_empty() {
+                return RowGroupAccess::Scan;
+            }
+            if deleted.len() as u64 == row_count {
+                return RowGroupAccess::Skip;
+            }
+            let mut next = 0;
+            let ends = deleted.iter().map(|row| (row - start) as usize).chain([row_count as usize]);
+            let kept = ends.map(|end| std::mem::replace(&mut next, end + 1)..end);
+            RowGroupAccess::Selection(RowSelection::from_consecutive_ranges(
+                kept,
+                row_count as usize,
+            ))
+        });
+        Some(ParquetAccessPlan::new(groups.collect()))
+    }
+
+    fn rename_columns(&mut self, mapping: &ColumnMapping) -> ParquetResult<()> {
+        let root = self.metadata.file_metadata().schema_descr().root_schema_ptr();
+        let schema = Arc::new(SchemaDescriptor::new(rename(&root, root.name(), mapping)?));
+        let is_shared = Arc::ptr_eq(&self.metadata, &self.sanitized);
+        self.metadata = with_schema(&self.metadata, &schema);
+        self.sanitized = match is_shared {
+            true => Arc::clone(&self.metadata),
+            false => with_schema(&self.sanitized, &schema),
+        };
+        self.schema = arrow_schema(self.metadata.file_metadata())?;
+        Ok(())
+    }
+}
+
+/// The key-value metadata is dropped, because it may hold an Arrow schema with the stored names.
+fn with_schema(metadata: &ParquetMetaData, schema: &SchemaDescPtr) -> Arc<ParquetMetaData> {
+    let file = metadata.file_metadata();
+    let (writer, orders) = (file.created_by().map(str::to_string), file.column_orders().cloned());
+    let renamed = FileMetaData::new(
+        file.version(),
+        file.num_rows(),
+        writer,
+        None,
+        Arc::clone(schema),
+        orders,
+    );
+    Arc::new(
+        ParquetMetaDataBuilder::new(renamed).set_row_groups(metadata.row_groups().to_vec()).build(),
+    )
+}
+
+/// A node of a Parquet schema under a new name, with the names of the table for the fields in it.
+fn rename(node: &TypePtr, name: &str, mapping: &ColumnMapping) -> ParquetResult<TypePtr> {
+    let children = if node.is_group() { node.get_fields() } else { &[] };
+    let is_repeated = |node: &Type| {
+        let info = node.get_basic_info();
+        info.has_repetition() && info.repetition() == Repetition::REPEATED
+    };
+    let keep_name = |node: &TypePtr, mapping| rename(node, node.name(), mapping);
+    let children = match (mapping, children) {
+        (ColumnMapping::Struct(fields), _) => rename_fields(children, fields)?,
+        (ColumnMapping::List(item), [list]) if is_repeated(list) && list.is_group() => {
+            // In the two-level layout of older writers, the repeated group is itself the item.
+            let is_item = list.name() == "array" || list.name() == format!("{}_tuple", node.name());
+            match list.get_fields() {
+                [only] if !is_item => {
+                    vec![rebuild(list, list.name(), vec![keep_name(only, item)?])?]
+                }
+                _ => vec![rename(list, "array", item)?],
+            }
+        }
+        // A repeated field without an annotation is a list of itself.
+        (ColumnMapping::List(item), _) if is_repeated(node) => return rename(node, name, item),
+        (ColumnMapping::Map(parts), [entries]) if entries.is_group() => {
+            let pair = entries.get_fields().iter().zip(parts.iter());
+            let pair = pair.map(|(part, mapping)| keep_name(part, mapping));
+            vec![rebuild(entries, entries.name(), pair.collect::<ParquetResult<_>>()?)?]
+        }
+        _ => children.to_vec(),
+    };
+    rebuild(node, name, children)
+}
+
+fn rename_fields(stored: &[TypePtr], fields: &[MappedField]) -> ParquetResult<Vec<TypePtr>> {
+    let id = |node: &Type| node.get_basic_info().has_id().then(|| node.get_basic_info().id());
+    let needs_ids = fields.iter().any(|field| matches!(field.stored_as, StoredAs::FieldId(_)));
+    if needs_ids && !stored.is_empty() && stored.iter().all(|node| id(node).is_none()) {
+        let message = "the table maps its columns by field id, but the file has no field ids";
+        return Err(ParquetError::General(message.into()));
+    }
+    let renamed = stored.iter().enumerate().map(|(idx, node)| {
+        let field = fields.iter().find(|field| match &field.stored_as {
+            StoredAs::Name(name) => name == node.name(),
+            StoredAs::FieldId(wanted) => id(node).map(i64::from) == Some(*wanted),
+        });
+        match field {
+            Some(field) => rename(node, &field.name, &field.mapping),
+            // A dropped column must not be taken for a new one of the same name.
+            None => rename(node, &format!("__swath_dropped_{idx}"), &ColumnMapping::Scalar),
+        }
+    });
+    renamed.collect()
+}
+
+/// A copy of a node with another name and, if it is a group, other children.
+fn rebuild(node: &Type, name: &str, children: Vec<TypePtr>) -> ParquetResult<TypePtr> {
+    let info = node.get_basic_info();
+    let logical_type = info.logical_type_ref().cloned();
+    let rebuilt = match node {
+        Type::PrimitiveType { physical_type, type_length, scale, precision, .. } => {
+            Type::primitive_type_builder(name, *physical_type)
+                .with_repetition(info.repetition())
+                .with_converted_type(info.converted_type())
+                .with_logical_type(logical_type)
+                .with_length(*type_length)
+                .with_precision(*precision)
+                .with_scale(*scale)
+                .build()
+        }
+        Type::GroupType { .. } => {
+            let mut group = Type::group_type_builder(name)
+                .with_converted_type(info.converted_type())
+                .with_logical_type(logical_type)
+                .with_fields(children);
+            if info.has_repetition() {
+                group = group.with_repetition(info.repetition());
+            }
+            group.build()
+        }
+    };
+    rebuilt.map(Arc::new)
+}

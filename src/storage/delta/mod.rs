@@ -1,0 +1,210 @@
+//! Delta Lake logs, through `delta_kernel`.
+//!
+//! ```text
+//! io        the files of a log, through the sandbox and our object stores
+//! engine    their JSON and Parquet encodings
+//! version   the columns and data files of one version
+//! history   the list of commits
+//! ```
+//!
+//! The API of the kernel changes often, so only this module names it. All calls block.
+
+mod engine;
+mod history;
+mod io;
+mod version;
+
+use std::hash::{Hash, Hasher};
+use std::path::Path;
+
+use delta_kernel::history_manager::error::LogHistoryError;
+use delta_kernel::history_manager::{HistoryCommitType, latest_version_as_of};
+use delta_kernel::{Engine, FileMeta, KernelError, Snapshot, SnapshotRef};
+use url::Url;
+
+use self::engine::LogEngine;
+pub(crate) use self::io::FileLocation;
+use self::io::Storage;
+pub(crate) use self::version::{DataFile, TableColumn, TableVersion};
+use super::object_store::{self, Objects};
+use super::sandbox::Sandbox;
+use super::table_format::TableFormat;
+use crate::common::error::{Error, ErrorCode, Place, Result};
+
+/// The log of a Delta Lake table, which need not exist yet.
+#[derive(Debug, Clone)]
+pub(crate) struct DeltaLog {
+    /// The location of the table, as messages show it.
+    name: String,
+    /// The root directory, with a trailing slash.
+    url: Url,
+    engine: LogEngine,
+}
+
+impl DeltaLog {
+    /// `location` is a local path, with `~` resolved, or the URL of a directory in an object store.
+    pub(crate) fn new(location: &str, objects: &Objects, sandbox: &Sandbox) -> Result<Self> {
+        let name = object_store::shown(location);
+        let invalid = || {
+            Error::sql("invalid location of a Delta Lake table")
+                .with_code(ErrorCode::InvalidParameterValue)
+                .at(Place::file(&name))
+        };
+        let url = if object_store::is_url(location) {
+            let (bucket, key) = object_store::bucket_and_key(location)?;
+            let mut url = Url::parse(&format!("{bucket}/")).map_err(|_| invalid())?;
+            let segments = key.split('/').filter(|segment| !segment.is_empty()).chain([""]);
+            url.path_segments_mut().map_err(|()| invalid())?.pop_if_empty().extend(segments);
+            url
+        } else {
+            sandbox.check(Path::new(location))?;
+            // URLs resolve `..` without regard to symbolic links.
+            let path = super::sandbox::without_links(Path::new(location)).ok_or_else(invalid)?;
+            Url::from_directory_path(path).map_err(|()| invalid())?
+        };
+        let engine = LogEngine::new(Storage { objects: objects.clone(), sandbox: sandbox.clone() });
+        Ok(DeltaLog { name, url, engine })
+    }
+
+    /// The log at a location, if that is the root of a table. A directory that may not be listed is
+    /// not one.
+    pub(crate) fn find(
+        location: &str,
+        objects: &Objects,
+        sandbox: &Sandbox,
+    ) -> Result<Option<Self>> {
+        let exists = if object_store::is_web(location) {
+            false
+        } else if object_store::is_url(location) {
+            let (_, key) = object_store::bucket_and_key(location)?;
+            let log =
+                format!("{}/{}", key.trim_end_matches('/'), TableFormat::Delta.log_directory());
+            let listed =
+                objects.probe_prefixes(location, &[log.trim_start_matches('/').into()], 1)?;
+            listed.iter().any(|names| !names.is_empty())
+        } else {
+            TableFormat::Delta.is_root(Path::new(location), sandbox)
+        };
+        exists.then(|| DeltaLog::new(location, objects, sandbox)).transpose()
+    }
+
+    /// The location of the table, as messages show it.
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(crate) fn url(&self) -> &Url {
+        &self.url
+    }
+
+    pub(crate) fn engine(&self) -> &dyn Engine {
+        &self.engine
+    }
+
+    /// The kernel's snapshot of a version, or of the latest one.
+    pub(crate) fn snapshot(&self, version: Option<u64>) -> Result<SnapshotRef> {
+        let mut builder = Snapshot::builder_for(self.url.as_str());
+        if let Some(version) = version {
+            builder = builder.at_version(version);
+        }
+        builder.build(self.engine()).map_err(|error| match version {
+            Some(version) => self.explain_missing(version).unwrap_or_else(|| self.error(error)),
+            None => self.error(error),
+        })
+    }
+
+    /// The error for a version that the log does not contain; `None` if it does.
+    fn explain_missing(&self, version: u64) -> Option<Error> {
+        let commits = self.list_commits().ok()?;
+        let (oldest, latest) = (commits.first()?.0, commits.last()?.0);
+        let message = if version > latest {
+            format!("version {version} does not exist; the latest version is {latest}")
+        } else if version < oldest {
+            format!("version {version} was removed from the log; the oldest commit is {oldest}")
+        } else {
+            return None;
+        };
+        Some(self.time_travel_error(message))
+    }
+
+    /// The version that was current at a time, in milliseconds since 1970.
+    pub(crate) fn version_at(&self, timestamp_ms: i64) -> Result<u64> {
+        let latest = self.snapshot(None)?;
+        let kind = HistoryCommitType::Recreatable;
+        match latest_version_as_of(&latest, self.engine(), timestamp_ms, kind) {
+            Ok(commit) => Ok(commit.version),
+            Err(KernelError::LogHistory(error))
+                if matches!(*error, LogHistoryError::TimestampOutOfRange { .. }) =>
+            {
+                Err(self.time_travel_error("the table has no version as old as `timestamp`".into()))
+            }
+            Err(error) => Err(self.error(error)),
+        }
+    }
+
+    fn time_travel_error(&self, message: String) -> Error {
+        let table = crate::common::units::quote_literal(&self.name);
+        Error::sql(message)
+            .with_code(ErrorCode::InvalidParameterValue)
+            .at(Place::file(&self.name))
+            .hint(format!("to list the versions: FROM history({table})"))
+    }
+
+    /// The commit files with their versions, oldest first.
+    fn list_commits(&self) -> Result<Vec<(u64, FileMeta)>> {
+        let list = || -> Result<Vec<FileMeta>, KernelError> {
+            let directory = self.url.join(&format!("{}/", TableFormat::Delta.log_directory()))?;
+            self.engine.storage_handler().list_from(&directory)?.collect()
+        };
+        let files: Vec<FileMeta> = list().map_err(|error| self.error(error))?;
+        let numbered = |file: FileMeta| {
+            Some((commit_version(file.location.path().rsplit('/').next()?)?, file))
+        };
+        Ok(files.into_iter().filter_map(numbered).collect())
+    }
+
+    /// Hashes the last commit, which changes whenever the table does.
+    pub(crate) fn hash_state(&self, hasher: &mut impl Hasher) -> Result<()> {
+        let last = self.list_commits()?.pop();
+        last.map(|(version, file)| (version, file.size, file.last_modified)).hash(hasher);
+        Ok(())
+    }
+
+    /// Converts an error of the kernel.
+    pub(crate) fn error(&self, error: KernelError) -> Error {
+        let (code, message) = match error {
+            KernelError::Backtraced { source, .. } => return self.error(*source),
+            KernelError::GenericError { source } => match source.downcast::<Error>() {
+                Ok(own) => return *own,
+                Err(other) => {
+                    (ErrorCode::BadFileFormat, format!("invalid Delta Lake log: {other}"))
+                }
+            },
+            KernelError::Unsupported(reason) => {
+                (ErrorCode::FeatureNotSupported, format!("unsupported Delta Lake table: {reason}"))
+            }
+            KernelError::EmptyLog => {
+                (ErrorCode::UndefinedFile, "the Delta Lake log has no commits".to_string())
+            }
+            KernelError::FileNotFound(file) => (
+                ErrorCode::UndefinedFile,
+                format!("the Delta Lake log needs a missing file: {file}"),
+            ),
+            KernelError::MissingVersion(version) => (
+                ErrorCode::BadFileFormat,
+                format!("invalid Delta Lake log: version {version} is missing"),
+            ),
+            KernelError::Generic(reason) => {
+                (ErrorCode::BadFileFormat, format!("invalid Delta Lake log: {reason}"))
+            }
+            other => (ErrorCode::BadFileFormat, format!("invalid Delta Lake log: {other}")),
+        };
+        Error::data(message).with_code(code).at(Place::file(&self.name))
+    }
+}
+
+/// The version of a commit file, from its name.
+fn commit_version(name: &str) -> Option<u64> {
+    let digits = name.strip_suffix(".json").filter(|digits| digits.len() == 20)?;
+    digits.bytes().all(|byte| byte.is_ascii_digit()).then(|| digits.parse().ok())?
+}

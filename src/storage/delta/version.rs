@@ -1,0 +1,291 @@
+//! One version of a Delta Lake table: its columns and its data files, without the kernel's types.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, AsArray};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
+use datafusion::scalar::ScalarValue;
+use delta_kernel::engine::arrow_data::EngineDataArrowExt;
+use delta_kernel::scan::state::{DvInfo, ScanFile};
+use delta_kernel::schema::{DataType as DeltaType, PrimitiveType, StructField, StructType};
+use delta_kernel::table_features::ColumnMappingMode;
+use delta_kernel::{KernelError, KernelResult, SnapshotRef};
+
+use super::{DeltaLog, FileLocation};
+use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::storage::column_mapping::{ColumnMapping, MappedField, StoredAs};
+
+/// The schema of a table at one version.
+#[derive(Debug)]
+pub(crate) struct TableVersion {
+    log: DeltaLog,
+    snapshot: SnapshotRef,
+    /// In the order of the schema, partition columns included.
+    pub columns: Vec<TableColumn>,
+    /// The positions of the partition columns in `columns`.
+    pub partition_columns: Vec<usize>,
+    /// `None` if data files use the names of the table.
+    pub mapping: Option<Arc<ColumnMapping>>,
+}
+
+#[derive(Debug)]
+pub(crate) struct TableColumn {
+    pub name: String,
+    /// Its name in the statistics and partition values of the log.
+    pub physical_name: String,
+    pub data_type: DataType,
+    delta_type: DeltaType,
+}
+
+/// A data file that belongs to a version.
+#[derive(Debug)]
+pub(crate) struct DataFile {
+    /// As the log has it: a URL, or a percent-encoded path below the table.
+    pub path: String,
+    pub len_bytes: u64,
+    /// One value for each partition column.
+    pub partition_values: Vec<ScalarValue>,
+    /// The statistics as a JSON object.
+    pub statistics: Option<String>,
+    /// The number of rows, deleted ones included, if the log has it.
+    pub stored_row_count: Option<u64>,
+    pub deleted_row_count: u64,
+    deletion_vector: DvInfo,
+}
+
+impl DeltaLog {
+    /// Reads a version, or the latest one. Instants get the time zone `zone`.
+    pub(crate) fn table_version(
+        &self,
+        version: Option<u64>,
+        zone: &Arc<str>,
+    ) -> Result<TableVersion> {
+        TableVersion::new(self, self.snapshot(version)?, zone)
+    }
+}
+
+impl TableVersion {
+    pub(crate) fn new(log: &DeltaLog, snapshot: SnapshotRef, zone: &Arc<str>) -> Result<Self> {
+        let (schema, configuration) = (snapshot.schema(), snapshot.table_configuration());
+        let mode = configuration.column_mapping_mode();
+        let column = |field: &StructField| {
+            let data_type = arrow_type(field.data_type(), zone).map_err(|feature| {
+                let name = field.name();
+                Error::data(format!(
+                    "column `{name}` needs the unsupported Delta Lake feature {feature}"
+                ))
+                .with_code(ErrorCode::FeatureNotSupported)
+                .at(Place::file(log.name()))
+            })?;
+            Ok(TableColumn {
+                name: field.name().clone(),
+                physical_name: field.physical_name(mode).to_string(),
+                data_type,
+                delta_type: field.data_type().clone(),
+            })
+        };
+        let columns = schema.fields().map(column).collect::<Result<Vec<_>>>()?;
+        let position = |name: &String| {
+            let missing =
+                || KernelError::generic(format!("partition column `{name}` does not exist"));
+            let found = columns.iter().position(|column| column.name.eq_ignore_ascii_case(name));
+            found.ok_or_else(|| log.error(missing()))
+        };
+        let partition_columns = configuration
+            .logical_partition_columns()
+            .iter()
+            .map(position)
+            .collect::<Result<_>>()?;
+        let mapping =
+            (mode != ColumnMappingMode::None).then(|| Arc::new(map_struct(&schema, mode)));
+        Ok(TableVersion { log: log.clone(), snapshot, columns, partition_columns, mapping })
+    }
+
+    pub(crate) fn log(&self) -> &DeltaLog {
+        &self.log
+    }
+
+    pub(crate) fn number(&self) -> u64 {
+        self.snapshot.version()
+    }
+
+    /// Replays the log. The files are in the order in which they were written.
+    pub(crate) fn data_files(&self) -> Result<Vec<DataFile>> {
+        let mut added = self.replay().map_err(|error| self.log.error(error))?;
+        added.sort_by(|(a, _), (b, _)| {
+            (a.modification_time, &a.path).cmp(&(b.modification_time, &b.path))
+        });
+        let mut parsed = HashMap::new();
+        let files = added.into_iter().map(|(file, statistics)| {
+            let partition_values = self.partition_columns.iter().map(|&idx| {
+                let column = &self.columns[idx];
+                let text = file.partition_values.get(&column.physical_name);
+                let key = (idx, text.cloned().unwrap_or_default());
+                if !parsed.contains_key(&key) {
+                    parsed.insert(key.clone(), column.parse_partition_value(&key.1)?);
+                }
+                Ok(parsed[&key].clone())
+            });
+            Ok(DataFile {
+                partition_values: partition_values.collect::<KernelResult<_>>()?,
+                path: file.path,
+                len_bytes: u64::try_from(file.size).unwrap_or(0),
+                statistics,
+                stored_row_count: file.stats.map(|stats| stats.num_records),
+                deleted_row_count: file.dv_info.cardinality()?.unwrap_or(0),
+                deletion_vector: file.dv_info,
+            })
+        });
+        files.collect::<KernelResult<_>>().map_err(|error| self.log.error(error))
+    }
+
+    /// The files that were added and not removed, each with its statistics.
+    fn replay(&self) -> KernelResult<Vec<(ScanFile, Option<String>)>> {
+        let scan = Arc::clone(&self.snapshot).scan_builder().without_row_transforms().build()?;
+        let mut added = Vec::new();
+        for metadata in scan.scan_metadata(self.log.engine())? {
+            let metadata = metadata?;
+            let files = metadata.visit_scan_files(Vec::new(), |files, file| files.push(file))?;
+            let batch = metadata.scan_files.apply_selection_vector()?.try_into_record_batch()?;
+            let statistics = batch.column_by_name("stats").and_then(|it| it.as_string_opt::<i32>());
+            let statistics = statistics.filter(|statistics| statistics.len() == files.len());
+            added.extend(files.into_iter().enumerate().map(|(row, file)| {
+                let known = statistics.filter(|statistics| statistics.is_valid(row));
+                (file, known.map(|statistics| statistics.value(row).to_string()))
+            }));
+        }
+        Ok(added)
+    }
+
+    /// Where a data file is, and the name by which the user knows it.
+    pub(crate) fn locate(&self, file: &DataFile) -> Result<(FileLocation, String)> {
+        let root = self.log.url();
+        let url = root.join(&file.path).map_err(|error| self.log.error(error.into()))?;
+        let location = FileLocation::from_url(&url)?;
+        let name = match (url.as_str().strip_prefix(root.as_str()), &location) {
+            (Some(relative), _) => {
+                let relative = percent_encoding::percent_decode_str(relative).decode_utf8_lossy();
+                format!("{}/{relative}", self.log.name().trim_end_matches('/'))
+            }
+            (None, FileLocation::Local(path)) => path.display().to_string(),
+            (None, FileLocation::Object(url)) => url.clone(),
+        };
+        if url.scheme() == "file" && root.scheme() != "file" {
+            return Err(Error::data(format!(
+                "the log of a remote table names the local file {name}"
+            ))
+            .with_code(ErrorCode::BadFileFormat)
+            .at(Place::file(self.log.name())));
+        }
+        Ok((location, name))
+    }
+
+    /// The positions of the deleted rows of a file, in ascending order.
+    pub(crate) fn deleted_rows(&self, file: &DataFile) -> Result<Vec<u64>> {
+        let rows = file.deletion_vector.get_row_indexes(self.log.engine(), self.log.url());
+        let rows = rows.map_err(|error| self.log.error(error))?.unwrap_or_default();
+        if rows.len() as u64 != file.deleted_row_count {
+            let (path, found, declared) = (&file.path, rows.len(), file.deleted_row_count);
+            return Err(self.log.error(KernelError::generic(format!(
+                "the deletion vector of {path} has {found} rows instead of {declared}"
+            ))));
+        }
+        Ok(rows)
+    }
+}
+
+impl TableColumn {
+    /// An empty string is NULL.
+    fn parse_partition_value(&self, text: &str) -> KernelResult<ScalarValue> {
+        let DeltaType::Primitive(primitive) = &self.delta_type else {
+            return Err(KernelError::generic(format!(
+                "partition column `{}` is nested",
+                self.name
+            )));
+        };
+        let array = cast(&primitive.parse_scalar(text)?.to_array(1)?, &self.data_type)?;
+        ScalarValue::try_from_array(&array, 0).map_err(KernelError::generic)
+    }
+}
+
+/// The type of a column. The error is the name of a feature that is not supported.
+fn arrow_type(delta_type: &DeltaType, zone: &Arc<str>) -> Result<DataType, &'static str> {
+    Ok(match nested_arrow_type(delta_type, zone)? {
+        DataType::Utf8 => DataType::Utf8View,
+        DataType::Binary => DataType::BinaryView,
+        other => other,
+    })
+}
+
+fn nested_arrow_type(delta_type: &DeltaType, zone: &Arc<str>) -> Result<DataType, &'static str> {
+    let field = |name: &str, delta_type: &DeltaType| {
+        nested_arrow_type(delta_type, zone).map(|data_type| Field::new(name, data_type, true))
+    };
+    let primitive = match delta_type {
+        DeltaType::Primitive(primitive) => primitive,
+        DeltaType::Array(array) => {
+            return Ok(DataType::List(Arc::new(field("item", &array.element_type)?)));
+        }
+        DeltaType::Struct(fields) => {
+            let fields = fields.fields().map(|it| field(it.name(), it.data_type()));
+            return Ok(DataType::Struct(fields.collect::<Result<_, _>>()?));
+        }
+        DeltaType::Map(map) => {
+            let key = field("key", &map.key_type)?.with_nullable(false);
+            let entries =
+                Field::new_struct("entries", vec![key, field("value", &map.value_type)?], false);
+            return Ok(DataType::Map(Arc::new(entries), false));
+        }
+        DeltaType::Variant(_) => return Err("variantType"),
+    };
+    Ok(match primitive {
+        PrimitiveType::String => DataType::Utf8,
+        PrimitiveType::Long => DataType::Int64,
+        PrimitiveType::Integer => DataType::Int32,
+        PrimitiveType::Short => DataType::Int16,
+        PrimitiveType::Byte => DataType::Int8,
+        PrimitiveType::Float => DataType::Float32,
+        PrimitiveType::Double => DataType::Float64,
+        PrimitiveType::Boolean => DataType::Boolean,
+        PrimitiveType::Binary => DataType::Binary,
+        PrimitiveType::Date => DataType::Date32,
+        PrimitiveType::Timestamp => {
+            DataType::Timestamp(TimeUnit::Microsecond, Some(Arc::clone(zone)))
+        }
+        PrimitiveType::TimestampNtz => DataType::Timestamp(TimeUnit::Microsecond, None),
+        PrimitiveType::Void => DataType::Null,
+        PrimitiveType::Decimal(decimal) => {
+            DataType::Decimal128(decimal.precision(), decimal.scale().cast_signed())
+        }
+        PrimitiveType::IntervalYearMonth | PrimitiveType::IntervalDayTime => {
+            return Err("interval types");
+        }
+    })
+}
+
+fn map_struct(fields: &StructType, mode: ColumnMappingMode) -> ColumnMapping {
+    let mapped = fields.fields().map(|field| MappedField {
+        name: field.name().clone(),
+        stored_as: match field.column_mapping_id().filter(|_| mode == ColumnMappingMode::Id) {
+            Some(id) => StoredAs::FieldId(id),
+            None => StoredAs::Name(field.physical_name(mode).to_string()),
+        },
+        mapping: map_type(field.data_type(), mode),
+    });
+    ColumnMapping::Struct(mapped.collect())
+}
+
+fn map_type(delta_type: &DeltaType, mode: ColumnMappingMode) -> ColumnMapping {
+    match delta_type {
+        DeltaType::Struct(fields) => map_struct(fields, mode),
+        DeltaType::Array(array) => {
+            ColumnMapping::List(Box::new(map_type(&array.element_type, mode)))
+        }
+        DeltaType::Map(map) => ColumnMapping::Map(Box::new(
+            [&map.key_type, &map.value_type].map(|it| map_type(it, mode)),
+        )),
+        _ => ColumnMapping::Scalar,
+    }
+}
