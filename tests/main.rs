@@ -17,6 +17,8 @@ mod compact;
 mod csv_shape;
 /// Reading Delta Lake tables.
 mod delta_read;
+/// Writes to local Delta tables.
+mod delta_writes;
 mod diagnostics;
 mod docs;
 /// The same rows give the same table however they are split into files, and wherever those are.
@@ -62,6 +64,8 @@ mod slt;
 mod spreadsheets;
 /// Credentials, retries and web servers, against scripted servers.
 mod store_client;
+/// Multi-file writes to an object store, with faults and races.
+mod store_writes;
 /// Plain reads and writes of Delta Lake, Iceberg and Hudi tables are refused.
 mod table_formats;
 /// Files that change, break or are truncated while they are read.

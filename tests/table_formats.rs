@@ -23,7 +23,7 @@ fn lake(files: &[&str]) -> tempfile::TempDir {
 }
 
 /// Every entry below a directory, with the contents of the files.
-fn contents(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+pub(crate) fn contents(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut found = BTreeMap::new();
     for entry in fs::read_dir(directory).expect("listed") {
         let entry = entry.expect("an entry");
@@ -53,21 +53,22 @@ fn copy(target: &str) -> String {
 }
 
 #[test]
-fn every_kind_of_write_into_a_table_is_refused() {
+fn every_kind_of_plain_write_into_a_table_is_refused() {
     let dir = lake(&[FORMATS[0].1]);
     let check = |args: &[&str]| check(dir.path(), args, Some("is part of the Delta Lake table"));
     for target in [
-        "'lake/t' (PARTITION_BY (k))",
-        "'lake/t' (PARTITION_BY (k), APPEND)",
-        "'lake/t' (PARTITION_BY (k), REPLACE_PARTITIONS)",
-        "'lake/t' (OVERWRITE)",
+        "'lake/t' (FORMAT csv, PARTITION_BY (k))",
+        "'lake/t' (FORMAT csv, PARTITION_BY (k), APPEND)",
+        "'lake/t' (FORMAT csv, PARTITION_BY (k), REPLACE_PARTITIONS)",
+        "'lake/t' (FORMAT csv, OVERWRITE)",
+        "'lake/t/inner' (FORMAT delta)",
         "'lake/t/k=1/a.csv'",
         "'lake/t/new/deeper/'",
         "'missing/../lake/t/new/'",
     ] {
         check(&[&copy(target)]);
     }
-    check(&["INSERT INTO 'lake/t' VALUES (2, 1)"]);
+    check(&["INSERT INTO 'lake/t/k=1' VALUES (2)"]);
     check(&["CREATE TABLE 'lake/t/b.csv' AS SELECT 2 AS n"]);
     check(&["SELECT 2 AS n", "-o", "lake/t/k=1/a.csv"]);
     check(&["convert", "lake/t/k=1/a.csv", "lake/t/k=1/a.parquet"]);

@@ -124,11 +124,7 @@ impl OutputFile {
         if target.to_str().is_some_and(object_store::is_url) {
             Objects::check_writable(&target.to_string_lossy())?;
             check_outside_table(target, objects, roots)?;
-            let stage = NamedTempFile::new_in(objects.temp_dir()).map_err(fail)?;
-            let file = stage.as_file().try_clone().map_err(fail)?;
-            let compressor = Arc::new(Mutex::new(Compressor::new(file, target).map_err(fail)?));
-            let stage = Stage::Upload { file: stage, objects: objects.clone(), may_replace: true };
-            return Ok(OutputFile { target: target.to_path_buf(), stage, compressor });
+            return OutputFile::upload(target, objects);
         }
         if let Some(stdout) = stdout_of(target) {
             return OutputFile::direct(target, stdout);
@@ -179,6 +175,16 @@ impl OutputFile {
         let file = stage.as_file().try_clone().map_err(fail)?;
         let compressor = Arc::new(Mutex::new(Compressor::new(file, &target).map_err(fail)?));
         Ok(OutputFile { target, stage: Stage::Beside(stage, place), compressor })
+    }
+
+    /// Starts a temporary file that is uploaded to the URL `target` when it is published.
+    pub(super) fn upload(target: &Path, objects: &Objects) -> Result<Self> {
+        let fail = |error: io::Error| Error::cannot_write(target, &error);
+        let stage = NamedTempFile::new_in(objects.temp_dir()).map_err(fail)?;
+        let file = stage.as_file().try_clone().map_err(fail)?;
+        let compressor = Arc::new(Mutex::new(Compressor::new(file, target).map_err(fail)?));
+        let stage = Stage::Upload { file: stage, objects: objects.clone(), may_replace: true };
+        Ok(OutputFile { target: target.to_path_buf(), stage, compressor })
     }
 
     /// Says whether it may take the place of a file that is there when it is published, as it does by default.

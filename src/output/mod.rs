@@ -6,6 +6,9 @@
 mod atomic_file;
 pub(crate) mod commit;
 mod csv;
+#[cfg(feature = "delta")]
+pub(crate) mod delta;
+mod destination;
 mod digits;
 mod format;
 mod fs_ops;
@@ -24,6 +27,7 @@ mod partition_buffer;
 pub(crate) mod partition_names;
 mod partitioned_writer;
 mod scalar_text;
+mod store_directory;
 mod table;
 pub(crate) mod value;
 #[cfg(feature = "excel")]
@@ -42,3 +46,4 @@ pub(crate) use parquet_concat::{ParquetConcat, StoredRowGroup};
 pub(crate) use parquet_types::has_nanoseconds;
 pub(crate) use partition_names::{is_code, key_and_value};
 pub(crate) use partitioned_writer::{PartitionedWriteOptions, PartitionedWriter, Written};
+pub(crate) use store_directory::StoreDirectory;

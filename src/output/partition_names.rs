@@ -149,6 +149,21 @@ fn list(parent: &Path, key: &Field) -> HashMap<String, Vec<String>> {
     found
 }
 
+/// The values of `keys` in the first directories of a path, equal for all their spellings. `None`
+/// if the path does not start with these keys.
+pub(super) fn partition_id(path: &str, keys: &[Field]) -> Option<Vec<Option<String>>> {
+    let mut directories = path.split('/');
+    let value_of = |key: &Field| {
+        let (name, value) = key_and_value(directories.next()?)?;
+        let canonical = |value: String| match value.parse::<i128>() {
+            Ok(number) if value_type(key).is_integer() && !is_code(&value) => number.to_string(),
+            _ => canonical_value(&value, value_type(key)).unwrap_or(value),
+        };
+        name.eq_ignore_ascii_case(key.name()).then(|| value.map(canonical))
+    };
+    keys.iter().map(value_of).collect()
+}
+
 /// One string for all spellings of a value; `None` if only identical names are known to match.
 fn canonical_value(value: &str, data_type: &DataType) -> Option<String> {
     match data_type {

@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 
 use super::atomic_file::OutputFile;
 use super::commit::{Commit, IfExists, Version};
+use super::destination::Destination;
 use super::format::{FileOptions, OutputFormat, RowWriter};
 use super::partition_buffer::{Partition, PartitionBuffer, own_len_bytes};
 use super::partition_names::{self, ExistingPartitions};
@@ -86,8 +87,9 @@ pub(crate) struct PartitionedWriter {
 
 /// Creates and finishes the files of a commit, from any thread.
 struct Files {
-    /// The commit, and an entry for each file that it has created.
-    commit: Mutex<(Commit, Vec<Written>)>,
+    destination: Box<dyn Destination>,
+    /// An entry for each file that was created.
+    written: Mutex<Vec<Written>>,
     format: OutputFormat,
     schema: SchemaRef,
     file: FileOptions,
@@ -123,15 +125,7 @@ impl PartitionedWriter {
         schema: SchemaRef,
         keys: Vec<usize>,
     ) -> Result<Option<Self>> {
-        let is_key = |column: &usize| keys.contains(column) && !options.keeps_keys;
-        let columns: Vec<usize> =
-            (0..schema.fields().len()).filter(|column| !is_key(column)).collect();
-        if columns.is_empty() {
-            return Err(Error::sql("no columns to write: all columns are partition keys").hint(
-                "to also write the keys to the files: PARTITION_BY (..), \
-                 WRITE_PARTITION_COLUMNS",
-            ));
-        }
+        stored_columns(&schema, &keys, &options)?;
         let Some(commit) = Commit::begin(target, &options)? else {
             return Ok(None);
         };
@@ -140,6 +134,20 @@ impl PartitionedWriter {
             IfExists::ReplacePartitions => Some(ExistingPartitions::new(target, true)),
             IfExists::Error | IfExists::Overwrite => None,
         };
+        let writer = Self::new(Box::new(Mutex::new(commit)), format, file, options, schema, keys)?;
+        Ok(Some(PartitionedWriter { existing, ..writer }))
+    }
+
+    /// Starts to write to any destination. `schema` is that of the rows after it has converted them.
+    pub(super) fn new(
+        destination: Box<dyn Destination>,
+        format: OutputFormat,
+        file: FileOptions,
+        options: PartitionedWriteOptions,
+        schema: SchemaRef,
+        keys: Vec<usize>,
+    ) -> Result<Self> {
+        let columns = stored_columns(&schema, &keys, &options)?;
         let schema = match format {
             OutputFormat::Parquet => partition_names::record_varchar_keys(&schema, &keys),
             _ => schema,
@@ -147,20 +155,25 @@ impl PartitionedWriter {
         let key_types = keys.iter().map(|key| schema.field(*key).data_type().clone());
         let buffer = PartitionBuffer::new(key_types).map_err(data_error)?;
         let files = Files {
-            commit: Mutex::new((commit, Vec::new())),
+            destination,
+            written: Mutex::default(),
             format,
             schema: Arc::new(schema.project(&columns).map_err(data_error)?),
             file,
             options,
         };
         let open = BTreeMap::new();
-        Ok(Some(PartitionedWriter { files, schema, keys, existing, columns, buffer, open }))
+        Ok(PartitionedWriter { files, schema, keys, existing: None, columns, buffer, open })
     }
 
     /// # Errors
     /// When the disk fails, a value cannot be the name of a directory, or unsorted rows need too
     /// many open files.
     pub(crate) fn write(&mut self, batch: &RecordBatch) -> Result<()> {
+        if batch.num_rows() == 0 && !self.files.destination.needs_empty_file() {
+            return Ok(());
+        }
+        let batch = self.files.destination.convert(batch)?;
         let rows = batch.project(&self.columns).map_err(data_error)?;
         if self.keys.is_empty() {
             let mut only = match self.open.pop_first() {
@@ -250,12 +263,8 @@ impl PartitionedWriter {
             self.write(&RecordBatch::new_empty(Arc::clone(&self.schema)))?;
         }
         self.flush(true)?;
-        let (commit, mut written) = self.files.commit.into_inner();
-        for (written, (partition, path)) in written.iter_mut().zip(commit.paths()) {
-            written.path = path.display().to_string();
-            written.partition = partition.to_string();
-        }
-        Ok(commit.publish()?.then_some(written))
+        let mut written = self.files.written.into_inner();
+        Ok(self.files.destination.commit(&mut written)?.then_some(written))
     }
 }
 
@@ -275,9 +284,9 @@ impl Files {
 
     fn create(&self, folder: &str, options: &FileOptions) -> Result<OpenFile> {
         let (number, file) = {
-            let (commit, written) = &mut *self.commit.lock();
-            let file = commit.create(folder, &self.format.extension(options))?;
-            written.push(Written::default());
+            let mut written = self.written.lock();
+            let file = self.destination.create(folder, &self.format.extension(options))?;
+            written.push(Written { partition: folder.to_string(), ..Written::default() });
             (written.len() - 1, file)
         };
         let handle = file.handle();
@@ -303,9 +312,10 @@ impl Files {
                 let next = self.create(&partition.folder, &partition.options)?;
                 self.finish(std::mem::replace(&mut partition.file, next))?;
             }
-            let OpenFile { file, writer, row_count: written, .. } = &mut partition.file;
+            let OpenFile { number, file, writer, row_count: written, .. } = &mut partition.file;
             let slice = rows.slice(start, step.clamp(1, row_count - start));
             writer.write(&slice).map_err(|error| Error::cannot_write(file.target(), &error))?;
+            self.destination.observe(*number, &slice)?;
             *written += slice.num_rows() as u64;
         }
         Ok(())
@@ -316,13 +326,30 @@ impl Files {
         writer.finish().map_err(|error| Error::cannot_write(file.target(), &error))?;
         let len_bytes = file.check(self.format, row_count)?;
         file.publish()?;
-        self.commit.lock().1[number] = Written { row_count, len_bytes, ..Written::default() };
+        let mut written = self.written.lock();
+        (written[number].row_count, written[number].len_bytes) = (row_count, len_bytes);
         Ok(())
     }
 }
 
+/// The positions of the columns that go into files.
+fn stored_columns(
+    schema: &SchemaRef,
+    keys: &[usize],
+    options: &PartitionedWriteOptions,
+) -> Result<Vec<usize>> {
+    let is_key = |column: &usize| keys.contains(column) && !options.keeps_keys;
+    let columns: Vec<usize> = (0..schema.fields().len()).filter(|column| !is_key(column)).collect();
+    if columns.is_empty() {
+        return Err(Error::sql("no columns to write: all columns are partition keys").hint(
+            "to also write the keys to the files: PARTITION_BY (..), WRITE_PARTITION_COLUMNS",
+        ));
+    }
+    Ok(columns)
+}
+
 /// Runs a task for each item on several threads. Returns the results in order, or the first error.
-fn run<T: Send, R: Send>(
+pub(super) fn run<T: Send, R: Send>(
     items: Vec<T>,
     thread_count: usize,
     task: impl Fn(T) -> Result<R> + Sync,

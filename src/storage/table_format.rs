@@ -268,11 +268,13 @@ pub(crate) fn check_no_table_below(directory: &Path, roots: &Sandbox) -> Result<
 
 fn refusal(target: &Path, relation: &str, Table { format, root }: &Table) -> Error {
     let target = object_store::shown(&target.to_string_lossy());
+    let remedy = match format {
+        TableFormat::Delta => "write to its root: COPY ... (FORMAT delta, APPEND)".to_string(),
+        _ => format!("use a tool that supports {format}"),
+    };
     Error::usage(format!("cannot write {target}: {relation} the {format} table {root}"))
         .with_code(ErrorCode::FeatureNotSupported)
-        .hint(format!(
-            "write to another directory; to change the table, use a tool that supports {format}"
-        ))
+        .hint(format!("write to another directory; to change the table, {remedy}"))
 }
 
 /// An absolute path without links and `..`. Unlike [`fs::canonicalize`], it accepts directories

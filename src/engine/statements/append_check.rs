@@ -28,8 +28,9 @@ use crate::formats::parquet;
 use crate::formats::source_file::SourceFile;
 use crate::formats::text::parse::{DateOrder, Notation};
 use crate::functions::cast::lossless;
-use crate::output::{OutputFormat, has_nanoseconds};
+use crate::output::{OutputFormat, StoreDirectory, has_nanoseconds};
 use crate::sql::binder::tables::{Purpose, Source};
+use crate::storage::object_store::Objects;
 use crate::storage::sandbox::Sandbox;
 
 /// A column that the rows of a folder have.
@@ -42,6 +43,12 @@ pub(crate) struct DirectoryColumn {
 }
 
 impl DirectoryColumn {
+    /// A column whose type a schema declares.
+    #[cfg(feature = "delta")]
+    pub(super) fn declared(field: &Field) -> Self {
+        DirectoryColumn { field: field.clone(), is_key: false, is_guessed: false }
+    }
+
     fn name(&self) -> &String {
         self.field.name()
     }
@@ -140,7 +147,19 @@ pub(crate) fn check_keys(folder: &Path, keys: &[String], format: OutputFormat) -
     };
     let has_rows = |file: &Path| format_of(file) == Some(format) || !keys_of(file).is_empty();
     let Some(file) = first_file(folder, &has_rows) else { return Ok(()) };
-    let (there, shown) = (keys_of(&file).join(", "), folder.display());
+    check_same_keys(&folder.to_string_lossy(), &keys_of(&file), keys)
+}
+
+/// The first object with rows in a directory of a store, relative to it, and its format.
+pub(super) fn first_object(directory: &StoreDirectory) -> Option<(&str, OutputFormat)> {
+    let visible = directory.names().iter().filter(|name| !name.split('/').any(is_hidden));
+    let with_rows = visible.filter_map(|name| Some((name.as_str(), format_of(Path::new(name))?)));
+    with_rows.min_by_key(|(name, _)| !name.contains('='))
+}
+
+/// Refuses other partition keys than the `existing` ones of the target `shown`.
+pub(super) fn check_same_keys(shown: &str, existing: &[String], keys: &[String]) -> Result<()> {
+    let there = existing.join(", ");
     let error = match there.as_str() {
         _ if there.eq_ignore_ascii_case(&keys.join(", ")) => return Ok(()),
         "" => Error::sql(format!("{shown} is not partitioned")).hint("remove PARTITION_BY"),
@@ -166,12 +185,36 @@ pub(crate) fn nanosecond_types(dataset: &Dataset) -> impl Iterator<Item = DataTy
 /// Refuses columns that have no common type with those of the first Parquet file in a directory.
 /// Returns the types that must stay in nanoseconds to match that file.
 pub(crate) fn check_types(folder: &Path, given: &Schema, roots: &Sandbox) -> Result<Vec<DataType>> {
-    let mut kept = Vec::new();
     let first = first_file(folder, &|file| format_of(file) == Some(OutputFormat::Parquet));
-    let footer = first.and_then(|path| {
+    let first = first.and_then(|path| {
         let (name, found) = (path.display().to_string(), path.metadata().ok()?);
-        let file = Arc::new(SourceFile::within(roots.clone(), name, path, &found));
-        parquet::inspect(&file, Compression::None).ok()?.parquet().cloned()
+        Some(SourceFile::within(roots.clone(), name, path, &found))
+    });
+    check_file_types(folder, first, given)
+}
+
+/// The same for a directory in a store.
+pub(super) fn check_object_types(
+    url: &Path,
+    directory: &StoreDirectory,
+    given: &Schema,
+    objects: &Objects,
+) -> Result<Vec<DataType>> {
+    let first = match first_object(directory) {
+        Some((name, OutputFormat::Parquet)) => objects.find(&url.join(name).to_string_lossy())?,
+        _ => None,
+    };
+    check_file_types(url, first.map(SourceFile::object), given)
+}
+
+fn check_file_types(
+    folder: &Path,
+    file: Option<SourceFile>,
+    given: &Schema,
+) -> Result<Vec<DataType>> {
+    let mut kept = Vec::new();
+    let footer = file.and_then(|file| {
+        parquet::inspect(&Arc::new(file), Compression::None).ok()?.parquet().cloned()
     });
     for there in footer.iter().flat_map(|footer| footer.schema.fields()) {
         let same =

@@ -1,4 +1,5 @@
-//! INSERT INTO a directory: adds a file with the columns and the format of the existing ones.
+//! INSERT INTO a directory: adds a file with the columns and the format of the existing ones, or
+//! commits to a Delta table.
 
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
@@ -21,6 +22,7 @@ use crate::sql::ast::build;
 use crate::sql::binder::identifiers::{view_key, written_name};
 use crate::sql::binder::tables::Source;
 use crate::sql::parser::token_rewrite::BY_NAME;
+use crate::storage::object_store::{self, Objects};
 use crate::storage::table_format::check_outside_table;
 
 impl Session {
@@ -48,24 +50,28 @@ impl Session {
         let table = build::table(name.clone(), None, None);
         let sources = self.bind(&mut build::statement(build::select_all(table)))?;
         let [source] = &sources[..] else { return Err(internal()) };
-        // Before the directory is opened: the log of a table may not be readable as data.
-        let places = self.places();
-        for location in &source.locations {
-            if let Ok(path) = listing::resolve(location, places) {
-                check_outside_table(path.as_ref(), &places.objects, &places.roots)?;
-            }
-        }
-        let (opened, with_decimal_commas) = self.open_target(source, attempt).await?;
-        let table = opened.as_dataset().ok_or_else(internal)?;
         let [location] = &source.locations[..] else {
             return Err(
                 Error::sql("cannot insert into a list of locations").hint("name one directory")
             );
         };
-        let path = PathBuf::from(listing::resolve(location, self.places())?);
-        self.places().roots.check(&path)?;
-        let target = Target::from_dataset(path, table.dataset(), self.places())?;
+        let places = self.places();
+        let path = PathBuf::from(match object_store::is_url(location) {
+            true => Objects::check_writable(location).map(|()| location.clone())?,
+            false => listing::resolve(location, places)?,
+        });
+        places.roots.check_target(&path)?;
         let columns: Vec<String> = insert.columns.iter().map(written_name).collect();
+        #[cfg(feature = "delta")]
+        if let Some((target, schema)) = Target::for_delta_insert(&path, places)? {
+            attempt.insert_columns = insert_columns(&schema, &columns);
+            return self.plan_write(query, target, &columns, request, attempt).await;
+        }
+        // Before the directory is opened: the log of a table may not be readable as data.
+        check_outside_table(&path, &places.objects, &places.roots)?;
+        let (opened, with_decimal_commas) = self.open_target(source, attempt).await?;
+        let table = opened.as_dataset().ok_or_else(internal)?;
+        let target = Target::from_dataset(path, table.dataset(), places)?;
         attempt.insert_columns = InsertColumns {
             with_decimal_commas,
             ..insert_columns(&table.dataset().schema, &columns)

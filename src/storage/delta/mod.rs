@@ -5,6 +5,7 @@
 //! engine    their JSON and Parquet encodings
 //! version   the columns and data files of one version
 //! history   the list of commits
+//! write     new commits and checkpoints
 //! ```
 //!
 //! The API of the kernel changes often, so only this module names it. All calls block.
@@ -13,6 +14,7 @@ mod engine;
 mod history;
 mod io;
 mod version;
+pub(crate) mod write;
 
 use std::hash::{Hash, Hasher};
 use std::path::Path;

@@ -15,6 +15,7 @@
 //! sandbox.
 
 mod connect;
+mod delete;
 mod download;
 mod list;
 mod read;

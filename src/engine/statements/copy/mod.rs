@@ -1,7 +1,9 @@
-//! COPY ... TO: writes the result of a query to a file or a directory.
+//! COPY ... TO: writes the result of a query to a file, a directory or a Delta table.
 //!
 //! Nothing is visible until all files are complete, so a failed statement can be retried.
 
+#[cfg(feature = "delta")]
+mod delta;
 mod options;
 mod shape;
 mod writer;
@@ -17,8 +19,8 @@ pub(crate) use self::options::OPTION_DOCS;
 use super::append_check;
 use super::append_check::DirectoryColumn;
 use crate::common::error::{Error, Result};
-use crate::dataset::Dataset;
 use crate::dataset::listing::StorageContext;
+use crate::dataset::{Dataset, hive_partitions};
 use crate::engine::attempt::Attempt;
 use crate::engine::planner::logical::is_query;
 use crate::engine::planner::open::reads_stdin;
@@ -27,7 +29,9 @@ use crate::engine::session::Session;
 use crate::formats::InputFormat;
 use crate::optimizer::logical::tie_break;
 use crate::output::commit::{IfExists, Version};
-use crate::output::{FileOptions, OutputFormat, PartitionedWriteOptions};
+#[cfg(feature = "delta")]
+use crate::output::delta::DeltaWrite;
+use crate::output::{FileOptions, OutputFormat, PartitionedWriteOptions, StoreDirectory};
 use crate::storage::object_store::{self, Objects};
 use crate::storage::table_format;
 
@@ -46,13 +50,52 @@ pub(crate) struct Target {
 }
 
 /// How rows are written into a directory.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 struct Directory {
+    kind: DirectoryKind,
     options: PartitionedWriteOptions,
     /// The names of the partition keys.
     keys: Vec<String>,
     /// The columns that the directory's files have, partition keys last; rows are cast to them.
     columns: Option<Vec<DirectoryColumn>>,
+}
+
+#[derive(Debug, Clone)]
+enum DirectoryKind {
+    Local,
+    Store(StoreDirectory),
+    #[cfg(feature = "delta")]
+    Delta(DeltaWrite),
+}
+
+impl DirectoryKind {
+    /// The kind for plain files at a path or URL.
+    fn plain(path: &Path, places: &StorageContext) -> Result<Self> {
+        let location = path.to_string_lossy();
+        if !object_store::is_url(&location) {
+            return Ok(DirectoryKind::Local);
+        }
+        StoreDirectory::list(&location, &places.objects, &places.roots).map(DirectoryKind::Store)
+    }
+
+    /// The format of the existing files.
+    fn format(&self, path: &Path) -> Option<OutputFormat> {
+        match self {
+            DirectoryKind::Store(directory) => Some(append_check::first_object(directory)?.1),
+            _ => append_check::format(path),
+        }
+    }
+
+    /// Refuses other partition keys than those of the existing files.
+    fn check_keys(&self, path: &Path, keys: &[String], format: OutputFormat) -> Result<()> {
+        let DirectoryKind::Store(directory) = self else {
+            return append_check::check_keys(path, keys, format);
+        };
+        let Some((name, _)) = append_check::first_object(directory) else { return Ok(()) };
+        let existing: Vec<_> =
+            hive_partitions::keys_in(name).into_iter().map(|(key, _)| key).collect();
+        append_check::check_same_keys(&path.to_string_lossy(), &existing, keys)
+    }
 }
 
 impl Session {
@@ -83,6 +126,8 @@ impl Session {
         let bound = self.bind_statement(query, request, attempt).await?;
         let inputs = || bound.tables.datasets().map(|table| table.dataset().as_ref());
         target.record_inputs(inputs());
+        #[cfg(feature = "delta")]
+        target.record_delta_inputs(&attempt.sources, inputs());
         target.file.nanosecond_types = inputs().flat_map(append_check::nanosecond_types).collect();
         let logical = self.logical(bound.statement, attempt).await?;
         if !is_query(&logical) {
@@ -135,6 +180,16 @@ impl Target {
             Objects::check_writable(&copy.target)?;
         }
         places.roots.check_target(&path)?;
+        let parsed = CopyOptions::parse(copy)?;
+        let names_delta = parsed.format.as_ref().map(|name| name.eq_ignore_ascii_case("delta"));
+        #[cfg(feature = "delta")]
+        if names_delta.map_or_else(|| delta::is_table(&path, places), Ok)? {
+            return Target::for_delta_copy(path, &copy.partitioned_by, parsed, places);
+        }
+        #[cfg(not(feature = "delta"))]
+        if names_delta == Some(true) {
+            return Err(Error::unsupported("writing Delta tables without the `delta` feature"));
+        }
         let CopyOptions {
             format,
             file,
@@ -142,7 +197,8 @@ impl Target {
             returns_stats,
             is_directory,
             must_be_new,
-        } = CopyOptions::parse(copy)?;
+        } = parsed;
+        options::check_keys(options.if_exists, &copy.partitioned_by)?;
         // Objects are checked only when the file is created, because that takes requests.
         if !is_object && !is_stdout(&path) {
             table_format::check_outside_table(&path, &places.objects, &places.roots)?;
@@ -151,7 +207,7 @@ impl Target {
             }
         }
         let is_directory = is_directory || copy.target.ends_with('/') || path.is_dir();
-        let adds = matches!(options.if_exists, IfExists::Append | IfExists::ReplacePartitions);
+        let adds = options.if_exists.adds();
         if adds && !is_directory && OutputFormat::of_path(&path).is_ok() {
             return Err(Error::sql(format!("cannot append to the file {}", path.display())).hint(
                 "APPEND adds a file to a directory: COPY ... TO 'directory/' (FORMAT csv, APPEND)",
@@ -165,20 +221,17 @@ impl Target {
                 .map_err(|error| Error::cannot_write(&path, &error).transient())?;
             options.made_from = Some(version);
         }
-        let format = choose_format(format, &path, is_directory)?;
+        let kind = is_directory.then(|| DirectoryKind::plain(&path, places)).transpose()?;
+        let format = choose_format(format, &path, kind.as_ref())?;
         options::check_format(format, &file)?;
-        if adds {
-            append_check::check_keys(&path, &copy.partitioned_by, format)?;
+        if let Some(kind) = kind.as_ref().filter(|_| adds) {
+            kind.check_keys(&path, &copy.partitioned_by, format)?;
         }
         if !is_directory {
             check_extension(&path, format, &file)?;
-        } else if is_object {
-            return Err(Error::unsupported("writing a directory to an object store")
-                .hint("write a single object: COPY ... TO 's3://bucket/result.parquet'")
-                .hint("or write the directory locally and upload it"));
         }
         let keys = copy.partitioned_by.clone();
-        let folder = is_directory.then_some(Directory { options, keys, columns: None });
+        let folder = kind.map(|kind| Directory { kind, options, keys, columns: None });
         let places = places.clone();
         let mut target =
             Target { path, format, file, folder, returns_stats, may_replace: true, places };
@@ -192,7 +245,9 @@ impl Target {
         dataset: &Dataset,
         places: &StorageContext,
     ) -> Result<Self> {
-        if !path.is_dir() {
+        let kind = DirectoryKind::plain(&path, places)?;
+        let has_objects = matches!(&kind, DirectoryKind::Store(one) if !one.names().is_empty());
+        if !path.is_dir() && !has_objects {
             return Err(Error::sql(format!("cannot append to the file {}", path.display())).hint(
                 "INSERT INTO its directory to add a new file, or rewrite the file with COPY",
             ));
@@ -214,15 +269,14 @@ impl Target {
             let null_words = dataset.options.format.csv.null_words.iter().flatten();
             file.null_text = null_words.min().cloned().unwrap_or_default();
         }
-        let is_tsv =
-            format == OutputFormat::Csv && append_check::format(&path) == Some(OutputFormat::Tsv);
+        let is_tsv = format == OutputFormat::Csv && kind.format(&path) == Some(OutputFormat::Tsv);
         let format = if is_tsv { OutputFormat::Tsv } else { format };
         let (columns, keys) = append_check::columns(&path, dataset);
         let options = PartitionedWriteOptions {
             if_exists: IfExists::Append,
             ..PartitionedWriteOptions::default()
         };
-        let folder = Some(Directory { options, keys, columns: Some(columns) });
+        let folder = Some(Directory { kind, options, keys, columns: Some(columns) });
         let places = places.clone();
         Ok(Target { path, format, file, folder, returns_stats: false, may_replace: true, places })
     }
@@ -269,12 +323,12 @@ impl Target {
     /// Whether COPY adds CSV files to a directory whose columns it has not looked at.
     fn adds_unchecked_csv(&self) -> bool {
         let adds = |folder: &Directory| {
-            matches!(folder.options.if_exists, IfExists::Append | IfExists::ReplacePartitions)
+            let is_in_store = matches!(folder.kind, DirectoryKind::Store(_));
+            folder.options.if_exists.adds() && (is_in_store || self.path.is_dir())
         };
         matches!(self.format, OutputFormat::Csv | OutputFormat::Tsv)
             && self.folder.as_ref().is_some_and(adds)
             && !self.has_columns()
-            && self.path.is_dir()
     }
 
     /// Whether rows are cast to the columns of an existing directory.
@@ -283,11 +337,17 @@ impl Target {
     }
 }
 
-fn choose_format(name: Option<String>, path: &Path, is_directory: bool) -> Result<OutputFormat> {
+fn choose_format(
+    name: Option<String>,
+    path: &Path,
+    directory: Option<&DirectoryKind>,
+) -> Result<OutputFormat> {
     match name {
         Some(name) if name.eq_ignore_ascii_case("ndjson") => Ok(OutputFormat::Jsonl),
         Some(name) => OutputFormat::parse(&name),
-        None if is_directory => Ok(append_check::format(path).unwrap_or(OutputFormat::Parquet)),
+        None if directory.is_some() => {
+            Ok(directory.and_then(|kind| kind.format(path)).unwrap_or(OutputFormat::Parquet))
+        }
         None if is_stdout(path) => Ok(OutputFormat::Csv),
         None => OutputFormat::of_path(path),
     }

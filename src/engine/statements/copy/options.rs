@@ -13,7 +13,7 @@ pub(crate) const OPTION_DOCS: [(&str, &str, &str); 18] = [
     (
         "FORMAT",
         "name",
-        "Output format. Default: by file extension; for a directory, that of its files, or Parquet",
+        "Output format, or `delta`. Default: by file extension; for a directory, that of its files, or Parquet",
     ),
     ("PARTITION_BY", "(column, ...)", "Write one `key=value` directory per value"),
     ("ERROR", "", "Fail if the target exists (the default for a directory)"),
@@ -130,11 +130,6 @@ impl CopyOptions {
         }
         let must_be_new = modes == [IfExists::Error];
         options.if_exists = modes.pop().unwrap_or_default();
-        if options.if_exists == IfExists::ReplacePartitions && copy.partitioned_by.is_empty() {
-            return Err(Error::sql("REPLACE_PARTITIONS requires PARTITION_BY")
-                .hint("example: COPY ... TO 'directory' (PARTITION_BY (day), REPLACE_PARTITIONS)")
-                .hint("to replace the whole directory, use OVERWRITE"));
-        }
         if let Some(key) =
             copy.partitioned_by.iter().find(|key| key.is_empty() || key.starts_with('.'))
         {
@@ -190,6 +185,16 @@ impl OptionValue<'_> {
             .map_err(|_| self.wrong("a size such as 256MB"))
             .map(|len| len as u64)
     }
+}
+
+/// Rejects REPLACE_PARTITIONS for a target without partition keys.
+pub(super) fn check_keys(if_exists: IfExists, keys: &[String]) -> Result<()> {
+    if if_exists == IfExists::ReplacePartitions && keys.is_empty() {
+        return Err(Error::sql("REPLACE_PARTITIONS requires PARTITION_BY")
+            .hint("example: COPY ... TO 'directory' (PARTITION_BY (day), REPLACE_PARTITIONS)")
+            .hint("to replace the whole directory, use OVERWRITE"));
+    }
+    Ok(())
 }
 
 /// Rejects options that the format would ignore.

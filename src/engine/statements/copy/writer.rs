@@ -9,14 +9,13 @@ use datafusion::arrow::datatypes::SchemaRef;
 use futures::{Stream, StreamExt, TryStreamExt};
 use tokio::sync::mpsc;
 
-use super::Target;
 use super::shape::positions;
+use super::{Directory, DirectoryKind, Target};
 use crate::common::commit_gate::{CommitGate, interrupted};
 use crate::common::error::{Error, ErrorKind, Result};
-use crate::common::notes::NoteKind;
+use crate::common::notes::{NoteKind, Notes};
 use crate::engine::attempt::Attempt;
 use crate::engine::statements::append_check;
-use crate::output::commit::IfExists;
 use crate::output::{
     OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, Written,
 };
@@ -42,7 +41,8 @@ impl Target {
                 notes.add(NoteKind::Lost, loss);
             }
         });
-        let writer = blocking(move || Writer::begin(&self, &schema, gate)).await?;
+        let own_notes = notes.clone();
+        let writer = blocking(move || Writer::begin(&self, &schema, gate, &own_notes)).await?;
         let written = match writer {
             Some(writer) => fill(writer, batches).await?,
             None => None,
@@ -102,6 +102,49 @@ fn died(error: tokio::task::JoinError) -> Error {
     Error::internal(format!("the writer task failed: {error}"))
 }
 
+impl Directory {
+    /// Returns `None` if this BATCH is already committed.
+    #[cfg_attr(not(feature = "delta"), expect(unused_variables))]
+    fn begin(
+        &self,
+        target: &Target,
+        schema: SchemaRef,
+        gate: CommitGate,
+        notes: &Notes,
+    ) -> Result<Option<PartitionedWriter>> {
+        let Target { path, format, places, .. } = target;
+        let names: Vec<String> = schema.fields().iter().map(|field| field.name().clone()).collect();
+        let keys = positions(&self.keys, &names)?;
+        let (mut file, roots) = (target.file.clone(), places.roots.clone());
+        let options = PartitionedWriteOptions { roots, gate, ..self.options.clone() };
+        match &self.kind {
+            DirectoryKind::Local => {
+                if options.if_exists.adds() {
+                    let kept = append_check::check_types(path, &schema, &places.roots)?;
+                    file.nanosecond_types.extend(kept);
+                }
+                PartitionedWriter::begin(path, *format, file, options, schema, keys)
+            }
+            DirectoryKind::Store(directory) => {
+                if options.if_exists.adds() {
+                    let kept = append_check::check_object_types(
+                        path,
+                        directory,
+                        &schema,
+                        &places.objects,
+                    )?;
+                    file.nanosecond_types.extend(kept);
+                }
+                directory.begin(*format, file, options, schema, keys).map(Some)
+            }
+            #[cfg(feature = "delta")]
+            DirectoryKind::Delta(write) => {
+                write.clone().begin(file, options, &schema, keys, &places.objects, notes)
+            }
+        }
+    }
+}
+
 /// Writes rows, and publishes them if they came to their end.
 enum Writer {
     File {
@@ -115,24 +158,15 @@ enum Writer {
 
 impl Writer {
     /// Returns `None` if this BATCH is already committed.
-    fn begin(target: &Target, schema: &SchemaRef, gate: CommitGate) -> Result<Option<Self>> {
+    fn begin(
+        target: &Target,
+        schema: &SchemaRef,
+        gate: CommitGate,
+        notes: &Notes,
+    ) -> Result<Option<Self>> {
         let (format, roots) = (target.format, target.places.roots.clone());
         if let Some(folder) = &target.folder {
-            let names: Vec<String> =
-                schema.fields().iter().map(|field| field.name().clone()).collect();
-            let keys = positions(&folder.keys, &names)?;
-            let mut file = target.file.clone();
-            if matches!(folder.options.if_exists, IfExists::Append | IfExists::ReplacePartitions) {
-                file.nanosecond_types.extend(append_check::check_types(
-                    &target.path,
-                    schema,
-                    &roots,
-                )?);
-            }
-            let options = PartitionedWriteOptions { roots, gate, ..folder.options.clone() };
-            let schema = Arc::clone(schema);
-            let writer =
-                PartitionedWriter::begin(&target.path, format, file, options, schema, keys)?;
+            let writer = folder.begin(target, Arc::clone(schema), gate, notes)?;
             return Ok(writer.map(|writer| Writer::Directory(Box::new(writer))));
         }
         let file = OutputFile::create(&target.path, &target.places.objects, &roots)?

@@ -1,0 +1,165 @@
+//! COPY and INSERT into a Delta table: recognizes the target, and checks the statement against it.
+
+use std::path::{Path, PathBuf};
+
+use datafusion::arrow::datatypes::Schema;
+
+use super::options::CopyOptions;
+use super::{Directory, DirectoryKind, Target};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::dataset::Dataset;
+use crate::dataset::listing::{self, StorageContext};
+use crate::engine::statements::append_check::{self, DirectoryColumn};
+use crate::output::commit::IfExists;
+use crate::output::delta::{DeltaWrite, storable_schema};
+use crate::output::{FileOptions, OutputFormat, PartitionedWriteOptions};
+use crate::sql::binder::tables::Source;
+use crate::storage::delta::DeltaLog;
+use crate::storage::delta::write::{DeltaTable, Operation};
+use crate::storage::object_store;
+use crate::storage::table_format::check_outside_table;
+
+/// Whether a COPY without FORMAT goes to an existing Delta table.
+pub(super) fn is_table(path: &Path, places: &StorageContext) -> Result<bool> {
+    let location = path.to_string_lossy();
+    // This saves a request for each single object.
+    if object_store::is_url(&location) && OutputFormat::of_path(path).is_ok() {
+        return Ok(false);
+    }
+    has_log(&location, places)
+}
+
+fn has_log(location: &str, places: &StorageContext) -> Result<bool> {
+    Ok(DeltaLog::find(location, &places.objects, &places.roots)?.is_some())
+}
+
+impl Target {
+    /// The target of a COPY to a new or existing table.
+    pub(super) fn for_delta_copy(
+        path: PathBuf,
+        keys: &[String],
+        options: CopyOptions,
+        places: &StorageContext,
+    ) -> Result<Self> {
+        let CopyOptions { file, directory: options, returns_stats, .. } = options;
+        super::options::check_format(OutputFormat::Parquet, &file)?;
+        if path.is_file() {
+            return Err(Error::usage(format!("{} is a file, not a directory", path.display()))
+                .with_code(ErrorCode::DuplicateFile)
+                .hint("a Delta table is a directory; choose another name"));
+        }
+        let table = DeltaTable::open(&path.to_string_lossy(), &places.objects, &places.roots)?;
+        if table.version().is_none() {
+            check_new_table(&path, places)?;
+        }
+        let operation = match options.if_exists {
+            IfExists::Error | IfExists::Append => Operation::Append,
+            IfExists::Overwrite => Operation::Overwrite,
+            IfExists::ReplacePartitions => Operation::ReplacePartitions,
+        };
+        let keys = if keys.is_empty() { table.partition_columns() } else { keys }.to_vec();
+        if options.if_exists.adds() && table.version().is_some() {
+            append_check::check_same_keys(table.shown(), table.partition_columns(), &keys)?;
+        }
+        super::options::check_keys(options.if_exists, &keys)?;
+        let kind = DirectoryKind::Delta(DeltaWrite { table, operation, reads_table: false });
+        let folder = Directory { kind, options, keys, columns: None };
+        Ok(Target { file, returns_stats, ..Target::for_delta(path, folder, places) })
+    }
+
+    /// The target of an INSERT, and its columns. `None` if the location is not a Delta table.
+    pub(in crate::engine::statements) fn for_delta_insert(
+        path: &Path,
+        places: &StorageContext,
+    ) -> Result<Option<(Self, Schema)>> {
+        let location = path.to_string_lossy();
+        if !has_log(&location, places)? {
+            return Ok(None);
+        }
+        let table = DeltaTable::open(&location, &places.objects, &places.roots)?;
+        table.check_writable(&Operation::Append)?;
+        let Some(layout) = table.layout()? else {
+            return Err(Error::sql(format!(
+                "the Delta table {} has no version yet",
+                table.shown()
+            ))
+            .with_code(ErrorCode::UndefinedTable)
+            .hint("create it with COPY ... TO 'table' (FORMAT delta)"));
+        };
+        let schema = storable_schema(&layout.logical)?;
+        let columns =
+            schema.fields().iter().map(|field| DirectoryColumn::declared(field)).collect();
+        let keys = table.partition_columns().to_vec();
+        let write = DeltaWrite { table, operation: Operation::Append, reads_table: false };
+        let options = PartitionedWriteOptions { if_exists: IfExists::Append, ..Default::default() };
+        let kind = DirectoryKind::Delta(write);
+        let folder = Directory { kind, options, keys, columns: Some(columns) };
+        Ok(Some((Target::for_delta(path.to_path_buf(), folder, places), schema)))
+    }
+
+    fn for_delta(path: PathBuf, folder: Directory, places: &StorageContext) -> Self {
+        Target {
+            path,
+            format: OutputFormat::Parquet,
+            file: FileOptions::default(),
+            folder: Some(folder),
+            returns_stats: false,
+            may_replace: true,
+            places: places.clone(),
+        }
+    }
+
+    /// Records whether the query reads the table that it writes to. The locations count as well as
+    /// the files, because a table that is empty or whose files are all skipped is still read.
+    pub(super) fn record_delta_inputs<'a>(
+        &mut self,
+        sources: &[Source],
+        datasets: impl Iterator<Item = &'a Dataset>,
+    ) {
+        let Some(Directory { kind: DirectoryKind::Delta(write), .. }) = &mut self.folder else {
+            return;
+        };
+        let places = &self.places;
+        let Some(own) = canonical(write.table.location(), places) else { return };
+        let locations = sources.iter().flat_map(|source| &source.locations);
+        let first_files = datasets.filter_map(|dataset| dataset.files.first());
+        write.reads_table = locations
+            .chain(first_files.map(|file| &file.source.name))
+            .any(|location| canonical(location, places).is_some_and(|read| read.starts_with(&own)));
+    }
+}
+
+/// One path for all spellings of a location that exists.
+fn canonical(location: &str, places: &StorageContext) -> Option<PathBuf> {
+    match location.split_once("://") {
+        // Schemes have aliases, such as `s3a`.
+        Some((_, rest)) if object_store::is_url(location) => Some(rest.into()),
+        _ => std::fs::canonicalize(listing::resolve(location, places).ok()?).ok(),
+    }
+}
+
+/// Refuses to create a table among other files, which it would hide, or in another table.
+fn check_new_table(path: &Path, places: &StorageContext) -> Result<()> {
+    let location = path.to_string_lossy();
+    let is_empty = match object_store::is_url(&location) {
+        true => {
+            let key = object_store::bucket_and_key(&location)?.1.trim_end_matches('/');
+            let names = places.objects.probe_prefixes(&location, &[key.to_string()], 2)?;
+            names.iter().flatten().all(String::is_empty)
+        }
+        false => std::fs::read_dir(path).into_iter().flatten().next().is_none(),
+    };
+    let outside = check_outside_table(path, &places.objects, &places.roots);
+    // Checked last, because a concurrent writer creates the log directory before its files.
+    if has_log(&location, places)? {
+        return Ok(());
+    }
+    outside?;
+    if is_empty {
+        return Ok(());
+    }
+    let shown = object_store::shown(&location);
+    Err(Error::usage(format!("directory {shown} is not empty and is not a Delta table"))
+        .with_code(ErrorCode::DuplicateFile)
+        .hint("write the table to a new directory"))
+}

@@ -1,0 +1,255 @@
+//! Writes rows to a Delta table: Parquet files under their final names, then one commit.
+//!
+//! Invariant: readers see the files only through the log, so a failed or killed write leaves the
+//! old version. Files are deleted unless the commit is, or may be, in the log.
+
+mod convert;
+mod data_files;
+mod statistics;
+mod types;
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::{DataType, Field, Schema};
+use parking_lot::Mutex;
+
+use self::convert::Converter;
+use self::data_files::DataFiles;
+use self::statistics::Statistics;
+pub(crate) use self::types::storable_schema;
+use super::atomic_file::OutputFile;
+use super::commit::IfExists;
+use super::destination::{Destination, join};
+use super::format::{FileOptions, OutputFormat};
+use super::json::with_unique_names;
+use super::partition_names::key_and_value;
+use super::partitioned_writer::{PartitionedWriteOptions, PartitionedWriter, Written};
+use crate::common::commit_gate::CommitGate;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::notes::{NoteKind, Notes};
+use crate::storage::delta::write::{
+    DeltaTable, Layout, NewFile, Operation, Outcome, PartitionValues, Transaction,
+};
+use crate::storage::object_store::Objects;
+
+/// How many columns get statistics, unless the table says otherwise.
+const INDEXED_COLUMNS_DEFAULT: usize = 32;
+
+/// A planned write to a Delta table.
+#[derive(Debug, Clone)]
+pub(crate) struct DeltaWrite {
+    pub(crate) table: DeltaTable,
+    pub(crate) operation: Operation,
+    /// Whether the rows are computed from the table, so that any other commit is a conflict.
+    pub(crate) reads_table: bool,
+}
+
+impl DeltaWrite {
+    /// Starts to write rows, which are matched to the columns of the table by name. `keys` are the
+    /// positions of the partition columns in `schema`. Returns `None` if the batch is committed.
+    ///
+    /// # Errors
+    /// When the table must be new and is not, has an unsupported feature, or cannot hold the rows.
+    pub(crate) fn begin(
+        self,
+        file: FileOptions,
+        mut options: PartitionedWriteOptions,
+        schema: &Schema,
+        keys: Vec<usize>,
+        objects: &Objects,
+        notes: &Notes,
+    ) -> Result<Option<PartitionedWriter>> {
+        let DeltaWrite { table, operation, reads_table } = self;
+        if options.batch.as_deref().map_or(Ok(false), |batch| table.has_batch(batch))? {
+            return Ok(None);
+        }
+        let must_be_new = operation == Operation::Append && options.if_exists == IfExists::Error;
+        if must_be_new && table.version().is_some() {
+            return Err(Error::usage(format!("the Delta table {} already exists", table.shown()))
+                .with_code(ErrorCode::DuplicateFile)
+                .hint("specify APPEND, OVERWRITE or REPLACE_PARTITIONS"));
+        }
+        table.check_writable(&operation)?;
+        let schema = with_unique_names(schema);
+        let layout = choose_layout(&table, &operation, &schema, keys)?;
+        let converter = Converter::new(&schema, &layout, notes)?;
+        options.keeps_keys |= table.stores_partition_columns();
+        let file = with_physical_names(file, &layout);
+        let (physical, keys) = (Arc::clone(&layout.physical), layout.keys.clone());
+        let destination = TableDestination {
+            files: DataFiles::new(&table, objects, &options.roots)?,
+            indexed_columns: indexed_columns(&table, &layout, &file),
+            statistics: Mutex::default(),
+            converter,
+            gate: options.gate.clone(),
+            notes: notes.clone(),
+            transaction: Transaction {
+                operation,
+                layout,
+                files: Vec::new(),
+                batch: options.batch.clone(),
+                reads_table,
+            },
+            table,
+        };
+        let format = OutputFormat::Parquet;
+        PartitionedWriter::new(Box::new(destination), format, file, options, physical, keys)
+            .map(Some)
+    }
+}
+
+/// The layout of the table, or that of the query if the table is new or OVERWRITE changes it.
+fn choose_layout(
+    table: &DeltaTable,
+    operation: &Operation,
+    schema: &Schema,
+    keys: Vec<usize>,
+) -> Result<Layout> {
+    let current = match table.layout()? {
+        Some(current) if *operation != Operation::Overwrite => return Ok(current),
+        current => current,
+    };
+    let given = storable_schema(schema)?;
+    let Some(current) = current else { return table.new_layout(&given, keys, |_| false) };
+    let old = storable_schema(&current.logical)?;
+    let type_in = |schema: &Schema, name: &str| {
+        find_column(schema, name).map(|at| schema.field(at).data_type().clone())
+    };
+    let has_same_type = |name: &str| type_in(&old, name) == type_in(&given, name);
+    // The schema of a table with column mapping stays, and values are converted to it.
+    let fits = |field: &Field| match table.maps_columns() {
+        true => find_column(&old, field.name()).is_some(),
+        false => has_same_type(field.name()),
+    };
+    let old_keys = keys.iter().map(|key| find_column(&old, given.field(*key).name()));
+    let is_same = old.fields().len() == given.fields().len()
+        && given.fields().iter().all(|field| fits(field))
+        && old_keys.eq(current.keys.iter().copied().map(Some));
+    if is_same { Ok(current) } else { table.new_layout(&given, keys, has_same_type) }
+}
+
+/// Delta compares column names without regard to case.
+fn find_column(schema: &Schema, name: &str) -> Option<usize> {
+    schema.fields().iter().position(|field| field.name().eq_ignore_ascii_case(name))
+}
+
+fn with_physical_names(mut file: FileOptions, layout: &Layout) -> FileOptions {
+    for name in &mut file.bloom_filters {
+        if let Some(at) = find_column(&layout.logical, name) {
+            name.clone_from(layout.physical.field(at).name());
+        }
+    }
+    file
+}
+
+/// The physical names of the columns that get statistics in the log.
+fn indexed_columns(table: &DeltaTable, layout: &Layout, file: &FileOptions) -> Vec<String> {
+    let count = match table.property("delta.dataSkippingNumIndexedCols") {
+        _ if file.no_statistics => 0,
+        // -1 means all.
+        Some(count) => count.parse().unwrap_or(usize::MAX),
+        None => INDEXED_COLUMNS_DEFAULT,
+    };
+    let fields = layout.physical.fields().iter().enumerate();
+    let fields = fields.filter(|(at, _)| !layout.keys.contains(at)).take(count);
+    let scalars = fields.filter(|(_, field)| !field.data_type().is_nested());
+    scalars.map(|(_, field)| field.name().clone()).collect()
+}
+
+struct TableDestination {
+    table: DeltaTable,
+    transaction: Transaction,
+    converter: Converter,
+    files: DataFiles,
+    indexed_columns: Vec<String>,
+    /// The name and the statistics of each file.
+    statistics: Mutex<Vec<(String, Statistics)>>,
+    gate: CommitGate,
+    notes: Notes,
+}
+
+impl Destination for TableDestination {
+    fn convert(&self, batch: &RecordBatch) -> Result<RecordBatch> {
+        self.converter.convert(batch)
+    }
+
+    fn needs_empty_file(&self) -> bool {
+        false
+    }
+
+    fn create(&self, partition: &str, extension: &str) -> Result<OutputFile> {
+        // Refuses a value before its rows are written.
+        self.partition_values(partition)?;
+        let mut statistics = self.statistics.lock();
+        let name = format!("part-{:05}-{}.{extension}", statistics.len(), uuid::Uuid::new_v4());
+        let name = join(partition, &name);
+        let file = self.files.create(&name)?;
+        statistics.push((name, Statistics::default()));
+        Ok(file)
+    }
+
+    fn observe(&self, number: usize, rows: &RecordBatch) -> Result<()> {
+        let observed = Statistics::compute(rows, &self.indexed_columns)?;
+        self.statistics.lock()[number].1.merge(observed);
+        Ok(())
+    }
+
+    fn commit(mut self: Box<Self>, files: &mut [Written]) -> Result<bool> {
+        let statistics = std::mem::take(self.statistics.get_mut());
+        for (file, (name, statistics)) in files.iter_mut().zip(statistics) {
+            file.path = join(self.table.location(), &name);
+            let partition_values = self.partition_values(&file.partition)?;
+            self.transaction.files.push(NewFile {
+                path: name,
+                size: file.len_bytes,
+                row_count: file.row_count,
+                partition_values,
+                statistics: statistics.to_json(file.row_count, &self.indexed_columns),
+            });
+        }
+        self.files.sync()?;
+        let outcome = self.table.commit(&self.transaction, &self.gate)?;
+        if !matches!(outcome, Outcome::Duplicate) {
+            self.files.keep();
+        }
+        match outcome {
+            Outcome::Committed { checkpoint_error: Some(error) } => {
+                let cause = error.message();
+                let message =
+                    format!("the rows were committed, but the checkpoint was not written: {cause}");
+                self.notes.add(NoteKind::Skipped, message);
+                Ok(true)
+            }
+            Outcome::Committed { checkpoint_error: None } => Ok(true),
+            Outcome::Duplicate => Ok(false),
+            Outcome::Unknown(error) => Err(error),
+        }
+    }
+}
+
+impl TableDestination {
+    /// The values of a partition such as `day=2024-01-01/n=1`, in the notation of the log.
+    fn partition_values(&self, partition: &str) -> Result<PartitionValues> {
+        let layout = &self.transaction.layout;
+        let mut values = PartitionValues::new();
+        for (key, directory) in layout.keys.iter().zip(partition.split('/')) {
+            let field = layout.physical.field(*key);
+            let value = key_and_value(directory).and_then(|(_, value)| value);
+            if value.as_deref() == Some("") {
+                let name = layout.logical.field(*key).name();
+                return Err(Error::data(format!(
+                    "cannot write an empty string to the partition column `{name}`: Delta reads it as NULL"
+                ))
+                .hint("to write NULL instead: nullif(column, '')"));
+            }
+            let value = value.map(|text| match field.data_type() {
+                DataType::Timestamp(_, None) => text.replace('T', " "),
+                DataType::Float32 | DataType::Float64 => text.replace("inf", "Infinity"),
+                _ => text,
+            });
+            values.insert(field.name().clone(), value);
+        }
+        Ok(values)
+    }
+}

@@ -1,0 +1,66 @@
+//! Destinations: where the files of a multi-file write are created, and how they become visible.
+//!
+//! Invariant: a destination that is dropped before it has committed leaves none of its files.
+
+use datafusion::arrow::array::RecordBatch;
+use parking_lot::Mutex;
+
+use super::atomic_file::OutputFile;
+use super::commit::{Commit, IfExists};
+use super::partitioned_writer::Written;
+use crate::common::error::Result;
+
+/// A local directory, a directory in an object store, or a Delta table.
+pub(super) trait Destination: Send + Sync {
+    /// Converts the rows of the query to the columns that are written.
+    fn convert(&self, batch: &RecordBatch) -> Result<RecordBatch> {
+        Ok(batch.clone())
+    }
+
+    /// Whether a write without rows needs a file, because nothing else records the columns.
+    fn needs_empty_file(&self) -> bool {
+        true
+    }
+
+    /// Starts a file in a partition such as `year=2024`. Files are numbered in the order of calls.
+    fn create(&self, partition: &str, extension: &str) -> Result<OutputFile>;
+
+    /// Sees the rows that go into a file.
+    fn observe(&self, _number: usize, _rows: &RecordBatch) -> Result<()> {
+        Ok(())
+    }
+
+    /// Makes the finished files visible, and sets their paths. Returns false if another writer
+    /// committed the same batch first.
+    fn commit(self: Box<Self>, files: &mut [Written]) -> Result<bool>;
+}
+
+impl IfExists {
+    /// Whether new files join existing ones, which they must therefore match.
+    pub(crate) fn adds(self) -> bool {
+        matches!(self, IfExists::Append | IfExists::ReplacePartitions)
+    }
+}
+
+impl Destination for Mutex<Commit> {
+    fn create(&self, partition: &str, extension: &str) -> Result<OutputFile> {
+        self.lock().create(partition, extension)
+    }
+
+    fn commit(self: Box<Self>, files: &mut [Written]) -> Result<bool> {
+        let commit = self.into_inner();
+        for (file, (partition, path)) in files.iter_mut().zip(commit.paths()) {
+            file.path = path.display().to_string();
+            file.partition = partition.to_string();
+        }
+        commit.publish()
+    }
+}
+
+/// A name below a directory or URL, which may be empty.
+pub(super) fn join(directory: &str, name: &str) -> String {
+    match directory {
+        "" => name.to_string(),
+        _ => format!("{}/{name}", directory.trim_end_matches('/')),
+    }
+}

@@ -1,0 +1,230 @@
+//! Multi-file writes of plain files to an object store, which cannot publish them in one step.
+//!
+//! All files are written locally first, so a query that fails leaves the store unchanged. Then
+//! `_SUCCESS` is deleted, the files are uploaded, the replaced ones are deleted, and `_SUCCESS` is
+//! written.
+//!
+//! Invariant: old files are deleted only after all new ones are complete, and `_SUCCESS` does not
+//! exist while this write is partly visible.
+
+use std::collections::HashSet;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use datafusion::arrow::datatypes::{Field, SchemaRef};
+use parking_lot::Mutex;
+use tempfile::TempDir;
+
+use super::atomic_file::OutputFile;
+use super::commit::IfExists;
+use super::destination::{Destination, join};
+use super::format::{FileOptions, OutputFormat};
+use super::partition_names::partition_id;
+use super::partitioned_writer::{PartitionedWriteOptions, PartitionedWriter, Written, run};
+use crate::common::commit_gate::CommitGate;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::storage::object_store::{self, Objects};
+use crate::storage::sandbox::Sandbox;
+use crate::storage::table_format::{TableFormat, check_outside_table};
+
+/// The object that says that a directory is complete, as in Hadoop.
+const SUCCESS: &str = "_SUCCESS";
+const CONCURRENT_UPLOADS_MAX: usize = 8;
+
+/// A prefix in an object store, with the objects that it had before the write.
+#[derive(Debug, Clone)]
+pub(crate) struct StoreDirectory {
+    url: String,
+    objects: Objects,
+    /// Relative to the prefix, sorted, and without `_SUCCESS`.
+    names: Arc<[String]>,
+    has_success: bool,
+}
+
+impl StoreDirectory {
+    /// # Errors
+    /// When the prefix cannot be listed, or belongs to a table with a log.
+    pub(crate) fn list(url: &str, objects: &Objects, roots: &Sandbox) -> Result<Self> {
+        check_outside_table(Path::new(&join(url, SUCCESS)), objects, roots)?;
+        let (bucket, key) = object_store::bucket_and_key(url)?;
+        let url = join(bucket, key).trim_end_matches('/').to_string();
+        let (listed, prefix) = (objects.list(&url, usize::MAX)?, join(&url, ""));
+        let names = listed.iter().filter_map(|object| object.url.strip_prefix(&prefix));
+        let mut names: Vec<String> = names.map(str::to_string).collect();
+        names.sort();
+        let has_success = names.extract_if(.., |name| name == SUCCESS).count() > 0;
+        Ok(StoreDirectory { url, objects: objects.clone(), names: names.into(), has_success })
+    }
+
+    /// The names of the objects, relative to the prefix.
+    pub(crate) fn names(&self) -> &[String] {
+        &self.names
+    }
+
+    /// Starts to write rows, whose columns `keys` are the partition keys.
+    ///
+    /// # Errors
+    /// When the options do not allow a write to this directory.
+    pub(crate) fn begin(
+        &self,
+        format: OutputFormat,
+        file: FileOptions,
+        options: PartitionedWriteOptions,
+        schema: SchemaRef,
+        keys: Vec<usize>,
+    ) -> Result<PartitionedWriter> {
+        self.check(&options)?;
+        let parent = self.objects.temp_dir();
+        let stage = tempfile::Builder::new().prefix("swath-upload-").tempdir_in(&parent);
+        let upload = Upload {
+            directory: self.clone(),
+            if_exists: options.if_exists,
+            gate: options.gate.clone(),
+            keys: keys.iter().map(|key| schema.field(*key).clone()).collect(),
+            id: uuid::Uuid::now_v7().simple().to_string(),
+            stage: stage.map_err(|error| Error::cannot_write(&parent, &error))?,
+            urls: Mutex::default(),
+        };
+        PartitionedWriter::new(Box::new(upload), format, file, options, schema, keys)
+    }
+
+    fn check(&self, options: &PartitionedWriteOptions) -> Result<()> {
+        let shown = object_store::shown(&self.url);
+        if options.batch.is_some() {
+            return Err(Error::unsupported("BATCH for plain files in an object store")
+                .hint("a Delta table commits atomically: COPY ... (FORMAT delta, BATCH 'name')"));
+        }
+        match options.if_exists {
+            IfExists::Error if !self.names.is_empty() => {
+                return Err(Error::usage(format!("directory {shown} is not empty"))
+                    .with_code(ErrorCode::DuplicateFile)
+                    .hint("specify APPEND, OVERWRITE or REPLACE_PARTITIONS"));
+            }
+            IfExists::Error | IfExists::Append => return Ok(()),
+            IfExists::Overwrite if object_store::bucket_and_key(&self.url)?.1.is_empty() => {
+                return Err(Error::usage(format!("cannot overwrite the whole bucket {shown}"))
+                    .hint("write to a directory in it"));
+            }
+            IfExists::Overwrite | IfExists::ReplacePartitions => {}
+        }
+        let Some((root, format)) =
+            self.names.iter().find_map(|name| TableFormat::of_log_file(name))
+        else {
+            return Ok(());
+        };
+        Err(Error::usage(format!("cannot write {shown}: it contains the {format} table {root}"))
+            .with_code(ErrorCode::FeatureNotSupported)
+            .hint("write to another directory"))
+    }
+}
+
+/// The files of one write, which wait in a temporary directory.
+struct Upload {
+    directory: StoreDirectory,
+    if_exists: IfExists,
+    gate: CommitGate,
+    keys: Vec<Field>,
+    id: String,
+    stage: TempDir,
+    /// Where each file goes.
+    urls: Mutex<Vec<String>>,
+}
+
+impl Destination for Upload {
+    fn create(&self, partition: &str, extension: &str) -> Result<OutputFile> {
+        let mut urls = self.urls.lock();
+        let name = format!("part-{}-{:05}.{extension}", self.id, urls.len());
+        let file = OutputFile::staged(&self.staged_path(urls.len()), &name, &Sandbox::default())?;
+        urls.push(join(&self.directory.url, &join(partition, &name)));
+        Ok(file)
+    }
+
+    fn commit(self: Box<Self>, files: &mut [Written]) -> Result<bool> {
+        let urls = std::mem::take(&mut *self.urls.lock());
+        for (file, url) in files.iter_mut().zip(&urls) {
+            file.path.clone_from(url);
+        }
+        let replaced = self.replaced(files);
+        let (objects, success) = (&self.directory.objects, join(&self.directory.url, SUCCESS));
+        // A process that is canceled may exit before it has deleted what it uploaded.
+        self.gate.pass()?;
+        if self.directory.has_success {
+            objects.delete_all(std::slice::from_ref(&success))?;
+        }
+        if let Err(error) = self.upload_all(&urls) {
+            if let Err(cleanup) = objects.delete_all(&urls) {
+                return Err(self.incomplete(
+                    &error,
+                    &format!(
+                        "objects named part-{}-* may remain and must be deleted ({})",
+                        self.id,
+                        cleanup.message()
+                    ),
+                ));
+            }
+            if self.directory.has_success {
+                // The first error says more.
+                let _ = self.write_success(&success);
+            }
+            return Err(error);
+        }
+        objects.delete_all(&replaced).map_err(|error| {
+            self.incomplete(&error, "all new files were written, but replaced files remain")
+        })?;
+        self.write_success(&success).map_err(|error| {
+            self.incomplete(&error, "all rows were written; only _SUCCESS is missing")
+        })?;
+        Ok(true)
+    }
+}
+
+impl Upload {
+    fn staged_path(&self, number: usize) -> PathBuf {
+        self.stage.path().join(number.to_string())
+    }
+
+    /// The URLs of the objects that the new files replace.
+    fn replaced(&self, files: &[Written]) -> Vec<String> {
+        let partitions: HashSet<_> =
+            files.iter().filter_map(|file| partition_id(&file.partition, &self.keys)).collect();
+        let is_replaced = |name: &&String| match self.if_exists {
+            IfExists::Error | IfExists::Append => false,
+            IfExists::Overwrite => true,
+            IfExists::ReplacePartitions => {
+                partition_id(name, &self.keys).is_some_and(|id| partitions.contains(&id))
+            }
+        };
+        let names = self.directory.names.iter().filter(is_replaced);
+        names.map(|name| join(&self.directory.url, name)).collect()
+    }
+
+    fn upload_all(&self, urls: &[String]) -> Result<()> {
+        let has_failed = AtomicBool::new(false);
+        let upload = |(number, url): (usize, &String)| {
+            if has_failed.load(Ordering::Relaxed) {
+                return Ok(());
+            }
+            File::open(self.staged_path(number))
+                .map_err(|error| Error::cannot_write(Path::new(url), &error))
+                .and_then(|file| self.directory.objects.upload(url, file, true, &self.gate))
+                .inspect_err(|_| has_failed.store(true, Ordering::Relaxed))
+        };
+        run(urls.iter().enumerate().collect(), CONCURRENT_UPLOADS_MAX, upload).map(drop)
+    }
+
+    fn write_success(&self, url: &str) -> Result<()> {
+        let empty = tempfile::tempfile_in(self.stage.path())
+            .map_err(|error| Error::cannot_write(Path::new(url), &error));
+        self.directory.objects.upload(url, empty?, true, &self.gate)
+    }
+
+    /// An error after which the directory has changed, so the statement must not restart.
+    fn incomplete(&self, cause: &Error, state: &str) -> Error {
+        let shown = object_store::shown(&self.directory.url);
+        Error::data(format!("the write to {shown} is incomplete: {}", cause.message()))
+            .with_code(ErrorCode::IoError)
+            .hint(state)
+    }
+}

@@ -1,0 +1,219 @@
+//! Optimistic concurrency control: version `n + 1` belongs to the one writer that creates its file.
+//!
+//! A writer that loses checks its change against the new version and tries the next one. Neither
+//! "exists" nor a timeout proves a loss, because the client retries requests whose response was
+//! lost. So after any failure the stored commit is read back and compared.
+//!
+//! Invariant: an error means that the commit is not in the log and never will be.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use delta_kernel::{KernelError, Snapshot};
+use url::Url;
+
+use super::actions::now_ms;
+use super::{DeltaTable, LiveFile, Operation, Transaction};
+use crate::common::commit_gate::CommitGate;
+use crate::common::error::{Error, ErrorCode, Result};
+
+/// How many versions a writer tries to get.
+const ATTEMPTS_MAX: u32 = 200;
+/// How often the request for one version is sent while its outcome is unknown.
+const SENDS_MAX: u32 = 3;
+const BACKOFF_MAX_MS: u64 = 250;
+const CHECKPOINT_INTERVAL_DEFAULT: u64 = 10;
+
+/// How a commit ended, unless it is known to have failed.
+#[derive(Debug)]
+pub(crate) enum Outcome {
+    /// The change is in the table. A checkpoint that was due may have failed.
+    Committed { checkpoint_error: Option<Error> },
+    /// Another writer committed the same batch.
+    Duplicate,
+    /// The change may be in the table or may still arrive, so its files must stay.
+    Unknown(Error),
+}
+
+/// The result of the race for one version.
+enum Race {
+    Won,
+    Lost,
+    Unknown(Error),
+}
+
+impl DeltaTable {
+    /// Commits a change that was prepared for this version of the table.
+    ///
+    /// # Errors
+    /// When the log cannot be written or the statement is canceled. A conflict with another commit
+    /// is a transient error, after which the statement can run again.
+    pub(crate) fn commit(&self, transaction: &Transaction, gate: &CommitGate) -> Result<Outcome> {
+        let mut latest = self.clone();
+        for attempt in 0..ATTEMPTS_MAX {
+            gate.check()?;
+            latest.refresh()?;
+            if let Some(batch) = &transaction.batch
+                && latest.version() != self.version()
+                && latest.has_batch(batch)?
+            {
+                return Ok(Outcome::Duplicate);
+            }
+            self.check_conflict(&latest, transaction)?;
+            let removed = latest.files_to_remove(transaction)?;
+            let is_empty = transaction.files.is_empty() && transaction.layout.actions.is_empty();
+            if is_empty && removed.is_empty() && transaction.batch.is_none() {
+                return Ok(Outcome::Committed { checkpoint_error: None });
+            }
+            let text = transaction.serialize(&removed, latest.version(), latest.next_timestamp()?);
+            let version = latest.version().map_or(0, |version| version.saturating_add(1));
+            let url = self.commit_url(version)?;
+            gate.pass()?;
+            match self.race(&url, text.into()).inspect_err(|_| gate.come_back())? {
+                Race::Won => {
+                    let checkpoint_error = latest.checkpoint_if_due(version).err();
+                    return Ok(Outcome::Committed { checkpoint_error });
+                }
+                Race::Unknown(cause) => return Ok(Outcome::Unknown(self.unknown(version, &cause))),
+                Race::Lost => gate.come_back(),
+            }
+            back_off(attempt);
+        }
+        Err(self.conflict(&format!("other writers took each of the next {ATTEMPTS_MAX} versions")))
+    }
+
+    fn refresh(&mut self) -> Result<()> {
+        self.snapshot = match self.snapshot.take() {
+            Some(known) => {
+                let latest = Snapshot::builder_from(known).build(self.log.engine());
+                Some(latest.map_err(|error| self.log.error(error))?)
+            }
+            None => self.load()?,
+        };
+        Ok(())
+    }
+
+    /// Fails if a change that was prepared for this version cannot follow `latest`.
+    fn check_conflict(&self, latest: &DeltaTable, transaction: &Transaction) -> Result<()> {
+        let Some(new) = &latest.snapshot else { return Ok(()) };
+        let Some(old) = &self.snapshot else {
+            return Err(self.conflict("another writer created it"));
+        };
+        let is_newer = new.version() != old.version();
+        let (old, new) = (old.table_configuration(), new.table_configuration());
+        if old.metadata() != new.metadata() || old.protocol() != new.protocol() {
+            return Err(self.conflict("another writer changed its schema, properties or protocol"));
+        }
+        if is_newer && transaction.reads_table {
+            // Writers that keep conflicting must not restart at the same moment.
+            back_off(u32::MAX);
+            return Err(self.conflict("another writer changed it after the statement read it"));
+        }
+        Ok(())
+    }
+
+    fn files_to_remove(&self, transaction: &Transaction) -> Result<Vec<LiveFile>> {
+        match &transaction.operation {
+            Operation::Append => Ok(Vec::new()),
+            Operation::Overwrite => self.files(),
+            Operation::ReplacePartitions => {
+                let id = |values: &_| self.partition_id(&transaction.layout, values);
+                let replaced = transaction.files.iter().map(|file| id(&file.partition_values));
+                let replaced = replaced.collect::<Result<HashSet<_>>>()?;
+                let mut removed = Vec::new();
+                for file in self.files()? {
+                    if replaced.contains(&id(&file.partition_values)?) {
+                        removed.push(file);
+                    }
+                }
+                Ok(removed)
+            }
+            Operation::Optimize(merged) => {
+                let live = self.files()?;
+                let vectors: HashMap<_, _> =
+                    live.iter().map(|file| (&file.path, &file.deletion_vector)).collect();
+                match merged.iter().all(|one| vectors.get(&one.path) == Some(&&one.deletion_vector))
+                {
+                    true => Ok(merged.clone()),
+                    false => Err(self.conflict("another writer changed a file that was merged")),
+                }
+            }
+        }
+    }
+
+    /// The in-commit timestamp of the next version, if the table has them. They must increase.
+    fn next_timestamp(&self) -> Result<Option<i64>> {
+        let Some(snapshot) = &self.snapshot else { return Ok(None) };
+        let last = snapshot.get_in_commit_timestamp(self.log.engine());
+        let last = last.map_err(|error| self.log.error(error))?;
+        Ok(last.map(|last| now_ms().max(last.saturating_add(1))))
+    }
+
+    /// Tries to create a commit file, and finds out who did.
+    fn race(&self, url: &Url, bytes: Bytes) -> Result<Race> {
+        let storage = self.log.engine().storage_handler();
+        let mut sent_count = 0;
+        loop {
+            let Err(failure) = storage.put(url, bytes.clone(), false) else { return Ok(Race::Won) };
+            let failure = self.log.error(failure);
+            sent_count += 1;
+            let refusals = [ErrorCode::InsufficientPrivilege, ErrorCode::FeatureNotSupported];
+            let is_denied = sent_count == 1 && refusals.contains(&failure.code());
+            match self.read_commit(url) {
+                Ok(Some(stored)) if stored == bytes => return Ok(Race::Won),
+                Ok(Some(_)) => return Ok(Race::Lost),
+                // Only a request over the network can take effect after it has failed.
+                Ok(None) if is_denied || !self.is_remote() => return Err(failure),
+                _ if sent_count == SENDS_MAX => return Ok(Race::Unknown(failure)),
+                _ => back_off(u32::MAX),
+            }
+        }
+    }
+
+    fn read_commit(&self, url: &Url) -> Result<Option<Bytes>, KernelError> {
+        let storage = self.log.engine().storage_handler();
+        match storage
+            .read_files(vec![(url.clone(), None)])
+            .and_then(|mut all| all.next().transpose())
+        {
+            Err(error) if matches!(error.without_backtrace(), KernelError::FileNotFound(_)) => {
+                Ok(None)
+            }
+            read => read,
+        }
+    }
+
+    /// Writes a checkpoint of the version that follows this one, if the table asks for it.
+    fn checkpoint_if_due(&self, version: u64) -> Result<()> {
+        let interval = self.property("delta.checkpointInterval").and_then(|text| text.parse().ok());
+        let is_due = version.is_multiple_of(interval.unwrap_or(CHECKPOINT_INTERVAL_DEFAULT));
+        let Some(previous) = self.snapshot.as_ref().filter(|_| is_due) else { return Ok(()) };
+        let engine = self.log.engine();
+        let committed = Snapshot::builder_from(Arc::clone(previous)).at_version(version);
+        let written = committed.build(engine).and_then(|one| one.checkpoint(engine, None));
+        written.map(drop).map_err(|error| self.log.error(error))
+    }
+
+    fn conflict(&self, cause: &str) -> Error {
+        self.invalid(cause)
+            .with_code(ErrorCode::SerializationFailure)
+            .hint("nothing was written; run the statement again")
+            .transient()
+    }
+
+    fn unknown(&self, version: u64, cause: &Error) -> Error {
+        let cause = cause.message();
+        self.invalid(format!("it is unknown whether version {version} was committed: {cause}"))
+            .with_code(ErrorCode::IoError)
+            .hint("check history('table') before writing the rows again")
+            .hint("a COPY with BATCH 'name' can always be repeated safely")
+    }
+}
+
+/// Waits for a random time, whose bound doubles with each attempt.
+fn back_off(attempt: u32) {
+    let bound_ms = 2_u64.saturating_pow(attempt.saturating_add(2)).min(BACKOFF_MAX_MS);
+    std::thread::sleep(Duration::from_millis(rand::random_range(0..=bound_ms)));
+}

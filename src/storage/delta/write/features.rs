@@ -1,0 +1,170 @@
+//! Writer features: a write either keeps the promises that a table makes, or is refused by name.
+//!
+//! Older protocol versions imply features that most tables do not use, so constraints and generated
+//! columns are judged by the schema and the properties, not by the protocol.
+
+use serde_json::{Value, json};
+
+use super::{DeltaTable, Operation};
+use crate::common::error::{Error, ErrorCode, Place, Result};
+
+/// The version from which a protocol lists its writer features.
+const LISTING_WRITER_VERSION: i64 = 7;
+
+/// The features that a write honors, or that [`DeltaTable::check_writable`] refuses where in use.
+const KNOWN_FEATURES: [&str; 21] = [
+    "allowColumnDefaults",
+    "appendOnly",
+    "changeDataFeed",
+    "checkConstraints",
+    "columnMapping",
+    "deletionVectors",
+    "domainMetadata",
+    "generatedColumns",
+    "identityColumns",
+    "inCommitTimestamp",
+    "invariants",
+    "materializePartitionColumns",
+    "timestampNtz",
+    "typeWidening",
+    "typeWidening-preview",
+    "v2Checkpoint",
+    "vacuumProtocolCheck",
+    "variantShredding",
+    "variantShredding-preview",
+    "variantType",
+    "variantType-preview",
+];
+
+/// Column metadata that new rows would have to satisfy, and what it is called.
+const COLUMN_RULES: [(&str, &str); 5] = [
+    ("delta.invariants", "an invariant (feature `invariants`)"),
+    ("delta.generationExpression", "generated values (feature `generatedColumns`)"),
+    ("delta.identity.start", "identity values (feature `identityColumns`)"),
+    ("CURRENT_DEFAULT", "a default value (feature `allowColumnDefaults`)"),
+    ("__CHAR_VARCHAR_TYPE_STRING", "a CHAR or VARCHAR length limit"),
+];
+
+/// The features that older writer versions imply, each from a version on.
+const IMPLIED_FEATURES: [(i64, &str); 6] = [
+    (2, "appendOnly"),
+    (2, "invariants"),
+    (3, "checkConstraints"),
+    (4, "changeDataFeed"),
+    (4, "generatedColumns"),
+    (6, "identityColumns"),
+];
+
+impl DeltaTable {
+    /// Refuses a table with rules that an operation would break or cannot enforce.
+    ///
+    /// # Errors
+    /// With the name of the feature.
+    pub(crate) fn check_writable(&self, operation: &Operation) -> Result<()> {
+        let Some(snapshot) = &self.snapshot else { return Ok(()) };
+        let protocol = self.protocol()?;
+        let version = protocol["minWriterVersion"].as_i64().unwrap_or_default();
+        if version > LISTING_WRITER_VERSION {
+            return Err(self.refusal(&format!("it requires writer version {version}")));
+        }
+        if let Some(name) = writer_features(&protocol).find(|name| !KNOWN_FEATURES.contains(name)) {
+            return Err(self.refusal(&format!("it requires the writer feature `{name}`")));
+        }
+        let schema = snapshot.table_configuration().metadata().schema_string();
+        let schema: Value = serde_json::from_str(schema).map_err(|error| self.invalid(error))?;
+        if let Some(reason) = find_unsupported(&schema, "", operation.changes_data()) {
+            return Err(self.refusal(&reason));
+        }
+        if !operation.changes_data() {
+            return Ok(());
+        }
+        let properties = snapshot.metadata_configuration().keys();
+        if let Some(name) =
+            properties.filter_map(|key| key.strip_prefix("delta.constraints.")).min()
+        {
+            let reason = format!("it has the constraint `{name}` (feature `checkConstraints`)");
+            return Err(self.refusal(&reason));
+        }
+        if *operation != Operation::Append && self.is_enabled("delta.appendOnly") {
+            return Err(Error::sql("cannot replace rows of a Delta table with `delta.appendOnly`")
+                .at(Place::file(self.shown()))
+                .hint("use APPEND or INSERT INTO"));
+        }
+        Ok(())
+    }
+
+    /// Whether the data files must contain the partition columns too.
+    pub(crate) fn stores_partition_columns(&self) -> bool {
+        self.has_feature("materializePartitionColumns")
+    }
+
+    pub(super) fn has_feature(&self, name: &str) -> bool {
+        self.protocol().is_ok_and(|protocol| writer_features(&protocol).any(|own| own == name))
+    }
+
+    fn protocol(&self) -> Result<Value> {
+        let protocol = self.snapshot.as_ref().map(|one| one.table_configuration().protocol());
+        serde_json::to_value(protocol).map_err(|error| self.invalid(error))
+    }
+
+    /// The protocol that a new schema needs; `None` if the current one is enough.
+    pub(super) fn required_protocol(&self, has_timestamp_ntz: bool) -> Result<Option<Value>> {
+        const FEATURE: &str = "timestampNtz";
+        if !has_timestamp_ntz || self.has_feature(FEATURE) {
+            let oldest = json!({"minReaderVersion": 1, "minWriterVersion": 2});
+            return Ok(self.snapshot.is_none().then_some(oldest));
+        }
+        let current = self.protocol()?;
+        let version = current["minWriterVersion"].as_i64().unwrap_or_default();
+        let is_implied = |since: i64| (since..LISTING_WRITER_VERSION).contains(&version);
+        let implied = IMPLIED_FEATURES.iter().filter(|(since, _)| is_implied(*since));
+        let mut writers: Vec<&str> = implied.map(|(_, name)| *name).collect();
+        writers.extend(writer_features(&current).chain([FEATURE]));
+        let mut readers: Vec<&str> = names(&current["readerFeatures"]).chain([FEATURE]).collect();
+        if current["minReaderVersion"] == 2 {
+            readers.push("columnMapping");
+            writers.extend((!writers.contains(&"columnMapping")).then_some("columnMapping"));
+        }
+        Ok(Some(json!({
+            "minReaderVersion": 3,
+            "minWriterVersion": LISTING_WRITER_VERSION,
+            "readerFeatures": readers,
+            "writerFeatures": writers,
+        })))
+    }
+
+    pub(super) fn refusal(&self, reason: &str) -> Error {
+        self.invalid(format!("{reason}, which is not supported"))
+            .with_code(ErrorCode::FeatureNotSupported)
+            .hint("write to a new table, or use a tool that supports this")
+    }
+}
+
+fn writer_features(protocol: &Value) -> impl Iterator<Item = &str> {
+    names(&protocol["writerFeatures"])
+}
+
+fn names(list: &Value) -> impl Iterator<Item = &str> {
+    list.as_array().into_iter().flatten().filter_map(Value::as_str)
+}
+
+/// Describes the first column, at any depth of a type, that cannot be written.
+fn find_unsupported(data_type: &Value, column: &str, checks_rules: bool) -> Option<String> {
+    if let Some(name) = data_type.as_str() {
+        let is_unsupported = matches!(name, "variant" | "void") || name.starts_with("interval");
+        return is_unsupported.then(|| format!("column `{column}` has the type `{name}`"));
+    }
+    let in_field = |field: &Value| {
+        let name = field["name"].as_str().unwrap_or_default();
+        let rule = COLUMN_RULES.iter().find(|(key, _)| field["metadata"].get(key).is_some());
+        match rule.filter(|_| checks_rules) {
+            Some((_, rule)) => Some(format!("column `{name}` has {rule}")),
+            None => find_unsupported(&field["type"], name, checks_rules),
+        }
+    };
+    data_type["fields"].as_array().into_iter().flatten().find_map(in_field).or_else(|| {
+        let keys = ["elementType", "keyType", "valueType"].into_iter();
+        keys.filter_map(|key| data_type.get(key))
+            .find_map(|inner| find_unsupported(inner, column, checks_rules))
+    })
+}

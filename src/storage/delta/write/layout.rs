@@ -1,0 +1,122 @@
+//! The layout of a write: the columns as users and as data files name them, and the actions that
+//! declare them if the table is new or its schema is replaced.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
+use delta_kernel::engine::arrow_conversion::{TryFromArrow, TryFromKernel};
+use delta_kernel::schema::{StructField, StructType};
+use delta_kernel::table_features::ColumnMappingMode;
+use serde_json::{Value, json};
+
+use super::actions::now_ms;
+use super::{DeltaTable, PartitionValues};
+use crate::common::error::Result;
+
+/// The columns of a table after a write.
+#[derive(Debug, Clone)]
+pub(crate) struct Layout {
+    /// The names that users see.
+    pub(crate) logical: SchemaRef,
+    /// The same columns with the names and field IDs of the data files.
+    pub(crate) physical: SchemaRef,
+    /// The positions of the partition columns.
+    pub(crate) keys: Vec<usize>,
+    declared: Arc<StructType>,
+    /// The `protocol` and `metaData` actions, if these change.
+    pub(super) actions: Vec<Value>,
+}
+
+impl DeltaTable {
+    /// The current layout; `None` if the table does not exist.
+    ///
+    /// # Errors
+    /// When the schema is invalid.
+    pub(crate) fn layout(&self) -> Result<Option<Layout>> {
+        let Some(snapshot) = &self.snapshot else { return Ok(None) };
+        let physical = snapshot.table_configuration().physical_schema();
+        let declared = snapshot.schema();
+        let position = |key: &String| {
+            let found = declared.fields().position(|field| field.name.eq_ignore_ascii_case(key));
+            found.ok_or_else(|| self.invalid(format!("partition column `{key}` does not exist")))
+        };
+        let keys = self.partition_columns().iter().map(position).collect::<Result<_>>()?;
+        let (logical, physical) = (self.to_arrow(&declared)?, self.to_arrow(&physical)?);
+        Ok(Some(Layout { logical, physical, keys, declared, actions: Vec::new() }))
+    }
+
+    /// Whether data files name the columns differently than the schema does.
+    pub(crate) fn maps_columns(&self) -> bool {
+        let mode =
+            self.snapshot.as_ref().map(|one| one.table_configuration().column_mapping_mode());
+        mode.is_some_and(|mode| mode != ColumnMappingMode::None)
+    }
+
+    /// A layout that replaces the current one. A column that stays keeps its NOT NULL, and also its
+    /// nested constraints and comments if `keeps` says that its type is the same.
+    ///
+    /// # Errors
+    /// When the table uses column mapping, or Delta does not allow the schema.
+    pub(crate) fn new_layout(
+        &self,
+        schema: &Schema,
+        keys: Vec<usize>,
+        keeps: impl Fn(&str) -> bool,
+    ) -> Result<Layout> {
+        if self.maps_columns() {
+            let reason = "OVERWRITE would change the schema under the feature `columnMapping`";
+            return Err(self.refusal(reason));
+        }
+        let given = StructType::try_from_arrow(schema).map_err(|error| self.invalid(error))?;
+        let current = self.snapshot.as_ref().map(|snapshot| snapshot.schema());
+        let merge = |new: &StructField| {
+            let mut fields = current.iter().flat_map(|current| current.fields());
+            match fields.find(|old| old.name.eq_ignore_ascii_case(&new.name)) {
+                Some(old) if keeps(&new.name) => old.clone(),
+                Some(old) => StructField { nullable: old.nullable, ..new.clone() },
+                None => new.clone(),
+            }
+        };
+        let declared = StructType::try_new(given.fields().map(merge));
+        let declared = Arc::new(declared.map_err(|error| self.invalid(error))?);
+        let logical = self.to_arrow(&declared)?;
+        let mut metadata = match &self.snapshot {
+            Some(snapshot) => serde_json::to_value(snapshot.table_configuration().metadata())
+                .map_err(|error| self.invalid(error))?,
+            None => json!({
+                "id": uuid::Uuid::new_v4().to_string(),
+                "format": {"provider": "parquet", "options": {}},
+                "configuration": {},
+                "createdTime": now_ms(),
+            }),
+        };
+        let text = serde_json::to_string(declared.as_ref()).map_err(|error| self.invalid(error))?;
+        metadata["schemaString"] = text.into();
+        metadata["partitionColumns"] =
+            keys.iter().map(|key| logical.field(*key).name().as_str()).collect();
+        let is_ntz = |data_type: &DataType| matches!(data_type, DataType::Timestamp(_, None));
+        let has_ntz = logical.flattened_fields().iter().any(|field| is_ntz(field.data_type()));
+        let protocol = self.required_protocol(has_ntz)?.map(|one| json!({"protocol": one}));
+        let actions = protocol.into_iter().chain([json!({"metaData": metadata})]).collect();
+        Ok(Layout { physical: Arc::clone(&logical), logical, keys, declared, actions })
+    }
+
+    fn to_arrow(&self, schema: &StructType) -> Result<SchemaRef> {
+        Schema::try_from_kernel(schema).map(Arc::new).map_err(|error| self.invalid(error))
+    }
+
+    /// One string for all spellings of a partition, such as `1.0` and `1` of a DOUBLE.
+    pub(super) fn partition_id(&self, layout: &Layout, values: &PartitionValues) -> Result<String> {
+        let mut parsed = Vec::with_capacity(layout.keys.len());
+        for key in &layout.keys {
+            let name = layout.physical.field(*key).name();
+            let text = values.get(name).and_then(Option::as_deref).unwrap_or_default();
+            let field = layout.declared.fields().nth(*key);
+            let primitive = field.and_then(|field| field.data_type.as_primitive_opt());
+            let primitive =
+                primitive.ok_or_else(|| self.invalid("a partition column is nested"))?;
+            parsed.push(primitive.parse_scalar(text).map_err(|error| self.invalid(error))?);
+        }
+        Ok(format!("{parsed:?}"))
+    }
+}

@@ -1,0 +1,201 @@
+//! Writing to the log of a Delta table.
+//!
+//! ```text
+//! (here)     the table as a write finds it, and its live files
+//! features   which table features a write honors, and which it refuses
+//! layout     the columns of the data files, and changes to the schema
+//! actions    the contents of a commit
+//! commit     put-if-absent, conflicts and checkpoints
+//! ```
+//!
+//! The kernel replays the log and writes checkpoints. Commits are serialized here, because a lost
+//! response is resolved by comparing the stored commit with the bytes that were sent.
+
+mod actions;
+mod commit;
+mod features;
+mod layout;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use datafusion::arrow::json::WriterBuilder;
+use datafusion::arrow::json::writer::JsonArray;
+use delta_kernel::SnapshotRef;
+use delta_kernel::engine::arrow_data::ArrowEngineData;
+use delta_kernel::scan::StatsOptions;
+use serde::{Deserialize, Serialize};
+use url::Url;
+
+pub(crate) use self::actions::{NewFile, Operation, Transaction};
+pub(crate) use self::commit::Outcome;
+pub(crate) use self::layout::Layout;
+use super::DeltaLog;
+use crate::common::error::{Error, Place, Result};
+use crate::storage::object_store::{self, Objects};
+use crate::storage::sandbox::Sandbox;
+use crate::storage::table_format::TableFormat;
+
+/// The partition values of a file by physical column name. NULL is `None` or an empty string.
+pub(crate) type PartitionValues = BTreeMap<String, Option<String>>;
+
+/// A table at the version on which a write is based. The table need not exist yet.
+#[derive(Debug, Clone)]
+pub(crate) struct DeltaTable {
+    location: String,
+    log: Arc<DeltaLog>,
+    snapshot: Option<SnapshotRef>,
+}
+
+/// A data file that is part of a table.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct LiveFile {
+    /// As in the log: percent-encoded, and usually relative to the table.
+    pub(crate) path: String,
+    pub(crate) size: u64,
+    pub(crate) partition_values: PartitionValues,
+    pub(crate) deletion_vector: Option<DeletionVector>,
+}
+
+/// The reference to the deleted rows of a file.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct DeletionVector {
+    storage_type: String,
+    path_or_inline_dv: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    offset: Option<i64>,
+    size_in_bytes: i64,
+    cardinality: i64,
+}
+
+/// A row of the kernel's list of files.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ScanRow {
+    path: String,
+    size: u64,
+    deletion_vector: Option<DeletionVector>,
+    file_constant_values: FileConstants,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct FileConstants {
+    partition_values: Option<PartitionValues>,
+}
+
+impl DeltaTable {
+    /// Loads the latest version of the table at a path or URL.
+    ///
+    /// # Errors
+    /// When the log exists and cannot be read.
+    pub(crate) fn open(location: &str, objects: &Objects, roots: &Sandbox) -> Result<Self> {
+        let log = Arc::new(DeltaLog::new(location, objects, roots)?);
+        let mut table = DeltaTable { location: location.to_string(), log, snapshot: None };
+        table.snapshot = table.load()?;
+        Ok(table)
+    }
+
+    fn load(&self) -> Result<Option<SnapshotRef>> {
+        match self.log.snapshot(None) {
+            Ok(snapshot) => Ok(Some(snapshot)),
+            // The first commit may have arrived in between.
+            Err(_) if self.has_versions()? => self.log.snapshot(None).map(Some),
+            Err(_) => Ok(None),
+        }
+    }
+
+    fn has_versions(&self) -> Result<bool> {
+        let first = self.commit_url(0)?.join("0").map_err(|error| self.invalid(error))?;
+        let files = self.log.engine().storage_handler().list_from(&first);
+        let files = files.and_then(|files| files.collect::<Result<Vec<_>, _>>());
+        let files = files.map_err(|error| self.log.error(error))?;
+        let mut names = files.iter().filter_map(|file| file.location.path().rsplit('/').next());
+        Ok(names.any(|name| name.starts_with(|first: char| first.is_ascii_digit())))
+    }
+
+    /// The path or URL that was opened.
+    pub(crate) fn location(&self) -> &str {
+        &self.location
+    }
+
+    /// The location as messages show it.
+    pub(crate) fn shown(&self) -> &str {
+        self.log.name()
+    }
+
+    pub(crate) fn is_remote(&self) -> bool {
+        object_store::is_url(&self.location)
+    }
+
+    /// `None` if the table has no commit yet.
+    pub(crate) fn version(&self) -> Option<u64> {
+        self.snapshot.as_ref().map(|snapshot| snapshot.version())
+    }
+
+    /// The logical names of the partition columns.
+    pub(crate) fn partition_columns(&self) -> &[String] {
+        let Some(snapshot) = &self.snapshot else { return &[] };
+        snapshot.table_configuration().metadata().partition_columns()
+    }
+
+    /// A table property, such as `delta.appendOnly`.
+    pub(crate) fn property(&self, name: &str) -> Option<&str> {
+        self.snapshot.as_ref()?.metadata_configuration().get(name).map(String::as_str)
+    }
+
+    fn is_enabled(&self, property: &str) -> bool {
+        self.property(property).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    /// Whether a write with this BATCH name is committed.
+    ///
+    /// # Errors
+    /// When the log cannot be read.
+    pub(crate) fn has_batch(&self, batch: &str) -> Result<bool> {
+        let Some(snapshot) = &self.snapshot else { return Ok(false) };
+        let found = snapshot.get_app_id_version(&actions::app_id(batch), self.log.engine());
+        Ok(found.map_err(|error| self.log.error(error))?.is_some())
+    }
+
+    /// The data files of this version.
+    ///
+    /// # Errors
+    /// When the log cannot be read.
+    pub(crate) fn files(&self) -> Result<Vec<LiveFile>> {
+        let Some(snapshot) = self.snapshot.clone() else { return Ok(Vec::new()) };
+        let kernel = |error| self.log.error(error);
+        let scan = snapshot.scan_builder().with_stats(StatsOptions::none()).build();
+        let scan = scan.map_err(kernel)?;
+        let mut files = Vec::new();
+        for part in scan.scan_metadata(self.log.engine()).map_err(kernel)? {
+            let rows = part.and_then(|part| part.scan_files.apply_selection_vector());
+            let rows = rows.and_then(ArrowEngineData::try_from_engine_data).map_err(kernel)?;
+            let builder = WriterBuilder::new().with_explicit_nulls(true);
+            let mut json = builder.build::<_, JsonArray>(Vec::new());
+            let written = json.write(rows.record_batch()).and_then(|()| json.finish());
+            written.map_err(|error| self.invalid(error))?;
+            let rows: Vec<ScanRow> =
+                serde_json::from_slice(&json.into_inner()).map_err(|error| self.invalid(error))?;
+            files.extend(rows.into_iter().map(|row| LiveFile {
+                path: row.path,
+                size: row.size,
+                partition_values: row.file_constant_values.partition_values.unwrap_or_default(),
+                deletion_vector: row.deletion_vector,
+            }));
+        }
+        Ok(files)
+    }
+
+    fn commit_url(&self, version: u64) -> Result<Url> {
+        let name = format!("{}/{version:020}.json", TableFormat::Delta.log_directory());
+        self.log.url().join(&name).map_err(|error| self.invalid(error))
+    }
+
+    fn invalid(&self, cause: impl fmt::Display) -> Error {
+        Error::data(format!("cannot write to the Delta table: {cause}"))
+            .at(Place::file(self.shown()))
+    }
+}

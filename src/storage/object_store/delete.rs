@@ -1,0 +1,26 @@
+//! Object deletion, in bulk where the store supports it.
+
+use futures::StreamExt;
+
+use super::{Action, Objects, failed, wait};
+use crate::common::error::Result;
+
+impl Objects {
+    /// Deletes objects of one bucket. An object that does not exist is not an error.
+    ///
+    /// # Errors
+    /// When the store fails or refuses. The other objects are still deleted.
+    pub(crate) fn delete_all(&self, urls: &[String]) -> Result<()> {
+        let Some(first) = urls.first() else { return Ok(()) };
+        let (store, _) = self.place(first)?;
+        let keys = urls.iter().map(|url| Ok(self.place(url)?.1)).collect::<Result<Vec<_>>>()?;
+        let results: Vec<_> = wait(async move {
+            store.delete_stream(futures::stream::iter(keys).map(Ok).boxed()).collect().await
+        })?;
+        let mut errors = results.into_iter().filter_map(|result| result.err());
+        match errors.find(|error| !matches!(error, object_store::Error::NotFound { .. })) {
+            Some(error) => Err(failed(Action::Write, first, &error)),
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Delta commits whose request fails, or that lose the race for a version.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use swath::{Engine, ErrorCode};
+
+use super::{Bucket, Fault};
+
+const ROWS: &str = "SELECT n FROM 's3://b/t' ORDER BY n";
+const INSERT: &str = "INSERT INTO 's3://b/t' VALUES (2, 'a')";
+
+fn copy(n: u8, options: &str) -> String {
+    format!("COPY (SELECT {n} AS n, 'a' AS k) TO 's3://b/t' (FORMAT delta, {options})")
+}
+
+fn table() -> Bucket {
+    let bucket = Bucket::default();
+    bucket.run(&copy(1, "PARTITION_BY (k)"));
+    bucket
+}
+
+/// An engine that calls `hook` before its first commit.
+fn before_commit(
+    bucket: &Bucket,
+    hook: impl Fn() -> Option<Fault> + Send + Sync + 'static,
+) -> Engine {
+    let is_done = AtomicBool::new(false);
+    bucket.engine(move |key| {
+        (key.ends_with(".json") && !is_done.swap(true, Ordering::Relaxed)).then(&hook)?
+    })
+}
+
+fn data_file_count(bucket: &Bucket) -> usize {
+    bucket.keys().iter().filter(|key| !key.contains("_delta_log")).count()
+}
+
+#[test]
+fn a_lost_request_or_response_commits_once() {
+    for fault in [Fault::RequestLost, Fault::ResponseLost, Fault::Retried] {
+        let bucket = table();
+        before_commit(&bucket, move || Some(fault)).query(INSERT).expect("committed");
+        assert_eq!(bucket.run(ROWS), "1 2", "{fault:?}");
+        assert_eq!(bucket.run("SELECT count(*) FROM history('s3://b/t')"), "2");
+    }
+}
+
+#[test]
+fn data_files_stay_only_if_the_commit_may_still_arrive() {
+    for (fault, code, file_count) in [
+        (Fault::Denied, ErrorCode::InsufficientPrivilege, 1),
+        (Fault::RequestLost, ErrorCode::IoError, 2),
+    ] {
+        let bucket = table();
+        let engine = bucket.engine(move |key| key.ends_with(".json").then_some(fault));
+        assert_eq!(engine.query(INSERT).expect_err("fails").code(), code);
+        assert_eq!((bucket.run(ROWS), data_file_count(&bucket)), ("1".into(), file_count));
+    }
+}
+
+/// Runs `ours`, and lets `theirs` take the version that it is about to commit.
+fn race(bucket: &Bucket, ours: &str, theirs: &str) -> swath::Result<swath::Answer> {
+    let (other, theirs) = (bucket.clone(), theirs.to_string());
+    let hook = move || {
+        other.run(&theirs);
+        None
+    };
+    before_commit(bucket, hook).query(ours)
+}
+
+#[test]
+fn the_loser_of_a_race_acts_as_if_it_ran_second() {
+    let next = "INSERT INTO 's3://b/t' SELECT max(n) + 1, 'a' FROM 's3://b/t'";
+    let new_schema = "COPY (SELECT 7.5 AS n, 'a' AS k) TO 's3://b/t' (OVERWRITE)";
+    let batch = copy(2, "APPEND, BATCH 'x'");
+    for (ours, theirs, rows, file_count) in [
+        (INSERT, INSERT, "1 2 2", 3),
+        (next, next, "1 2 3", 3),
+        (&copy(5, "OVERWRITE"), INSERT, "5", 3),
+        (&copy(5, "REPLACE_PARTITIONS"), INSERT, "5", 3),
+        (INSERT, new_schema, "2.0 7.5", 3),
+        (&batch, &batch, "1 2", 2),
+    ] {
+        let bucket = table();
+        race(&bucket, ours, theirs).expect(ours);
+        assert_eq!(
+            (bucket.run(ROWS), data_file_count(&bucket)),
+            (rows.into(), file_count),
+            "{ours}"
+        );
+    }
+}
+
+#[test]
+fn one_of_two_writers_creates_the_table() {
+    let bucket = Bucket::default();
+    race(&bucket, &copy(2, "APPEND"), &copy(1, "APPEND")).expect("appended");
+    assert_eq!(bucket.run(ROWS), "1 2");
+    let bucket = Bucket::default();
+    let error = race(&bucket, &copy(2, "ERROR"), &copy(1, "ERROR")).expect_err("exists");
+    assert_eq!((error.code(), bucket.keys().len()), (ErrorCode::DuplicateFile, 2));
+}
+
+#[test]
+fn a_failed_checkpoint_is_a_note() {
+    let bucket = table();
+    let engine = bucket.engine(|key| key.contains("checkpoint").then_some(Fault::Denied));
+    let notes: usize =
+        (0..10).map(|_| engine.query(INSERT).expect("committed").notes().len()).sum();
+    assert_eq!((notes, bucket.run("SELECT count(*) FROM 's3://b/t'")), (1, "11".into()));
+}

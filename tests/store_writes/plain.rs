@@ -1,0 +1,76 @@
+//! Directories of plain files.
+
+use swath::ErrorCode;
+
+use super::{Bucket, Fault};
+
+const ROWS: &str = "SELECT k, n FROM 's3://b/d' ORDER BY ALL";
+
+fn copy(rows: &str, options: &str) -> String {
+    format!("COPY (FROM (VALUES {rows}) v(k, n)) TO 's3://b/d' (PARTITION_BY (k), {options})")
+}
+
+fn filled() -> Bucket {
+    let bucket = Bucket::default();
+    bucket.run(&copy("('a/%', 1), ('b', 2)", "FORMAT csv"));
+    bucket
+}
+
+#[test]
+fn each_mode_keeps_the_rows_that_it_should() {
+    for (sql, expected) in [
+        (copy("('b', 3)", "APPEND"), "a/% 1 b 2 b 3"),
+        (copy("('b', 3), ('c', 4)", "REPLACE_PARTITIONS"), "a/% 1 b 3 c 4"),
+        (copy("('b', 3)", "OVERWRITE"), "b 3"),
+        ("INSERT INTO 's3://b/d' (k, n) VALUES ('c', 3)".into(), "a/% 1 b 2 c 3"),
+        ("COPY (FROM 's3://b/d' WHERE n = 1) TO 's3://b/d/' (OVERWRITE)".into(), "a/% 1"),
+    ] {
+        let bucket = filled();
+        bucket.run(&sql);
+        assert_eq!(bucket.run(ROWS), expected, "{sql}");
+        let (markers, files): (Vec<_>, Vec<_>) =
+            bucket.keys().into_iter().partition(|key| key == "d/_SUCCESS");
+        assert!(markers.len() == 1 && files.iter().all(|key| key.ends_with(".csv")), "{files:?}");
+    }
+}
+
+#[test]
+fn a_write_that_fails_leaves_the_old_objects() {
+    let bucket = filled();
+    let before = bucket.keys();
+    let engine = bucket.engine(|key| key.contains("k=z").then_some(Fault::ResponseLost));
+    for (sql, code) in [
+        (copy("('c', 3)", "ERROR"), ErrorCode::DuplicateFile),
+        (copy("('c', 3)", "APPEND, BATCH 'x'"), ErrorCode::FeatureNotSupported),
+        (copy("('c', 3), ('z', 4)", "OVERWRITE"), ErrorCode::IoError),
+        (copy("('c', 3), ('d', 4 // 0)", "OVERWRITE"), ErrorCode::DivisionByZero),
+        ("COPY (SELECT 1 AS n) TO 's3://b/d' (APPEND)".into(), ErrorCode::InvalidStatement),
+        ("COPY (SELECT 1 AS n) TO 's3://b/' (OVERWRITE)".into(), ErrorCode::InvalidParameterValue),
+    ] {
+        assert_eq!(engine.query(&sql).expect_err(&sql).code(), code, "{sql}");
+        assert_eq!(bucket.keys(), before, "{sql}");
+    }
+}
+
+#[test]
+fn the_marker_is_absent_until_the_write_is_complete() {
+    let bucket = filled();
+    let seen = bucket.clone();
+    let engine = bucket.engine(move |key| {
+        assert!(!seen.keys().contains(&"d/_SUCCESS".to_string()), "{key}");
+        if key == "d/_SUCCESS" {
+            assert_eq!(seen.run(ROWS), "c 3 d 4");
+        }
+        None
+    });
+    engine.query(&copy("('c', 3), ('d', 4)", "OVERWRITE")).expect("written");
+    assert!(bucket.keys().contains(&"d/_SUCCESS".to_string()));
+}
+
+#[test]
+fn a_table_below_the_directory_is_not_overwritten() {
+    let bucket = Bucket::default();
+    bucket.run("COPY (SELECT 1 AS n) TO 's3://b/d/t' (FORMAT delta)");
+    let error = bucket.engine(|_| None).query(&copy("('c', 3)", "OVERWRITE")).expect_err("a table");
+    assert_eq!(error.code(), ErrorCode::FeatureNotSupported);
+}

@@ -1,0 +1,135 @@
+"""Checks that the `deltalake` package reads what swath writes, and the reverse.
+
+    python tests/stress/delta_interop.py target/release/swath
+
+Needs `deltalake` and `pyarrow`. After each write by either side, both must read the expected rows.
+"""
+
+import datetime as dt
+import subprocess
+import sys
+import tempfile
+from decimal import Decimal
+from pathlib import Path
+from typing import Any
+
+import pyarrow as pa
+import pyarrow.parquet as pq
+from deltalake import DeltaTable, QueryBuilder, write_deltalake
+
+# The values of each column in two rows. A third row has NULL everywhere.
+COLUMNS: dict[str, tuple[Any, list[Any]]] = {
+    "tiny": (pa.int8(), [-128, 127]),
+    "big": (pa.int64(), [-(2**63), 2**63 - 1]),
+    "single": (pa.float32(), [-0.5, 1.5]),
+    "twice": (pa.float64(), [0.1, 1e300]),
+    "money": (pa.decimal128(12, 2), [Decimal("0.05"), Decimal("1234567890.12")]),
+    "flag": (pa.bool_(), [False, True]),
+    "word": (pa.string(), ["a b/%20=é+#?", "z" * 40]),
+    "born": (pa.date32(), [dt.date(1969, 12, 31), dt.date(2024, 2, 29)]),
+    "wall": (pa.timestamp("us"), [dt.datetime(1969, 1, 1), dt.datetime(2024, 1, 1, 1, 2, 3, 4)]),
+    "instant": (
+        pa.timestamp("us", "UTC"),
+        [dt.datetime(2024, 1, 1, 0, 0, 0, micros, dt.UTC) for micros in (0, 999)],
+    ),
+    "bytes": (pa.binary(), [b"", b"\xff"]),
+    "items": (pa.list_(pa.int32()), [[], [1, None]]),
+    "point": (pa.struct({"x": pa.int32(), "y": pa.string()}), [{"x": 1}, {"y": "a"}]),
+    "tags": (pa.map_(pa.string(), pa.int32()), [[], [("a", 1)]]),
+}
+SCALARS = list(COLUMNS)[:10]
+
+
+def make_rows(first_id: int) -> pa.Table:
+    columns = {name: pa.array([*values, None], kind) for name, (kind, values) in COLUMNS.items()}
+    return pa.table({"id": range(first_id, first_id + 3), **columns})
+
+
+class Table:
+    def __init__(self, swath: str, directory: Path) -> None:
+        directory.mkdir()
+        self.swath = swath
+        self.path = directory / "table"
+        self.scratch = directory / "rows.parquet"
+        self.expected: list[pa.Table] = []
+
+    def run_swath(self, sql: str) -> None:
+        subprocess.run([self.swath, sql], check=True, stdout=subprocess.DEVNULL)
+
+    def query_deltalake(self, sql: str) -> pa.Table:
+        builder = QueryBuilder().register("t", DeltaTable(self.path))
+        return pa.table(builder.execute(sql).read_all())
+
+    def next_rows(self, replaces: bool) -> pa.Table:
+        rows = make_rows(self.expected[-1]["id"][-1].as_py() + 1 if self.expected else 0)
+        self.expected = [rows] if replaces else [*self.expected, rows]
+        return rows
+
+    def write_with_swath(self, mode: str, key: str | None = None) -> None:
+        pq.write_table(self.next_rows(mode in ("OVERWRITE", "REPLACE_PARTITIONS")), self.scratch)
+        keys = f", PARTITION_BY ({key})" if key else ""
+        copy = f"COPY (FROM '{self.scratch}') TO '{self.path}' (FORMAT delta, {mode}{keys})"
+        insert = f"INSERT INTO '{self.path}' FROM '{self.scratch}'"
+        self.run_swath(insert if mode == "INSERT" else copy)
+        self.check(f"swath {mode}")
+
+    def write_with_deltalake(self, **options: Any) -> None:
+        write_deltalake(self.path, self.next_rows(False), mode="append", **options)
+        self.check("deltalake append")
+
+    def check(self, step: str) -> None:
+        self.run_swath(f"COPY (FROM '{self.path}') TO '{self.scratch}'")
+        expected = pa.concat_tables(self.expected).to_pylist()
+        results = {
+            "swath": pq.read_table(self.scratch),
+            "deltalake": self.query_deltalake("SELECT * FROM t"),
+        }
+        for reader, result in results.items():
+            rows = sorted(result.to_pylist(), key=lambda row: row["id"])
+            if rows != expected:
+                sys.exit(f"{self.path} after {step}: {reader} read\n{rows}\nnot\n{expected}")
+
+    def check_skipping(self) -> None:
+        """No statistic may make deltalake skip a file that has the value."""
+        for name in SCALARS:
+            for value in make_rows(0)[name].to_pylist()[:2]:
+                rows = DeltaTable(self.path).to_pyarrow_table(filters=[(name, "=", value)])
+                if rows.num_rows != len(self.expected):
+                    sys.exit(f"{name} = {value!r} finds {rows.num_rows} rows")
+
+
+def main(swath: str, root: Path) -> None:
+    table = Table(swath, root / "checkpoints")
+    for mode in ["ERROR", "OVERWRITE", *["APPEND", "INSERT"] * 5]:
+        table.write_with_swath(mode)
+    for version in range(10):
+        (table.path / "_delta_log" / f"{version:020}.json").unlink()
+    table.check_skipping()
+    table.write_with_deltalake()
+    DeltaTable(table.path).optimize.compact()
+    DeltaTable(table.path).create_checkpoint()
+    table.write_with_swath("INSERT")
+
+    for key in SCALARS:
+        table = Table(swath, root / key)
+        table.write_with_swath("ERROR", key)
+        table.write_with_deltalake()
+        table.write_with_swath("REPLACE_PARTITIONS")
+        table.write_with_swath("OVERWRITE")
+
+    for name, value in [
+        ("delta.appendOnly", "false"),
+        ("delta.columnMapping.mode", "name"),
+        ("delta.enableChangeDataFeed", "true"),
+        ("delta.enableDeletionVectors", "true"),
+    ]:
+        table = Table(swath, root / name)
+        table.write_with_deltalake(partition_by=["word"], configuration={name: value})
+        for mode in ["INSERT", "APPEND", "REPLACE_PARTITIONS", "OVERWRITE"]:
+            table.write_with_swath(mode)
+    print("deltalake and swath agree")
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as temporary:
+        main(sys.argv[1], Path(temporary))
