@@ -28,8 +28,9 @@ mod layers;
 mod library;
 /// Inferred notations: their notes, and values beyond the sample.
 mod notation;
-/// Object stores, over their real protocol.
+/// The requests that list object stores.
 mod object_listing;
+/// Object stores, over their real protocol.
 mod objects;
 /// Files as other programs write and read them.
 mod oracle;

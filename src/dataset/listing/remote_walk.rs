@@ -90,7 +90,7 @@ struct Edges {
 struct Size {
     /// The share of the subtree that is listed or certain to be needed, from 0 to 1.
     needed_share: f64,
-    /// The number of objects, extrapolated from the listed subdirectories.
+    /// The number of objects, extrapolated from the listed subdirectories if there are any.
     object_count: Option<f64>,
 }
 
@@ -159,7 +159,8 @@ impl<'a> Walk<'a> {
             needed_share = 1.0;
         }
         let mean = counts.iter().sum::<f64>() / counts.len().max(1) as f64;
-        let object_count = Some(level.files.len() as f64 + mean * children.len() as f64);
+        let object_count = (children.is_empty() || !counts.is_empty())
+            .then_some(level.files.len() as f64 + mean * children.len() as f64);
         Size { needed_share, object_count }
     }
 
