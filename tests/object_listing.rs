@@ -82,7 +82,9 @@ impl Bucket {
         let prefix = |request: String| {
             Some(request.split(['?', '&']).find_map(|one| one.strip_prefix("prefix="))?.to_string())
         };
-        requests.filter(|request| !request.contains("delimiter")).filter_map(prefix).collect()
+        let is_of_data = |request: &String| !request.contains("_delta_log");
+        let recursive = requests.filter(|request| !request.contains("delimiter"));
+        recursive.filter(is_of_data).filter_map(prefix).collect()
     }
 }
 

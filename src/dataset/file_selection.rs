@@ -68,6 +68,8 @@ struct Inner {
     reusable_listings: HashMap<Vec<String>, Listing>,
     /// The listings of object stores, which all attempts share.
     remote: RemoteAccess,
+    /// The reads of object stores that have used a listing, by [`read_key`].
+    listed_reads: HashSet<String>,
     /// Whether no directory may stay unlisted.
     lists_all: bool,
     /// By dataset, from its listing until its inspection.
@@ -175,8 +177,16 @@ impl FileSelection {
         if unlisted.is_empty() && listing.files.len() > INSPECTED_FILES_MAX && !inner.is_glance {
             inner.listings.insert(locations.to_vec(), listing.duplicate());
         }
+        inner.listed_reads.extend(read_key(request));
         inner.deferred.insert(request.id, Deferred { unlisted, limit });
         Ok(listing)
+    }
+
+    /// Whether the same read of an object store has used a listing before, so that there is no need
+    /// to look for a table log again.
+    #[cfg(feature = "delta")]
+    pub(crate) fn was_listed(&self, request: &OpenRequest<'_>) -> bool {
+        read_key(request).is_some_and(|key| self.0.lock().listed_reads.contains(&key))
     }
 
     /// Starts the inspection of a dataset. Nothing is deferred unless [`Self::list`] found its files.
@@ -286,6 +296,7 @@ impl FileSelection {
             // Objects have changed since they were listed.
             inner.remote = RemoteAccess::default();
             inner.samples.clear();
+            inner.listed_reads.clear();
         }
         if std::mem::take(&mut inner.has_asked) {
             inner.reusable_listings = listings;
@@ -296,6 +307,13 @@ impl FileSelection {
         inner.all |= may_help;
         may_help
     }
+}
+
+/// Identifies a read of one URL, with the options that decide whether a table log is used.
+fn read_key(request: &OpenRequest<'_>) -> Option<String> {
+    let ([location], options) = (request.locations, &request.options) else { return None };
+    let uses_log = (options.format.format, options.ignore_table_log, options.requires_log());
+    is_url(location).then(|| format!("{location} {uses_log:?}"))
 }
 
 /// Why directories of a dataset may stay unlisted. Several locations are already a selection, and a

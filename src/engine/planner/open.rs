@@ -270,7 +270,9 @@ impl Session {
                 let _paused = clock.pause();
                 work();
             });
-            if let Some(table) = DeltaTable::open(&request, &zone, run_untimed)? {
+            if !attempt.seen.was_listed(&request)
+                && let Some(table) = DeltaTable::open(&request, &zone, run_untimed)?
+            {
                 if source.purpose != Purpose::Read {
                     return Ok(dataset_table(
                         source.purpose,

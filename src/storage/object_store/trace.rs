@@ -18,6 +18,9 @@ use object_store::{
 
 use crate::common::units::format_bytes;
 
+/// The number of objects in a page of a listing, in S3 and Google Cloud Storage.
+const PAGE_OBJECTS: usize = 1000;
+
 /// Takes a line for each request.
 pub(crate) type Trace = fn(&str);
 
@@ -133,9 +136,19 @@ impl ObjectStore for Traced {
     }
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
-        let request = self.ask("LIST", &prefix.cloned().unwrap_or_default(), "");
-        (self.trace)(&request.text);
-        self.store.list(prefix)
+        let Request { trace, text, mut since } =
+            self.ask("LIST", &prefix.cloned().unwrap_or_default(), "");
+        trace(&text);
+        // The stream hides its pages, so each is reported when its first object arrives.
+        let listed = self.store.list(prefix).enumerate().map(move |(idx, listed)| {
+            if !idx.is_multiple_of(PAGE_OBJECTS) && listed.is_ok() {
+                return listed;
+            }
+            let text = format!("{text}, page {}", idx / PAGE_OBJECTS + 1);
+            let since = std::mem::replace(&mut since, Instant::now());
+            Request { trace, text, since }.answered(listed, |_| None)
+        });
+        listed.boxed()
     }
 
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
