@@ -32,6 +32,8 @@ fn write_old(path: &Path, text: &str, age_seconds: u64) {
 }
 
 fn engine(cache: &Path, set: impl FnOnce(EngineBuilder) -> EngineBuilder) -> Engine {
+    // A file is cached only if its inode was unchanged for 50 ms when it was listed.
+    std::thread::sleep(Duration::from_millis(60));
     set(Engine::builder().cache_dir(cache)).build().expect("opens")
 }
 
@@ -184,8 +186,6 @@ fn known_layouts_never_change_an_answer() {
     let sql = format!("SELECT *, filename FROM '{}' ORDER BY filename, a", data.display());
     for change in changes {
         change();
-        // Old enough to be sure of.
-        std::thread::sleep(Duration::from_millis(60));
         let expected = answer(&Engine::open().expect("opens"), &sql);
         for _ in 0..2 {
             assert_eq!(answer(&engine(&cache, |builder| builder), &sql), expected);

@@ -36,6 +36,14 @@ fn a_request_for_a_pause_beyond_the_timeout_is_reported() {
 }
 
 #[test]
+fn a_denied_listing_names_the_credentials() {
+    let server = Server::start(|_, _| reply(403, "", ""));
+    let error = run(&server, "45s", "FROM 's3://b/t/'").expect_err("denied");
+    assert_eq!(error.code(), ErrorCode::InsufficientPrivilege, "{error}");
+    assert!(error.to_string().contains("AWS_PROFILE"), "{error}");
+}
+
+#[test]
 fn an_unanswered_read_is_repeated() {
     let server = Server::start(|request, count| match count {
         0 => Reply::Stall(String::new()),

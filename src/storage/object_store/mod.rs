@@ -365,6 +365,8 @@ fn failed(action: Action, url: &str, error: &object_store::Error) -> Error {
         let message = format!("cannot {action}: {}", own.message());
         return own.clone().reworded(message, str::to_string).at(place);
     }
+    let is_denied = matches!(error, Store::PermissionDenied { .. } | Store::Unauthenticated { .. })
+        || matches!(http_status(error), Some(401 | 403));
     match error {
         Store::NotFound { .. }
             if action == Action::Write || reason(error).contains("NoSuchBucket") =>
@@ -379,7 +381,7 @@ fn failed(action: Action, url: &str, error: &object_store::Error) -> Error {
             .at(place)
             .transient(),
         Store::Precondition { .. } => changed(url),
-        Store::PermissionDenied { .. } | Store::Unauthenticated { .. } => {
+        _ if is_denied => {
             let error = Error::data(format!("cannot {action}: {}", reason(error)))
                 .with_code(ErrorCode::InsufficientPrivilege);
             error.at(place).hint(connect::credentials_hint(url))

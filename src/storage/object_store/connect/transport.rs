@@ -296,9 +296,16 @@ impl Health {
     /// Returns the error for a request that has waited in vain, and opens the breaker unless other
     /// requests have made progress meanwhile.
     fn give_up(&self, cause: &str, waited: Duration, method: Option<Method>) -> Error {
+        // The error type of the TLS library is not reachable through the HTTP client.
+        let hint = match cause.contains("certificate") {
+            true => "to trust a private certificate authority, set SSL_CERT_FILE or AWS_CA_BUNDLE",
+            false => {
+                "check the address and the network; to wait longer, set SWATH_STORE_TIMEOUT=5m"
+            }
+        };
         let error = Error::data(format!("{cause} (gave up after {})", show_seconds(waited)))
             .with_code(ErrorCode::ConnectionFailure)
-            .hint("check the address and the network; to wait longer, set SWATH_STORE_TIMEOUT=5m");
+            .hint(hint);
         let mut state = self.state.lock();
         if state.last_progress.is_none_or(|progress| progress.elapsed() >= waited / 2) {
             let since = Instant::now();
