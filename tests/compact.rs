@@ -96,7 +96,8 @@ fn each_format_is_merged_by_partition_and_batches_stay_committed() {
 
 #[test]
 fn text_is_concatenated_as_it_is() {
-    let cases: [(&str, [&[u8]; 2], &[u8]); 6] = [
+    type Case = (&'static str, [&'static [u8]; 2], &'static [u8]);
+    let cases: [Case; 6] = [
         ("csv", [b"id;x\r\n007;1,50\r\n", b"id;x\r\n12;2,00"], b"id;x\r\n007;1,50\r\n12;2,00\r\n"),
         ("csv", [b"n,x\n1,\"a\nb\"", b"n,x\n2,\"\"\n"], b"n,x\n1,\"a\nb\"\n2,\"\"\n"),
         ("csv", [b"1,2.0\n3,4.0\n", b"5,6.0\n7,8.0\n"], b"1,2.0\n3,4.0\n5,6.0\n7,8.0\n"),
@@ -265,4 +266,51 @@ fn the_command_reports_and_checks_its_arguments() {
     assert_eq!(fs::read_dir(path).expect("lists").count(), 2);
     assert_eq!(report(&[]), format!("{header}\n2,1,16,12\n"));
     assert_eq!(report(&[]), format!("{header}\n0,0,0,0\n"));
+}
+
+#[cfg(feature = "delta")]
+#[test]
+fn a_delta_table_gets_one_version_that_changes_no_data() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("t");
+    (0..3).for_each(|batch| append(&path, batch, "FORMAT delta"));
+    let (name, before) = (path.to_string_lossy(), files(&path));
+    let dry_run = CompactOptions::default().dry_run(true);
+    let report = Engine::open().and_then(|engine| engine.compact(&name, &dry_run)).expect("plans");
+    assert_eq!((report.files_removed, report.files_added), (6, 2));
+    assert!(files(&path) == before);
+    assert_eq!(check(&path), (6, 2));
+    let after = files(&path);
+    assert!(before.iter().all(|(name, bytes)| after.get(name) == Some(bytes)));
+    let commit =
+        fs::read_to_string(path.join(format!("_delta_log/{:020}.json", 3))).expect("reads");
+    assert!(commit.contains("OPTIMIZE"), "{commit}");
+    assert_eq!(commit.matches(r#""dataChange":false"#).count(), 8, "{commit}");
+    append(&path, 0, "FORMAT delta");
+    assert!(files(&path) == after);
+    let partition = swath(&["compact", &format!("{name}/k=1")]);
+    assert!(partition.code != 0 && partition.stderr.contains("Delta"), "{}", partition.stderr);
+}
+
+#[cfg(feature = "delta")]
+#[test]
+fn a_delta_compaction_does_not_restore_rows_that_another_writer_replaces() {
+    let dir = tempfile::tempdir().expect("dir");
+    let (path, expected) = (dir.path().join("t"), dir.path().join("expected"));
+    let replace_and_append = |path: &Path, batch| {
+        let rows = "SELECT 1::BIGINT AS k, 0::BIGINT AS id, 'new' AS code, 0.5::DOUBLE AS share";
+        run(&format!("COPY ({rows}) TO '{}' (FORMAT delta, REPLACE_PARTITIONS)", path.display()));
+        append(path, batch, "FORMAT delta");
+    };
+    append(&expected, 0, "FORMAT delta");
+    (1..5).for_each(|batch| replace_and_append(&expected, batch));
+    append(&path, 0, "FORMAT delta");
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| (1..5).for_each(|batch| replace_and_append(&path, batch)));
+        let engine = Engine::open().expect("opens");
+        while !writer.is_finished() {
+            engine.compact(&path.to_string_lossy(), &CompactOptions::default()).expect("compacts");
+        }
+    });
+    assert_eq!(contents(&path), contents(&expected));
 }

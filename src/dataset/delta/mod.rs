@@ -10,6 +10,7 @@
 
 mod provider;
 mod statistics;
+mod subset;
 
 use std::collections::HashSet;
 use std::fmt;

@@ -91,7 +91,7 @@ pub(super) fn compact(
     report: &mut CompactReport,
     notes: &Notes,
 ) -> Result<()> {
-    let (name, places) = (directory.to_string_lossy().into_owned(), &job.places);
+    let (name, places) = (directory.to_string_lossy().into_owned(), job.places());
     places.roots.check_target(directory)?;
     if !directory.is_dir() {
         let why = if directory.exists() { "it is not a directory" } else { "no such directory" };
@@ -188,7 +188,8 @@ fn group_files(
 ) -> Result<Vec<Vec<Candidate>>> {
     let files: Vec<&Located> = folders.iter().flat_map(|(_, files)| files).collect();
     let mut inspected =
-        in_parallel(files.len(), job.thread_count, |idx| inspect(files[idx], job)).into_iter();
+        in_parallel(files.len(), job.session.thread_count(), |idx| inspect(files[idx], job))
+            .into_iter();
     let mut all = Vec::new();
     for (folder, files) in folders {
         let index = find_file_index(folder, root);
@@ -301,8 +302,8 @@ fn merge_and_commit(
     kept: &Kept,
     report: &mut CompactReport,
 ) -> Result<()> {
-    let commit = Mutex::new(Replacement::begin(root, &job.places.roots, &job.gate)?);
-    let task_count = job.thread_count.clamp(1, groups.len());
+    let commit = Mutex::new(Replacement::begin(root, &job.places().roots, &job.gate)?);
+    let task_count = job.session.thread_count().clamp(1, groups.len());
     let merger = Merger { root, job, commit, kept, task_count };
     let merge = |idx: usize| merger.merge_group(&groups[idx].iter().collect::<Vec<_>>());
     let mut merged: Vec<Merged<'_>> = Vec::new();

@@ -3,6 +3,8 @@
 //! Invariant: the table has the same rows, types and values before and after. Files for which that
 //! cannot be ensured stay as they are, with a note.
 
+#[cfg(feature = "delta")]
+mod delta;
 mod directory;
 mod parquet;
 mod text;
@@ -85,14 +87,15 @@ impl CompactReport {
 /// The options and resources of one compaction.
 struct Job {
     options: CompactOptions,
-    places: StorageContext,
+    session: Session,
     gate: CommitGate,
-    thread_count: usize,
-    /// The size limit of all row groups that are in memory at one time.
-    row_group_len_max_bytes: usize,
 }
 
 impl Job {
+    fn places(&self) -> &StorageContext {
+        self.session.places()
+    }
+
     fn run(&self, location: &str) -> Result<CompactReport> {
         let mut report = CompactReport::default();
         let mut retry_count = 0;
@@ -109,14 +112,23 @@ impl Job {
 
     /// Adds to `report` only what it has committed.
     fn attempt(&self, location: &str, report: &mut CompactReport, notes: &Notes) -> Result<()> {
-        if object_store::is_url(location) && !location.starts_with("file://") {
+        let places = self.places();
+        let is_remote = object_store::is_url(location);
+        let path =
+            if is_remote { location.to_string() } else { listing::resolve(location, places)? };
+        #[cfg(feature = "delta")]
+        if crate::storage::delta::DeltaLog::find(&path, &places.objects, &places.roots)?.is_some() {
+            return delta::compact(&path, self, report, notes);
+        }
+        if is_remote {
+            places.roots.check_url(location)?;
             let shown = object_store::shown(location);
             return Err(Error::usage(format!(
-                "cannot compact {shown}: plain files in an object store cannot be replaced atomically"
+                "cannot compact {shown}: it is not a Delta table, and plain files in an object store cannot be replaced atomically"
             ))
-            .with_code(ErrorCode::FeatureNotSupported));
+            .with_code(ErrorCode::FeatureNotSupported)
+            .hint("write the rows to a new table: COPY (FROM 'old') TO 'new' (FORMAT delta)"));
         }
-        let path = listing::resolve(location, &self.places)?;
         directory::compact(Path::new(&path), self, report, notes)
     }
 }
@@ -143,13 +155,7 @@ impl Session {
         cancel: &Handle,
     ) -> Result<CompactReport> {
         let stop = Cancellation::new(cancel.clone(), self.shared.engine.options.timeout);
-        let job = Job {
-            options: options.clone(),
-            places: self.places().clone(),
-            gate: stop.gate.clone(),
-            thread_count: self.thread_count(),
-            row_group_len_max_bytes: self.row_group_len_max_bytes(),
-        };
+        let job = Job { options: options.clone(), session: self.clone(), gate: stop.gate.clone() };
         let location = location.to_string();
         let work = async move {
             let mut task =

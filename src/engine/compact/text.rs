@@ -200,7 +200,7 @@ fn is_read_the_same(files: &[&Candidate], output: &Output<'_>) -> Result<bool> {
     let expected = hash_rows(sources, &first.layout, job)?;
     // The format is detected from the name too, and the staged file has another extension.
     let name = first.source.name.clone();
-    let merged = SourceFile::within(job.places.roots.clone(), name, path, &output.metadata()?);
+    let merged = SourceFile::within(job.places().roots.clone(), name, path, &output.metadata()?);
     let merged = Arc::new(merged);
     let layouts: Vec<_> = files.iter().map(|file| &file.layout).collect();
     let compare = || -> Result<bool> {

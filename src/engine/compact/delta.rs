@@ -1,0 +1,146 @@
+//! Compaction of a Delta table: scans the small files, and writes their rows in an OPTIMIZE commit.
+//!
+//! The scan applies deletion vectors and column mapping as it does for a query. The old files stay
+//! for time travel, and the commit fails if another writer has changed one of them.
+
+use std::cmp::Ordering;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use datafusion::catalog::TableProvider;
+use datafusion::physical_plan::execute_stream;
+use futures::StreamExt;
+
+use super::{CompactOptions, CompactReport, Job};
+use crate::common::error::{Error, Result};
+use crate::common::notes::Notes;
+use crate::dataset::delta::DeltaTable as TableReader;
+use crate::dataset::file_selection::FileSelection;
+use crate::dataset::options::{AsOf, ReadOptions};
+use crate::dataset::provider::DatasetTable;
+use crate::dataset::{Dataset, OpenRequest};
+use crate::output::delta::DeltaWrite;
+use crate::output::{FileOptions, PartitionedWriteOptions, Written};
+use crate::sql::type_planner::UTC;
+use crate::storage::delta::DataFile;
+use crate::storage::delta::write::{DeltaTable, Operation};
+
+/// Compacts the latest version of a table, and adds what it commits to `report`.
+pub(super) fn compact(
+    location: &str,
+    job: &Job,
+    report: &mut CompactReport,
+    notes: &Notes,
+) -> Result<()> {
+    let places = job.places();
+    let table = DeltaTable::open(location, &places.objects, &places.roots)?;
+    let Some(version) = table.version() else { return Ok(()) };
+    table.check_writable(&Operation::Optimize(Vec::new()))?;
+    let reader = open_reader(location, version, job, notes)?;
+    let files = reader.files();
+    let partitions = choose_files(files, &job.options);
+    if job.options.is_dry_run || partitions.is_empty() {
+        for positions in &partitions {
+            let lens: Vec<_> = positions.iter().map(|idx| files[*idx].len_bytes).collect();
+            let len: u64 = lens.iter().sum();
+            report.record(lens, len);
+            report.files_added += len.saturating_sub(1) / job.options.target_len_bytes;
+        }
+        return Ok(());
+    }
+    let positions = partitions.concat();
+    let paths: HashSet<&str> = positions.iter().map(|idx| files[*idx].path.as_str()).collect();
+    let mut removed = table.files()?;
+    removed.retain(|file| paths.contains(file.path.as_str()));
+    if removed.len() != positions.len() {
+        let name = table.shown();
+        return Err(Error::data(format!("cannot compact {name}: its log lists a data file twice")));
+    }
+    let write = DeltaWrite { table, operation: Operation::Optimize(removed), reads_table: false };
+    let written = rewrite(reader.open_subset(&positions)?, write, job, notes)?;
+    report.files_removed += positions.len() as u64;
+    report.bytes_removed += positions.iter().map(|idx| files[*idx].len_bytes).sum::<u64>();
+    written.iter().for_each(|file| report.record([], file.len_bytes));
+    Ok(())
+}
+
+fn open_reader(location: &str, version: u64, job: &Job, notes: &Notes) -> Result<TableReader> {
+    let request = OpenRequest {
+        id: 0,
+        locations: &[location.to_string()],
+        options: ReadOptions { as_of: Some(AsOf::Version(version)), ..ReadOptions::default() },
+        places: job.places(),
+        misfits: &Default::default(),
+        spelling: &HashMap::new(),
+        mentioned: &HashSet::new(),
+        hints: Default::default(),
+        seen: &FileSelection::default(),
+        layouts: &Arc::default(),
+        zone: None,
+        cache: None,
+        column_cache: None,
+        thread_count: job.session.thread_count(),
+        notes,
+        in_flight: &Default::default(),
+    };
+    let run = Arc::new(|work: &mut dyn FnMut()| work());
+    let reader = TableReader::open(&request, &UTC.into(), run)?;
+    reader.ok_or_else(|| Error::data("the log of the Delta table was deleted"))
+}
+
+/// The positions of the small files of each partition that has several, or one with deleted rows.
+/// The partitions are in the order of their values, so the writer has one file open at a time.
+fn choose_files(files: &[DataFile], options: &CompactOptions) -> Vec<Vec<usize>> {
+    let values = |idx: &usize| &files[*idx].partition_values;
+    let mut small: Vec<usize> =
+        (0..files.len()).filter(|idx| options.is_small(files[*idx].len_bytes)).collect();
+    small.sort_by(|a, b| values(a).partial_cmp(values(b)).unwrap_or(Ordering::Equal));
+    let has_work = |group: &&[usize]| group.len() > 1 || files[group[0]].deleted_row_count > 0;
+    small.chunk_by(|a, b| values(a) == values(b)).filter(has_work).map(<[_]>::to_vec).collect()
+}
+
+/// Writes the rows of a dataset in the order of its files, and commits them.
+fn rewrite(dataset: Dataset, write: DeltaWrite, job: &Job, notes: &Notes) -> Result<Vec<Written>> {
+    let footers = dataset.files.iter().filter_map(|file| file.layout.as_ref().ok()?.parquet());
+    let expected_count: u64 = footers.map(|footer| footer.row_count()).sum();
+    let schema = Arc::clone(&dataset.schema);
+    let (target_len, memory_bytes) =
+        (job.options.target_len_bytes, job.session.row_group_len_max_bytes());
+    // A file ends with the row group that takes it past the limit.
+    let row_group_len = (target_len / 4).clamp(1, memory_bytes as u64);
+    let file = FileOptions {
+        row_group_len_bytes: Some(row_group_len as usize),
+        thread_count: job.session.thread_count(),
+        ..FileOptions::default()
+    };
+    let options = PartitionedWriteOptions {
+        roots: job.places().roots.clone(),
+        gate: job.gate.clone(),
+        file_len_bytes: Some(target_len - row_group_len),
+        is_sorted: true,
+        memory_bytes,
+        ..PartitionedWriteOptions::default()
+    };
+    let keys = (dataset.columns.len()..schema.fields().len()).collect();
+    let mut writer = write
+        .begin(file, options, &schema, keys, &job.places().objects, notes)?
+        .ok_or_else(|| Error::internal("a compaction has no batch"))?;
+    let mut state = job.session.shared.context.state();
+    state.config_mut().options_mut().execution.target_partitions = 1;
+    let runtime = tokio::runtime::Handle::current();
+    let plan =
+        runtime.block_on(DatasetTable::new(Arc::new(dataset)).scan(&state, None, &[], None))?;
+    let mut batches = execute_stream(plan, state.task_ctx())?;
+    let mut row_count = 0;
+    while let Some(batch) = runtime.block_on(batches.next()).transpose()? {
+        job.gate.check()?;
+        row_count += batch.num_rows() as u64;
+        writer.write(&batch)?;
+    }
+    if row_count != expected_count {
+        return Err(Error::data(format!(
+            "cannot compact the table: its files declare {expected_count} rows but have {row_count}"
+        )));
+    }
+    Ok(writer.finish()?.unwrap_or_default())
+}
