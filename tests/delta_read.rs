@@ -282,7 +282,7 @@ fn logged_statistics_skip_files_and_are_widened_where_writers_truncate() {
     let bounds = json!({"n": 1, "s": "abc", "t": "2024-01-01T00:00:00.000", "f": 0});
     let present = table.file("a.parquet", row, stats(bounds));
     let absent =
-        table.file("b.parquet", row, stats(json!({"n": 9, "s": "a", "t": "2020-01-01T00:00:00"})));
+        table.file("b.parquet", row, stats(json!({"n": 9, "s": "A", "t": "2020-01-01T00:00:00"})));
     fs::remove_file(table.dir.path().join("b.parquet")).expect("removed");
     table.commit(&[protocol, metadata(&fields, &[], json!({})), present, absent]);
     for filter in ["n < 5", "s = 'abc😀'", "t > '2024-01-01 00:00:00.0005'", "n = 1 AND f > 1"] {
@@ -315,6 +315,9 @@ fn a_log_cannot_lead_out_of_the_sandbox() {
     let engine = Engine::builder().roots(&[table.dir.path().into()]).expect("a directory");
     let error = engine.build().expect("an engine").query(&format!("FROM '{}'", table.root()));
     assert_eq!(error.expect_err("outside").code(), ErrorCode::InsufficientPrivilege);
+    // The same file, by another spelling of its path.
+    table.commit(&[remove(&json!({"add": {"path": format!("{}/a.parquet", other.root())}}))]);
+    table.check("FROM $t", &[]);
 }
 
 /// The golden tables of delta-kernel-rs that have no expected rows, with what must happen instead.
@@ -324,13 +327,13 @@ const WITHOUT_EXPECTED_ROWS: [(&str, Result<usize, &str>); 12] = [
     ("canonicalized-paths-special-b", Ok(0)),
     ("checkpoint", Err("is missing")),
     ("delete-re-add-same-file-different-transactions", Err("is missing")),
-    ("deltalog-invalid-protocol-version", Err("")),
-    ("deltalog-state-reconstruction-from-checkpoint-missing-protocol", Err("protocol")),
+    ("deltalog-invalid-protocol-version", Err("protocol")),
+    ("deltalog-state-reconstruction-from-checkpoint-missing-protocol", Err("invalid")),
     ("deltalog-state-reconstruction-without-metadata", Err("metadata")),
     ("log-replay-special-characters-b", Err("is missing")),
     ("no-delta-log-folder", Err("not a Delta Lake table")),
     ("update-deleted-directory", Err("is missing")),
-    ("versions-not-contiguous", Err("")),
+    ("versions-not-contiguous", Err("version 1 is missing")),
 ];
 
 #[test]

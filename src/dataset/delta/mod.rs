@@ -19,7 +19,7 @@ use std::sync::{Arc, OnceLock};
 use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::array::{RecordBatch, TimestampMillisecondArray};
 use datafusion::arrow::compute::kernels::cast_utils::string_to_datetime;
-use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
+use datafusion::arrow::datatypes::{Field, Schema, SchemaRef, TimeUnit};
 use datafusion::common::Statistics;
 use datafusion::scalar::ScalarValue;
 
@@ -38,6 +38,7 @@ use crate::formats::csv::Depth;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::parquet::{InFlight, TableView};
 use crate::formats::source_file::SourceFile;
+use crate::formats::text::parse::{DateOrder, Notation, with_all_parts};
 use crate::formats::{FormatOptions, InputFormat};
 use crate::storage::delta::{DataFile, DeltaLog, FileLocation, TableVersion};
 use crate::storage::object_store;
@@ -162,8 +163,15 @@ pub(crate) fn history_table(
 }
 
 fn parse_timestamp_ms(text: &str, zone: &str) -> Result<i64> {
-    let parsed = zone.parse::<Tz>().and_then(|zone| string_to_datetime(&zone, text));
-    parsed.map(|time| time.timestamp_millis()).map_err(|_| {
+    let parse = || {
+        let moment = Notation::default().moment(text.as_bytes(), DateOrder::Iso)?;
+        if moment.zoned {
+            return Some(moment.in_unit(TimeUnit::Nanosecond)?.div_euclid(1_000_000));
+        }
+        let local = string_to_datetime(&zone.parse::<Tz>().ok()?, &with_all_parts(text)?);
+        Some(local.ok()?.timestamp_millis())
+    };
+    parse().ok_or_else(|| {
         Error::invalid_cast(text, "TIMESTAMP")
             .hint("for example: timestamp => '2024-03-01 12:00:00'")
     })

@@ -237,7 +237,7 @@ fn whole(file: &PartitionedFile, plan: &FilePlan) -> PartitionedFile {
     let mut whole = PartitionedFile::new(plan.file.name.clone(), plan.file.identity.len)
         .with_partition_values(file.partition_values.clone());
     whole.statistics.clone_from(&plan.statistics);
-    whole.with_extension(plan)
+    plan.attach_to(whole)
 }
 
 /// What the tasks of a statement share.

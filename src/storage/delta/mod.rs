@@ -13,6 +13,7 @@
 mod engine;
 mod history;
 mod io;
+mod paths;
 mod version;
 pub(crate) mod write;
 

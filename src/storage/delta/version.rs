@@ -145,7 +145,7 @@ impl TableVersion {
     fn replay(&self) -> KernelResult<Vec<(ScanFile, Option<String>)>> {
         let scan = Arc::clone(&self.snapshot).scan_builder().without_row_transforms().build()?;
         let mut added = Vec::new();
-        for metadata in scan.scan_metadata(self.log.engine())? {
+        for metadata in scan.scan_metadata(&self.log.engine.with_normalized_paths())? {
             let metadata = metadata?;
             let files = metadata.visit_scan_files(Vec::new(), |files, file| files.push(file))?;
             let batch = metadata.scan_files.apply_selection_vector()?.try_into_record_batch()?;
