@@ -11,8 +11,11 @@
 //! # }
 //! ```
 
-// Some code is used only by the shell or by clusters.
-#![cfg_attr(not(all(feature = "shell", feature = "cluster")), allow(dead_code, unused_imports))]
+// Some code is used only by optional features.
+#![cfg_attr(
+    not(all(feature = "shell", feature = "cluster", feature = "delta")),
+    allow(dead_code, unused_imports)
+)]
 
 #[cfg(feature = "cluster")]
 #[forbid(unsafe_code)]

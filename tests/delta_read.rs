@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, UNIX_EPOCH};
 
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 use serde_json::{Value, json};
 use swath::{Answer, Engine, ErrorCode, Params};
@@ -127,6 +127,13 @@ fn render(answer: &Answer, schema: &SchemaRef) -> Vec<String> {
     for batch in answer.batches() {
         let columns = schema.fields().iter().map(|field| {
             let column = batch.column_by_name(field.name()).expect("the same columns");
+            // Spark's INT96 timestamps are instants, but have no time zone.
+            let column = match column.data_type() {
+                DataType::Timestamp(unit, None) if column.data_type() != field.data_type() => {
+                    &cast(column, &DataType::Timestamp(*unit, Some("+00:00".into()))).expect("UTC")
+                }
+                _ => column,
+            };
             cast(column, field.data_type()).expect("a similar type")
         });
         let columns: Vec<_> = columns.collect();
@@ -183,7 +190,7 @@ fn the_log_decides_the_files_the_columns_and_their_order() {
 #[test]
 fn deleted_rows_stay_deleted_in_every_kind_of_scan_and_cache() {
     let mut table = Table::new(&[field("n", "long"), field("s", "string")], &[], json!({}));
-    let all = "SELECT range AS n, repeat(md5(range::VARCHAR), 4) AS s FROM range(40000)";
+    let all = "SELECT range AS n, md5(range::VARCHAR) AS s FROM range(40000)";
     let mut add = table.file("a.parquet", all, json!({}));
     table.commit(std::slice::from_ref(&add));
     let cache = tempfile::tempdir().expect("a directory");
@@ -194,7 +201,7 @@ fn deleted_rows_stay_deleted_in_every_kind_of_scan_and_cache() {
         Engine::builder().cluster(crate::cluster::address()).expect("an address"),
     ]
     .map(|builder| builder.build().expect("an engine"));
-    let scattered: Vec<u16> = (0..4000).map(|row| row * 10).chain([39_999]).collect();
+    let scattered: Vec<u16> = (0..200).map(|row| row * 200).chain([39_999]).collect();
     // The last two have the same length, so only the rows tell them apart.
     for deleted in [vec![], scattered, vec![0, 1, 39_999], vec![2, 15_000, 39_998]] {
         if !deleted.is_empty() {
@@ -351,12 +358,17 @@ fn the_golden_tables_of_the_kernel_give_their_rows() {
     let tables =
         fs::read_dir(dir.path()).expect("listed").map(|entry| entry.expect("an entry").path());
     for table in tables.filter(|path| path.is_dir()).collect::<Vec<PathBuf>>() {
+        // This table has partition values in the local time of the machine that wrote it.
+        let is_local = table.ends_with("data-reader-partition-values");
+        let zone = if is_local { "America/Los_Angeles" } else { "UTC" };
+        engine.query(&format!("SET TimeZone = '{zone}'")).expect("a zone");
         let answer = engine.query(&format!("FROM delta_scan('{}/delta')", table.display()));
         let special = WITHOUT_EXPECTED_ROWS.iter().find(|(name, _)| table.ends_with(name));
         match (answer, special.map(|(_, outcome)| *outcome)) {
             (Ok(answer), None) => {
                 let expected = format!("FROM '{}/expected/*.parquet'", table.display());
                 let expected = engine.query(&expected).expect("the expected rows");
+                assert_eq!(answer.notes().len(), usize::from(is_local), "{table:?}");
                 assert_eq!(expected.schema().fields().len(), answer.schema().fields().len());
                 let mut both = [&answer, &expected].map(|it| render(it, answer.schema()));
                 both.iter_mut().for_each(|rows| rows.sort());

@@ -121,7 +121,6 @@ pub(crate) struct ReadOptions {
 
 /// Time travel: which version of a table is read.
 #[derive(Debug, Clone)]
-#[cfg_attr(not(feature = "delta"), expect(dead_code, reason = "only tables have versions"))]
 pub(crate) enum AsOf {
     Version(u64),
     /// In the session time zone, unless it has an offset.

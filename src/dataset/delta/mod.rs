@@ -217,7 +217,11 @@ impl DeltaTable {
             version.columns.iter().map(|it| Field::new(&it.name, it.data_type.clone(), true));
         let added = table_schema(&[], &Partitions::default(), &options);
         let fields: Vec<_> = declared.map(Arc::new).chain(added.fields().iter().cloned()).collect();
-        let files = if request.seen.is_glance() { Vec::new() } else { version.data_files()? };
+        let files = if request.seen.is_glance() {
+            Vec::new()
+        } else {
+            version.data_files(request.notes)?
+        };
         let counts = request.notes.counts();
         Counts::bump(&counts.files_total, files.len() as u64);
         Counts::bump(&counts.partitions_total, count_partitions(&files) as u64);

@@ -177,6 +177,9 @@ impl TableProvider for DeltaTable {
         let names = projection.unwrap_or(&all).iter().map(|idx| self.0.schema.field(*idx).name());
         let projection =
             names.map(|name| dataset.schema.index_of(name)).collect::<Result<_, _>>()?;
-        DatasetTable::new(Arc::new(dataset)).scan(state, Some(&projection), &filters, limit).await
+        DatasetTable::new(Arc::new(dataset))
+            .with_parquet_file_count(self.0.files.len())
+            .scan(state, Some(&projection), &filters, limit)
+            .await
     }
 }

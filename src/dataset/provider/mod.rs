@@ -107,6 +107,12 @@ impl DatasetTable {
         DatasetTable { dataset, known: OnceLock::new(), file_counts }
     }
 
+    /// Sets the total that EXPLAIN shows, for a dataset of the files that were not pruned.
+    pub(super) fn with_parquet_file_count(mut self, count: usize) -> Self {
+        self.file_counts.0 = count;
+        self
+    }
+
     /// The dataset.
     pub(crate) fn dataset(&self) -> &Arc<Dataset> {
         &self.dataset

@@ -13,7 +13,6 @@ mod range_index;
 mod reader;
 mod sanitize;
 mod statistics;
-#[cfg_attr(not(feature = "delta"), expect(dead_code, reason = "only table formats make views"))]
 mod table_view;
 mod thrift;
 pub(crate) mod uuid;

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, AsArray};
-use datafusion::arrow::compute::cast;
+use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
 use datafusion::scalar::ScalarValue;
 use delta_kernel::engine::arrow_data::EngineDataArrowExt;
@@ -15,6 +15,7 @@ use delta_kernel::{KernelError, KernelResult, SnapshotRef};
 
 use super::{DeltaLog, FileLocation};
 use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::notes::{NoteKind, Notes};
 use crate::storage::column_mapping::{ColumnMapping, MappedField, StoredAs};
 
 /// The schema of a table at one version.
@@ -112,7 +113,7 @@ impl TableVersion {
     }
 
     /// Replays the log. The files are in the order in which they were written.
-    pub(crate) fn data_files(&self) -> Result<Vec<DataFile>> {
+    pub(crate) fn data_files(&self, notes: &Notes) -> Result<Vec<DataFile>> {
         let mut added = self.replay().map_err(|error| self.log.error(error))?;
         added.sort_by(|(a, _), (b, _)| {
             (a.modification_time, &a.path).cmp(&(b.modification_time, &b.path))
@@ -125,6 +126,11 @@ impl TableVersion {
                 let key = (idx, text.cloned().unwrap_or_default());
                 if !parsed.contains_key(&key) {
                     parsed.insert(key.clone(), column.parse_partition_value(&key.1)?);
+                    if column.lacks_offset(&key.1) {
+                        let name = column.name.as_str();
+                        let message = format!("the log has no time zone for partition column `{name}`; it is read in the session time zone");
+                        notes.add(NoteKind::Layout, message);
+                    }
                 }
                 Ok(parsed[&key].clone())
             });
@@ -197,7 +203,7 @@ impl TableVersion {
 }
 
 impl TableColumn {
-    /// An empty string is NULL.
+    /// An empty string is NULL. As in Spark, a time without an offset is in the session time zone.
     fn parse_partition_value(&self, text: &str) -> KernelResult<ScalarValue> {
         let DeltaType::Primitive(primitive) = &self.delta_type else {
             return Err(KernelError::generic(format!(
@@ -205,8 +211,20 @@ impl TableColumn {
                 self.name
             )));
         };
-        let array = cast(&primitive.parse_scalar(text)?.to_array(1)?, &self.data_type)?;
+        let primitive =
+            if self.lacks_offset(text) { &PrimitiveType::TimestampNtz } else { primitive };
+        let parsed = primitive.parse_scalar(text)?.to_array(1)?;
+        let strict = CastOptions { safe: false, ..CastOptions::default() };
+        let array = cast_with_options(&parsed, &self.data_type, &strict)?;
         ScalarValue::try_from_array(&array, 0).map_err(KernelError::generic)
+    }
+
+    /// Whether a partition value is an instant in the unrecorded time zone of its writer.
+    fn lacks_offset(&self, text: &str) -> bool {
+        self.delta_type == DeltaType::TIMESTAMP
+            && !text.is_empty()
+            && PrimitiveType::TimestampNtz.parse_scalar(text).is_ok()
+            && !text.contains(['T', 'Z', '+'])
     }
 }
 
