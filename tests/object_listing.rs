@@ -93,7 +93,7 @@ fn a_filter_on_partition_keys_lists_its_branch_and_a_sample() {
     let bucket = Bucket::with_days();
     for sql in [
         "FROM '@t' WHERE year = 2023 AND month = 3 AND day = 4",
-        "FROM '@t/*/*/*/*.csv' WHERE year BETWEEN 2023 AND 2023 AND month IN (3, 13) AND day % 9 = 4",
+        "FROM '@t/**/*.csv' WHERE year BETWEEN 2023 AND 2023 AND month IN (3, 13) AND day % 9 = 4",
         "FROM '@t' WHERE year::VARCHAR = '2023' AND month || '-' || day = '03-04'",
         "WITH v AS (SELECT year AS y, month AS m, day, id FROM '@t')
          FROM v WHERE (y = 2023 AND m = 3 AND day = 4) OR (y = 1999 AND m = 4)",
