@@ -98,6 +98,7 @@ fn each_mode_commits_one_version() {
         ("COPY (FROM 'T' WHERE n = 3) TO 'T' (OVERWRITE)".into(), "b 3"),
         ("INSERT INTO 'T' (k, n) VALUES ('c', '6')".into(), "b 3 c 6"),
         (copy("(TIMESTAMP '2024-01-01', 1)", "OVERWRITE"), "1 2024-01-01 00:00:00"),
+        ("CREATE OR REPLACE TABLE 'T' AS SELECT 'd' AS k, 7 AS n".into(), "d 7"),
     ]
     .into_iter()
     .enumerate()
@@ -135,6 +136,14 @@ fn values_are_read_back_unchanged() {
             assert_eq!(count, "2", "{value}{options}");
         }
     }
+}
+
+#[test]
+fn a_file_url_names_the_same_table() {
+    let table = Table::new();
+    let url = format!("'file://{}'", table.path("").display());
+    table.run(&copy("(1, 'a')", "FORMAT delta").replace("'T'", &url));
+    assert_eq!(table.run(ROWS), "a 1");
 }
 
 #[test]

@@ -23,7 +23,7 @@ fn each_mode_keeps_the_rows_that_it_should() {
         (copy("('b', 3), ('c', 4)", "REPLACE_PARTITIONS"), "a/% 1 b 3 c 4"),
         (copy("('b', 3)", "OVERWRITE"), "b 3"),
         ("INSERT INTO 's3://b/d' (k, n) VALUES ('c', 3)".into(), "a/% 1 b 2 c 3"),
-        ("COPY (FROM 's3://b/d' WHERE n = 1) TO 's3://b/d/' (OVERWRITE)".into(), "a/% 1"),
+        ("COPY (FROM 's3://b/d' WHERE n = 1) TO 's3://b/d' (OVERWRITE)".into(), "a/% 1"),
     ] {
         let bucket = filled();
         bucket.run(&sql);

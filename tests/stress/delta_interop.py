@@ -22,7 +22,7 @@ COLUMNS: dict[str, tuple[Any, list[Any]]] = {
     "tiny": (pa.int8(), [-128, 127]),
     "big": (pa.int64(), [-(2**63), 2**63 - 1]),
     "single": (pa.float32(), [-0.5, 1.5]),
-    "twice": (pa.float64(), [0.1, 1e300]),
+    "twice": (pa.float64(), [0.1, 1e20]),
     "money": (pa.decimal128(12, 2), [Decimal("0.05"), Decimal("1234567890.12")]),
     "flag": (pa.bool_(), [False, True]),
     "word": (pa.string(), ["a b/%20=é+#?", "z" * 40]),

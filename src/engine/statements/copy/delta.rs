@@ -109,6 +109,14 @@ impl Target {
         }
     }
 
+    /// Applies `CREATE OR REPLACE TABLE`, which has no PARTITION_BY, to a Delta table.
+    pub(super) fn replace_delta_table(&mut self) {
+        if let Some(Directory { kind: DirectoryKind::Delta(write), keys, .. }) = &mut self.folder {
+            write.operation = Operation::Overwrite;
+            keys.clear();
+        }
+    }
+
     /// Records whether the query reads the table that it writes to. The locations count as well as
     /// the files, because a table that is empty or whose files are all skipped is still read.
     pub(super) fn record_delta_inputs<'a>(
@@ -142,11 +150,7 @@ fn canonical(location: &str, places: &StorageContext) -> Option<PathBuf> {
 fn check_new_table(path: &Path, places: &StorageContext) -> Result<()> {
     let location = path.to_string_lossy();
     let is_empty = match object_store::is_url(&location) {
-        true => {
-            let key = object_store::bucket_and_key(&location)?.1.trim_end_matches('/');
-            let names = places.objects.probe_prefixes(&location, &[key.to_string()], 2)?;
-            names.iter().flatten().all(String::is_empty)
-        }
+        true => !super::has_objects(&location, places)?,
         false => std::fs::read_dir(path).into_iter().flatten().next().is_none(),
     };
     let outside = check_outside_table(path, &places.objects, &places.roots);

@@ -19,7 +19,7 @@ pub(crate) use self::options::OPTION_DOCS;
 use super::append_check;
 use super::append_check::DirectoryColumn;
 use crate::common::error::{Error, Result};
-use crate::dataset::listing::StorageContext;
+use crate::dataset::listing::{self, StorageContext};
 use crate::dataset::{Dataset, hive_partitions};
 use crate::engine::attempt::Attempt;
 use crate::engine::planner::logical::is_query;
@@ -109,6 +109,10 @@ impl Session {
     ) -> Result<Planned> {
         let mut target = Target::from_copy(copy, self.places())?;
         target.check_free(may_replace)?;
+        #[cfg(feature = "delta")]
+        if may_replace && !matches!(request.statement.parsed, DfStatement::CopyTo(_)) {
+            target.replace_delta_table();
+        }
         let mut query = crate::sql::statement::copy::query_of(copy)?;
         self.resolve_table_case(&mut query);
         self.plan_write(query, target, &[], request, attempt).await
@@ -151,6 +155,13 @@ impl Session {
     }
 }
 
+/// Whether there are objects below a URL, apart from the marker of an empty directory.
+fn has_objects(url: &str, places: &StorageContext) -> Result<bool> {
+    let key = object_store::bucket_and_key(url)?.1.trim_end_matches('/');
+    let names = places.objects.probe_prefixes(url, &[key.to_string()], 2)?;
+    Ok(names.iter().flatten().any(|name| !name.is_empty()))
+}
+
 fn is_stdout(path: &Path) -> bool {
     path == Path::new("/dev/stdout") || path == Path::new("/dev/fd/1")
 }
@@ -173,6 +184,9 @@ impl Target {
     fn from_copy(copy: &CopyToStatement, places: &StorageContext) -> Result<Self> {
         let path = match (copy.target.strip_prefix("~/"), &places.home) {
             (Some(rest), Some(home)) => home.join(rest),
+            _ if copy.target.starts_with("file://") => {
+                listing::resolve(&copy.target, places)?.into()
+            }
             _ => PathBuf::from(&copy.target),
         };
         let is_object = object_store::is_url(&copy.target);
@@ -213,7 +227,11 @@ impl Target {
                 "APPEND adds a file to a directory: COPY ... TO 'directory/' (FORMAT csv, APPEND)",
             ));
         }
-        let is_directory = is_directory || adds;
+        let may_be_prefix = is_object
+            && options.if_exists == IfExists::Overwrite
+            && OutputFormat::of_path(&path).is_err();
+        let is_directory =
+            is_directory || adds || may_be_prefix && has_objects(&copy.target, places)?;
         if matches!(options.if_exists, IfExists::Overwrite | IfExists::ReplacePartitions)
             && path.is_dir()
         {
@@ -344,7 +362,8 @@ fn choose_format(
 ) -> Result<OutputFormat> {
     match name {
         Some(name) if name.eq_ignore_ascii_case("ndjson") => Ok(OutputFormat::Jsonl),
-        Some(name) => OutputFormat::parse(&name),
+        Some(name) => OutputFormat::parse(&name)
+            .map_err(|error| error.hint("for a Delta Lake table: FORMAT delta")),
         None if directory.is_some() => {
             Ok(directory.and_then(|kind| kind.format(path)).unwrap_or(OutputFormat::Parquet))
         }
