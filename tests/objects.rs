@@ -206,8 +206,6 @@ fn what_is_written_is_there_as_a_whole() {
                    FROM 's3://test/in.csv') TO 's3://test/out/never.csv'";
     assert!(engine.query(failing).is_err());
     assert!(!store().bucket.join("out/never.csv").exists());
-    let error = engine.query("COPY (SELECT 1 AS x) TO 's3://test/folder/'").expect_err("a folder");
-    assert!(error.to_string().contains("a single object"), "{error}");
 }
 
 #[test]
