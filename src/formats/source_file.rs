@@ -320,7 +320,7 @@ impl SourceFile {
         match &self.bytes {
             Bytes::Local(path, _) => Some(std::path::absolute(path).ok()?.to_str()?.to_string()),
             Bytes::Object(object) => {
-                Some(object.url.clone()).filter(|url| object.has_state() && *url == object.name)
+                Some(object.url.clone()).filter(|url| object.has_validator() && *url == object.name)
             }
             Bytes::Stream(_) | Bytes::Private(_) | Bytes::Member(_) => None,
         }
@@ -329,7 +329,8 @@ impl SourceFile {
     /// Names this state of a file, for what is kept of it; None for a stream.
     pub fn state_key(&self) -> Option<String> {
         let Identity { len, modified_ns, inode: (device, inode) } = self.identity;
-        let (address, changed_ns) = (self.outermost().address()?, self.changed_ns);
+        let address = self.outermost().address().filter(|_| self.has_state())?;
+        let changed_ns = self.changed_ns;
         Some(format!("{address}\n{len} {modified_ns} {changed_ns} {device} {inode}"))
     }
 
@@ -337,7 +338,7 @@ impl SourceFile {
     pub fn has_state(&self) -> bool {
         match &self.bytes {
             Bytes::Local(path, _) => path.to_str().is_some(),
-            Bytes::Object(_) => self.address().is_some(),
+            Bytes::Object(object) => object.has_state() && self.address().is_some(),
             Bytes::Member(member) => member.archive.has_state(),
             Bytes::Stream(_) | Bytes::Private(_) => false,
         }

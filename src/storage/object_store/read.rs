@@ -94,7 +94,7 @@ impl Object {
     }
 
     /// Whether responses carry anything by which a change between two of them is noticed.
-    fn has_validator(&self) -> bool {
+    pub(crate) fn has_validator(&self) -> bool {
         self.meta.e_tag.is_some() || self.meta.last_modified.timestamp() != 0
     }
 
