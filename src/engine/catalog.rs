@@ -11,7 +11,7 @@ use datafusion::common::TableReference;
 use datafusion::logical_expr::ScalarUDF;
 use datafusion::sql::sqlparser::ast::Query;
 
-use super::session::Session;
+use super::session::{Session, View};
 use crate::common::error::{Detail, Error, ErrorCode, Result, nearest};
 use crate::common::units::format_counted;
 use crate::functions::registry;
@@ -34,6 +34,10 @@ impl Session {
 
     /// The query of the view with this lower-case name.
     pub(super) fn view(&self, name: &str) -> Option<Query> {
+        self.view_definition(name).map(|view| view.query)
+    }
+
+    pub(super) fn view_definition(&self, name: &str) -> Option<View> {
         self.shared.views.lock().get(name).cloned()
     }
 

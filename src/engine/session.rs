@@ -49,7 +49,7 @@ pub(super) struct Shared {
     pub(super) context: SessionContext,
     pub(super) engine: Arc<Inner>,
     /// Views by lower-case name: their locations are opened anew by each statement.
-    pub(super) views: Mutex<BTreeMap<String, Query>>,
+    pub(super) views: Mutex<BTreeMap<String, View>>,
     pub(super) macros: Mutex<Macros>,
     /// Prepared statements by lower-case name.
     pub(super) prepared: Mutex<HashMap<String, Prepared>>,
@@ -62,6 +62,13 @@ pub(super) struct Shared {
     pub(super) remote: Mutex<Remote>,
     /// Whether the program has registered UDFs.
     pub(super) has_udfs: AtomicBool,
+}
+
+/// The definition of a view.
+#[derive(Debug, Clone)]
+pub(super) struct View {
+    pub(super) query: Query,
+    pub(super) is_materialized: bool,
 }
 
 impl std::fmt::Debug for Shared {

@@ -16,7 +16,7 @@ use crate::dataset::provider::file_bytes;
 use crate::engine::attempt::Attempt;
 use crate::engine::params::Params;
 use crate::engine::planner::{Bound, Planned, Request};
-use crate::engine::session::Session;
+use crate::engine::session::{Session, View};
 use crate::engine::statement::Statement;
 use crate::optimizer::logical::tie_break;
 use crate::sql::ast::build;
@@ -53,7 +53,10 @@ impl Session {
         Box::pin(self.check_view(&check, attempt)).await?;
         attempt.commit()?;
         if !keeps_existing {
-            self.shared.views.lock().insert(name, query);
+            self.shared
+                .views
+                .lock()
+                .insert(name, View { query, is_materialized: view.materialized });
         }
         Ok(Planned::done())
     }
