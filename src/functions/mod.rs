@@ -47,6 +47,7 @@ pub(crate) mod json;
 pub(crate) mod list;
 pub(crate) mod math;
 pub(crate) mod operators;
+mod polymorphic_function;
 pub(crate) mod registry;
 pub(crate) mod single_row_check;
 pub(crate) mod string;
@@ -90,6 +91,8 @@ pub(crate) fn register(context: &mut SessionContext) {
     context.register_udaf(min_max::min());
     context.register_udaf(mode_histogram::mode());
     context.register_udaf(mode_histogram::histogram());
+    context.register_udaf(mode_histogram::entropy());
+    context.register_udaf(aggregate::mad::mad());
     context.register_udaf(distribution::distribution());
     context.register_udaf(string_agg::string_agg());
     context.register_udaf(percentile::percentile_cont());
@@ -126,6 +129,8 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         regexp::replace(),
         regexp::split(),
         quantile_disc::function(),
+        quantile_disc::lower_quantile(),
+        aggregate::lttb::function(),
         top_count::function(),
         range::range(),
         round::round(),
@@ -146,6 +151,11 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         .chain(json_uuid::functions())
         .chain(string::functions())
         .chain(set_ops::functions())
+        .chain(list::select::functions())
+        .chain(list::vector::functions())
+        .chain(struct_map::maps::functions())
+        .chain(struct_map::structs::functions())
+        .chain(aggregate::binned_histogram::functions())
         .chain([list::length::array_length()])
         .chain(single)
         .collect()

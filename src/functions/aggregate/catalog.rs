@@ -60,6 +60,22 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "max_by(a, b, n) AS array_slice(array_agg(a ORDER BY b DESC) FILTER (WHERE b IS NOT \
              NULL AND a IS NOT NULL), 1, swath_top_count(n))",
         ]),
+    function("arg_max_null(value, key)",
+        "Returns the value in the row with the largest key, even if that value is NULL.",
+        "SELECT arg_max_null(k, v) FROM (VALUES ('a', 1), (NULL, 2)) t(k, v)")
+        .macros(&[
+            "arg_max_null(a, b) AS array_element(first_value([a] ORDER BY b DESC) FILTER (WHERE \
+             b IS NOT NULL), 1)",
+        ]),
+    function("arg_max_nulls_last(value, key [, n])",
+        "Works like arg_max, but keeps NULL values and ranks NULL keys last.",
+        "SELECT arg_max_nulls_last(k, v, 2) FROM (VALUES ('a', 1), (NULL, 2)) t(k, v)")
+        .macros(&[
+            "arg_max_nulls_last(a, b) AS array_element(first_value([a] ORDER BY b DESC NULLS \
+             LAST), 1)",
+            "arg_max_nulls_last(a, b, n) AS array_slice(array_agg(a ORDER BY b DESC NULLS LAST), \
+             1, swath_top_count(n))",
+        ]),
     function("arg_min(value, key [, n])",
         "Returns the value in the row with the smallest key, or a list for the n smallest, \
          skipping NULLs.",
@@ -75,6 +91,21 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
              AND a IS NOT NULL), 1, swath_top_count(n))",
             "min_by(a, b, n) AS array_slice(array_agg(a ORDER BY b) FILTER (WHERE b IS NOT NULL \
              AND a IS NOT NULL), 1, swath_top_count(n))",
+        ]),
+    function("arg_min_null(value, key)",
+        "Returns the value in the row with the smallest key, even if that value is NULL.",
+        "SELECT arg_min_null(k, v) FROM (VALUES ('a', 1), (NULL, 2)) t(k, v)")
+        .macros(&[
+            "arg_min_null(a, b) AS array_element(first_value([a] ORDER BY b) FILTER (WHERE b IS \
+             NOT NULL), 1)",
+        ]),
+    function("arg_min_nulls_last(value, key [, n])",
+        "Works like arg_min, but keeps NULL values and ranks NULL keys last.",
+        "SELECT arg_min_nulls_last(k, v, 2) FROM (VALUES ('a', 1), (NULL, 2)) t(k, v)")
+        .macros(&[
+            "arg_min_nulls_last(a, b) AS array_element(first_value([a] ORDER BY b NULLS LAST), 1)",
+            "arg_min_nulls_last(a, b, n) AS array_slice(array_agg(a ORDER BY b NULLS LAST), 1, \
+             swath_top_count(n))",
         ]),
     function("argmax(value, key)", "Works like arg_max with two arguments.",
         "SELECT argmax(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
@@ -128,15 +159,22 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[OrderInsensitive]),
     function("distribution(x)", "Draws a histogram of the values as a row of small bars.",
         "SELECT distribution(x) FROM range(100) t(x)"),
+    function("entropy(x)", "Returns the Shannon entropy of the values in bits.",
+        "SELECT entropy(x) FROM (VALUES (1), (2), (4), (9)) t(x)")
+        .properties(&[Holistic]),
+    function("favg(x)", "Returns the mean as DOUBLE, compensating for rounding errors.",
+        "SELECT favg(0.1) FROM range(10)")
+        .macros(&["favg(x) AS avg(CAST(x AS DOUBLE))"]),
     function("first(x [ORDER BY key])", "Returns the first value, even if it is NULL.",
         "SELECT first(x ORDER BY x DESC) FROM range(1, 5) t(x)")
         .macros(&["first(x) AS first_value(x)"]),
     function("fsum(x)", "Adds up the values as DOUBLE, compensating for rounding errors.",
         "SELECT fsum(0.1) FROM range(10)")
-        .aliases(&["kahan_sum"])
+        .aliases(&["kahan_sum", "sumkahan"])
         .macros(&[
             "fsum(x) AS sum(CAST(x AS DOUBLE))",
             "kahan_sum(x) AS sum(CAST(x AS DOUBLE))",
+            "sumkahan(x) AS sum(CAST(x AS DOUBLE))",
         ]),
     function("geomean(x)", "Returns the geometric mean.",
         "SELECT geomean(x) FROM (VALUES (2), (8)) t(x)")
@@ -148,9 +186,27 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("grouping(column, ...)",
         "Returns a bit mask with a 1 for each column that the current grouping set omits.",
         "SELECT x, grouping(x) FROM range(2) t(x) GROUP BY ROLLUP (x) ORDER BY x"),
-    function("histogram(x)", "Returns a map from each distinct value to its count.",
-        "SELECT histogram(x) FROM (VALUES (1), (2), (2)) t(x)")
-        .properties(&[Holistic]),
+    function("histogram(x [, bins])",
+        "Returns a map from each distinct value, or from the inclusive upper bound of each bin, \
+         to its count.",
+        "SELECT histogram(x), histogram(x, [2, 10]) FROM (VALUES (1), (2), (4), (9)) t(x)")
+        .properties(&[Holistic])
+        .macros(&[
+            "histogram(x, bins) AS swath_all_bins(histogram(swath_upper_bin(x, bins)), bins)",
+        ]),
+    function("histogram_exact(x, values)",
+        "Returns a map from each listed value to its count; a last entry counts all others.",
+        "SELECT histogram_exact(x, [1, 3]) FROM (VALUES (1), (2), (4), (9)) t(x)")
+        .macros(&[
+            "histogram_exact(x, bins) AS swath_all_bins(histogram(swath_exact_bin(x, bins)), \
+             bins)",
+        ]),
+    function("kurtosis(x)", "Returns the excess kurtosis, corrected for the sample size.",
+        "SELECT kurtosis(x) FROM (VALUES (1), (2), (4), (9)) t(x)")
+        .properties(&[OrderInsensitive]),
+    function("kurtosis_pop(x)", "Returns the excess kurtosis of a population.",
+        "SELECT kurtosis_pop(x) FROM (VALUES (1), (2), (4), (9)) t(x)")
+        .properties(&[OrderInsensitive]),
     function("last(x [ORDER BY key])", "Returns the last value, even if it is NULL.",
         "SELECT last(x ORDER BY x DESC) FROM range(1, 5) t(x)")
         .macros(&["last(x) AS last_value(x)"]),
@@ -162,6 +218,20 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "listagg(x) AS string_agg(x, '')",
             "listagg(x, separator) AS string_agg(x, separator)",
         ]),
+    function("lttb(x, y, n ORDER BY x)",
+        "Reduces a series to at most n points that keep its shape \
+         (Largest-Triangle-Three-Buckets).",
+        "SELECT lttb(x, x * x, 3 ORDER BY x) FROM range(10) t(x)")
+        .properties(&[OrderSensitive])
+        .macros(&[
+            "lttb(a, b, n) AS swath_lttb(array_agg(named_struct('x', a, 'y', b)) FILTER (WHERE a \
+             IS NOT NULL AND b IS NOT NULL), n)",
+        ]),
+    function("mad(x)",
+        "Returns the median absolute deviation from the median; for dates and times it is an \
+         interval.",
+        "SELECT mad(x) FROM (VALUES (1), (2), (4), (9)) t(x)")
+        .properties(&[Holistic]),
     function("max(x [, n])", "Returns the largest value, or a list of the n largest.",
         "SELECT max(x), max(x, 2) FROM range(1, 5) t(x)")
         .properties(&[ComparesArguments, OrderInsensitive, KeepsCanonicalNan])
@@ -172,7 +242,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("median(x)",
         "Returns the middle value, or the mean of the two middle numbers, times or intervals.",
         "SELECT median(x) FROM range(1, 5) t(x)")
-        .properties(&[Holistic]),
+        .properties(&[ComparesArguments, Holistic]),
     function("min(x [, n])", "Returns the smallest value, or a list of the n smallest.",
         "SELECT min(x), min(x, 2) FROM range(1, 5) t(x)")
         .properties(&[ComparesArguments, OrderInsensitive, KeepsCanonicalNan])
@@ -238,6 +308,22 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT regr_sxy(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)"),
     function("regr_syy(y, x)", "Sums the squared deviations of y from its mean.",
         "SELECT regr_syy(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)"),
+    function("reservoir_quantile(x, fraction [, sample_size])",
+        "Returns the lower neighbor of a quantile; it uses all values, whatever the sample size.",
+        "SELECT reservoir_quantile(x, 0.5) FROM (VALUES (1), (2), (4), (9)) t(x)")
+        .properties(&[Quantile])
+        .macros(&[
+            "reservoir_quantile(x, q) AS swath_quantile_lower(array_agg(x) FILTER (WHERE x IS \
+             NOT NULL), q, false)",
+            "reservoir_quantile(x, q, sample_size) AS reservoir_quantile(x, q)",
+        ]),
+    function("sem(x)",
+        "Returns the standard error of the mean, from the population standard deviation.",
+        "SELECT sem(x) FROM (VALUES (1), (2), (4), (9)) t(x)")
+        .properties(&[OrderInsensitive]),
+    function("skewness(x)", "Returns the skewness, corrected for the sample size.",
+        "SELECT skewness(x) FROM (VALUES (1), (2), (4), (9)) t(x)")
+        .properties(&[OrderInsensitive]),
     function("stddev(x)", "Returns the sample standard deviation.",
         "SELECT stddev(x) FROM range(1, 5) t(x)")
         .aliases(&["stddev_samp"])

@@ -1,14 +1,19 @@
 //! Aggregate functions.
 
 pub(crate) mod avg;
+pub(crate) mod binned_histogram;
 pub(crate) mod catalog;
+mod collector;
 pub(crate) mod compensated_sum;
 pub(crate) mod distribution;
 mod few_groups;
 pub(crate) mod grouped;
+mod higher_moments;
+pub(crate) mod lttb;
+pub(crate) mod mad;
 pub(crate) mod min_max;
 pub(crate) mod mode_histogram;
-mod order_statistics;
+pub(crate) mod order_statistics;
 pub(crate) mod partial_state;
 pub(crate) mod percentile;
 pub(crate) mod percentile_external;

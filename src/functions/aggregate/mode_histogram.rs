@@ -1,5 +1,5 @@
-//! Frequency aggregates: `mode` returns the most frequent value (the smallest one in a tie), and
-//! `histogram` returns every value with its count.
+//! Frequency aggregates: `mode` returns the most frequent value (the smallest one in a tie),
+//! `histogram` returns every value with its count, and `entropy` the Shannon entropy of the counts.
 
 use std::collections::HashMap;
 use std::mem::size_of;
@@ -15,6 +15,7 @@ use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, GroupsAccumulator, Signature, Volatility,
 };
 
+use super::compensated_sum::Sum;
 use super::grouped::value_counts::{Summary, ValueCounts};
 
 /// `mode(x)`.
@@ -27,6 +28,20 @@ pub(crate) fn histogram() -> AggregateUDF {
     counted(Statistic::Histogram)
 }
 
+/// `entropy(x)`.
+pub(crate) fn entropy() -> AggregateUDF {
+    counted(Statistic::Entropy)
+}
+
+/// The Shannon entropy in bits of values with these counts; 0 if there are none.
+pub(super) fn entropy_of(counts: impl Iterator<Item = u64> + Clone) -> f64 {
+    let total = counts.clone().sum::<u64>() as f64;
+    // Compensated, so that the order of the counts does not matter.
+    let mut bits = Sum::default();
+    counts.for_each(|count| bits.add(count as f64 / total * (total / count as f64).log2()));
+    bits.value()
+}
+
 fn counted(statistic: Statistic) -> AggregateUDF {
     let signature = Signature::any(1, Volatility::Immutable);
     AggregateUDF::new_from_impl(FrequencyAggregate { statistic, signature })
@@ -37,6 +52,7 @@ fn counted(statistic: Statistic) -> AggregateUDF {
 enum Statistic {
     Mode,
     Histogram,
+    Entropy,
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -56,6 +72,7 @@ impl AggregateUDFImpl for FrequencyAggregate {
         match self.statistic {
             Statistic::Mode => "mode",
             Statistic::Histogram => "histogram",
+            Statistic::Entropy => "entropy",
         }
     }
 
@@ -66,11 +83,19 @@ impl AggregateUDFImpl for FrequencyAggregate {
     fn return_type(&self, arg_types: &[DataType]) -> Result<DataType> {
         Ok(match self.statistic {
             Statistic::Mode => arg_types[0].clone(),
+            Statistic::Entropy => DataType::Float64,
             Statistic::Histogram => {
                 let entries = DataType::Struct(entries(&arg_types[0]));
                 DataType::Map(Arc::new(Field::new("entries", entries, false)), false)
             }
         })
+    }
+
+    fn default_value(&self, data_type: &DataType) -> Result<ScalarValue> {
+        match self.statistic {
+            Statistic::Entropy => Ok(ScalarValue::from(0.0_f64)),
+            Statistic::Mode | Statistic::Histogram => ScalarValue::try_from(data_type),
+        }
     }
 
     fn state_fields(&self, args: StateFieldsArgs) -> Result<Vec<FieldRef>> {
@@ -104,6 +129,7 @@ impl AggregateUDFImpl for FrequencyAggregate {
         let summary = match self.statistic {
             Statistic::Mode => Summary::Mode { count_max },
             Statistic::Histogram => Summary::Histogram { count_max },
+            Statistic::Entropy => Summary::Entropy { count_max },
         };
         Ok(Box::new(ValueCounts::try_new(summary, args.expr_fields[0].data_type())?))
     }
@@ -124,11 +150,18 @@ struct FrequencyAccumulator {
 
 impl FrequencyAccumulator {
     fn add(&mut self, values: &ArrayRef, count: impl Fn(usize) -> u64) -> Result<()> {
+        let nulls = values.logical_nulls();
         for row in 0..values.len() {
-            if values.is_valid(row) {
+            if nulls.as_ref().is_none_or(|nulls| nulls.is_valid(row)) {
                 // A slice of a batch would keep all of it in memory.
                 let mut value = ScalarValue::try_from_array(values, row)?;
                 value.compact();
+                // The two zeros are one value.
+                match &mut value {
+                    ScalarValue::Float32(Some(number)) => *number += 0.0,
+                    ScalarValue::Float64(Some(number)) => *number += 0.0,
+                    _ => {}
+                }
                 let total = self.counts.entry(value).or_default();
                 *total = (*total + count(row)).min(self.count_max);
             }
@@ -165,6 +198,7 @@ impl Accumulator for FrequencyAccumulator {
         match self.statistic {
             Statistic::Mode => self.most_frequent(),
             Statistic::Histogram => self.all(),
+            Statistic::Entropy => Ok(entropy_of(self.counts.values().copied()).into()),
         }
     }
 

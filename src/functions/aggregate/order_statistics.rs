@@ -19,12 +19,13 @@ use datafusion::common::Result;
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::operators::{NANOS_PER_DAY, length, lengths};
 
-/// Compares two rows of an array. Intervals compare by length, and NaN is the largest number.
-pub(super) fn comparator(values: &ArrayRef) -> Result<DynComparator> {
+/// Compares two rows of an array. Intervals compare by length, the two zeros are equal, and NaN is
+/// the largest number.
+pub(crate) fn comparator(values: &ArrayRef) -> Result<DynComparator> {
     let keys: ArrayRef = match values.data_type().is_floating() {
         true => {
             let doubles = cast(values, &DataType::Float64)?;
-            let canonical = |value: f64| if value.is_nan() { f64::NAN } else { value };
+            let canonical = |value: f64| if value.is_nan() { f64::NAN } else { value + 0.0 };
             let keys: Float64Array = doubles.as_primitive::<Float64Type>().unary(canonical);
             Arc::new(keys)
         }

@@ -1,18 +1,11 @@
 //! `median` and `percentile_cont` for all orderable types.
 //!
 //! DataFusion accepts only numbers, and truncates the median of HUGEINT. Numbers go to the wrapped
-//! function; other values are collected here and selected by [`super::order_statistics`]. Strings
-//! are refused: they are mostly numbers that were not recognized, whose median would look right.
+//! function; other values are collected and then selected by [`super::order_statistics`]. As in
+//! DuckDB, strings have a median but no interpolated quantile.
 
-use std::sync::Arc;
-
-use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, BooleanArray, ListArray, UInt64Array, new_empty_array,
-};
-use datafusion::arrow::buffer::OffsetBuffer;
-use datafusion::arrow::compute::{concat, take};
 use datafusion::arrow::datatypes::{
-    DECIMAL128_MAX_PRECISION, DataType, Field, FieldRef, IntervalUnit, TimeUnit,
+    DECIMAL128_MAX_PRECISION, DataType, FieldRef, IntervalUnit, TimeUnit,
 };
 use datafusion::common::{Result, ScalarValue};
 use datafusion::execution::FunctionRegistry;
@@ -20,13 +13,14 @@ use datafusion::logical_expr::function::{
     AccumulatorArgs, AggregateFunctionSimplification, StateFieldsArgs,
 };
 use datafusion::logical_expr::{
-    Accumulator, AggregateUDF, AggregateUDFImpl, Documentation, EmitTo, Expr, GroupsAccumulator,
-    Signature, TypeSignature,
+    Accumulator, AggregateUDF, AggregateUDFImpl, Documentation, Expr, GroupsAccumulator, Signature,
+    TypeSignature,
 };
 use datafusion::physical_expr::expressions::Literal;
 use datafusion::prelude::SessionContext;
 
-use super::order_statistics::{continuous_quantiles, invalid_fraction};
+use super::collector::{Collector, SingleGroup, Summary};
+use super::order_statistics::invalid_fraction;
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::errors::wrong_argument_type;
 
@@ -88,7 +82,7 @@ impl ContinuousQuantile {
         let descends =
             self.has_fraction && args.order_bys.first().is_some_and(|key| key.options.descending);
         let fraction = if descends { 1.0 - fraction } else { fraction };
-        Ok(Some(Collector::new(data_type, fraction, args.is_distinct)))
+        Ok(Some(Collector::new(data_type, Summary::Quantile(fraction), args.is_distinct)))
     }
 }
 
@@ -124,7 +118,7 @@ impl AggregateUDFImpl for ContinuousQuantile {
                 .hint(format!("example: {usage}"))
                 .into());
         }
-        if types[0].is_string() {
+        if self.has_fraction && types[0].is_string() {
             return Err(wrong_argument_type(name, "numeric arguments", &types[0])
                 .hint(
                     "add a cast: x::DOUBLE, or TRY_CAST(x AS DOUBLE) to get NULL for values that \
@@ -161,161 +155,5 @@ impl AggregateUDFImpl for ContinuousQuantile {
                 false => Ok(Expr::AggregateFunction(call)),
             }
         }))
-    }
-}
-
-/// The non-NULL values of all groups, in the order of their arrival.
-#[derive(Debug)]
-struct Collector {
-    data_type: DataType,
-    fraction: f64,
-    is_distinct: bool,
-    chunks: Vec<ArrayRef>,
-    chunk_bytes: usize,
-    /// The group of each value in `chunks`.
-    group_of_value: Vec<usize>,
-    group_count: usize,
-}
-
-impl Collector {
-    fn new(data_type: DataType, fraction: f64, is_distinct: bool) -> Self {
-        let (chunks, group_of_value) = (Vec::new(), Vec::new());
-        Collector {
-            data_type,
-            fraction,
-            is_distinct,
-            chunks,
-            chunk_bytes: 0,
-            group_of_value,
-            group_count: 0,
-        }
-    }
-
-    /// Copies the values of the given pairs of a row and a group, unless they are NULL.
-    fn add(&mut self, values: &ArrayRef, rows: impl Iterator<Item = (usize, usize)>) -> Result<()> {
-        let mut kept = Vec::new();
-        for (row, group) in rows.filter(|(row, _)| values.is_valid(*row)) {
-            kept.push(row as u64);
-            self.group_of_value.push(group);
-        }
-        let chunk = take(values, &UInt64Array::from(kept), None)?;
-        self.chunk_bytes += chunk.get_array_memory_size();
-        self.chunks.push(chunk);
-        Ok(())
-    }
-
-    /// All values, and the rows of each group among them.
-    fn grouped(&self) -> Result<(ArrayRef, Vec<Vec<usize>>)> {
-        let chunks: Vec<&dyn Array> = self.chunks.iter().map(AsRef::as_ref).collect();
-        let values =
-            if chunks.is_empty() { new_empty_array(&self.data_type) } else { concat(&chunks)? };
-        let mut groups = vec![Vec::new(); self.group_count];
-        for (row, group) in self.group_of_value.iter().enumerate() {
-            groups[*group].push(row);
-        }
-        Ok((values, groups))
-    }
-
-    /// Like [`Self::grouped`] for the emitted groups, which are removed.
-    fn emit(&mut self, emit_to: EmitTo) -> Result<(ArrayRef, Vec<Vec<usize>>)> {
-        let (values, mut remaining) = self.grouped()?;
-        let emitted = emit_to.take_needed(&mut remaining);
-        *self = Collector::new(self.data_type.clone(), self.fraction, self.is_distinct);
-        self.group_count = remaining.len();
-        let groups = remaining.iter().enumerate();
-        self.add(
-            &values,
-            groups.flat_map(|(group, rows)| rows.iter().map(move |row| (*row, group))),
-        )?;
-        Ok((values, emitted))
-    }
-}
-
-impl GroupsAccumulator for Collector {
-    fn update_batch(
-        &mut self,
-        values: &[ArrayRef],
-        group_indices: &[usize],
-        filter: Option<&BooleanArray>,
-        group_count: usize,
-    ) -> Result<()> {
-        self.group_count = group_count;
-        let passes = |row| filter.is_none_or(|filter| filter.is_valid(row) && filter.value(row));
-        let rows = group_indices.iter().copied().enumerate();
-        self.add(&values[0], rows.filter(|(row, _)| passes(*row)))
-    }
-
-    fn merge_batch(
-        &mut self,
-        states: &[ArrayRef],
-        group_indices: &[usize],
-        group_count: usize,
-    ) -> Result<()> {
-        self.group_count = group_count;
-        let lists = states[0].as_list::<i32>();
-        let offsets = lists.value_offsets();
-        let valid = group_indices.iter().enumerate().filter(|(list, _)| lists.is_valid(*list));
-        let rows = valid.flat_map(|(list, group)| {
-            (offsets[list]..offsets[list + 1]).map(move |row| (row as usize, *group))
-        });
-        self.add(lists.values(), rows)
-    }
-
-    fn evaluate(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
-        let (values, groups) = self.emit(emit_to)?;
-        continuous_quantiles(&values, groups, self.fraction, self.is_distinct)
-    }
-
-    fn state(&mut self, emit_to: EmitTo) -> Result<Vec<ArrayRef>> {
-        let (values, groups) = self.emit(emit_to)?;
-        let rows = UInt64Array::from_iter_values(groups.iter().flatten().map(|row| *row as u64));
-        let offsets = OffsetBuffer::from_lengths(groups.iter().map(Vec::len));
-        let item = Arc::new(Field::new_list_field(self.data_type.clone(), true));
-        Ok(vec![Arc::new(ListArray::try_new(item, offsets, take(&values, &rows, None)?, None)?)])
-    }
-
-    fn convert_to_state(
-        &self,
-        values: &[ArrayRef],
-        filter: Option<&BooleanArray>,
-    ) -> Result<Vec<ArrayRef>> {
-        let mut rows = Collector::new(self.data_type.clone(), self.fraction, self.is_distinct);
-        let groups: Vec<usize> = (0..values[0].len()).collect();
-        rows.update_batch(values, &groups, filter, groups.len())?;
-        rows.state(EmitTo::All)
-    }
-
-    fn size(&self) -> usize {
-        self.chunk_bytes + self.group_of_value.capacity() * size_of::<usize>()
-    }
-}
-
-/// A [`Collector`] for one group. A window evaluates it repeatedly, so it keeps its values.
-#[derive(Debug)]
-struct SingleGroup(Collector);
-
-impl Accumulator for SingleGroup {
-    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        self.0.update_batch(values, &vec![0; values[0].len()], None, 1)
-    }
-
-    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
-        self.0.merge_batch(states, &vec![0; states[0].len()], 1)
-    }
-
-    fn evaluate(&mut self) -> Result<ScalarValue> {
-        self.0.group_count = 1;
-        let (values, groups) = self.0.grouped()?;
-        let found = continuous_quantiles(&values, groups, self.0.fraction, self.0.is_distinct)?;
-        ScalarValue::try_from_array(&found, 0)
-    }
-
-    fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        self.0.group_count = 1;
-        Ok(vec![ScalarValue::try_from_array(&self.0.state(EmitTo::All)?[0], 0)?])
-    }
-
-    fn size(&self) -> usize {
-        size_of::<Self>() + self.0.size()
     }
 }

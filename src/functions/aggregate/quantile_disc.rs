@@ -16,19 +16,29 @@ use super::order_statistics::{comparator, invalid_fraction};
 /// `swath_quantile_disc(list, fraction, descending)`. As in DuckDB, a negative fraction counts from
 /// the other end.
 pub(crate) fn function() -> ScalarUDF {
-    ScalarUDF::new_from_impl(DiscreteQuantile {
-        signature: Signature::any(3, Volatility::Immutable),
-    })
+    discrete_quantile(false)
+}
+
+/// `swath_quantile_lower(list, fraction, descending)`: the lower of the two values between which
+/// `quantile_cont` interpolates, which is what DuckDB's `reservoir_quantile` selects.
+pub(crate) fn lower_quantile() -> ScalarUDF {
+    discrete_quantile(true)
+}
+
+fn discrete_quantile(is_lower: bool) -> ScalarUDF {
+    let signature = Signature::any(3, Volatility::Immutable);
+    ScalarUDF::new_from_impl(DiscreteQuantile { is_lower, signature })
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct DiscreteQuantile {
+    is_lower: bool,
     signature: Signature,
 }
 
 impl ScalarUDFImpl for DiscreteQuantile {
     fn name(&self) -> &str {
-        "swath_quantile_disc"
+        if self.is_lower { "swath_quantile_lower" } else { "swath_quantile_disc" }
     }
 
     fn signature(&self) -> &Signature {
@@ -63,7 +73,10 @@ impl ScalarUDFImpl for DiscreteQuantile {
             let mut items: Vec<usize> =
                 (offsets[row] as usize..offsets[row + 1] as usize).collect();
             chosen.push((lists.is_valid(row) && !items.is_empty()).then(|| {
-                let rank = rank_of(fraction.abs(), items.len());
+                let rank = match self.is_lower {
+                    true => (fraction.abs() * (items.len() - 1) as f64) as usize,
+                    false => rank_of(fraction.abs(), items.len()),
+                };
                 let rank = if descends == (fraction < 0.0) { rank } else { items.len() - 1 - rank };
                 *items.select_nth_unstable_by(rank, |a, b| compare(*a, *b)).1 as u64
             }));

@@ -27,18 +27,19 @@ use datafusion::logical_expr::{
 use datafusion::prelude::SessionContext;
 
 use super::compensated_sum::Sum;
+use super::higher_moments::PowerSums;
 use crate::common::error::{Error, ErrorCode};
 
 /// What a variance is divided by: the number of values, or one less.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-enum Of {
+pub(super) enum Of {
     Population,
     Sample,
 }
 
 /// What is made of the sums.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-enum Statistic {
+pub(super) enum Statistic {
     Variance(Of),
     Deviation(Of),
     Covariance(Of),
@@ -51,6 +52,17 @@ enum Statistic {
     Slope,
     Intercept,
     Determination,
+    StandardError,
+    Skewness,
+    SampleKurtosis,
+    PopulationKurtosis,
+}
+
+impl Statistic {
+    /// Whether it needs the third or fourth powers.
+    fn is_higher_moment(self) -> bool {
+        matches!(self, Self::Skewness | Self::SampleKurtosis | Self::PopulationKurtosis)
+    }
 }
 
 /// By the names of the functions that they replace; those of two arguments take y first, as SQL has it.
@@ -72,12 +84,22 @@ const STATISTICS: [(&str, Statistic); 15] = [
     ("var_pop", Statistic::Variance(Of::Population)),
 ];
 
-/// Replaces the functions of a context.
+/// The functions that DataFusion lacks. They accept the same arguments as `stddev_pop`.
+const ADDED: [(&str, Statistic); 4] = [
+    ("kurtosis", Statistic::SampleKurtosis),
+    ("kurtosis_pop", Statistic::PopulationKurtosis),
+    ("sem", Statistic::StandardError),
+    ("skewness", Statistic::Skewness),
+];
+
+/// Adds the functions to a context, or replaces them.
 pub(crate) fn register(context: &mut SessionContext) {
-    for (name, statistic) in STATISTICS {
-        if let Ok(inner) = context.udaf(name) {
+    let added = ADDED.map(|(name, statistic)| (name, "stddev_pop", statistic));
+    let replaced = STATISTICS.map(|(name, statistic)| (name, name, statistic));
+    for (name, model, statistic) in added.into_iter().chain(replaced) {
+        if let Ok(inner) = context.udaf(model) {
             let inner = inner.as_ref().clone();
-            let moments = AggregateUDF::new_from_impl(Moments { inner, statistic });
+            let moments = AggregateUDF::new_from_impl(Moments { name, inner, statistic });
             SessionContext::register_udaf(context, moments);
         }
     }
@@ -85,19 +107,26 @@ pub(crate) fn register(context: &mut SessionContext) {
 
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Moments {
+    name: &'static str,
     inner: AggregateUDF,
     statistic: Statistic,
 }
 
 impl Moments {
     fn is_of_one(&self) -> bool {
-        matches!(self.statistic, Statistic::Variance(_) | Statistic::Deviation(_))
+        matches!(
+            self.statistic,
+            Statistic::Variance(_) | Statistic::Deviation(_) | Statistic::StandardError
+        )
     }
 }
 
 impl AggregateUDFImpl for Moments {
+    fn name(&self) -> &str {
+        self.name
+    }
+
     as_inner! {
-        fn name(&self) -> &str;
         fn aliases(&self) -> &[String];
         fn signature(&self) -> &Signature;
         fn return_type(&self, arg_types: &[DataType]) -> Result<DataType>;
@@ -107,6 +136,12 @@ impl AggregateUDFImpl for Moments {
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         let statistic = self.statistic;
         Ok(match (self.is_of_one(), args.is_distinct) {
+            (_, false) if statistic.is_higher_moment() => {
+                Box::new(MomentsAccumulator { statistic, sums: PowerSums::default() })
+            }
+            (_, true) if statistic.is_higher_moment() => {
+                Box::new(Distinct::<PowerSums>::new(statistic))
+            }
             (true, false) => {
                 Box::new(MomentsAccumulator { statistic, sums: UnivariateSums::default() })
             }
@@ -126,7 +161,11 @@ impl AggregateUDFImpl for Moments {
             };
             return Ok(vec![column("distinct y"), column("distinct x")]);
         }
-        let parts = if self.is_of_one() { UnivariateSums::PARTS } else { BivariateSums::PARTS };
+        let parts = match self.is_of_one() {
+            _ if self.statistic.is_higher_moment() => PowerSums::PARTS,
+            true => UnivariateSums::PARTS,
+            false => BivariateSums::PARTS,
+        };
         let field = |part: &str, data_type| {
             Arc::new(Field::new(format_state_name(args.name, part), data_type, false))
         };
@@ -144,6 +183,9 @@ impl AggregateUDFImpl for Moments {
     ) -> Result<Box<dyn GroupsAccumulator>> {
         let statistic = self.statistic;
         Ok(match self.is_of_one() {
+            _ if statistic.is_higher_moment() => {
+                Box::new(MomentsGroupsAccumulator::<PowerSums>::new(statistic))
+            }
             true => Box::new(MomentsGroupsAccumulator::<UnivariateSums>::new(statistic)),
             false => Box::new(MomentsGroupsAccumulator::<BivariateSums>::new(statistic)),
         })
@@ -161,19 +203,19 @@ fn rest_of_product(a: f64, b: f64, product: f64) -> f64 {
     (((a * b - product) + a * b_low) + a_low * b) + a_low * b_low
 }
 
-fn exactly(total: f64) -> Sum {
+pub(super) fn exactly(total: f64) -> Sum {
     Sum { total, rest: 0.0 }
 }
 
 #[inline]
-fn difference(a: f64, b: f64) -> Sum {
+pub(super) fn difference(a: f64, b: f64) -> Sum {
     let mut difference = exactly(a);
     difference.add(-b);
     difference
 }
 
 #[inline]
-fn product(a: Sum, b: Sum) -> Sum {
+pub(super) fn product(a: Sum, b: Sum) -> Sum {
     let total = a.total * b.total;
     let rest = rest_of_product(a.total, b.total, total);
     Sum { total, rest: rest + (a.total * b.rest + a.rest * b.total) }
@@ -278,10 +320,10 @@ impl Values {
     }
 }
 
-const PARTS_MAX: usize = 12;
+pub(super) const PARTS_MAX: usize = 12;
 
 /// Sums over rows of one or two columns.
-trait Sums: fmt::Debug + Clone + Copy + Default + Send + Sync + 'static {
+pub(super) trait Sums: fmt::Debug + Clone + Copy + Default + Send + Sync + 'static {
     /// What their states are made of beside the count of rows.
     const PARTS: &'static [&'static str];
 
@@ -353,6 +395,8 @@ impl Sums for UnivariateSums {
         match statistic {
             Statistic::Variance(of) => divided(spread, self.count, of),
             Statistic::Deviation(of) => divided(spread, self.count, of).map(f64::sqrt),
+            Statistic::StandardError => divided(spread, self.count, Of::Population)
+                .map(|variance| variance.sqrt() / (self.count as f64).sqrt()),
             _ => None,
         }
     }
@@ -428,7 +472,6 @@ impl Sums for BivariateSums {
             spread => Some(together() / spread),
         };
         match statistic {
-            Statistic::Variance(_) | Statistic::Deviation(_) => None,
             Statistic::Covariance(of) => divided(together(), count, of),
             Statistic::Correlation => match (x.spread(count), y.spread(count)) {
                 (0.0, _) | (_, 0.0) => None,
@@ -447,6 +490,7 @@ impl Sums for BivariateSums {
                 (_, 0.0) => Some(1.0),
                 (x, y) => Some((together() / x * together() / y).min(1.0)),
             },
+            _ => None,
         }
     }
 }
@@ -454,9 +498,13 @@ impl Sums for BivariateSums {
 /// The statistic of some sums; NULL where there are too few rows for it.
 fn value_of<S: Sums>(sums: &S, statistic: Statistic) -> Result<Option<f64>> {
     if sums.overflow() {
-        return Err(Error::data("the sum of squares is out of range for DOUBLE")
+        let (powers, hint) = match statistic.is_higher_moment() {
+            true => ("fourth powers", "scale the values first: skewness(x / 1e100)"),
+            false => ("squares", "scale the values down first: stddev(x / 1e100) * 1e100"),
+        };
+        return Err(Error::data(format!("the sum of {powers} is out of range for DOUBLE"))
             .with_code(ErrorCode::NumericOutOfRange)
-            .hint("scale the values down first: stddev(x / 1e100) * 1e100")
+            .hint(hint)
             .into());
     }
     Ok(sums.value(statistic))

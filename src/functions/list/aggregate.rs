@@ -20,8 +20,28 @@ use datafusion::prelude::SessionContext;
 use crate::functions::errors::wrong_argument_type;
 
 /// The aggregates that lists have too.
-pub(crate) const AGGREGATES: [&str; 8] =
-    ["avg", "median", "mode", "stddev", "stddev_pop", "sum", "var_pop", "var_samp"];
+pub(crate) const AGGREGATES: [&str; 20] = [
+    "avg",
+    "bit_and",
+    "bit_or",
+    "bit_xor",
+    "bool_and",
+    "bool_or",
+    "entropy",
+    "histogram",
+    "kurtosis",
+    "kurtosis_pop",
+    "mad",
+    "median",
+    "mode",
+    "sem",
+    "skewness",
+    "stddev",
+    "stddev_pop",
+    "sum",
+    "var_pop",
+    "var_samp",
+];
 
 /// Adds them to a context that knows the aggregates.
 pub(crate) fn register(context: &SessionContext) {
@@ -63,6 +83,10 @@ impl ListAggregate {
                     .into());
             }
         };
+        // The entropy of no values is 0, so that of a list of untyped NULLs is not NULL.
+        if item.data_type().is_null() && self.aggregate.name() == "entropy" {
+            return Ok(DataType::Int64);
+        }
         let taken = fields_with_udf(&[Arc::clone(item)], self.aggregate.as_ref())?;
         Ok(taken[0].data_type().clone())
     }

@@ -1,7 +1,7 @@
 //! Registry entries for the list (array) functions, in alphabetical order.
 
 use crate::functions::registry::Property::{
-    ComparesListItems, Constructor, SearchesList, TakesLambda, UnifiesArguments,
+    ComparesArguments, ComparesListItems, Constructor, SearchesList, TakesLambda, UnifiesArguments,
 };
 use crate::functions::registry::{Entry, function, unlisted};
 
@@ -24,12 +24,29 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["array_push_back", "list_append", "list_push_back"]),
     function("array_avg(list)", "Returns the mean of the elements.", "SELECT array_avg([1, 2, 6])")
         .aliases(&["list_avg"]),
+    function("array_bit_and(list)", "Returns the bitwise AND of the elements.",
+        "SELECT array_bit_and([6, 3])")
+        .aliases(&["list_bit_and"]),
+    function("array_bit_or(list)", "Returns the bitwise OR of the elements.",
+        "SELECT array_bit_or([6, 3])")
+        .aliases(&["list_bit_or"]),
+    function("array_bit_xor(list)", "Returns the bitwise exclusive OR of the elements.",
+        "SELECT array_bit_xor([6, 3])")
+        .aliases(&["list_bit_xor"]),
+    function("array_bool_and(list)", "Tests whether all elements are true, skipping NULLs.",
+        "SELECT array_bool_and([true, false])")
+        .aliases(&["list_bool_and"]),
+    function("array_bool_or(list)", "Tests whether any element is true.",
+        "SELECT array_bool_or([true, false])")
+        .aliases(&["list_bool_or"]),
     function("array_compact(list)", "Removes the NULL elements.",
         "SELECT array_compact([1, NULL, 2])")
         .aliases(&["list_compact"]),
     function("array_concat(list, ...)", "Joins lists into one.",
         "SELECT array_concat([1], [2, 3])")
         .aliases(&["array_cat", "list_cat", "list_concat"]),
+    function("array_cross_product(a, b)", "Returns the cross product of two vectors of length 3.",
+        "SELECT array_cross_product([1, 0, 0], [0, 1, 0])"),
     function("array_dims(list)", "Returns the length of each dimension of a nested list.",
         "SELECT array_dims([[1, 2, 3], [4, 5, 6]])")
         .aliases(&["list_dims"]),
@@ -48,6 +65,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns list[index]; indexes start at 1, and negative ones count from the end.",
         "SELECT array_element([10, 20, 30], -1)")
         .aliases(&["array_extract", "list_element", "list_extract"]),
+    function("array_entropy(list)", "Returns the Shannon entropy of the elements in bits.",
+        "SELECT array_entropy([1, 2, 4, 9])")
+        .aliases(&["list_entropy"])
+        .properties(&[ComparesListItems]),
     function("array_except(a, b)", "Returns the distinct elements of a that are not in b.",
         "SELECT array_except([1, 1, 2, 3], [2])")
         .aliases(&["list_except"])
@@ -76,21 +97,35 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT array_has_any([1, 2], [2, 5])")
         .aliases(&["arrays_overlap", "list_has_any"])
         .properties(&[SearchesList]),
+    function("array_histogram(list)", "Returns a map from each distinct element to its count.",
+        "SELECT array_histogram([1, 2, 2])")
+        .aliases(&["list_histogram"])
+        .properties(&[ComparesListItems]),
     function("array_intersect(a, b)", "Returns the distinct non-NULL elements of a that are in b.",
         "SELECT array_intersect([1, 2, 2], [2, 3])")
         .aliases(&["list_intersect"])
         .properties(&[ComparesListItems]),
+    function("array_kurtosis(list)", "Returns the sample excess kurtosis of the elements.",
+        "SELECT array_kurtosis([1, 2, 4, 9])")
+        .aliases(&["list_kurtosis"]),
+    function("array_kurtosis_pop(list)", "Returns the population excess kurtosis of the elements.",
+        "SELECT array_kurtosis_pop([1, 2, 4, 9])")
+        .aliases(&["list_kurtosis_pop"]),
     function("array_length(list [, dimension])",
         "Counts the elements of a list, or of one dimension of a nested list.",
         "SELECT array_length([1, NULL, 3])")
         .aliases(&["list_length"]),
+    function("array_mad(list)", "Returns the median absolute deviation of the elements.",
+        "SELECT array_mad([1, 2, 4, 9])")
+        .aliases(&["list_mad"]),
     function("array_max(list)", "Returns the largest element.", "SELECT array_max([1, 3, 2])")
         .aliases(&["list_max"])
         .properties(&[ComparesListItems])
         .macros(&["list_max(x) AS array_max(x)"]),
     function("array_median(list)", "Returns the median of the elements.",
         "SELECT array_median([1, 2, 3, 10])")
-        .aliases(&["list_median"]),
+        .aliases(&["list_median"])
+        .properties(&[ComparesArguments]),
     function("array_min(list)", "Returns the smallest element.", "SELECT array_min([2, 1, 3])")
         .aliases(&["list_min"])
         .properties(&[ComparesListItems])
@@ -174,6 +209,12 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("array_scale(list, factor)", "Multiplies each element by a number.",
         "SELECT array_scale([1, 2], 10)")
         .aliases(&["list_scale"]),
+    function("array_sem(list)", "Returns the standard error of the mean of the elements.",
+        "SELECT array_sem([1, 2, 4, 9])")
+        .aliases(&["list_sem"]),
+    function("array_skewness(list)", "Returns the sample skewness of the elements.",
+        "SELECT array_skewness([1, 2, 4, 9])")
+        .aliases(&["list_skewness"]),
     function("array_slice(list, first, last [, step])",
         "Returns list[first:last]; indexes start at 1, and both ends are included.",
         "SELECT array_slice([10, 20, 30, 40], 2, 3)")
@@ -191,7 +232,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         ]),
     function("array_stddev(list)", "Returns the sample standard deviation of the elements.",
         "SELECT array_stddev([1, 2, 3])")
-        .aliases(&["list_stddev"]),
+        .aliases(&["list_stddev", "list_stddev_samp"])
+        .macros(&["list_stddev_samp(x) AS list_stddev(x)"]),
     function("array_stddev_pop(list)", "Returns the population standard deviation of the elements.",
         "SELECT array_stddev_pop([1, 3])")
         .aliases(&["list_stddev_pop"]),
@@ -226,7 +268,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["list_var_samp"]),
     function("arrays_zip(list, ...)", "Combines lists by position into a list of structs.",
         "SELECT arrays_zip([1, 2], ['a', 'b'])")
-        .aliases(&["list_zip"]),
+        .aliases(&["array_zip", "list_zip"]),
     function("cardinality(value)",
         "Counts the elements of a list at all levels of nesting, or the entries of a map.",
         "SELECT cardinality([[1, 2], [3, 4]])"),
@@ -237,13 +279,32 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["array_empty", "list_empty"]),
     function("flatten(list)", "Removes one level of nesting from a list of lists.",
         "SELECT flatten([[1, 2], [3]]), flatten([[[1]], [[2]]])"),
+    function("generate_subscripts(list, dimension)",
+        "Returns one row per index of a list, starting at 1.",
+        "SELECT generate_subscripts([7, 8], 1)")
+        .macros(&[
+            "generate_subscripts(x, dimension) AS unnest(generate_series(1, array_length(x, \
+             dimension)))",
+        ]),
     function("inner_product(a, b)", "Returns the dot product of two vectors.",
         "SELECT inner_product([1, 2], [3, 4])")
         .aliases(&["dot_product"]),
     function("list_aggregate(list, name)",
         "Applies an aggregate, such as 'sum', 'median' or 'count', to the elements.",
         "SELECT list_aggregate([1, 2, 3], 'sum')")
-        .aliases(&["array_aggr", "array_aggregate", "list_aggr"]),
+        .aliases(&["aggregate", "array_aggr", "array_aggregate", "list_aggr"])
+        .macros(&["aggregate(x, f) AS list_aggregate(x, f)"]),
+    function("list_approx_count_distinct(list)",
+        "Counts the distinct elements that are not NULL; the count is exact.",
+        "SELECT list_approx_count_distinct([1, 1, 2])")
+        .macros(&["list_approx_count_distinct(x) AS CAST(list_unique(x) AS BIGINT)"]),
+    function("list_cosine_distance(a, b)", "Returns 1 minus the cosine similarity of two vectors.",
+        "SELECT list_cosine_distance([1, 0], [3, 4])")
+        .aliases(&["array_cosine_distance"]),
+    function("list_cosine_similarity(a, b)",
+        "Returns the cosine of the angle between two vectors; NaN if one is zero.",
+        "SELECT list_cosine_similarity([1, 0], [3, 4])")
+        .aliases(&["array_cosine_similarity"]),
     function("list_count(list)", "Counts the elements that are not NULL.",
         "SELECT list_count([1, NULL, 3])")
         .macros(&["list_count(x) AS array_length(array_filter(x, v -> v IS NOT NULL))"]),
@@ -252,21 +313,49 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT list_first([10, 20])")
         .properties(&[TakesLambda])
         .macros(&["list_first(x) AS x[1]"]),
+    function("list_grade_up(list [, direction [, nulls]])",
+        "Returns the 1-based indexes that sort a list, by default with 'ASC' and 'NULLS LAST'.",
+        "SELECT list_grade_up([30, 10, 20])")
+        .aliases(&["array_grade_up", "grade_up"])
+        .properties(&[ComparesArguments]),
+    function("list_inner_product(a, b)",
+        "Returns the dot product of two vectors; a NULL element is an error.",
+        "SELECT list_inner_product([1, 2], [3, 4])")
+        .aliases(&["array_dot_product", "array_inner_product", "list_dot_product"]),
     function("list_last(list)", "Returns the last element.", "SELECT list_last([10, 20])")
         .macros(&["list_last(x) AS x[-1]"]),
-    function("list_string_agg(list)", "Joins the elements with commas.",
+    function("list_negative_inner_product(a, b)", "Returns the negated dot product of two vectors.",
+        "SELECT list_negative_inner_product([1, 2], [3, 4])")
+        .aliases(&[
+            "array_negative_dot_product",
+            "array_negative_inner_product",
+            "list_negative_dot_product",
+        ]),
+    function("list_select(list, indexes)",
+        "Returns the elements at some 1-based indexes; an index outside the list gives NULL.",
+        "SELECT list_select([10, 20, 30], [3, 1])")
+        .aliases(&["array_select"]),
+    function("list_string_agg(list [, separator])",
+        "Joins the elements with a separator, which is a comma by default.",
         "SELECT list_string_agg(['a', 'b'])")
         .macros(&[
-            "list_string_agg(x) AS CASE WHEN list_count(x) > 0 THEN array_to_string(x, ',') END",
+            "list_string_agg(x) AS list_string_agg(x, ',')",
+            "list_string_agg(x, separator) AS CASE WHEN list_count(x) > 0 THEN \
+             array_to_string(x, separator) END",
         ]),
     function("list_unique(list)", "Counts the distinct elements that are not NULL.",
         "SELECT list_unique([1, 1, NULL, 2])")
+        .aliases(&["array_unique"])
         .macros(&[
+            "array_unique(x) AS list_unique(x)",
             "list_unique(x) AS array_length(array_filter(array_union(x, x), v -> v IS NOT NULL))",
         ]),
+    function("list_where(list, mask)", "Keeps the elements for which a list of booleans is true.",
+        "SELECT list_where([10, 20, 30], [true, false, true])")
+        .aliases(&["array_where"]),
     function("make_array(value, ...)", "Builds a list; the same as [value, ...].",
         "SELECT make_array(1, 2, 3)")
-        .aliases(&["list_pack", "list_value"])
+        .aliases(&["array_value", "list_pack", "list_value"])
         .properties(&[UnifiesArguments, Constructor]),
     function("make_list(value, ...)", "Builds a list, as make_array does.",
         "SELECT make_list(1, 2, 3)"),

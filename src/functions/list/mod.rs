@@ -6,4 +6,6 @@ pub(crate) mod compare;
 pub(crate) mod higher_order;
 pub(crate) mod length;
 pub(crate) mod range;
+pub(crate) mod select;
 pub(crate) mod set_ops;
+pub(crate) mod vector;

@@ -10,9 +10,21 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT get_field({'a': {'b': 1}}, 'a', 'b')"),
     function("map(keys, values)", "Builds a map from a list of keys and a list of values.",
         "SELECT map(['a', 'b'], [1, 2])"),
+    function("map_concat(map, ...)",
+        "Merges maps; a repeated key gets its last value, and NULL maps are skipped.",
+        "SELECT map_concat(MAP {'a': 1}, MAP {'a': 2, 'b': 3})"),
     function("map_contains(map, key)", "Tests whether a map has a key.",
         "SELECT map_contains(MAP {'a': 1}, 'a')")
         .macros(&["map_contains(m, k) AS array_has(map_keys(m), k)"]),
+    function("map_contains_entry(map, key, value)", "Tests whether a map has a key with a value.",
+        "SELECT map_contains_entry(MAP {'a': 1}, 'a', 1)")
+        .macros(&[
+            "map_contains_entry(m, k, v) AS CASE WHEN m IS NOT NULL THEN \
+             coalesce(map_contains(m, k), false) AND (m[k] IS NOT DISTINCT FROM v) END",
+        ]),
+    function("map_contains_value(map, value)", "Tests whether a map has a value.",
+        "SELECT map_contains_value(MAP {'a': 1}, 1)")
+        .macros(&["map_contains_value(m, v) AS array_has(map_values(m), v)"]),
     function("map_entries(map)",
         "Returns the entries of a map as a list of structs with the fields key and value.",
         "SELECT map_entries(MAP {'a': 1})"),
@@ -24,6 +36,13 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "element_at(m, k) AS CASE WHEN array_has(map_keys(m), k) THEN [m[k]] ELSE [] END",
             "map_extract(m, k) AS CASE WHEN array_has(map_keys(m), k) THEN [m[k]] ELSE [] END",
         ]),
+    function("map_extract_value(map, key)",
+        "Returns map[key]: the value of a key, or NULL if the key is absent.",
+        "SELECT map_extract_value(MAP {'a': 1}, 'a')")
+        .macros(&["map_extract_value(m, k) AS m[k]"]),
+    function("map_from_entries(list)",
+        "Builds a map from a list of structs that each hold a key and a value.",
+        "SELECT map_from_entries([('a', 1), ('b', 2)])"),
     function("map_keys(map)", "Lists the keys of a map.", "SELECT map_keys(MAP {'a': 1, 'b': 2})"),
     function("map_values(map)", "Lists the values of a map.",
         "SELECT map_values(MAP {'a': 1, 'b': 2})"),
@@ -36,11 +55,37 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("struct(value, ...)", "Builds a struct whose fields are named c0, c1 and so on.",
         "SELECT struct(1, 'lamp')")
         .properties(&[Constructor]),
+    function("struct_concat(struct, ...)", "Combines the fields of structs into one struct.",
+        "SELECT struct_concat({'a': 1}, {'b': 2})"),
+    function("struct_contains(struct, value)",
+        "Tests whether any field of a struct equals a value.",
+        "SELECT struct_contains(row(1, 2), 2)")
+        .aliases(&["struct_has"])
+        .macros(&[
+            "struct_contains(s, v) AS CASE WHEN s IS NOT NULL AND v IS NOT NULL THEN \
+             struct_position(s, v) IS NOT NULL END",
+            "struct_has(s, v) AS struct_contains(s, v)",
+        ]),
     function("struct_extract(struct, name)", "Returns a field of a struct.",
         "SELECT struct_extract({'id': 1}, 'id')")
         .macros(&["struct_extract(x, field) AS get_field(x, field)"]),
+    function("struct_insert(struct, name := value, ...)", "Adds fields to a struct.",
+        "SELECT struct_insert({'a': 1}, b := 2)"),
+    function("struct_keys(struct)", "Lists the field names of a struct.",
+        "SELECT struct_keys({'a': 1, 'b': 2})"),
     function("struct_pack(name := value, ...)", "Builds a struct from named arguments.",
         "SELECT struct_pack(id := 1, name := 'lamp')"),
+    function("struct_position(struct, value)",
+        "Returns the 1-based position of the first field that holds a value, or NULL if there is \
+         none.",
+        "SELECT struct_position(row(5, 6), 6)")
+        .aliases(&["struct_indexof"]),
+    function("struct_update(struct, name := value, ...)",
+        "Replaces fields of a struct, and adds those that it lacks.",
+        "SELECT struct_update({'a': 1, 'b': 2}, b := 3)"),
+    function("struct_values(struct)",
+        "Returns the fields of a struct as a tuple, as row builds it.",
+        "SELECT struct_values({'a': 1, 'b': 'x'})"),
     function("union_extract(union, name)",
         "Returns a member of a union value, or NULL if the value holds another member.",
         r#"SELECT union_extract(json_get('{"a": 1}', 'a'), 'int')"#),

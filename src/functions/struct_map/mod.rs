@@ -1,5 +1,6 @@
-//! Struct, map and union functions. They are DataFusion's, macros or rewrites, so there is only a
-//! catalog.
+//! Struct, map and union functions.
 
 pub(crate) mod catalog;
 pub(crate) mod lookup;
+pub(crate) mod maps;
+pub(crate) mod structs;

@@ -25,10 +25,12 @@ use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
 use datafusion::prelude::SessionContext;
 
 /// Those whose states are a few numbers.
-const OF_STATES: [&str; 16] = [
+const OF_STATES: [&str; 20] = [
     "corr",
     "covar_pop",
     "covar_samp",
+    "kurtosis",
+    "kurtosis_pop",
     "regr_avgx",
     "regr_avgy",
     "regr_count",
@@ -38,6 +40,8 @@ const OF_STATES: [&str; 16] = [
     "regr_sxx",
     "regr_sxy",
     "regr_syy",
+    "sem",
+    "skewness",
     "stddev",
     "stddev_pop",
     "var",
@@ -45,13 +49,15 @@ const OF_STATES: [&str; 16] = [
 ];
 
 /// Those that need the rows of the window.
-const OF_ROWS: [&str; 10] = [
+const OF_ROWS: [&str; 12] = [
     "approx_distinct",
     "approx_median",
     "approx_percentile_cont",
     "bit_and",
     "bit_or",
+    "entropy",
     "histogram",
+    "mad",
     "median",
     "mode",
     "percentile_cont",

@@ -253,7 +253,7 @@ fn normalize_expr(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         }
         Expr::WindowFunction(call)
             if (call.params.distinct
-                || ["histogram", "max", "min", "mode"].contains(&call.fun.name()))
+                || ["entropy", "histogram", "max", "min", "mode"].contains(&call.fun.name()))
                 && call.params.args.iter().any(|arg| is_interval(arg, schema)) =>
         {
             return unsupported_on_intervals(&format!("{}(...) OVER", call.fun.name()));
@@ -304,7 +304,7 @@ fn unsupported_on_intervals<T>(what: &str) -> Result<T> {
 /// Whether an aggregate keeps each of its values once.
 fn tells_apart(call: &AggregateFunction) -> bool {
     let name = call.func.name();
-    ["histogram", "mode"].contains(&name) || call.params.distinct && name == "array_agg"
+    ["entropy", "histogram", "mode"].contains(&name) || call.params.distinct && name == "array_agg"
 }
 
 fn aggregated(mut call: AggregateFunction, schema: &DFSchema) -> Transformed<Expr> {

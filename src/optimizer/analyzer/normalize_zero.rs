@@ -58,7 +58,8 @@ pub(crate) fn joins_doubles(plan: &LogicalPlan) -> Result<bool> {
 fn within(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
     let changed = match &mut expr {
         Expr::AggregateFunction(call)
-            if call.params.distinct || ["mode", "histogram"].contains(&call.func.name()) =>
+            if call.params.distinct
+                || ["entropy", "histogram", "mode"].contains(&call.func.name()) =>
         {
             one_zero(call.params.args.iter_mut(), schema)
         }

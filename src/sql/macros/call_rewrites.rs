@@ -4,8 +4,9 @@
 //! They run during macro expansion because their results may be calls of macros.
 
 use datafusion::sql::sqlparser::ast::{
-    AccessExpr, DataType as SqlType, Expr, Function, FunctionArg, FunctionArgExpr,
-    FunctionArgumentClause, FunctionArguments, Ident, ObjectName, TimezoneInfo, Value,
+    AccessExpr, DataType as SqlType, DuplicateTreatment, Expr, Function, FunctionArg,
+    FunctionArgExpr, FunctionArgumentClause, FunctionArguments, Ident, ObjectName, TimezoneInfo,
+    Value,
 };
 
 use super::builtin::find_builtin;
@@ -68,8 +69,8 @@ pub(super) fn rewrite_method_chain(expr: &mut Expr) {
 /// Resolves the aliases of variadic functions, which cannot be macros.
 pub(super) fn resolve_variadic_alias(function: &mut Function) {
     let name = match function.name.to_string().to_lowercase().as_str() {
-        "list_value" | "list_pack" => "make_array",
-        "list_zip" => "arrays_zip",
+        "array_value" | "list_value" | "list_pack" => "make_array",
+        "array_zip" | "list_zip" => "arrays_zip",
         "ucase" => "upper",
         "lcase" => "lower",
         _ => return,
@@ -138,13 +139,15 @@ pub(super) fn rewrite_list_aggregate(function: &mut Function) -> Result<()> {
     let (true, FunctionArguments::List(list)) = (is_list_aggregate, &mut function.args) else {
         return Ok(());
     };
-    let [_, FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(aggregate)))] = &list.args[..]
+    let [_, FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(aggregate))), rest @ ..] =
+        &list.args[..]
     else {
         return Ok(());
     };
     let aggregate = aggregate.value.clone().into_string().unwrap_or_default().to_lowercase();
     let own = format!("list_{aggregate}");
-    let is_known = AGGREGATES.contains(&aggregate.as_str()) || find_builtin(&own, 1).is_some();
+    let is_known = rest.is_empty() && AGGREGATES.contains(&aggregate.as_str())
+        || find_builtin(&own, 1 + rest.len()).is_some();
     if !is_known {
         return Err(Error::sql(format!("{name} does not support the aggregate '{aggregate}'"))
             .with_code(ErrorCode::InvalidParameterValue)
@@ -152,8 +155,22 @@ pub(super) fn rewrite_list_aggregate(function: &mut Function) -> Result<()> {
                 "use 'sum', 'avg', 'median', 'min', 'max', 'count', 'string_agg' or 'any_value'",
             ));
     }
-    list.args.truncate(1);
+    list.args.remove(1);
     function.name = ObjectName::from(vec![Ident::new(own)]);
+    Ok(())
+}
+
+/// Rejects `histogram(DISTINCT x, bins)`, whose macro would count distinct bins instead of values.
+pub(super) fn check_binned_histogram(function: &Function) -> Result<()> {
+    let FunctionArguments::List(list) = &function.args else { return Ok(()) };
+    if list.duplicate_treatment == Some(DuplicateTreatment::Distinct)
+        && list.args.len() == 2
+        && ["histogram", "histogram_exact"]
+            .contains(&function.name.to_string().to_lowercase().as_str())
+    {
+        return Err(Error::unsupported("DISTINCT in a histogram with bins")
+            .hint("remove the duplicates in a subquery: FROM (SELECT DISTINCT x FROM t)"));
+    }
     Ok(())
 }
 
@@ -161,10 +178,10 @@ pub(super) fn rewrite_list_aggregate(function: &mut Function) -> Result<()> {
 /// the result is NULL instead of a list of NULLs.
 pub(super) fn split_quantile_list(function: &Function) -> Option<Expr> {
     let FunctionArguments::List(list) = &function.args else { return None };
-    let FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Array(fractions))) = list.args.last()?
-    else {
-        return None;
-    };
+    let FunctionArg::Unnamed(FunctionArgExpr::Expr(last)) = list.args.last()? else { return None };
+    // A macro passes a list on in parentheses.
+    let last = if let Expr::Nested(inner) = last { inner.as_ref() } else { last };
+    let Expr::Array(fractions) = last else { return None };
     let is_quantile = has_property(&function.name.to_string().to_lowercase(), Property::Quantile);
     if !is_quantile || list.args.len() + function.within_group.len() != 2 {
         return None;

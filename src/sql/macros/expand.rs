@@ -16,8 +16,8 @@ use datafusion::sql::sqlparser::ast::{
 use super::arguments::{check_names, plain_args, split_args, substitute_args};
 use super::builtin::find_builtin;
 use super::call_rewrites::{
-    cast_series_bounds, extract_named_groups, resolve_variadic_alias, rewrite_list_aggregate,
-    rewrite_method_chain, rewrite_ordered_set, split_quantile_list,
+    cast_series_bounds, check_binned_histogram, extract_named_groups, resolve_variadic_alias,
+    rewrite_list_aggregate, rewrite_method_chain, rewrite_ordered_set, split_quantile_list,
 };
 use super::date_parts::{self, extraction_macro, rewrite_extract};
 use super::variables::get_variable;
@@ -90,6 +90,7 @@ impl Expander<'_> {
         rewrite_ordered_set(function);
         resolve_variadic_alias(function);
         rewrite_list_aggregate(function)?;
+        check_binned_histogram(function)?;
         let Some((mut args, named)) = plain_args(function) else { return Ok(()) };
         let mut name = function.name.clone();
         let lower = name.to_string().to_lowercase();

@@ -1,5 +1,5 @@
-//! The grouped accumulator of aggregates of distinct values: `mode`, `histogram`, and `count`,
-//! `array_agg` and `string_agg` with DISTINCT.
+//! The grouped accumulator of aggregates of distinct values: `mode`, `histogram`, `entropy`, and
+//! `count`, `array_agg` and `string_agg` with DISTINCT.
 //!
 //! One hash table holds the pairs of a group and a value for all groups. Results do not depend on
 //! the order of the input, because distinct values are listed in ascending order.
@@ -7,8 +7,8 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, BooleanArray, Int64Array, MapArray, StructArray, UInt32Array,
-    UInt64Array, make_comparator, new_empty_array,
+    Array, ArrayRef, AsArray, BooleanArray, Float64Array, Int64Array, MapArray, StructArray,
+    UInt32Array, UInt64Array, make_comparator, new_empty_array,
 };
 use datafusion::arrow::compute::{SortOptions, cast, take};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, UInt32Type, UInt64Type};
@@ -19,7 +19,7 @@ use datafusion::physical_plan::aggregates::order::GroupOrdering;
 
 use super::arrays::{check_count, list_items, selected_rows, take_or_null};
 use super::sort::{GroupedRows, RowOrder};
-use crate::functions::aggregate::mode_histogram::entries;
+use crate::functions::aggregate::mode_histogram::{entries, entropy_of};
 
 const ASCENDING: SortOptions = SortOptions { descending: false, nulls_first: false };
 
@@ -37,6 +37,10 @@ pub(in crate::functions::aggregate) enum Summary {
     },
     /// The state is that of the mode.
     Histogram {
+        count_max: u64,
+    },
+    /// The state is that of the mode.
+    Entropy {
         count_max: u64,
     },
 }
@@ -77,7 +81,9 @@ impl ValueCounts {
 
     fn count_max(&self) -> Option<u64> {
         match self.summary {
-            Summary::Mode { count_max } | Summary::Histogram { count_max } => Some(count_max),
+            Summary::Mode { count_max }
+            | Summary::Histogram { count_max }
+            | Summary::Entropy { count_max } => Some(count_max),
             Summary::Count | Summary::List { .. } | Summary::Joined(_) => None,
         }
     }
@@ -210,6 +216,13 @@ impl GroupsAccumulator for ValueCounts {
             }
             Summary::Mode { .. } => emitted.modes(),
             Summary::Histogram { .. } => emitted.sorted()?.histograms(),
+            Summary::Entropy { .. } => {
+                let count = |row: &u32| emitted.counts.value(*row as usize);
+                let groups = emitted.grouped.groups();
+                let entropies: Vec<f64> =
+                    groups.map(|rows| entropy_of(rows.iter().map(count))).collect();
+                Ok(Arc::new(Float64Array::from(entropies)))
+            }
         }
     }
 

@@ -111,6 +111,7 @@ fn rewrite_call(function: &Function, lookups: Lookups<'_>) -> Option<Expr> {
     match function.name.to_string().to_ascii_lowercase().as_str() {
         "try" => try_expr::rewrite_try(only_arg(&function.args)?, lookups.is_aggregate),
         "struct_pack" => nested::rewrite_struct_pack(&function.args),
+        "struct_insert" | "struct_update" => nested::pack_named_arguments(function),
         "regexp_replace" => {
             with_arg(function, 2, |replacement| Some(patterns::rewrite_replacement(replacement)))
         }

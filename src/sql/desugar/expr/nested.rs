@@ -143,11 +143,32 @@ pub(super) fn rewrite_indexed_lambda(function: &Function) -> Option<Expr> {
 /// `struct_pack(a := 1)` as `named_struct('a', 1)`.
 pub(super) fn rewrite_struct_pack(args: &FunctionArguments) -> Option<Expr> {
     let FunctionArguments::List(list) = args else { return None };
-    let fields = list.args.iter().map(|arg| match arg {
-        FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => {
-            Some([build::text(&name.value), value.clone()])
-        }
-        _ => None,
+    pack_fields(&list.args)
+}
+
+/// `struct_insert(s, a := 1)` as `struct_insert(s, named_struct('a', 1))`.
+pub(super) fn pack_named_arguments(function: &Function) -> Option<Expr> {
+    let mut function = function.clone();
+    let FunctionArguments::List(list) = &mut function.args else { return None };
+    let fields = pack_fields(list.args.get(1..).filter(|fields| !fields.is_empty())?)?;
+    list.args.truncate(1);
+    list.args.push(build::argument(fields));
+    Some(Expr::Function(function))
+}
+
+/// A struct of arguments that are named, or are columns and so have names of their own.
+fn pack_fields(args: &[FunctionArg]) -> Option<Expr> {
+    let fields = args.iter().map(|arg| {
+        let (name, value) = match arg {
+            FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => (name, value),
+            FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => match value {
+                Expr::Identifier(name) => (name, value),
+                Expr::CompoundIdentifier(names) => (names.last()?, value),
+                _ => return None,
+            },
+            _ => return None,
+        };
+        Some([build::text(&name.value), value.clone()])
     });
     let fields: Vec<[Expr; 2]> = fields.collect::<Option<_>>()?;
     Some(build::call("named_struct", fields.into_iter().flatten()))
