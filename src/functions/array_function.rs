@@ -10,7 +10,8 @@ use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::logical_expr::{
-    ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+    ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, TypeSignature,
+    Volatility,
 };
 
 type Kernel = dyn Fn(&[ArrayRef]) -> Result<ArrayRef> + Send + Sync;
@@ -22,9 +23,30 @@ pub(super) fn array_udf(
     returned: DataType,
     kernel: impl Fn(&[ArrayRef]) -> Result<ArrayRef> + Send + Sync + 'static,
 ) -> ScalarUDF {
+    udf_with_signature(name, Signature::exact(arguments, Volatility::Immutable), returned, kernel)
+}
+
+/// Like [`array_udf`], with several lists of argument types. A call takes the first that it fits.
+pub(super) fn overloaded_udf(
+    name: &str,
+    forms: impl IntoIterator<Item = Vec<DataType>>,
+    returned: DataType,
+    kernel: impl Fn(&[ArrayRef]) -> Result<ArrayRef> + Send + Sync + 'static,
+) -> ScalarUDF {
+    let forms = forms.into_iter().map(TypeSignature::Exact).collect();
+    udf_with_signature(name, Signature::one_of(forms, Volatility::Immutable), returned, kernel)
+}
+
+/// Like [`array_udf`], with any immutable signature that has arguments.
+pub(super) fn udf_with_signature(
+    name: &str,
+    signature: Signature,
+    returned: DataType,
+    kernel: impl Fn(&[ArrayRef]) -> Result<ArrayRef> + Send + Sync + 'static,
+) -> ScalarUDF {
     ScalarUDF::new_from_impl(ArrayFunction {
         name: name.to_string(),
-        signature: Signature::exact(arguments, Volatility::Immutable),
+        signature,
         returned,
         kernel: Box::new(kernel),
     })

@@ -130,6 +130,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         range::range(),
         round::round(),
         round::trunc(),
+        math::round_even::break_ties(),
         random::random(),
         random::seeded_random(),
         datetime::age(),
@@ -142,6 +143,9 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         datetime::try_strptime(),
     ];
     operators::functions()
+        .chain(datetime::parts::functions())
+        .chain(math::special::functions())
+        .chain(utility::functions())
         .chain(format::functions())
         .chain(json_uuid::functions())
         .chain(string::functions())

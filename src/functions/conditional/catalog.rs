@@ -32,6 +32,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("nvl2(value, a, b)", "Returns a if the value is not NULL, and otherwise b.",
         "SELECT nvl2(NULL, 'set', 'missing')")
         .properties(&[UnifiesArguments]),
+    function("switch([key, ] MAP {case: value, ...} [, default])",
+        "Returns the value of the first case that equals the key or, without a key, is true.",
+        "SELECT switch(2, MAP {1: 'one', 2: 'two'}, 'many')"),
     function("try(expression)", "Returns NULL for the rows in which an expression fails.",
         "SELECT try(CAST('abc' AS INTEGER))"),
 ];

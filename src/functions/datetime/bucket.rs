@@ -2,14 +2,17 @@
 //!
 //! The DataFusion versions compute in nanoseconds, which cover the years 1678 to 2261. Outside that
 //! range `date_bin` returns an error instead of NULL, and `date_trunc` falls back to calendar
-//! arithmetic.
+//! arithmetic, as it does for the parts that DataFusion does not have.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use chrono::{DateTime, Datelike, NaiveDate, TimeDelta};
-use datafusion::arrow::array::{Array, TimestampMicrosecondArray};
-use datafusion::arrow::datatypes::{DataType, Field};
-use datafusion::common::cast::as_timestamp_microsecond_array;
+use chrono::{DateTime, Datelike, NaiveDate, Weekday};
+use datafusion::arrow::array::timezone::Tz;
+use datafusion::arrow::array::{Array, ArrayRef, Int64Array, UInt64Array, new_null_array};
+use datafusion::arrow::compute::{cast, interleave, take};
+use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
+use datafusion::common::cast::{as_int64_array, as_string_view_array};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::functions::datetime;
 use datafusion::logical_expr::sort_properties::{ExprProperties, SortProperties};
@@ -18,7 +21,9 @@ use datafusion::logical_expr::{
     Volatility,
 };
 
-use super::TIMESTAMP;
+use super::parts::unit_of_date_part;
+use super::time_zone::{local_to_utc, utc_to_local};
+use super::{TIMESTAMP, nanos_per};
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::errors::wrong_argument_type;
 use crate::functions::operators::length;
@@ -112,31 +117,93 @@ impl ScalarUDFImpl for DateTrunc {
         let wanted = args.return_field.data_type().clone();
         args.args[1] = args.args[1].cast_to(&wanted, None)?;
         args.arg_fields[1] = Arc::new(Field::new("", wanted.clone(), true));
-        let part = match &args.args[0] {
-            ColumnarValue::Scalar(part) => part.try_as_str().flatten().map(str::to_lowercase),
-            ColumnarValue::Array(_) => None,
+        let ColumnarValue::Scalar(part) = &args.args[0] else {
+            return self.truncate_by_row(&args).map(ColumnarValue::Array);
         };
-        let times = args.args[1].clone();
-        let near = self.inner.invoke_with_args(args);
-        match (near, part, times) {
-            (Err(_), Some(part), times) if wanted == TIMESTAMP && truncate(0, &part).is_some() => {
-                let rows = match &times {
-                    ColumnarValue::Array(array) => array.len(),
-                    ColumnarValue::Scalar(_) => 1,
-                };
-                let array = times.to_array(rows)?;
-                let cut: TimestampMicrosecondArray =
-                    as_timestamp_microsecond_array(&array)?.unary_opt(|time| truncate(time, &part));
-                Ok(match times {
-                    ColumnarValue::Array(_) => ColumnarValue::Array(Arc::new(cut)),
-                    ColumnarValue::Scalar(_) => {
-                        ColumnarValue::Scalar(ScalarValue::try_from_array(&cut, 0)?)
-                    }
-                })
-            }
-            (near, ..) => near,
+        match part.cast_to(&DataType::Utf8)?.try_as_str().flatten() {
+            Some(part) => self.truncate_all(part, &args),
+            None => ScalarValue::try_from(&wanted).map(ColumnarValue::Scalar),
         }
     }
+}
+
+impl DateTrunc {
+    /// Truncates the second argument, which has the return type, to one part.
+    fn truncate_all(&self, part: &str, args: &ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let unit = unit_of_date_part(part);
+        let mut inner_args = args.clone();
+        inner_args.args[0] = ColumnarValue::Scalar(ScalarValue::from(unit.as_str()));
+        let result = self.inner.invoke_with_args(inner_args);
+        match (result, args.return_type()) {
+            (Err(_), DataType::Timestamp(tick, zone)) if truncate(0, &unit).is_some() => {
+                let zone = zone.as_deref().map(str::parse::<Tz>).transpose()?;
+                let times = args.args[1].to_array(args.number_rows)?;
+                let starts = truncate_by_calendar(&times, *tick, zone.as_ref(), &unit)?;
+                Ok(ColumnarValue::Array(starts))
+            }
+            (result, _) => result,
+        }
+    }
+
+    /// Truncates the rows of each part together, and restores their order.
+    fn truncate_by_row(&self, args: &ScalarFunctionArgs) -> Result<ArrayRef> {
+        let parts = args.args[0].cast_to(&DataType::Utf8View, None)?.to_array(args.number_rows)?;
+        let times = args.args[1].to_array(args.number_rows)?;
+        let mut rows_by_part: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
+        for (row, part) in as_string_view_array(&parts)?.iter().enumerate() {
+            if let Some(part) = part {
+                rows_by_part.entry(part).or_default().push(row as u64);
+            }
+        }
+        // Rows without a part keep pointing at this NULL.
+        let mut results = vec![new_null_array(args.return_type(), 1)];
+        let mut sources = vec![(0, 0); times.len()];
+        let mut group = args.clone();
+        for (part, rows) in rows_by_part {
+            for (position, row) in rows.iter().enumerate() {
+                sources[*row as usize] = (results.len(), position);
+            }
+            group.number_rows = rows.len();
+            group.args[1] = ColumnarValue::Array(take(&times, &UInt64Array::from(rows), None)?);
+            results.push(self.truncate_all(part, &group)?.into_array(group.number_rows)?);
+        }
+        let results: Vec<&dyn Array> = results.iter().map(|result| result.as_ref()).collect();
+        Ok(interleave(&results, &sources)?)
+    }
+}
+
+/// Truncates timestamps of any precision by the calendar of their zone.
+fn truncate_by_calendar(
+    times: &ArrayRef,
+    tick: TimeUnit,
+    zone: Option<&Tz>,
+    unit: &str,
+) -> Result<ArrayRef> {
+    let nanos_per_tick = nanos_per(tick);
+    let truncate_nanos = |nanos: i128| {
+        let micros = i64::try_from(nanos.div_euclid(1_000)).ok()?;
+        Some(i128::from(truncate(micros, unit)?) * 1_000)
+    };
+    let start_of = |ticks: i64| {
+        let nanos = i128::from(ticks) * nanos_per_tick;
+        let start = match zone {
+            None => truncate_nanos(nanos)?,
+            Some(zone) => {
+                let local = utc_to_local(nanos.try_into().ok()?, zone)?;
+                local_to_utc(truncate_nanos(local.into())?.try_into().ok()?, zone)?.into()
+            }
+        };
+        i64::try_from(start / nanos_per_tick).ok()
+    };
+    let ticks = cast(times, &DataType::Int64)?;
+    let starts: Int64Array = as_int64_array(&ticks)?.try_unary(|ticks| {
+        start_of(ticks).ok_or_else(|| {
+            Error::data(format!("the start of the {unit} is out of range for its timestamp type"))
+                .with_code(ErrorCode::DatetimeOverflow)
+                .hint("add a cast: x::TIMESTAMP")
+        })
+    })?;
+    Ok(cast(&starts, times.data_type())?)
 }
 
 /// The beginning of the part of time that a moment lies in, in microseconds.
@@ -145,11 +212,12 @@ fn truncate(time: i64, part: &str) -> Option<i64> {
     let date = moment.date_naive();
     let first = match part {
         "year" => date.with_day(1)?.with_month(1)?,
+        "isoyear" => NaiveDate::from_isoywd_opt(date.iso_week().year(), 1, Weekday::Mon)?,
         "decade" => NaiveDate::from_ymd_opt(date.year().div_euclid(10) * 10, 1, 1)?,
         "century" => NaiveDate::from_ymd_opt((date.year() - 1).div_euclid(100) * 100 + 1, 1, 1)?,
         "quarter" => date.with_day(1)?.with_month0(date.month0() / 3 * 3)?,
-        "month" | "mon" => date.with_day(1)?,
-        "week" => date - TimeDelta::days(i64::from(date.weekday().num_days_from_monday())),
+        "month" => date.with_day(1)?,
+        "week" => date.week(Weekday::Mon).checked_first_day()?,
         "day" => date,
         "hour" => return Some(time - time.rem_euclid(3_600_000_000)),
         "minute" => return Some(time - time.rem_euclid(60_000_000)),

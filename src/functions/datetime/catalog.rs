@@ -11,6 +11,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns the interval from start to end (default: today) in years, months, days and time.",
         "SELECT age(DATE '2024-03-15', DATE '2023-01-10')")
         .macros(&["age(x) AS age(CAST(current_date() AS TIMESTAMP), x)"]),
+    function("ago(interval)", "Subtracts an interval from the time at which the statement started.",
+        "SELECT ago(INTERVAL '2 hours')")
+        .macros(&["ago(width) AS now() - CAST(width AS INTERVAL)"]),
     function("at_time_zone(timestamp, zone)",
         "Converts a local time in a zone to an instant, or an instant to the local time there; \
          the same as AT TIME ZONE.",
@@ -24,8 +27,14 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT current_date()")
         .aliases(&["today"])
         .macros(&["today() AS current_date()"]),
+    function("current_localtimestamp()",
+        "Returns the local date and time at which the statement started, without a time zone.",
+        "SELECT current_localtimestamp()")
+        .macros(&["current_localtimestamp() AS CAST(now() AS TIMESTAMP)"]),
     function("current_time()", "Returns the time of day at which the statement started.",
-        "SELECT current_time()"),
+        "SELECT current_time()")
+        .aliases(&["current_localtime", "get_current_time"])
+        .macros(&["current_localtime() AS current_time()", "get_current_time() AS current_time()"]),
     function("date_add(date, interval)", "Adds an interval to a date or timestamp.",
         "SELECT date_add(DATE '2024-01-31', INTERVAL '1 month')")
         .macros(&["date_add(x, width) AS x + width"]),
@@ -41,7 +50,11 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "date_diff_millisecond(a, b) AS CAST(date_part('epoch', date_trunc('millisecond', b)) \
              * 1000 - date_part('epoch', date_trunc('millisecond', a)) * 1000 AS BIGINT)",
             "date_diff_decade(a, b) AS decade(b) - decade(a)",
-            "date_diff_century(a, b) AS century(b) - century(a)",
+            "date_diff_century(a, b) AS year(b) // 100 - year(a) // 100",
+            "date_diff_millennium(a, b) AS year(b) // 1000 - year(a) // 1000",
+            "date_diff_isoyear(a, b) AS isoyear(b) - isoyear(a)",
+            "date_diff_microsecond(a, b) AS epoch_us(date_trunc('microsecond', b)) - \
+             epoch_us(date_trunc('microsecond', a))",
             "date_diff_year(a, b) AS CAST(date_part('year', b) - date_part('year', a) AS BIGINT)",
             "date_diff_quarter(a, b) AS CAST((date_part('year', b) - date_part('year', a)) * 4 + \
              date_part('quarter', b) - date_part('quarter', a) AS BIGINT)",
@@ -61,7 +74,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("date_format(timestamp, format)", "Formats a date or time with % specifiers.",
         "SELECT date_format(DATE '2024-03-15', '%d.%m.%Y')"),
     function("date_part(part, date)",
-        "Extracts a part such as 'year', 'dow' or 'epoch' from a date, time or interval.",
+        "Extracts a part such as 'year', 'dow' or 'epoch' from a date, time or interval; a \
+         computed part gives a DOUBLE, and a literal list of parts a struct.",
         "SELECT date_part('month', DATE '2024-03-15')")
         .aliases(&["datepart"])
         .properties(&[TakesDatePart]),
@@ -80,6 +94,12 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
              date_sub_months_up(date_sub_start(a, b), b) ELSE \
              -date_sub_months_up(date_sub_start(b, a), a) END AS BIGINT)",
             "date_sub_year(a, b) AS date_sub_month(a, b) // 12",
+            "date_sub_isoyear(a, b) AS date_sub_year(a, b)",
+            "date_sub_decade(a, b) AS date_sub_month(a, b) // 120",
+            "date_sub_century(a, b) AS date_sub_month(a, b) // 1200",
+            "date_sub_millennium(a, b) AS date_sub_month(a, b) // 12000",
+            "date_sub_millisecond(a, b) AS date_diff_microsecond(a, b) // 1000",
+            "date_sub_microsecond(a, b) AS date_diff_microsecond(a, b)",
             "date_sub_quarter(a, b) AS date_sub_month(a, b) // 3",
             "date_sub_week(a, b) AS CAST(trunc((date_part('epoch', b) - date_part('epoch', a)) / \
              604800) AS BIGINT)",
@@ -137,6 +157,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("epoch_us(value)",
         "Converts a timestamp to microseconds since 1970-01-01, or microseconds to a timestamp.",
         "SELECT epoch_us(DATE '2024-03-15'), epoch_us(1500000)"),
+    function("era(date)", "Returns 1 for a date from the year 1 on, and 0 for an earlier one.",
+        "SELECT era(DATE '2024-03-15')")
+        .macros(&["era(x) AS CAST(year(x) > 0 AS BIGINT)"]),
     function("from_unixtime(seconds [, zone])", "Converts seconds since 1970-01-01 to a timestamp.",
         "SELECT from_unixtime(1700000000)"),
     function("hour(timestamp)", "Returns the hour, from 0 to 23.",
@@ -148,6 +171,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("isoyear(date)", "Returns the year to which the ISO week of a date belongs.",
         "SELECT isoyear(DATE '2024-12-31')")
         .macros(&["isoyear(x) AS CAST(date_part('isoyear', x) AS BIGINT)"]),
+    function("julian(timestamp)", "Returns the Julian day, with the fraction since midnight.",
+        "SELECT julian(TIMESTAMP '2024-03-15 12:00')"),
     function("last_day(date)", "Returns the last date of the month.",
         "SELECT last_day(DATE '2024-02-10')")
         .macros(&[
@@ -167,6 +192,22 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Builds a timestamp from milliseconds since 1970-01-01.",
         "SELECT make_timestamp_ms(1700000000000)")
         .macros(&["make_timestamp_ms(n) AS epoch_ms(CAST(n AS BIGINT))"]),
+    function("make_timestamp_ns(nanoseconds)",
+        "Builds a timestamp from nanoseconds since 1970-01-01.",
+        "SELECT make_timestamp_ns(1700000000123456789)")
+        .macros(&["make_timestamp_ns(n) AS epoch_ns(CAST(n AS BIGINT))"]),
+    function("make_timestamptz(year, month, day, hour, minute, second [, zone]) or \
+              make_timestamptz(microseconds)",
+        "Builds a TIMESTAMPTZ from a local time in a zone (default: the session's), or from \
+         microseconds since 1970-01-01.",
+        "SELECT make_timestamptz(2024, 3, 15, 10, 47, 30.5, 'Asia/Tokyo')")
+        .macros(&[
+            "make_timestamptz(micros) AS at_time_zone(make_timestamp(micros), 'UTC')",
+            "make_timestamptz(y, mo, d, h, mi, s) AS CAST(make_timestamp(y, mo, d, h, mi, s) AS \
+             TIMESTAMPTZ)",
+            "make_timestamptz(y, mo, d, h, mi, s, zone) AS at_time_zone(make_timestamp(y, mo, d, \
+             h, mi, s), zone)",
+        ]),
     function("microsecond(timestamp)", "Returns the seconds and their fraction, in microseconds.",
         "SELECT microsecond(TIMESTAMP '2024-03-15 10:47:30.5')")
         .macros(&["microsecond(x) AS CAST(date_part('microsecond', x) AS BIGINT)"]),
@@ -187,9 +228,12 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("monthname(date)", "Returns the English name of the month.",
         "SELECT monthname(DATE '2024-03-15')")
         .macros(&["monthname(x) AS to_char(x, '%B')"]),
+    function("nanosecond(timestamp)", "Returns the seconds and their fraction, in nanoseconds.",
+        "SELECT nanosecond(TIMESTAMP '2024-03-15 10:47:30.5')")
+        .macros(&["nanosecond(x) AS date_part('nanosecond', x)"]),
     function("now()", "Returns the timestamp at which the statement started.", "SELECT now()")
-        .aliases(&["current_timestamp", "get_current_timestamp"])
-        .macros(&["get_current_timestamp() AS now()"]),
+        .aliases(&["current_timestamp", "get_current_timestamp", "transaction_timestamp"])
+        .macros(&["get_current_timestamp() AS now()", "transaction_timestamp() AS now()"]),
     function("quarter(date)", "Returns the quarter, from 1 to 4.",
         "SELECT quarter(DATE '2024-03-15')")
         .macros(&["quarter(x) AS CAST(date_part('quarter', x) AS BIGINT)"]),
@@ -222,6 +266,19 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
              at_time_zone(TIMESTAMP '2000-01-03', zone)) ELSE at_time_zone(time_bucket(width, \
              at_time_zone(CAST(x AS TIMESTAMPTZ), zone)), zone) END AS TIMESTAMPTZ)",
         ]),
+    function("timezone(zone, timestamp) or timezone(timestamp)",
+        "Works like AT TIME ZONE; with one argument, returns the offset from UTC in seconds.",
+        "SELECT timezone('Asia/Tokyo', TIMESTAMPTZ '2024-03-15 12:00:00+00'), timezone(now())")
+        .macros(&["timezone(zone, x) AS at_time_zone(x, zone)"]),
+    function("timezone_hour(timestamp)", "Returns the whole hours of the offset from UTC.",
+        "SELECT timezone_hour(now())")
+        .macros(&["timezone_hour(x) AS timezone(x) // 3600"]),
+    function("timezone_minute(timestamp)",
+        "Returns the minutes of the offset from UTC, without its whole hours.",
+        "SELECT timezone_minute(now())")
+        .macros(&["timezone_minute(x) AS timezone(x) % 3600 // 60"]),
+    function("to_centuries(n)", "Returns an interval of n centuries.", "SELECT to_centuries(2)")
+        .macros(&["to_centuries(n) AS INTERVAL '100 years' * n"]),
     function("to_char(timestamp, format)",
         "Formats a date or time with % specifiers or a pattern such as 'YYYY-MM-DD'.",
         "SELECT to_char(DATE '2024-03-15', 'DD.MM.YYYY')"),
@@ -231,11 +288,17 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[Expensive, ReadsString]),
     function("to_days(n)", "Returns an interval of n days.", "SELECT to_days(3)")
         .macros(&["to_days(n) AS INTERVAL '1 day' * n"]),
+    function("to_decades(n)", "Returns an interval of n decades.", "SELECT to_decades(2)")
+        .macros(&["to_decades(n) AS INTERVAL '10 years' * n"]),
     function("to_hours(n)", "Returns an interval of n hours.", "SELECT to_hours(3)")
         .macros(&["to_hours(n) AS INTERVAL '1 hour' * n"]),
     function("to_local_time(timestamp)",
         "Drops the time zone of a timestamp and keeps its local date and time.",
         "SELECT to_local_time(TIMESTAMPTZ '2024-03-15 12:00:00+00')"),
+    function("to_microseconds(n)", "Returns an interval of n microseconds.",
+        "SELECT to_microseconds(1500)"),
+    function("to_millennia(n)", "Returns an interval of n millennia.", "SELECT to_millennia(2)")
+        .macros(&["to_millennia(n) AS INTERVAL '1000 years' * n"]),
     function("to_milliseconds(n)", "Returns an interval of n milliseconds.",
         "SELECT to_milliseconds(1500)")
         .macros(&["to_milliseconds(n) AS INTERVAL '1 millisecond' * n"]),
@@ -243,6 +306,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&["to_minutes(n) AS INTERVAL '1 minute' * n"]),
     function("to_months(n)", "Returns an interval of n months.", "SELECT to_months(3)")
         .macros(&["to_months(n) AS INTERVAL '1 month' * n"]),
+    function("to_quarters(n)", "Returns an interval of n quarters.", "SELECT to_quarters(5)")
+        .macros(&["to_quarters(n) AS INTERVAL '3 months' * n"]),
     function("to_seconds(n)", "Returns an interval of n seconds.", "SELECT to_seconds(90)")
         .macros(&["to_seconds(n) AS INTERVAL '1 second' * n"]),
     function("to_time(value [, format, ...])",

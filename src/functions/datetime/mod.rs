@@ -7,6 +7,7 @@ pub(crate) mod catalog;
 mod format;
 mod normalize;
 mod parse;
+pub(crate) mod parts;
 mod time_zone;
 mod to_char;
 pub(crate) mod to_timestamp;
@@ -22,3 +23,13 @@ pub(crate) use to_char::to_char;
 
 /// The Arrow type of the SQL type TIMESTAMP.
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
+
+/// The length of a time unit in nanoseconds.
+pub(crate) fn nanos_per(unit: TimeUnit) -> i128 {
+    match unit {
+        TimeUnit::Second => 1_000_000_000,
+        TimeUnit::Millisecond => 1_000_000,
+        TimeUnit::Microsecond => 1_000,
+        TimeUnit::Nanosecond => 1,
+    }
+}

@@ -118,7 +118,7 @@ fn parse_zone(name: &str) -> Result<Tz, Error> {
     })
 }
 
-fn utc_to_local(time: i64, zone: &Tz) -> Option<i64> {
+pub(super) fn utc_to_local(time: i64, zone: &Tz) -> Option<i64> {
     let offset = zone.offset_from_utc_datetime(&DateTime::from_timestamp_nanos(time).naive_utc());
     time.checked_add(i64::from(offset.fix().local_minus_utc()) * 1_000_000_000)
 }

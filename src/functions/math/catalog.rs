@@ -14,6 +14,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("atan2(y, x)", "Returns the angle of the point (x, y), in radians.",
         "SELECT atan2(1, -1)"),
     function("atanh(x)", "Returns the inverse hyperbolic tangent.", "SELECT atanh(0.5)"),
+    function("binom(n, k)", "Counts the ways to choose k of n items.", "SELECT binom(49, 6)"),
     function("bit_count(integer)", "Counts the bits that are set.", "SELECT bit_count(7)"),
     function("cbrt(x)", "Returns the cube root.", "SELECT cbrt(27)"),
     function("ceil(x)", "Rounds toward positive infinity.", "SELECT ceil(9.2)")
@@ -22,6 +23,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("cosh(x)", "Returns the hyperbolic cosine.", "SELECT cosh(1)"),
     function("cot(x)", "Returns the cotangent of an angle in radians.", "SELECT cot(1)"),
     function("degrees(x)", "Converts radians to degrees.", "SELECT degrees(pi())"),
+    function("even(x)", "Rounds away from zero to an even number.", "SELECT even(2.1)"),
     function("exp(x)", "Raises e to the power of x.", "SELECT exp(1)"),
     function("factorial(n)", "Multiplies the integers from 1 to n.", "SELECT factorial(5)"),
     function("fdiv(a, b)", "Divides a by b as DOUBLE and rounds down.", "SELECT fdiv(-7, 2)")
@@ -33,8 +35,12 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "fmod(a, b) AS CAST(a AS DOUBLE) - CAST(b AS DOUBLE) * floor(CAST(a AS DOUBLE) / \
              CAST(b AS DOUBLE))",
         ]),
+    function("gamma(x)", "Returns the gamma function, which is (x - 1)! for a positive integer.",
+        "SELECT gamma(5.5)"),
     function("gcd(a, b)", "Returns the greatest common divisor of two integers.",
-        "SELECT gcd(12, 18)"),
+        "SELECT gcd(12, 18)")
+        .aliases(&["greatest_common_divisor"])
+        .macros(&["greatest_common_divisor(a, b) AS gcd(a, b)"]),
     function("isfinite(x)", "Tests whether a number is neither infinite nor NaN.",
         "SELECT isfinite(1.5::DOUBLE)")
         .macros(&["isfinite(x) AS NOT (isnan(x) OR abs(x) = CAST('inf' AS DOUBLE))"]),
@@ -43,7 +49,12 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&["isinf(x) AS abs(x) = CAST('inf' AS DOUBLE)"]),
     function("isnan(x)", "Tests whether a number is NaN.", "SELECT isnan('nan'::DOUBLE)"),
     function("iszero(x)", "Tests whether a number is zero, of either sign.", "SELECT iszero(0.0)"),
-    function("lcm(a, b)", "Returns the least common multiple of two integers.", "SELECT lcm(4, 6)"),
+    function("lcm(a, b)", "Returns the least common multiple of two integers.", "SELECT lcm(4, 6)")
+        .aliases(&["least_common_multiple"])
+        .macros(&["least_common_multiple(a, b) AS lcm(a, b)"]),
+    function("lgamma(x)",
+        "Returns the natural logarithm of the absolute value of the gamma function.",
+        "SELECT lgamma(1000)"),
     function("ln(x)", "Returns the natural logarithm.", "SELECT ln(10)"),
     function("log([base, ] x)", "Returns the logarithm to a base, which defaults to 10.",
         "SELECT log(2, 8), log(100)"),
@@ -54,6 +65,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&["mod(a, b) AS a % b"]),
     function("nanvl(x, fallback)", "Returns x, or the fallback if x is NaN.",
         "SELECT nanvl('nan'::DOUBLE, 0)"),
+    function("nextafter(x, y)", "Returns the floating-point number next to x in the direction of y.",
+        "SELECT nextafter(1, 2)"),
     function("pi()", "Returns the constant pi.", "SELECT pi()"),
     function("power(base, exponent)", "Raises a number to a power.", "SELECT power(2, 10)")
         .aliases(&["pow"]),
@@ -66,6 +79,13 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("round(x [, decimals])",
         "Rounds half away from zero; negative decimals round to tens, hundreds and so on.",
         "SELECT round(2.345, 2), round(1250, -2)"),
+    function("round_even(x, decimals)", "Rounds half to even, also known as banker's rounding.",
+        "SELECT round_even(2.345, 2), round_even(2.355, 2)")
+        .aliases(&["roundbankers"])
+        .macros(&[
+            "round_even(x, n) AS round(swath_break_ties(x, n), n)",
+            "roundbankers(x, n) AS round_even(x, n)",
+        ]),
     function("seeded_random(seed, n)",
         "Returns the nth value of a repeatable random sequence, from 0 up to but excluding 1.",
         "SELECT seeded_random(42, 1)"),
@@ -74,6 +94,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("sign(x)", "Returns -1, 0 or 1 as BIGINT for a negative, zero or positive number.",
         "SELECT sign(-2.5)")
         .macros(&["sign(x) AS CAST(signum(CAST(x AS DOUBLE)) AS BIGINT)"]),
+    function("signbit(x)", "Tests whether a number is negative or a negative zero.",
+        "SELECT signbit('-0'::DOUBLE)"),
     function("signum(x)",
         "Returns -1, 0 or 1 as a floating-point number for a negative, zero or positive number.",
         "SELECT signum(-2.5)"),

@@ -6,4 +6,6 @@ pub(crate) mod checked_arithmetic;
 pub(crate) mod random;
 pub(crate) mod range_check;
 pub(crate) mod round;
+pub(crate) mod round_even;
 pub(crate) mod shift_right;
+pub(crate) mod special;

@@ -74,9 +74,15 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("hex(value)",
         "Formats an integer, or the bytes of a string or BLOB, as upper-case hexadecimal.",
         "SELECT hex(255), hex('lo')"),
+    function("ilike_escape(string, pattern, escape)",
+        "Works like like_escape, but ignores case.",
+        "SELECT ilike_escape('A%c', 'a$%C', '$')"),
     function("initcap(string)",
         "Converts the first letter of each word to upper case and the rest to lower case.",
         "SELECT initcap('desk LAMP')"),
+    function("jaccard(a, b)",
+        "Returns the share of the distinct bytes of two strings that occur in both.",
+        "SELECT jaccard('lamp', 'lump')"),
     function("jaro_similarity(a, b)",
         "Returns the Jaro similarity, from 0 (nothing in common) to 1 (equal).",
         "SELECT jaro_similarity('lamp', 'lump')"),
@@ -87,14 +93,27 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns the first n characters; a negative n drops characters from the end.",
         "SELECT left('swath', 2), left('swath', -2)")
         .properties(&[RejectsLists]),
+    function("left_grapheme(string, n)",
+        "Works like left, but counts a letter with its combining marks as one character.",
+        "SELECT left_grapheme('e' || chr(769) || 'tude', 1)")
+        .properties(&[RejectsLists]),
     function("length(value)", "Counts the characters of a string or the elements of a list.",
         "SELECT length('café'), length([1, 2])")
         .aliases(&["len"])
         .properties(&[ReadsString]),
+    function("length_grapheme(string)",
+        "Counts grapheme clusters, such as a letter with its combining marks or a flag.",
+        "SELECT length_grapheme('e' || chr(769))")
+        .properties(&[RejectsLists]),
     function("levenshtein(a, b)",
         "Counts the insertions, deletions and substitutions that turn a into b.",
         "SELECT levenshtein('lamp', 'clamps')")
-        .properties(&[Expensive]),
+        .aliases(&["editdist3"])
+        .properties(&[Expensive])
+        .macros(&["editdist3(a, b) AS levenshtein(a, b)"]),
+    function("like_escape(string, pattern, escape)",
+        "Tests whether a string matches a LIKE pattern with the given escape character.",
+        "SELECT like_escape('50%', '%$%', '$')"),
     function("lower(string)", "Converts a string to lower case.", "SELECT lower('LAMP')")
         .aliases(&["lcase"])
         .properties(&[RejectsLists]),
@@ -106,6 +125,27 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT ltrim('007', '0')"),
     function("md5(value)", "Returns the MD5 hash as a hexadecimal string.", "SELECT md5('abc')")
         .properties(&[Expensive]),
+    function("md5_number(value)", "Returns the MD5 hash as a little-endian DECIMAL(39,0).",
+        "SELECT md5_number('abc')")
+        .properties(&[Expensive, RejectsLists]),
+    function("md5_number_lower(value)",
+        "Returns the last 8 bytes of the MD5 hash as a little-endian UBIGINT.",
+        "SELECT md5_number_lower('abc')")
+        .properties(&[Expensive, RejectsLists]),
+    function("md5_number_upper(value)",
+        "Returns the first 8 bytes of the MD5 hash as a little-endian UBIGINT.",
+        "SELECT md5_number_upper('abc')")
+        .properties(&[Expensive, RejectsLists]),
+    function("nfc_normalize(string)",
+        "Converts a string to Unicode normalization form C, which composes letters and accents.",
+        "SELECT nfc_normalize('e' || chr(769)) = 'é'")
+        .properties(&[Expensive, RejectsLists]),
+    function("not_ilike_escape(string, pattern, escape)", "Negates ilike_escape.",
+        "SELECT not_ilike_escape('A%c', 'a$%C', '$')")
+        .macros(&["not_ilike_escape(x, y, z) AS NOT ilike_escape(x, y, z)"]),
+    function("not_like_escape(string, pattern, escape)", "Negates like_escape.",
+        "SELECT not_like_escape('50%', '%$%', '$')")
+        .macros(&["not_like_escape(x, y, z) AS NOT like_escape(x, y, z)"]),
     function("octet_length(string)", "Returns the size of a string in bytes.",
         "SELECT octet_length('café')")
         .aliases(&["strlen"])
@@ -113,12 +153,29 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("overlay(string PLACING replacement FROM start [FOR count])",
         "Replaces the characters at a position with another string.",
         "SELECT overlay('lamp' PLACING 'u' FROM 2)"),
-    function("parse_dirpath(path)", "Returns a path without its last component.",
+    function("parse_dirname(path [, separator])",
+        "Returns the top-level directory of a path; the separator is as in parse_path.",
+        "SELECT parse_dirname('data/2024/a.csv')")
+        .properties(&[RejectsLists]),
+    function("parse_dirpath(path [, separator])",
+        "Returns a path without its last component; the separator is as in parse_path.",
         "SELECT parse_dirpath('data/2024/a.csv')")
-        .macros(&[r"parse_dirpath(x) AS regexp_replace(x, '[/\\]?[^/\\]*$', '')"]),
-    function("parse_filename(path)", "Returns what follows the last slash or backslash of a path.",
-        "SELECT parse_filename('data/2024/a.csv')")
-        .macros(&[r"parse_filename(x) AS regexp_replace(x, '^.*[/\\]', '')"]),
+        .properties(&[RejectsLists]),
+    function("parse_filename(path [, trim_extension] [, separator])",
+        "Returns the last component of a path; the separator is as in parse_path.",
+        "SELECT parse_filename('data/2024/a.csv'), parse_filename('data/a.csv', true)")
+        .properties(&[RejectsLists]),
+    function("parse_formatted_bytes(string)",
+        "Converts a size with a unit such as KB or KiB to a number of bytes.",
+        "SELECT parse_formatted_bytes('1.5 KiB')"),
+    function("parse_path(path [, separator])",
+        "Splits a path into a list of components at 'both_slash' (the default), 'forward_slash' \
+         or 'backslash'.",
+        "SELECT parse_path('/data/2024/a.csv')")
+        .properties(&[RejectsLists]),
+    function("path_join(path, ...)", "Joins paths with slashes and resolves their . and .. parts.",
+        "SELECT path_join('s3://logs/2024', '../2025', 'a.csv')")
+        .properties(&[RejectsLists]),
     function("position(search IN string) or position(string, search)",
         "Returns the 1-based position of a substring, or 0 if it is absent.",
         "SELECT position('a' IN 'swath')"),
@@ -134,12 +191,18 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns the last n characters; a negative n drops characters from the start.",
         "SELECT right('swath', 2), right('swath', -2)")
         .properties(&[RejectsLists]),
+    function("right_grapheme(string, n)",
+        "Works like right, but counts a letter with its combining marks as one character.",
+        "SELECT right_grapheme('cafe' || chr(769), 1)")
+        .properties(&[RejectsLists]),
     function("rpad(string, length [, fill])",
         "Pads a string on the right to a length; a longer string is truncated.",
         "SELECT rpad('ab', 4, '.')"),
     function("rtrim(string [, characters])",
         "Removes spaces, or the given characters, from the end.",
         "SELECT rtrim('1.500', '0')"),
+    function("sha1(value)", "Returns the SHA-1 hash as a hexadecimal string.", "SELECT sha1('abc')")
+        .properties(&[Expensive, RejectsLists]),
     function("sha224(value)", "Returns the SHA-224 hash as a BLOB.", "SELECT sha224('abc')")
         .properties(&[Expensive]),
     function("sha256(value)", "Returns the SHA-256 hash as a hexadecimal string.",
@@ -173,6 +236,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Splits a string into a list in which parts equal to null_string are NULL.",
         "SELECT string_to_array('a,-,c', ',', '-')")
         .aliases(&["string_to_list"]),
+    function("strip_accents(string)", "Removes accents and other combining marks.",
+        "SELECT strip_accents('crème brûlée')")
+        .properties(&[Expensive, RejectsLists]),
     function("strpos(string, search)",
         "Returns the 1-based position of a substring, or 0 if it is absent.",
         "SELECT strpos('swath', 'a')")
@@ -186,10 +252,18 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns everything before the nth separator; a negative n works from the end.",
         "SELECT substr_index('a.b.c', '.', 2), substr_index('a.b.c', '.', -1)")
         .aliases(&["substring_index"]),
+    function("substring_grapheme(string, start [, length])",
+        "Returns the grapheme clusters from a 1-based position on, or with a negative length \
+         those before it.",
+        "SELECT substring_grapheme('cafe' || chr(769) || 's', 4, 1)")
+        .properties(&[RejectsLists]),
     function("text_slice(string, first, last)",
         "Returns string[first:last]; positions start at 1, and negative ones count from the end.",
         "SELECT text_slice('swath', 2, -2)")
         .properties(&[ReadsString]),
+    function("to_base(integer, radix [, min_length])",
+        "Formats an integer that is not negative in a base from 2 to 36, padded with zeros.",
+        "SELECT to_base(42, 16, 4)"),
     function("to_base64(value)", "Encodes a string or BLOB as padded base64.",
         "SELECT to_base64('hi')")
         .aliases(&["base64"])
@@ -197,7 +271,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "to_base64(x) AS encode(x, 'base64pad')",
             "base64(x) AS encode(x, 'base64pad')",
         ]),
-    function("to_binary(integer)", "Formats an integer in base 2.", "SELECT to_binary(10)")
+    function("to_binary(value)", "Formats an integer, or the bytes of a string or BLOB, in base 2.",
+        "SELECT to_binary(10), to_binary('a')")
         .aliases(&["bin"]),
     function("to_hex(integer)", "Formats an integer as lower-case hexadecimal.",
         "SELECT to_hex(255)"),
@@ -205,8 +280,13 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Replaces each character in from with the one at the same position in to, or removes it \
          if there is none.",
         "SELECT translate('1.250,5', ',.', '.')"),
+    function("unbin(string)", "Decodes a string of binary digits to a BLOB.",
+        "SELECT unbin('01100001')")
+        .aliases(&["from_binary"])
+        .macros(&["from_binary(x) AS unbin(x)"]),
     function("unhex(string)", "Decodes a hexadecimal string to a BLOB.", "SELECT unhex('6869')")
-        .macros(&["unhex(x) AS decode(x, 'hex')"]),
+        .aliases(&["from_hex"])
+        .macros(&["from_hex(x) AS unhex(x)"]),
     function("upper(string)", "Converts a string to upper case.", "SELECT upper('lamp')")
         .aliases(&["ucase"])
         .properties(&[RejectsLists]),

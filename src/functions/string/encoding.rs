@@ -1,9 +1,9 @@
-//! String encodings: URL percent-encoding, regular expression escapes and binary digits.
+//! String encodings: URL percent-encoding and regular expression escapes.
 
 use datafusion::logical_expr::ScalarUDF;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-use super::{integer_to_string, string_to_string};
+use super::string_to_string;
 
 /// The encoding functions.
 pub(super) fn functions() -> Vec<ScalarUDF> {
@@ -16,8 +16,6 @@ pub(super) fn functions() -> Vec<ScalarUDF> {
             Ok(percent_decode_str(text).decode_utf8_lossy().into_owned())
         }),
         string_to_string("regexp_escape", |text| Ok(regex::escape(text))),
-        integer_to_string("to_binary", |number| format!("{number:b}")),
-        integer_to_string("bin", |number| format!("{number:b}")),
     ]
 }
 

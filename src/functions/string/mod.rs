@@ -3,10 +3,13 @@
 mod bar;
 mod byte_size;
 pub(crate) mod catalog;
+mod digest;
+mod digits;
 mod encoding;
 pub(crate) mod format;
-mod hex;
 mod json;
+mod like_escape;
+mod path;
 pub(crate) mod regexp;
 mod regexp_cache;
 pub(crate) mod regexp_catalog;
@@ -17,6 +20,7 @@ mod shift_left;
 mod similarity;
 pub(crate) mod slice;
 mod split;
+mod unicode;
 
 use std::sync::Arc;
 
@@ -35,13 +39,17 @@ const TEXT: DataType = DataType::Utf8View;
 
 /// The functions of the private submodules.
 pub(crate) fn functions() -> Vec<ScalarUDF> {
-    let mut all =
-        vec![bar::bar(), hex::hex(), reverse::reverse(), shift_left(), split::split_text()];
+    let mut all = vec![bar::bar(), reverse::reverse(), shift_left(), split::split_text()];
     all.push(regexp_extract::function());
     all.extend(byte_size::functions());
+    all.extend(digest::functions());
+    all.extend(digits::functions());
     all.extend(encoding::functions());
     all.extend(json::functions());
+    all.extend(like_escape::functions());
+    all.extend(path::functions());
     all.extend(similarity::functions());
+    all.extend(unicode::functions());
     all
 }
 

@@ -1,4 +1,4 @@
-//! String similarity and edit distance: Jaro, Jaro-Winkler, Damerau-Levenshtein and Hamming.
+//! String similarity and edit distance: Jaro, Jaro-Winkler, Jaccard, Damerau-Levenshtein and Hamming.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use datafusion::common::cast::as_string_view_array;
 use datafusion::logical_expr::ScalarUDF;
 
 use super::TEXT;
-use crate::common::error::Error;
+use crate::common::error::{Error, ErrorCode};
 use crate::functions::array_udf;
 use crate::functions::errors::quote_value;
 
@@ -20,6 +20,7 @@ pub(super) fn functions() -> Vec<ScalarUDF> {
         similarity_function("jaro_winkler_similarity", |one, other| {
             Ok(strsim::jaro_winkler(one, other))
         }),
+        similarity_function("jaccard", jaccard),
         distance_function("damerau_levenshtein", |one, other| {
             Ok(strsim::damerau_levenshtein(one, other))
         }),
@@ -44,6 +45,21 @@ fn distance_function(name: &str, work: fn(&str, &str) -> Result<usize, Error>) -
         });
         Ok(Arc::new(values.collect::<Result<Int64Array, Error>>()?))
     })
+}
+
+/// Compares the sets of bytes, as DuckDB does.
+fn jaccard(one: &str, other: &str) -> Result<f64, Error> {
+    if one.is_empty() || other.is_empty() {
+        return Err(Error::data("`jaccard` requires strings that are not empty")
+            .with_code(ErrorCode::InvalidParameterValue)
+            .hint("to get NULL for an empty string: jaccard(nullif(a, ''), nullif(b, ''))"));
+    }
+    let mut owners = [0_u8; 256];
+    one.bytes().for_each(|byte| owners[usize::from(byte)] |= 0b01);
+    other.bytes().for_each(|byte| owners[usize::from(byte)] |= 0b10);
+    let in_both = owners.iter().filter(|owners| **owners == 0b11).count();
+    let in_either = owners.iter().filter(|owners| **owners != 0).count();
+    Ok(in_both as f64 / in_either as f64)
 }
 
 fn hamming(one: &str, other: &str) -> Result<usize, Error> {

@@ -10,19 +10,34 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
          or a condition.",
         "SELECT max(columns('^a')) FROM (VALUES (1, 2, 3)) t(a1, a2, b)")
         .properties(&[TakesLambda]),
+    function("error(message)", "Fails the statement with a message, unless the message is NULL.",
+        "SELECT CASE WHEN n < 0 THEN error('negative: ' || n) ELSE n END FROM range(3) t(n)"),
     function("file_row_index()", "Returns the 0-based position of the row in its Parquet file.",
         "SELECT file_row_index() FROM 'testdata/formats/data.parquet'")
         .properties(&[ScanMetadata]),
     function("getvariable(name)", "Returns the value that SET VARIABLE gave to a variable.",
         "SET VARIABLE n = 4; SELECT getvariable('n')"),
+    function("hash(value, ...)",
+        "Returns a non-cryptographic UBIGINT hash of values of any type, including NULL; it is \
+         the same in every run and on every machine, but differs from DuckDB's.",
+        "SELECT hash('lamp', 42) % 10"),
     function("input_file_name()", "Returns the path of the file that the row was read from.",
         "SELECT input_file_name() FROM 'testdata/formats/data.parquet'")
         .properties(&[ScanMetadata]),
     function("uuid()",
         "Returns a random version 4 UUID as a string; volatile, so each row gets a new value.",
         "SELECT length(uuid())")
-        .aliases(&["gen_random_uuid"])
-        .macros(&["gen_random_uuid() AS uuid()"]),
+        .aliases(&["gen_random_uuid", "uuidv4"])
+        .macros(&["gen_random_uuid() AS uuid()", "uuidv4() AS uuid()"]),
+    function("uuid_extract_timestamp(uuid)", "Returns the time at which a version 7 UUID was made.",
+        "SELECT uuid_extract_timestamp('018e41ba-3b50-7000-8000-000000000000')")
+        .macros(&["uuid_extract_timestamp(x) AS at_time_zone(swath_uuid_time(x), 'UTC')"]),
+    function("uuid_extract_version(uuid)", "Returns the version of a UUID.",
+        "SELECT uuid_extract_version(uuid())"),
+    function("uuidv7()",
+        "Returns a version 7 UUID, which starts with the current time, as a string; volatile, so \
+         each row gets a new value.",
+        "SELECT length(uuidv7())"),
     function("version()", "Returns the version of DataFusion that swath is built on.",
         "SELECT version()"),
 ];

@@ -1,4 +1,15 @@
-//! Utility functions that fit no other category. They are DataFusion's, macros or rewrites, so
-//! there is only a catalog.
+//! Utility functions that fit no other category.
 
 pub(crate) mod catalog;
+mod hash;
+mod raise_error;
+mod uuids;
+
+use datafusion::logical_expr::ScalarUDF;
+
+/// The UDFs of this category.
+pub(crate) fn functions() -> Vec<ScalarUDF> {
+    let mut all = vec![hash::function(), raise_error::function()];
+    all.extend(uuids::functions());
+    all
+}

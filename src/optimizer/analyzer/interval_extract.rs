@@ -57,6 +57,8 @@ fn rewrite_extract(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
             cast(ticks(span, TimeUnit::Nanosecond), DataType::Float64) / lit(1e9_f64)
         }
         "epoch" => operators::seconds_of_interval().call(vec![span.clone()]),
+        "nanosecond" if is_duration => ticks(span, TimeUnit::Nanosecond) % lit(60_000_000_000_i64),
+        "nanosecond" => micros() * lit(1_000_i64) + expr.clone() % lit(1_000_i64),
         "microsecond" => micros(),
         "millisecond" => micros() / lit(1_000_i64),
         "quarter" => field("month") / lit(3_i32) + lit(1_i32),

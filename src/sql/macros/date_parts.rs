@@ -1,52 +1,96 @@
-//! Date parts such as 'month': their alternative names, and the calls in which a date part selects
-//! a built-in macro.
+//! The calls in which a date part such as 'month' selects a built-in macro.
+//!
+//! A part that is computed for each row becomes a CASE with one call per part, so that it has
+//! exactly the meaning of the literal.
 
 use datafusion::arrow::array::timezone::Tz;
-use datafusion::sql::sqlparser::ast::{DataType, Expr};
+use datafusion::sql::sqlparser::ast::{DataType, ExactNumberInfo, Expr};
 
+use super::builtin::find_builtin;
+use super::switch::case_of;
 use crate::common::error::{Error, ErrorCode};
+use crate::functions::datetime::parts::{PART_NAME, canonical_date_part, unit_of_date_part};
 use crate::sql::ast::build;
 
-/// Date parts that DataFusion does not have. Each is a macro of the same name.
-const MACRO_PARTS: [&str; 3] = ["decade", "century", "millennium"];
+/// Date parts that DataFusion does not have. Each is a function of the same name.
+const MACRO_PARTS: [&str; 9] = [
+    "decade",
+    "century",
+    "millennium",
+    "era",
+    "julian",
+    "yearweek",
+    "timezone",
+    "timezone_hour",
+    "timezone_minute",
+];
 
-/// The canonical name of a date part: `d`, `days` and `dayofmonth` become `day`.
-pub(crate) fn canonical_date_part(text: &str) -> String {
-    let lower = text.to_lowercase();
-    let one = match lower.strip_suffix('s') {
-        Some(one) if one.len() > 2 => one,
-        _ => &lower,
-    };
-    let known = match one {
-        "y" | "yr" | "yrs" => "year",
-        "mon" => "month",
-        "w" | "weekofyear" => "week",
-        "d" | "dayofmonth" => "day",
-        "dayofweek" | "weekday" => "dow",
-        "dayofyear" => "doy",
-        "h" | "hr" | "hrs" => "hour",
-        "m" | "min" => "minute",
-        "s" | "sec" => "second",
-        "ms" | "msec" => "millisecond",
-        "us" | "usec" => "microsecond",
-        "centurie" | "cent" => "century",
-        "dec" => "decade",
-        other => other,
-    };
-    known.to_string()
-}
+/// Date parts that DataFusion extracts.
+const NATIVE_PARTS: [&str; 16] = [
+    "year",
+    "quarter",
+    "month",
+    "week",
+    "day",
+    "hour",
+    "minute",
+    "second",
+    "millisecond",
+    "microsecond",
+    "nanosecond",
+    "dow",
+    "isodow",
+    "doy",
+    "isoyear",
+    "epoch",
+];
 
 /// The name of the macro that extracts a date part, if DataFusion cannot extract it.
 pub(super) fn extraction_macro(part: &str) -> Option<String> {
     Some(canonical_date_part(part)).filter(|part| MACRO_PARTS.contains(&part.as_str()))
 }
 
-/// Rewrites `extract(century FROM x)` to `century(x)`.
+/// Rewrites `extract(part FROM x)` to `date_part('part', x)` if DataFusion may not know the part.
 pub(super) fn rewrite_extract(expr: &mut Expr) {
-    if let Expr::Extract { field, expr: from, .. } = expr
-        && let Some(name) = extraction_macro(&field.to_string())
-    {
-        *expr = build::call(&name, vec![from.as_ref().clone()]);
+    let Expr::Extract { field, expr: from, .. } = expr else { return };
+    let written = field.to_string().to_lowercase();
+    if !NATIVE_PARTS.contains(&written.as_str()) {
+        let part = build::text(written.trim_matches(['\'', '"']));
+        *expr = build::call("date_part", [part, from.as_ref().clone()]);
+    }
+}
+
+/// Rewrites a call of `date_part`, `date_diff` or `date_sub` whose part is not a string literal.
+pub(super) fn rewrite_computed_part(function: &str, args: &[Expr]) -> Option<Expr> {
+    let (part, times) = args.split_first()?;
+    let is_extraction = match (function, times) {
+        ("date_part" | "datepart", [_]) => true,
+        ("date_diff" | "datediff" | "date_sub" | "datesub", [_, _]) => false,
+        _ => return None,
+    };
+    let call = |part: Expr| build::call(function, std::iter::once(part).chain(times.to_vec()));
+    match part {
+        Expr::Value(value) if build::text_of(&value.value).is_some() => None,
+        Expr::Array(parts) if is_extraction => {
+            let fields = parts.elem.iter().flat_map(|part| [part.clone(), call(part.clone())]);
+            Some(build::call("named_struct", fields))
+        }
+        _ => {
+            let mut names = [&NATIVE_PARTS[..], &MACRO_PARTS[..]].concat();
+            names.retain(|name| {
+                is_extraction || find_builtin(&difference_macro_of(function, name), 2).is_some()
+            });
+            let branches = names.iter().map(|name| {
+                let value = call(build::text(*name));
+                let value = match is_extraction {
+                    true => build::cast(value, DataType::Double(ExactNumberInfo::None)),
+                    false => value,
+                };
+                (build::text(*name), value)
+            });
+            let name = build::call(PART_NAME, [part.clone(), build::text(names.join(","))]);
+            Some(case_of(Some(name), branches, None))
+        }
     }
 }
 
@@ -57,8 +101,12 @@ pub(super) fn difference_macro(function: &str, part: &Expr) -> String {
         Expr::Value(value) => value.value.clone().into_string(),
         _ => None,
     };
+    difference_macro_of(function, &part.unwrap_or_default())
+}
+
+fn difference_macro_of(function: &str, part: &str) -> String {
     let prefix = if function.ends_with("diff") { "date_diff" } else { "date_sub" };
-    format!("{prefix}_{}", canonical_date_part(&part.unwrap_or_default()))
+    format!("{prefix}_{}", unit_of_date_part(part))
 }
 
 /// The macro for a `time_bucket` whose third argument is an offset or a time zone, not an origin.

@@ -20,6 +20,7 @@ use super::call_rewrites::{
     rewrite_method_chain, rewrite_ordered_set, split_quantile_list,
 };
 use super::date_parts::{self, extraction_macro, rewrite_extract};
+use super::switch::rewrite_switch;
 use super::variables::get_variable;
 use super::{Macro, Macros};
 use crate::common::error::{Error, ErrorCode, Result};
@@ -93,7 +94,16 @@ impl Expander<'_> {
         let Some((mut args, named)) = plain_args(function) else { return Ok(()) };
         let mut name = function.name.clone();
         let lower = name.to_string().to_lowercase();
+        let is_builtin = named.is_empty() && self.find(&name, args.len()).is_none();
+        if is_builtin && let Some(case) = date_parts::rewrite_computed_part(&lower, &args) {
+            *expr = case;
+            return Ok(());
+        }
         match (lower.as_str(), &args[..]) {
+            ("switch", _) if is_builtin => {
+                *expr = rewrite_switch(&args)?;
+                return Ok(());
+            }
             ("regexp_extract", [string, pattern, Expr::Array(names)]) => {
                 *expr = extract_named_groups(string, pattern, &names.elem);
                 return Ok(());

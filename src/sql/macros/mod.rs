@@ -10,6 +10,7 @@ mod builtin;
 mod call_rewrites;
 mod date_parts;
 mod expand;
+mod switch;
 mod variables;
 
 use std::collections::BTreeMap;
@@ -21,7 +22,6 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::ast::build;
 use arguments::substitute_args;
-pub(crate) use date_parts::canonical_date_part;
 pub(crate) use expand::expand;
 pub(crate) use variables::{computed_value, variable, variable_value};
 

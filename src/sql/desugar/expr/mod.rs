@@ -20,9 +20,9 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::syntax::{only_arg, text_in};
 use super::{Lookups, row_values, subqueries, to_char};
+use crate::functions::datetime::parts::canonical_date_part;
 use crate::functions::operators::compares;
 use crate::sql::ast::build;
-use crate::sql::macros::canonical_date_part;
 pub(super) use operators::negate_base;
 pub(super) use window::hoist_null_treatment;
 pub(super) use workarounds::check_clauses;
