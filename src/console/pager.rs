@@ -19,8 +19,12 @@ pub(crate) struct Screen {
 impl Screen {
     /// The size of the terminal, if it tells; COLUMNS and LINES come first.
     pub(crate) fn of_terminal() -> Option<Self> {
-        let height = told("LINES").or_else(|| Some(size()?.1))?;
-        Some(Screen { width: terminal_width()?, height })
+        Some(Screen { width: terminal_width()?, height: terminal_height()? })
+    }
+
+    /// The size of the terminal, with 80 columns or 24 lines for a dimension that is unknown.
+    pub(crate) fn of_terminal_or_default() -> Self {
+        Screen { width: terminal_width().unwrap_or(80), height: terminal_height().unwrap_or(24) }
     }
 
     /// Whether a text has room here beside the prompt and a summary.
@@ -39,12 +43,21 @@ pub(crate) fn terminal_width() -> Option<usize> {
     told("COLUMNS").or_else(|| Some(size()?.0))
 }
 
+fn terminal_height() -> Option<usize> {
+    told("LINES").or_else(|| Some(size()?.1))
+}
+
 fn told(name: &str) -> Option<usize> {
     std::env::var(name).ok()?.parse().ok()
 }
 
 fn size() -> Option<(usize, usize)> {
-    let size = crossterm::terminal::size().ok().filter(|size| size.0 > 0 && size.1 > 0);
+    // Without a terminal, `terminal::size` starts `tput` twice, which takes milliseconds.
+    #[cfg(unix)]
+    let size = crossterm::terminal::window_size().map(|size| (size.columns, size.rows));
+    #[cfg(not(unix))]
+    let size = crossterm::terminal::size();
+    let size = size.ok().filter(|size| size.0 > 0 && size.1 > 0);
     size.map(|(width, height)| (usize::from(width), usize::from(height)))
 }
 

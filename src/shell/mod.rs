@@ -26,7 +26,7 @@ use self::complete::Completion;
 use self::highlight::Palette;
 use self::history::FuzzyHistory;
 use self::input::EditorHelper;
-use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::error::{Error, ErrorKind, Place, Result};
 use crate::common::notes::Note;
 use crate::common::terminal::is_control;
 use crate::console::{
@@ -332,13 +332,10 @@ impl<'a> Shell<'a> {
     /// Runs statements with their answers to `rest`, but for the first if it goes elsewhere, which is then taken.
     fn run_sql_to(&mut self, text: &str, once: &mut Option<Output>, rest: &Output) -> bool {
         let mut rest = rest.clone();
-        // Errors name lines of the whole script.
-        let text = &format!("{}{text}", "\n".repeat(self.lines_before));
         let statements = match self.session.parse(text) {
             Ok(statements) => statements,
             Err(error) => {
-                self.failure = Some(error.kind());
-                self.settings.report.error(&error, Some(text));
+                self.report_sql_error(error, text);
                 return false;
             }
         };
@@ -402,13 +399,22 @@ impl<'a> Shell<'a> {
                     _ => return true,
                 },
                 Err(Failure::Error(error)) => {
-                    self.failure = Some(error.kind());
-                    self.settings.report.error(&error, Some(text));
+                    self.report_sql_error(error, text);
                     return false;
                 }
             }
         }
         true
+    }
+
+    /// Shows an error in `text`, with its line number in the whole script.
+    fn report_sql_error(&mut self, mut error: Error, text: &str) {
+        if let Some(&Place::Sql { line, column }) = error.place() {
+            let line = line + self.lines_before as u64;
+            error = error.at(Place::Sql { line, column });
+        }
+        self.failure = Some(error.kind());
+        self.settings.report.error(&error, Some(&("\n".repeat(self.lines_before) + text)));
     }
 
     /// Makes the last result a table, so that `FROM _` reads it.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use rustyline::EditMode;
 
 use super::help::describe_functions;
-use super::{DEFAULT_SCREEN, Done, Outcome, STAY, tells_format};
+use super::{Done, Outcome, STAY, tells_format};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::terminal::escape_control;
 use crate::common::units::quote_literal;
@@ -166,9 +166,12 @@ impl Shell<'_> {
         let (schema, batches) = kept.rows()?;
         let chart = Chart::from_result(schema, batches, &Request::parse(request))?;
         let Some(file) = file else {
-            let screen = Screen::of_terminal().unwrap_or(DEFAULT_SCREEN);
+            let screen = Screen::of_terminal_or_default();
             let height = screen.height.saturating_sub(4).min(CHART_HEIGHT_MAX);
-            print!("{}", chart.text(screen.width - 1, height, self.settings.table.color));
+            print!(
+                "{}",
+                chart.text(screen.width.saturating_sub(1), height, self.settings.table.color)
+            );
             return STAY;
         };
         let picture = ImageFormat::of_path(&file).ok_or_else(|| {

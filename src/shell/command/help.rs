@@ -1,6 +1,6 @@
 //! Help texts: `.help` and `.functions`.
 
-use super::{COMMANDS, Command, DEFAULT_SCREEN, Done, STAY, commands, unknown};
+use super::{COMMANDS, Command, Done, STAY, commands, unknown};
 use crate::console::{Screen, show_text};
 use crate::functions::registry::FunctionDoc;
 
@@ -44,7 +44,7 @@ pub(super) fn help(name: &str, screen: Option<Screen>) -> Done {
 /// What something does beside its name, in as many lines as it takes.
 fn help_lines(name: &str, help: &str) -> String {
     const NAME_LEN: usize = 26;
-    let width = Screen::of_terminal().unwrap_or(DEFAULT_SCREEN).width;
+    let width = Screen::of_terminal_or_default().width;
     let room = width.saturating_sub(NAME_LEN + 3).max(20);
     let mut lines = vec![String::new()];
     for word in help.split(' ') {

@@ -13,11 +13,8 @@ use self::help::help;
 use super::{Output, Shell};
 use crate::common::error::{Error, ErrorCode, Result, nearest};
 use crate::console::chart::ImageFormat;
-use crate::console::{Pipe, Screen, inspect_queries};
+use crate::console::{Pipe, inspect_queries};
 use crate::output::OutputFormat;
-
-/// The assumed size of a terminal that does not report one.
-const DEFAULT_SCREEN: Screen = Screen { width: 80, height: 24 };
 
 /// What happens after a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
