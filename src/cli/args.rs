@@ -6,8 +6,10 @@ use std::path::PathBuf;
 
 use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches, Parser, ValueEnum};
 
+use super::duckdb_flags;
 use crate::common::error::{Error, Result};
 use crate::console::chart::ImageFormat;
+use crate::console::parse_format;
 use crate::dataset::options::{OPTIONS, OptionDoc};
 use crate::engine::{Param, Params};
 use crate::output::OutputFormat;
@@ -272,7 +274,8 @@ impl Args {
     /// When they are wrong, or ask for help.
     pub(super) fn read() -> Result<Self, clap::Error> {
         let mut command = Args::whole_command();
-        let matches = command.try_get_matches_from_mut(std::env::args_os().map(escaped))?;
+        let words = duckdb_flags::translate(&mut command, std::env::args_os().map(escaped))?;
+        let matches = command.try_get_matches_from_mut(words)?;
         let mut args =
             Args::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
         args.csv_options = given(&matches);
@@ -311,7 +314,7 @@ impl Args {
     /// When there is none of that name, or the output file's extension says nothing.
     pub(super) fn output_format(&self) -> Result<Option<OutputFormat>> {
         match (&self.format, &self.output) {
-            (Some(name), _) => OutputFormat::parse(name).map(Some),
+            (Some(name), _) => parse_format(name).map(Some),
             // A picture is no format of rows.
             (None, Some(path)) if ImageFormat::of_path(path).is_some() => Ok(None),
             (None, Some(path)) => OutputFormat::of_path(path).map(Some),

@@ -7,6 +7,7 @@ mod args;
 #[cfg(feature = "cluster")]
 mod cluster;
 mod compact;
+mod duckdb_flags;
 mod one_shot;
 mod subcommands;
 

@@ -26,6 +26,7 @@ pub(crate) use last_result::LastResult;
 pub(crate) use progress::ProgressForm;
 pub(crate) use run_statement::{Destination, Failure, StatementRunner, show_rows, show_text};
 
+use crate::common::error::Result;
 use crate::engine::Params;
 use crate::output::{OutputFormat, TableOptions};
 
@@ -40,4 +41,19 @@ pub(crate) struct Settings {
     pub format: Option<OutputFormat>,
     /// Bound parameters.
     pub params: Params,
+}
+
+/// Parses the name of an output format, or the name that DuckDB's shell has for it.
+///
+/// # Errors
+/// When there is no format of that name.
+pub(crate) fn parse_format(name: &str) -> Result<OutputFormat> {
+    match name.to_lowercase().as_str() {
+        "column" | "columns" => Ok(OutputFormat::Table),
+        "duckbox" => Ok(OutputFormat::Box),
+        "jsonlines" | "ndjson" => Ok(OutputFormat::Jsonl),
+        "lines" => Ok(OutputFormat::Line),
+        "tabs" => Ok(OutputFormat::Tsv),
+        _ => OutputFormat::parse(name),
+    }
 }

@@ -189,6 +189,8 @@ struct Shell<'a> {
     /// Where the next answer goes, if not to `output`.
     once: Option<Output>,
     has_pager: bool,
+    /// The width of tables, if it is not that of the terminal.
+    width_max: Option<usize>,
     palette: Option<Palette>,
     edit_mode: EditMode,
     /// The rows of the last result.
@@ -250,6 +252,7 @@ impl<'a> Shell<'a> {
             has_answers: false,
             once: None,
             has_pager: !is_dumb() || std::env::var_os("PAGER").is_some(),
+            width_max: None,
             palette: None,
             edit_mode: EditMode::Emacs,
             kept: RefCell::default(),
@@ -351,7 +354,7 @@ impl<'a> Shell<'a> {
                 return false;
             }
             // Windows change their size.
-            let width = self.settings.table.width.and_then(|_| terminal_width());
+            let width = self.width_max.or_else(|| self.settings.table.width.and(terminal_width()));
             let height = Screen::of_terminal().map_or(usize::MAX, |screen| screen.height);
             let upright = self.settings.table.upright.min(height.saturating_sub(ROOM_LINES));
             let destination = match output {

@@ -12,7 +12,7 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::terminal::escape_control;
 use crate::common::units::quote_literal;
 use crate::console::chart::{Chart, ImageFormat, Request};
-use crate::console::{Screen, inspect_queries, show_rows, show_text, watch};
+use crate::console::{Screen, inspect_queries, parse_format, show_rows, show_text, watch};
 use crate::output::OutputFormat;
 use crate::shell::highlight::Palette;
 use crate::shell::{LAST, Output, Shell, script};
@@ -23,6 +23,9 @@ const WATCH_EVERY: Duration = Duration::from_secs(2);
 /// Scripts that read scripts, at most.
 const DEPTH_MAX: usize = 50;
 const CHART_HEIGHT_MAX: usize = 30;
+/// Our own few settings come before the many of DataFusion.
+const ALL_SETTINGS: &str = "SELECT name, value FROM information_schema.df_settings \
+    ORDER BY starts_with(name, 'datafusion.'), name";
 
 impl Shell<'_> {
     /// A query about what the user names.
@@ -205,7 +208,7 @@ impl Shell<'_> {
             println!("mode is {mode}; available modes: {}", names.join(", "));
             return STAY;
         }
-        let format = OutputFormat::parse(name)?;
+        let format = parse_format(name)?;
         self.settings.format = (format != OutputFormat::Table).then_some(format);
         STAY
     }
@@ -213,6 +216,7 @@ impl Shell<'_> {
     pub(super) fn rows(&mut self, count: &str) -> Done {
         match count.parse() {
             Ok(count) => self.settings.table.rows_max = count,
+            Err(_) if count == "-1" => self.settings.table.rows_max = usize::MAX,
             Err(_) if count.is_empty() => {
                 println!("tables show at most {} rows", self.settings.table.rows_max)
             }
@@ -221,6 +225,20 @@ impl Shell<'_> {
                     Error::usage(format!("invalid row count '{count}'")).hint("example: .rows 100")
                 );
             }
+        }
+        STAY
+    }
+
+    pub(super) fn max_width(&mut self, count: &str) -> Done {
+        match (count.parse::<usize>(), self.width_max) {
+            (Ok(width), _) => self.width_max = (width > 0).then_some(width),
+            (Err(_), _) if !count.is_empty() => {
+                return Err(
+                    Error::usage(format!("invalid width '{count}'")).hint("example: .maxwidth 120")
+                );
+            }
+            (Err(_), Some(width)) => println!("tables are at most {width} characters wide"),
+            (Err(_), None) => println!("tables are at most as wide as the terminal"),
         }
         STAY
     }
@@ -323,7 +341,7 @@ impl Shell<'_> {
 
     pub(super) fn set(&mut self, words: &str) -> Done {
         let sql = match words.split_once(char::is_whitespace) {
-            _ if words.is_empty() => "SHOW ALL".to_string(),
+            _ if words.is_empty() => ALL_SETTINGS.to_string(),
             None => format!("SHOW {words}"),
             Some((name, value)) => {
                 let value = value.trim().trim_start_matches('=').trim().trim_matches('\'');

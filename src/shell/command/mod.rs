@@ -142,6 +142,12 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 "Show or set the maximum number of rows in a table",
                 |shell, count| shell.rows(count),
             ),
+            command(
+                ".maxwidth",
+                "[COUNT]",
+                "Show or set the maximum width of a table (0: the width of the terminal)",
+                |shell, count| shell.max_width(count),
+            ),
             command(".headers", "[on|off]", "Show or hide column names", |shell, word| {
                 switch(".headers", word, &mut shell.settings.table.header)
             }),
