@@ -12,6 +12,7 @@ use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::units::BOM;
 use crate::console::{Destination, Failure, Interrupt, Settings, StatementRunner};
 use crate::engine::{Engine, Session, Statement};
+use crate::formats::database_error;
 use crate::output::OutputFormat;
 use crate::shell;
 
@@ -30,6 +31,9 @@ pub(super) fn run(
         settings.report.error(error, text);
         error.kind()
     };
+    if let Some(error) = args.sql.first().and_then(|word| database_argument(word, engine)) {
+        return Err(failed(&error, None));
+    }
     let (own_texts, is_check, own_format) = match task {
         Some(Task::Statements { texts, format }) => (Some(texts), false, format),
         Some(Task::Check { texts }) => (Some(texts), true, None),
@@ -88,6 +92,17 @@ pub(super) fn run(
     }
     // `swath check` is for scripts: whatever it finds makes it fail.
     if found_any { Err(ErrorKind::Data) } else { Ok(()) }
+}
+
+/// The error for `swath sales.duckdb`, which is how other programs open a database.
+fn database_argument(word: &str, engine: &Engine) -> Option<Error> {
+    let path = Path::new(word);
+    if !path.is_file() || engine.default_session().roots().check(path).is_err() {
+        return None;
+    }
+    let mut head = [0; 16];
+    std::fs::File::open(path).and_then(|mut file| file.read_exact(&mut head)).ok()?;
+    database_error(&head, word)
 }
 
 /// Parses a script, and suggests a subcommand if the script does not start like SQL.

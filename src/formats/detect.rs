@@ -34,6 +34,9 @@ pub(crate) fn inspect(
             .at(Place::file(&file.name))
             .hint("to download the data: git lfs pull"));
     }
+    if let Some(error) = database_error(&head, &file.name) {
+        return Err(error);
+    }
     let has_signature =
         |format: InputFormat| format.reader().detect(&head, &file.name) == Detection::Signature;
     if let Some(what) = unsupported_kind(&head)
@@ -86,11 +89,37 @@ fn decompress_head(file: &Arc<SourceFile>, compression: Compression) -> Result<V
     }
 }
 
+/// The error for a DuckDB or SQLite database, if `head` is the start of one.
+pub(crate) fn database_error(head: &[u8], name: &str) -> Option<Error> {
+    let is_plain = name.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c));
+    let argument =
+        if is_plain { name.to_string() } else { format!("'{}'", name.replace('\'', r"'\''")) };
+    // DuckDB writes a checksum, its signature and a 64-bit version number.
+    let (what, export, query) =
+        if matches!(head.get(8..16), Some([b'D', b'U', b'C', b'K', _, _, 0, 0])) {
+            let export =
+                format!("duckdb {argument} \"EXPORT DATABASE 'exported' (FORMAT parquet)\"");
+            ("a DuckDB", export, "exported/my_table.parquet")
+        } else if head.starts_with(b"SQLite format 3\0") {
+            let export = format!(
+                "sqlite3 -header -csv {argument} \"SELECT * FROM my_table\" > my_table.csv"
+            );
+            ("an SQLite", export, "my_table.csv")
+        } else {
+            return None;
+        };
+    let error = Error::data(format!("unsupported file format: the file is {what} database"))
+        .with_code(ErrorCode::BadFileFormat)
+        .at(Place::file(name))
+        .hint(format!("export the data: {export}"))
+        .hint(format!("then query a table: FROM '{query}'"));
+    Some(error)
+}
+
 /// The kind of a binary file that starts with a well-known signature of something else.
 fn unsupported_kind(head: &[u8]) -> Option<&'static str> {
-    const KINDS: [(&[u8], &str); 12] = [
+    const KINDS: [(&[u8], &str); 11] = [
         (b"PK\x03\x04", "a ZIP archive whose name does not end in .zip"),
-        (b"SQLite format 3", "an SQLite database"),
         (b"FEA1", "a Feather version 1 file"),
         (b"Obj\x01", "an Avro file"),
         (b"ORC", "an ORC file"),

@@ -40,6 +40,8 @@ use self::json::JsonLayout;
 use self::parquet::ParquetLayout;
 use crate::common::error::Result;
 use crate::common::notes::{FileNote, Notes};
+#[cfg(feature = "shell")]
+pub(crate) use detect::database_error;
 pub(crate) use detect::inspect;
 pub(crate) use file_format::{Capabilities, Detection, FileFormat, FilePart};
 

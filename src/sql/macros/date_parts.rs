@@ -55,6 +55,10 @@ pub(super) fn rewrite_extract(expr: &mut Expr) {
 pub(super) fn difference_macro(function: &str, part: &Expr) -> String {
     let part = match part {
         Expr::Value(value) => value.value.clone().into_string(),
+        // `datediff(day, a, b)`, but no abbreviations: `m` is the month in SQL Server and the
+        // minute in DuckDB.
+        Expr::Identifier(name) => Some(name.value.to_lowercase())
+            .filter(|name| canonical_date_part(name) == name.trim_end_matches('s')),
         _ => None,
     };
     let prefix = if function.ends_with("diff") { "date_diff" } else { "date_sub" };
