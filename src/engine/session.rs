@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use datafusion::arrow::datatypes::FieldRef;
 use datafusion::prelude::SessionContext;
 use datafusion::sql::sqlparser::ast::Query;
 use parking_lot::Mutex;
@@ -227,6 +228,11 @@ impl Session {
     ///
     /// Only a sample of the files of a large location is inspected, so this returns quickly.
     pub fn column_names(&self, query: &str) -> Vec<String> {
+        self.column_fields(query).iter().map(|field| field.name().clone()).collect()
+    }
+
+    /// Like [`Session::column_names`], with the types.
+    pub(crate) fn column_fields(&self, query: &str) -> Vec<FieldRef> {
         let parsed = self.parse(&format!("SELECT * FROM ({query}) LIMIT 0"));
         let Some(statement) = parsed.ok().and_then(|mut statements| statements.pop()) else {
             return Vec::new();
@@ -241,9 +247,11 @@ impl Session {
             })
         };
         let schema = pollster::block_on(self.shared.engine.spawn(catch_panic(work)));
-        schema.ok().and_then(Result::ok).and_then(Result::ok).map_or_else(Vec::new, |schema| {
-            schema.fields().iter().map(|field| field.name().clone()).collect()
-        })
+        schema
+            .ok()
+            .and_then(Result::ok)
+            .and_then(Result::ok)
+            .map_or_else(Vec::new, |schema| schema.fields().to_vec())
     }
 
     /// The object stores that the session reads and writes.

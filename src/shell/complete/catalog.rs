@@ -6,6 +6,7 @@
 use std::time::{Duration, Instant};
 
 use datafusion::arrow::array::Array;
+use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 use rustyline::completion::Pair;
 
@@ -36,9 +37,18 @@ impl Completion {
         matching(names.iter().map(String::as_str).filter(is_asked_for), word)
     }
 
-    pub(super) fn columns(&self, source: &Source) -> Vec<String> {
-        self.cached(&format!("columns of {}", source.query), || {
-            self.session.column_names(&source.query)
+    /// The fields of the struct at `path`, which starts with a column; the columns if it is empty.
+    pub(super) fn fields(&self, source: &Source, path: &[String]) -> Vec<String> {
+        self.cached(&format!("fields {path:?} of {}", source.query), || {
+            let columns = self.session.column_fields(&source.query);
+            let fields = path.iter().try_fold(columns, |fields, name| {
+                let field = fields.iter().find(|field| field.name().to_lowercase() == *name)?;
+                match field.data_type() {
+                    DataType::Struct(fields) => Some(fields.to_vec()),
+                    _ => None,
+                }
+            });
+            fields.iter().flatten().map(|field| field.name().clone()).collect()
         })
     }
 

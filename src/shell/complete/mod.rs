@@ -6,6 +6,7 @@
 //! FROM sa<Tab>                              tables, views, CTEs, reading functions
 //! SELECT re<Tab> FROM 'data/sales'          columns of that location, functions, keywords
 //! SELECT s.<Tab> FROM 'data/sales' s        columns of that alias
+//! SELECT http.st<Tab> FROM 'logs'           fields of that struct
 //! WHERE year = <Tab>                        values of that partition key
 //! date_trunc('mo<Tab>                       parts of dates
 //! SET exe<Tab>                              settings
@@ -239,6 +240,22 @@ mod tests {
             offered("SELECT l_ordk| FROM read_csv('testdata/tpch/lineitem.csv', header => true) l"),
             ["l_orderkey"]
         );
+    }
+
+    #[test]
+    fn struct_fields_and_names_that_need_quotes_are_offered() {
+        let from =
+            r#"FROM (SELECT {'status': 1, 'peer': {'ip v4': 2}} AS http, 3 AS "Car Make") t"#;
+        for (typed, expected) in [
+            ("http.st", "status"),
+            ("t.HTTP.p", "peer"),
+            ("http.peer.", r#""ip v4""#),
+            ("Car", r#""Car Make""#),
+            (r#""Car M"#, r#""Car Make""#),
+        ] {
+            assert_eq!(offered(&format!("SELECT {typed}| {from}")), [expected], "{typed}");
+        }
+        assert!(offered(&format!("SELECT http.status.| {from}")).is_empty());
     }
 
     #[test]

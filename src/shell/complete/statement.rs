@@ -47,7 +47,22 @@ impl<'a> Cursor<'a> {
             ) && piece.range.end == cursor
         };
         let start = head.pop_if(is_word).map_or(cursor, |piece| piece.range.start);
-        Cursor { text, head, start, word: &text[start..cursor], sources: find_sources(text) }
+        let word = &text[start..cursor];
+        // The open quote of a name would hide the FROM clause after it.
+        let sources = match word.starts_with('"') && text.matches('"').count() % 2 == 1 {
+            true => find_sources(&format!("{}{}", &text[..start], &text[cursor..])),
+            false => find_sources(text),
+        };
+        Cursor { text, head, start, word, sources }
+    }
+
+    /// The names before the word in `a.b.word`, in lower case and without quotes.
+    fn qualifiers(&self) -> Vec<String> {
+        let pairs = self.head.rchunks_exact(2).take_while(|pair| self.text_of(&pair[1]) == ".");
+        let mut names: Vec<String> =
+            pairs.map(|pair| self.text_of(&pair[0]).trim_matches('"').to_lowercase()).collect();
+        names.reverse();
+        names
     }
 
     fn text_of(&self, piece: &Lexeme) -> &'a str {
@@ -137,14 +152,20 @@ impl Completion {
         to_pairs(found.iter().map(|path| escape_path(path)).collect())
     }
 
-    /// Completes a qualified column, a table or a prepared statement.
+    /// Completes a qualified column, a struct field, a table or a prepared statement.
     fn complete_object_name(&self, at: &Cursor<'_>) -> Option<Vec<Pair>> {
         let previous = at.previous().to_lowercase();
-        if let ([.., alias, _], ".") = (at.head.as_slice(), previous.as_str()) {
-            let alias = at.text_of(alias).trim_matches('"').to_lowercase();
-            let sources = at.sources.iter().filter(|source| source.names.contains(&alias));
-            let columns: Vec<String> = sources.flat_map(|source| self.columns(source)).collect();
-            return Some(matching_names(&columns, at.word));
+        let qualifiers = at.qualifiers();
+        if let Some((first, rest)) = qualifiers.split_first() {
+            // A table alias hides a struct column of the same name.
+            let aliased = at.sources.iter().find(|source| source.names.contains(first));
+            let names = match aliased {
+                Some(source) => self.fields(source, rest),
+                None => {
+                    at.sources.iter().flat_map(|source| self.fields(source, &qualifiers)).collect()
+                }
+            };
+            return Some(rank(matching_names(&names, at.word), at.word));
         }
         if BEFORE_TABLE.contains(&previous.as_str()) {
             let mut tables = self.session.table_names();
@@ -191,8 +212,7 @@ impl Completion {
             return rank(found, word);
         }
         let lower = word.to_lowercase();
-        let is_column =
-            found.iter().any(|pair| pair.replacement.to_lowercase().starts_with(&lower));
+        let is_column = found.iter().any(|pair| pair.display.to_lowercase().starts_with(&lower));
         if takes_value {
             // The unfinished word may itself have been taken for a table alias.
             let names =
@@ -214,7 +234,7 @@ impl Completion {
             pair[1].kind == Kind::Name && at.text_of(&pair[0]).eq_ignore_ascii_case("as")
         });
         let aliases = aliases.map(|pair| at.text_of(&pair[1]).trim_matches('"').to_string());
-        at.sources.iter().flat_map(|source| self.columns(source)).chain(aliases).collect()
+        at.sources.iter().flat_map(|source| self.fields(source, &[])).chain(aliases).collect()
     }
 }
 
