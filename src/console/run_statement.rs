@@ -403,12 +403,15 @@ impl StatementRunner<'_> {
 
     /// Draws the answer into a file, and returns the count of its rows.
     fn draw(&self, answer: AnswerStream, picture: chart::ImageFormat, path: &Path) -> Result<u64> {
+        let notes = answer.notes().clone();
         let answer = answer.collect_all()?;
         if let Some(kept) = self.kept {
             answer.batches().iter().for_each(|batch| kept.borrow_mut().push(batch));
         }
         let chart = Chart::from_result(answer.schema(), answer.batches(), &Request::default())?;
-        chart.write(picture, self.session.output(path)?)?;
+        if let Some(note) = chart.write(picture, self.session.output(path)?)? {
+            notes.add(NoteKind::Lost, note);
+        }
         Ok(answer.row_count() as u64)
     }
 

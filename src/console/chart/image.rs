@@ -1,18 +1,46 @@
 //! Chart rendering to images: SVG, PNG, or an HTML page with embedded SVG.
+//!
+//! Every bar shows its label and value. Bars are horizontal if those do not fit side by side.
 
 use std::ops::Range;
 use std::path::Path;
-use std::sync::Once;
 
+use plotters::coord::Shift;
 use plotters::prelude::*;
-use plotters::style::{FontStyle, register_font};
+use plotters::style::text_anchor::{HPos, Pos, VPos};
 
-use super::{Chart, Series, Shape, bounds, show, x_labels};
+use super::axis::{bounds, show, x_ticks};
+use super::font::{self, label_font, label_width};
+use super::{BarGroup, Chart, Points, SERIES_MAX, Shape};
 use crate::common::error::{Error, Result};
-use crate::output::escape;
+use crate::output::{escape, fit};
 
-const SIZE: (u32, u32) = (960, 540);
-const LABELS: usize = 8;
+const WIDTH: i32 = 960;
+/// The height of the plot with its axes, unless horizontal bars need more.
+const PLOT_HEIGHT: i32 = 480;
+const TITLE_HEIGHT: i32 = 44;
+const LINE_HEIGHT: i32 = 20;
+const MARGIN: i32 = 16;
+/// The space between a label and what it describes.
+const GAP: i32 = 6;
+const AXIS_HEIGHT: i32 = 28;
+const TICKS_MAX: usize = 8;
+/// Longer labels and captions are truncated, in characters.
+const LABEL_LEN_MAX: usize = 40;
+const CAPTION_LEN_MAX: usize = 130;
+const GRID: RGBColor = RGBColor(220, 220, 220);
+/// Okabe and Ito's palette for color-blind readers, with gray instead of yellow, which is too faint
+/// on white.
+const PALETTE: [RGBColor; SERIES_MAX] = [
+    RGBColor(0x00, 0x72, 0xb2),
+    RGBColor(0xe6, 0x9f, 0x00),
+    RGBColor(0x00, 0x00, 0x00),
+    RGBColor(0x56, 0xb4, 0xe9),
+    RGBColor(0xd5, 0x5e, 0x00),
+    RGBColor(0x00, 0x9e, 0x73),
+    RGBColor(0xcc, 0x79, 0xa7),
+    RGBColor(0xbb, 0xbb, 0xbb),
+];
 
 /// How a picture is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,14 +65,8 @@ impl ImageFormat {
     }
 }
 
-pub(super) fn draw(chart: &Chart, picture: ImageFormat) -> Result<Vec<u8>> {
-    static FONT: Once = Once::new();
-    FONT.call_once(|| {
-        let font = epaint_default_fonts::UBUNTU_LIGHT;
-        // A font that cannot be read shows as an error of the drawing.
-        let _ = register_font("sans-serif", FontStyle::Normal, font);
-    });
-    match picture {
+pub(super) fn draw(chart: &Chart, format: ImageFormat) -> Result<Vec<u8>> {
+    match format {
         ImageFormat::Svg => svg(chart).map(String::into_bytes),
         ImageFormat::Png => png(chart),
         ImageFormat::Html => {
@@ -60,16 +82,18 @@ pub(super) fn draw(chart: &Chart, picture: ImageFormat) -> Result<Vec<u8>> {
 }
 
 fn svg(chart: &Chart) -> Result<String> {
-    let mut text = String::new();
-    paint(chart, &SVGBackend::with_string(&mut text, SIZE).into_drawing_area())?;
+    let (layout, mut text) = (Layout::new(chart), String::new());
+    paint(chart, &layout, &SVGBackend::with_string(&mut text, layout.size()).into_drawing_area())?;
     Ok(text)
 }
 
 fn png(chart: &Chart) -> Result<Vec<u8>> {
-    let mut pixels = vec![0; SIZE.0 as usize * SIZE.1 as usize * 3];
-    paint(chart, &BitMapBackend::with_buffer(&mut pixels, SIZE).into_drawing_area())?;
+    let layout = Layout::new(chart);
+    let size = layout.size();
+    let mut pixels = vec![0; size.0 as usize * size.1 as usize * 3];
+    paint(chart, &layout, &BitMapBackend::with_buffer(&mut pixels, size).into_drawing_area())?;
     let mut bytes = Vec::new();
-    let mut encoder = png::Encoder::new(&mut bytes, SIZE.0, SIZE.1);
+    let mut encoder = png::Encoder::new(&mut bytes, size.0, size.1);
     encoder.set_color(png::ColorType::Rgb);
     let mut writer = encoder.write_header().map_err(failed)?;
     writer.write_image_data(&pixels).map_err(failed)?;
@@ -81,125 +105,218 @@ fn failed(error: impl std::fmt::Display) -> Error {
     Error::internal(format!("cannot render the chart: {error}"))
 }
 
+/// From top to bottom: the title, the legend, the plot and the caption.
+struct Layout {
+    /// The position and text of each entry.
+    legend: Vec<((i32, i32), String)>,
+    plot: Range<i32>,
+    is_horizontal: bool,
+    caption: Vec<String>,
+}
+
+impl Layout {
+    fn new(chart: &Chart) -> Self {
+        let (mut legend, mut x, mut top) = (Vec::new(), WIDTH, TITLE_HEIGHT);
+        // The title names a single series.
+        for name in chart.legend.iter().filter(|_| chart.legend.len() > 1) {
+            let name = fit(name, LABEL_LEN_MAX);
+            let width = label_width(&name) + 2 * LINE_HEIGHT;
+            if x + width > WIDTH {
+                (x, top) = (2 * MARGIN, top + LINE_HEIGHT);
+            }
+            legend.push(((x, top - LINE_HEIGHT / 2), name));
+            x += width;
+        }
+        let (is_horizontal, height) = match &chart.shape {
+            Shape::Bars(groups) if !fit_side_by_side(groups) => {
+                (true, slot_count(groups) as i32 * LINE_HEIGHT + AXIS_HEIGHT + 2 * MARGIN)
+            }
+            _ => (false, 0),
+        };
+        let parts = chart.caption.iter().flat_map(|caption| caption.split_inclusive("; "));
+        let caption = parts.map(|part| fit(part, CAPTION_LEN_MAX)).collect();
+        Layout { legend, plot: top..top + height.max(PLOT_HEIGHT), is_horizontal, caption }
+    }
+
+    fn size(&self) -> (u32, u32) {
+        (WIDTH as u32, (self.plot.end + self.caption.len() as i32 * LINE_HEIGHT + GAP) as u32)
+    }
+}
+
+/// The slots between two groups of bars. Each bar takes one slot.
+fn group_gap(groups: &[BarGroup]) -> f64 {
+    if groups.iter().any(|group| group.bars.len() > 1) { 0.6 } else { 0.0 }
+}
+
+fn slot_count(groups: &[BarGroup]) -> f64 {
+    bar_values(groups).count() as f64 + group_gap(groups) * groups.len() as f64
+}
+
+fn bar_values(groups: &[BarGroup]) -> impl Iterator<Item = f64> + Clone {
+    groups.iter().flat_map(|group| group.bars.iter().map(|(_, value)| *value))
+}
+
+/// Whether vertical bars are wide enough for their labels and values.
+fn fit_side_by_side(groups: &[BarGroup]) -> bool {
+    let (low, high) = bounds(bar_values(groups).chain([0.0]));
+    let slot = f64::from(WIDTH - 2 * MARGIN - y_axis_width(low, high)) / slot_count(groups);
+    let fits = |text: &str, slots: usize| f64::from(label_width(text) + GAP) <= slot * slots as f64;
+    groups.iter().all(|group| fits(&fit(&group.label, LABEL_LEN_MAX), group.bars.len()))
+        && bar_values(groups).all(|value| fits(&show(value), 1))
+}
+
+fn y_axis_width(low: f64, high: f64) -> i32 {
+    (label_width(&show(low)).max(label_width(&show(high))) + 3 * GAP).max(72)
+}
+
+fn paint_text<B: DrawingBackend>(
+    root: &DrawingArea<B, Shift>,
+    text: &str,
+    at: (i32, i32),
+    anchor: HPos,
+) -> Result<()> {
+    let style = TextStyle::from(label_font()).pos(Pos::new(anchor, VPos::Center));
+    root.draw_text(text, &style, at).map_err(failed)
+}
+
 fn paint<B: DrawingBackend>(
     chart: &Chart,
-    area: &DrawingArea<B, plotters::coord::Shift>,
+    layout: &Layout,
+    root: &DrawingArea<B, Shift>,
 ) -> Result<()> {
-    area.fill(&WHITE).map_err(failed)?;
-    let area = area.margin(12, 0, 0, 0).titled(&chart.title, ("sans-serif", 22)).map_err(failed)?;
-    let (area, below) = match &chart.caption {
-        Some(_) => area.split_vertically(area.dim_in_pixel().1 as i32 - 24),
-        None => (area.clone(), area.clone()),
-    };
-    if let Some(caption) = &chart.caption {
-        let style = ("sans-serif", 14).into_text_style(&below);
-        below.draw_text(caption, &style, (12, 2)).map_err(failed)?;
+    root.fill(&WHITE).map_err(failed)?;
+    let style = TextStyle::from(font::sized(22.0)).pos(Pos::new(HPos::Center, VPos::Center));
+    root.draw_text(&fit(&chart.title, 90), &style, (WIDTH / 2, TITLE_HEIGHT / 2))
+        .map_err(failed)?;
+    for (((x, y), name), color) in layout.legend.iter().zip(PALETTE) {
+        let swatch = Rectangle::new([(*x, y - 6), (x + 14, y + 6)], color.filled());
+        root.draw(&swatch).map_err(failed)?;
+        paint_text(root, name, (x + LINE_HEIGHT, *y), HPos::Left)?;
     }
+    for (idx, line) in (0..).zip(&layout.caption) {
+        let y = layout.plot.end + idx * LINE_HEIGHT + LINE_HEIGHT / 2;
+        paint_text(root, line, (MARGIN, y), HPos::Left)?;
+    }
+    let plot = root.margin(layout.plot.start, layout.size().1 as i32 - layout.plot.end, 0, 0);
     match &chart.shape {
-        Shape::Bars { bars } => paint_bars(bars, &area),
-        Shape::Points { x_name, is_time, is_joined, series } => {
-            paint_points(x_name, *is_time, *is_joined, series, &area)
-        }
+        Shape::Bars(groups) => paint_bars(groups, layout.is_horizontal, root, &plot),
+        Shape::Points(points) => paint_points(points, root, &plot),
     }?;
-    area.present().map_err(failed)
+    root.present().map_err(failed)
 }
 
 fn paint_bars<B: DrawingBackend>(
-    bars: &[(String, f64)],
-    area: &DrawingArea<B, plotters::coord::Shift>,
+    groups: &[BarGroup],
+    is_horizontal: bool,
+    root: &DrawingArea<B, Shift>,
+    plot: &DrawingArea<B, Shift>,
 ) -> Result<()> {
-    let values = bars.iter().map(|(_, value)| *value).chain([0.0]);
-    let (low, high) = bounds(values);
-    let last = bars.len() - 1;
-    let mut context = ChartBuilder::on(area)
-        .margin(12)
-        .x_label_area_size(36)
-        .y_label_area_size(84)
-        .build_cartesian_2d((0..last.max(1)).into_segmented(), widened(low, high, low < 0.0))
-        .map_err(failed)?;
-    let label = |at: &SegmentValue<usize>| match at {
-        SegmentValue::CenterOf(idx) => bars.get(*idx).map_or_else(String::new, |bar| bar.0.clone()),
-        _ => String::new(),
+    let labels: Vec<String> = groups.iter().map(|group| fit(&group.label, LABEL_LEN_MAX)).collect();
+    let (low, high) = bounds(bar_values(groups).chain([0.0]));
+    // The value is written beyond the end of the bar.
+    let room = (high - low) * if is_horizontal { 0.2 } else { 0.07 };
+    let values = (if low < 0.0 { low - room } else { low })..high + room;
+    let slots = slot_count(groups);
+    let (x_range, y_range, left) = if is_horizontal {
+        let widest = labels.iter().map(|label| label_width(label)).max().unwrap_or(0);
+        (values, 0.0..slots, (widest + GAP).min(WIDTH / 2))
+    } else {
+        (0.0..slots, values, y_axis_width(low, high))
     };
+    let (x_start, y_start) = (x_range.start, y_range.start);
+    let point =
+        |slot: f64, value: f64| if is_horizontal { (value, slots - slot) } else { (slot, value) };
+    let mut context = ChartBuilder::on(plot)
+        .margin(MARGIN)
+        .x_label_area_size(AXIS_HEIGHT)
+        .y_label_area_size(left)
+        .build_cartesian_2d(x_range, y_range)
+        .map_err(failed)?;
     context
         .configure_mesh()
-        .disable_x_mesh()
-        .light_line_style(WHITE)
-        .x_labels(bars.len().min(LABELS * 2))
-        .y_labels(LABELS)
-        .x_label_formatter(&label)
+        .max_light_lines(0)
+        .bold_line_style(GRID)
+        .x_labels(if is_horizontal { TICKS_MAX - 2 } else { 0 })
+        .y_labels(if is_horizontal { 0 } else { TICKS_MAX })
+        .x_label_formatter(&|x| show(*x))
         .y_label_formatter(&|y| show(*y))
-        .label_style(("sans-serif", 14))
+        .label_style(label_font())
         .draw()
         .map_err(failed)?;
-    let bars = bars.iter().enumerate().map(|(idx, (_, value))| {
-        let corners = [(SegmentValue::Exact(idx), 0.0), (SegmentValue::Exact(idx + 1), *value)];
-        let mut bar = Rectangle::new(corners, Palette99::pick(0).filled());
-        bar.set_margin(0, 0, 3, 3);
-        bar
-    });
-    context.draw_series(bars).map_err(failed)?;
+    let mut slot = group_gap(groups) / 2.0;
+    for (group, label) in groups.iter().zip(&labels) {
+        let middle = slot + group.bars.len() as f64 / 2.0;
+        if is_horizontal {
+            let (x, y) = context.backend_coord(&point(middle, x_start));
+            paint_text(root, label, (x - GAP, y), HPos::Right)?;
+        } else {
+            let (x, y) = context.backend_coord(&point(middle, y_start));
+            paint_text(root, label, (x, y + AXIS_HEIGHT / 2), HPos::Center)?;
+        }
+        for &(series, value) in &group.bars {
+            let corners = [point(slot + 0.08, 0.0), point(slot + 0.92, value)];
+            let bar = Rectangle::new(corners, PALETTE[series].filled());
+            context.plotting_area().draw(&bar).map_err(failed)?;
+            let (x, y) = context.backend_coord(&point(slot + 0.5, value));
+            let (at, anchor) = match (is_horizontal, value < 0.0) {
+                (true, false) => ((x + GAP, y), HPos::Left),
+                (true, true) => ((x - GAP, y), HPos::Right),
+                (false, false) => ((x, y - 2 * GAP), HPos::Center),
+                (false, true) => ((x, y + 2 * GAP), HPos::Center),
+            };
+            paint_text(root, &show(value), at, anchor)?;
+            slot += 1.0;
+        }
+        slot += group_gap(groups);
+    }
     Ok(())
 }
 
 fn paint_points<B: DrawingBackend>(
-    x_name: &str,
-    is_time: bool,
-    is_joined: bool,
-    series: &[Series],
-    area: &DrawingArea<B, plotters::coord::Shift>,
+    points: &Points,
+    root: &DrawingArea<B, Shift>,
+    plot: &DrawingArea<B, Shift>,
 ) -> Result<()> {
-    let points = || series.iter().flat_map(|series| series.points.iter());
-    let (x_low, x_high) = bounds(points().map(|point| point.0));
-    let (y_low, y_high) = bounds(points().map(|point| point.1));
-    let mut context = ChartBuilder::on(area)
-        .margin(12)
-        .x_label_area_size(44)
-        .y_label_area_size(84)
-        .build_cartesian_2d(x_low..x_high, widened(y_low, y_high, true))
+    let widened = |(low, high): (f64, f64), share: f64| {
+        low - (high - low) * share..high + (high - low) * share
+    };
+    let (y_low, y_high) = bounds(points.all().map(|point| point.1));
+    let x_range = widened(bounds(points.all().map(|point| point.0)), 0.03);
+    let y_range = widened((y_low, y_high), 0.05);
+    let mut context = ChartBuilder::on(plot)
+        .margin(MARGIN)
+        .x_label_area_size(AXIS_HEIGHT + LINE_HEIGHT)
+        .y_label_area_size(y_axis_width(y_low, y_high))
+        .build_cartesian_2d(x_range, y_range.clone())
         .map_err(failed)?;
-    let x_label = x_labels(is_time, series);
     context
         .configure_mesh()
-        .light_line_style(WHITE)
-        .x_desc(x_name)
-        .x_labels(LABELS)
-        .y_labels(LABELS)
-        .x_label_formatter(&|x| x_label(*x))
+        .max_light_lines(0)
+        .bold_line_style(GRID)
+        .x_desc(points.x_name.as_str())
+        .x_labels(0)
+        .y_labels(TICKS_MAX)
         .y_label_formatter(&|y| show(*y))
-        .label_style(("sans-serif", 14))
+        .label_style(label_font())
         .draw()
         .map_err(failed)?;
-    for (idx, one) in series.iter().enumerate() {
-        let color = Palette99::pick(idx);
-        let drawn = if is_joined {
-            // One by one: joined, thick lines grow spikes at sharp turns.
-            let style = color.stroke_width(2);
-            let lines = one.points.windows(2).map(|ends| PathElement::new(ends.to_vec(), style));
-            context.draw_series(lines)
-        } else {
-            let dots = one.points.iter().map(|point| Circle::new(*point, 2, color.filled()));
-            context.draw_series(dots)
-        };
-        drawn
-            .map_err(failed)?
-            .label(one.name.clone())
-            .legend(move |(x, y)| Rectangle::new([(x, y - 5), (x + 14, y + 5)], color.filled()));
+    for (x, label) in x_ticks(points, TICKS_MAX) {
+        let top = context.backend_coord(&(x, y_range.end));
+        let (x, y) = context.backend_coord(&(x, y_range.start));
+        root.draw(&PathElement::new(vec![top, (x, y)], GRID)).map_err(failed)?;
+        root.draw(&PathElement::new(vec![(x, y), (x, y + GAP)], BLACK)).map_err(failed)?;
+        paint_text(root, &label, (x, y + 3 * GAP), HPos::Center)?;
     }
-    if series.len() > 1 {
-        context
-            .configure_series_labels()
-            .background_style(WHITE.mix(0.8))
-            .border_style(BLACK.mix(0.4))
-            .label_font(("sans-serif", 14))
-            .draw()
-            .map_err(failed)?;
+    for (series, color) in points.series.iter().zip(PALETTE) {
+        if points.is_joined && series.len() > 1 {
+            // Segment by segment, because a thick polyline grows spikes at sharp turns.
+            let style = color.stroke_width(2);
+            let lines = series.windows(2).map(|ends| PathElement::new(ends.to_vec(), style));
+            context.draw_series(lines).map_err(failed)?;
+        } else {
+            let dots = series.iter().map(|point| Circle::new(*point, 3, color.filled()));
+            context.draw_series(dots).map_err(failed)?;
+        }
     }
     Ok(())
-}
-
-/// A range with a little room above, and below if asked for.
-fn widened(low: f64, high: f64, below: bool) -> Range<f64> {
-    let room = (high - low) * 0.05;
-    (if below { low - room } else { low })..high + room
 }

@@ -2,150 +2,167 @@
 
 use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::Rect;
-use ratatui_core::style::Color;
-use ratatui_core::symbols::Marker;
+use ratatui_core::style::{Color, Style};
+use ratatui_core::symbols::{DOT, Marker};
 use ratatui_core::widgets::Widget;
 use ratatui_widgets::chart::{Axis, Chart as Widgets, Dataset, GraphType};
 use unicode_width::UnicodeWidthStr;
 
-use super::{Chart, Series, Shape, bounds, show, x_labels};
+use super::axis::{bounds, show, x_ticks};
+use super::{BarGroup, Chart, Points, SERIES_MAX, Shape};
 use crate::output::fit;
 
 /// Eighths of a block, from none to seven.
 const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
-const COLORS: [Color; 6] =
-    [Color::Cyan, Color::Yellow, Color::Green, Color::Magenta, Color::Blue, Color::Red];
-/// What tells series apart without colours.
-const MARKERS: [(&str, Marker); 4] =
-    [("⠿", Marker::Braille), ("•", Marker::Dot), ("█", Marker::Block), ("▄", Marker::Bar)];
+/// The nearest of the 256 terminal colors to Okabe and Ito's palette for color-blind readers.
+const PALETTE: [u8; SERIES_MAX] = [32, 214, 244, 117, 166, 36, 175, 185];
+/// What tells series apart without colors.
+const SIGNS: [&str; SERIES_MAX] = ["⠿", "•", "x", "o", "+", "#", "*", "="];
+const RESET: &str = "\x1b[0m";
 const LABEL_WIDTH_MAX: usize = 32;
 const BAR_WIDTH_MIN: usize = 8;
+/// The columns that a tick and its label need.
+const TICK_WIDTH: usize = 12;
 
 pub(super) fn draw(chart: &Chart, width: usize, height: usize, color: bool) -> String {
     let width = width.max(40);
     let body = match &chart.shape {
-        Shape::Bars { bars } => draw_bars(bars, width, color),
-        Shape::Points { x_name, is_time, is_joined, series } => {
+        Shape::Bars(groups) => draw_bars(groups, &chart.legend, width, color),
+        Shape::Points(points) => {
             let area = Rect::new(0, 0, width.min(400) as u16, height.clamp(8, 100) as u16);
-            draw_points(x_name, *is_time, *is_joined, series, area, color)
+            draw_legend(&chart.legend, width, color) + &draw_points(points, area, color)
         }
     };
     let caption = chart.caption.as_ref().map_or_else(String::new, |text| format!("({text})\n"));
     format!("{}\n{body}{caption}", chart.title)
 }
 
-fn draw_bars(bars: &[(String, f64)], width: usize, color: bool) -> String {
-    let labels: Vec<String> = bars.iter().map(|(label, _)| fit(label, LABEL_WIDTH_MAX)).collect();
+fn color_code(index: u8) -> String {
+    format!("\x1b[38;5;{index}m")
+}
+
+fn draw_bars(groups: &[BarGroup], legend: &[String], width: usize, color: bool) -> String {
+    let pad = |text: &str, width: usize| format!("{text}{}", " ".repeat(width - text.width()));
+    let labels: Vec<_> = groups.iter().map(|group| fit(&group.label, LABEL_WIDTH_MAX)).collect();
     let label_width = labels.iter().map(|label| label.width()).max().unwrap_or(0);
-    let values: Vec<String> = bars.iter().map(|(_, value)| show(*value)).collect();
-    let value_width = values.iter().map(String::len).max().unwrap_or(0);
-    let room = width.saturating_sub(label_width + value_width + 4).max(BAR_WIDTH_MIN);
-    // Bars begin at zero, or their lengths would lie.
-    let low = bars.iter().map(|(_, value)| *value).fold(0.0, f64::min);
-    let high = bars.iter().map(|(_, value)| *value).fold(0.0, f64::max);
+    // The title names a single series.
+    let names = legend.iter().filter(|_| legend.len() > 1);
+    let names: Vec<_> = names.map(|name| format!(" {}", fit(name, LABEL_WIDTH_MAX / 2))).collect();
+    let name_width = names.iter().map(|name| name.width()).max().unwrap_or(0);
+    let values = || groups.iter().flat_map(|group| group.bars.iter().map(|(_, value)| *value));
+    let value_width = values().map(|value| show(value).len()).max().unwrap_or(0);
+    let room = width.saturating_sub(label_width + name_width + value_width + 4).max(BAR_WIDTH_MIN);
+    // Bars begin at zero, or their lengths would mislead.
+    let (low, high) = (values().fold(0.0, f64::min), values().fold(0.0, f64::max));
     let scale = if high > low { room as f64 / (high - low) } else { 0.0 };
-    let zero = (-low * scale).round() as usize;
+    let zero = if low < 0.0 { ((-low * scale).round() as usize).min(room) } else { 0 };
     let mut text = String::new();
-    for ((label, value), (_, number)) in labels.iter().zip(&values).zip(bars) {
-        let padding = " ".repeat(label_width - label.width());
-        let bar = if *number < 0.0 {
-            let len = (-number * scale).round() as usize;
-            format!("{}{}", " ".repeat(zero - len.min(zero)), "█".repeat(len.min(zero)))
-        } else {
-            let eighths = (number * scale * 8.0).round() as usize;
-            let rest = EIGHTHS[eighths % 8];
-            format!("{}{}{rest}", " ".repeat(zero), "█".repeat(eighths / 8))
-        };
-        let bar = if color { format!("\x1b[36m{bar}\x1b[0m") } else { bar };
-        text.push_str(&format!("{label}{padding} {value:>value_width$} {bar}"));
-        text.truncate(text.trim_end().len());
-        text.push('\n');
+    for (group, label) in groups.iter().zip(&labels) {
+        for &(series, value) in &group.bars {
+            let bar = if value < 0.0 {
+                let len = ((-value * scale).round() as usize).min(zero);
+                format!("{}{}", " ".repeat(zero - len), "█".repeat(len))
+            } else {
+                let eighths = ((value * scale * 8.0).round() as usize).min(room * 8);
+                format!("{}{}{}", " ".repeat(zero), "█".repeat(eighths / 8), EIGHTHS[eighths % 8])
+            };
+            let bar =
+                if color { format!("{}{bar}{RESET}", color_code(PALETTE[series])) } else { bar };
+            let name = pad(names.get(series).map_or("", String::as_str), name_width);
+            let (label, value) = (pad(label, label_width), show(value));
+            text.push_str(format!("{label}{name} {value:>value_width$} {bar}").trim_end());
+            text.push('\n');
+        }
     }
     text
 }
 
-fn draw_points(
-    x_name: &str,
-    is_time: bool,
-    is_joined: bool,
-    series: &[Series],
-    area: Rect,
-    color: bool,
-) -> String {
-    let points = || series.iter().flat_map(|series| series.points.iter());
-    let (x_low, x_high) = bounds(points().map(|point| point.0));
-    let (y_low, y_high) = bounds(points().map(|point| point.1));
-    let x_range = x_high - x_low;
-    let x_label = x_labels(is_time, series);
-    let look = |idx: usize| {
-        let (sign, marker) = MARKERS[if color { 0 } else { idx % MARKERS.len() }];
-        (sign, marker, COLORS[idx % COLORS.len()])
-    };
-    let datasets = series.iter().enumerate().map(|(idx, series)| {
-        let (_, marker, color) = look(idx);
-        Dataset::default()
-            .marker(marker)
-            .graph_type(if is_joined { GraphType::Line } else { GraphType::Scatter })
-            .style(color)
-            .data(&series.points)
-    });
-    let chart = Widgets::new(datasets.collect())
-        .x_axis(
-            Axis::default()
-                .title(x_name.to_string())
-                .bounds([x_low, x_high])
-                .labels([x_low, x_low + x_range / 2.0, x_high].map(x_label)),
-        )
-        .y_axis(
-            Axis::default()
-                .bounds([y_low, y_high])
-                .labels([y_low, (y_low + y_high) / 2.0, y_high].map(show)),
-        )
-        // A legend of its own stands above and hides nothing.
-        .legend_position(None);
-    let mut buffer = Buffer::empty(area);
-    chart.render(area, &mut buffer);
-    let mut text = String::new();
-    // One series needs no legend: the title names it.
-    if series.len() > 1 {
-        let named = series.iter().enumerate().map(|(idx, series)| {
-            let (sign, _, of) = look(idx);
-            let sign = if color {
-                format!("{}{sign}{}", code(of), code(Color::Reset))
-            } else {
-                sign.into()
-            };
-            format!("{sign} {}", series.name)
-        });
-        text = named.collect::<Vec<_>>().join("   ") + "\n";
+fn draw_legend(legend: &[String], width: usize, color: bool) -> String {
+    if legend.len() < 2 {
+        return String::new();
     }
+    let (mut text, mut used) = (String::new(), 0);
+    for (idx, name) in legend.iter().enumerate() {
+        let name = fit(name, LABEL_WIDTH_MAX);
+        if used > 0 && used + name.width() + 2 > width {
+            text.push('\n');
+            used = 0;
+        } else if used > 0 {
+            text.push_str("   ");
+        }
+        let sign = match color {
+            true => format!("{}█{RESET}", color_code(PALETTE[idx])),
+            false => SIGNS[idx].to_string(),
+        };
+        text.push_str(&format!("{sign} {name}"));
+        used += name.width() + 5;
+    }
+    text + "\n"
+}
+
+fn draw_points(points: &Points, area: Rect, color: bool) -> String {
+    let (x_low, x_high) = bounds(points.all().map(|point| point.0));
+    let (y_low, y_high) = bounds(points.all().map(|point| point.1));
+    let datasets = points.series.iter().enumerate().map(|(idx, series)| {
+        Dataset::default()
+            .marker(if color || idx == 0 { Marker::Braille } else { Marker::Dot })
+            .graph_type(if points.is_joined { GraphType::Line } else { GraphType::Scatter })
+            .style(Color::Indexed(PALETTE[idx]))
+            .data(series)
+    });
+    // The widget spaces labels evenly, so it only reserves the line for those of x.
+    let x_axis = Axis::default().title(points.x_name.clone()).labels(["", ""]);
+    let y_axis = Axis::default().labels([y_low, (y_low + y_high) / 2.0, y_high].map(show));
+    let mut buffer = Buffer::empty(area);
+    Widgets::new(datasets.collect())
+        .x_axis(x_axis.bounds([x_low, x_high]))
+        .y_axis(y_axis.bounds([y_low, y_high]))
+        .legend_position(None)
+        .render(area, &mut buffer);
+    draw_x_ticks(points, (x_low, x_high), &mut buffer);
+    let mut text = String::new();
     for y in 0..area.height {
         let mut current = Color::Reset;
-        for x in 0..area.width {
+        let mut x = 0;
+        while x < area.width {
             let cell = &buffer[(x, y)];
             if color && cell.fg != current {
-                text.push_str(code(cell.fg));
+                match cell.fg {
+                    Color::Indexed(index) => text.push_str(&color_code(index)),
+                    _ => text.push_str(RESET),
+                }
                 current = cell.fg;
             }
-            text.push_str(cell.symbol());
+            let series = PALETTE.iter().position(|index| cell.fg == Color::Indexed(*index));
+            text.push_str(match series {
+                Some(series) if cell.symbol() == DOT => SIGNS[series],
+                _ => cell.symbol(),
+            });
+            x += cell.symbol().width().max(1) as u16;
         }
         text.truncate(text.trim_end_matches(' ').len());
         if current != Color::Reset {
-            text.push_str(code(Color::Reset));
+            text.push_str(RESET);
         }
         text.push('\n');
     }
     text
 }
 
-fn code(color: Color) -> &'static str {
-    match color {
-        Color::Cyan => "\x1b[36m",
-        Color::Yellow => "\x1b[33m",
-        Color::Green => "\x1b[32m",
-        Color::Magenta => "\x1b[35m",
-        Color::Blue => "\x1b[34m",
-        Color::Red => "\x1b[31m",
-        _ => "\x1b[0m",
+/// Marks ticks on the x axis and labels them, except where labels would overlap.
+fn draw_x_ticks(points: &Points, (low, high): (f64, f64), buffer: &mut Buffer) {
+    let (width, axis) = (buffer.area.width, buffer.area.height - 2);
+    let first = (0..width).find(|x| buffer[(*x, axis)].symbol() == "─").unwrap_or(0);
+    let mut free = 0;
+    for (x, label) in x_ticks(points, usize::from(width - first) / TICK_WIDTH) {
+        let share = ((x - low) / (high - low)).clamp(0.0, 1.0);
+        let column = first + (share * f64::from(width - 1 - first)).round() as u16;
+        let len = label.len() as u16;
+        let start = column.saturating_sub(len / 2).min(width.saturating_sub(len));
+        if start >= free {
+            buffer[(column, axis)].set_symbol("┬");
+            buffer.set_string(start, axis + 1, &label, Style::default());
+            free = start + len + 1;
+        }
     }
 }

@@ -181,7 +181,9 @@ impl Shell<'_> {
             Error::usage(format!("cannot determine the image format of {}", file.display()))
                 .hint("use .svg, .png or .html")
         })?;
-        chart.write(picture, self.session.output(&file)?)?;
+        if let Some(note) = chart.write(picture, self.session.output(&file)?)? {
+            self.settings.report.warn(&note);
+        }
         STAY
     }
 

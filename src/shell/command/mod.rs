@@ -91,7 +91,7 @@ const COMMANDS: [(&str, &[Command]); 4] = [
             ),
             command(
                 ".chart",
-                "[bar|line|scatter|histogram] [X] [Y...] [> FILE]",
+                "[bar|line|scatter|histogram] [X] [Y...] [by SERIES] [> FILE]",
                 "Plot the last result, in the terminal or to a .svg, .png or .html file",
                 |shell, request| shell.chart(request),
             ),
