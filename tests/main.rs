@@ -4,6 +4,8 @@
 mod archives;
 /// The metadata cache, across processes.
 mod cache;
+/// Charts in the terminal and as images.
+mod charts;
 /// The command line: what it prints, where, and with which exit code.
 mod cli;
 /// Statements give the same results on a cluster.
@@ -21,6 +23,8 @@ mod delta_read;
 mod delta_writes;
 mod diagnostics;
 mod docs;
+/// Flags, commands and files that users of DuckDB's shell try.
+mod duckdb_habits;
 /// The same rows give the same table however they are split into files, and wherever those are.
 mod file_splits;
 mod json;

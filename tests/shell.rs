@@ -72,6 +72,9 @@ fn tab_completes_paths_and_columns() {
         .send("SELECT l_returnflag FROM 'testdata/tpch/lineitem.csv' ORDER BY l_ret\t LIMIT 1;\n")
         .expect("keys");
     shell.exp_string("1 row").expect("the column is found");
+    let from = "FROM (SELECT {'peer': {'port': 4000}} AS http, 321 AS \"Car Make\")";
+    shell.send(&format!("{from} SELECT http.pe\t.po\t + Car\t;\n")).expect("keys");
+    shell.exp_string("4321").expect("the field and the quoted column are found");
     shell.send(".qu\t\n").expect("takes keys");
     shell.exp_eof().expect("the end");
 }
