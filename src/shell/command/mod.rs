@@ -13,11 +13,8 @@ use self::help::help;
 use super::{Output, Shell};
 use crate::common::error::{Error, ErrorCode, Result, nearest};
 use crate::console::chart::ImageFormat;
-use crate::console::{Pipe, Screen, inspect_queries};
+use crate::console::{Pipe, inspect_queries};
 use crate::output::OutputFormat;
-
-/// The assumed size of a terminal that does not report one.
-const DEFAULT_SCREEN: Screen = Screen { width: 80, height: 24 };
 
 /// What happens after a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -94,7 +91,7 @@ const COMMANDS: [(&str, &[Command]); 4] = [
             ),
             command(
                 ".chart",
-                "[bar|line|scatter|histogram] [X] [Y...] [> FILE]",
+                "[bar|line|scatter|histogram] [X] [Y...] [by SERIES] [> FILE]",
                 "Plot the last result, in the terminal or to a .svg, .png or .html file",
                 |shell, request| shell.chart(request),
             ),
@@ -144,6 +141,12 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 "[COUNT]",
                 "Show or set the maximum number of rows in a table",
                 |shell, count| shell.rows(count),
+            ),
+            command(
+                ".maxwidth",
+                "[COUNT]",
+                "Show or set the maximum width of a table (0: the width of the terminal)",
+                |shell, count| shell.max_width(count),
             ),
             command(".headers", "[on|off]", "Show or hide column names", |shell, word| {
                 switch(".headers", word, &mut shell.settings.table.header)

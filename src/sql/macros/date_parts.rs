@@ -99,6 +99,10 @@ pub(super) fn rewrite_computed_part(function: &str, args: &[Expr]) -> Option<Exp
 pub(super) fn difference_macro(function: &str, part: &Expr) -> String {
     let part = match part {
         Expr::Value(value) => value.value.clone().into_string(),
+        // `datediff(day, a, b)`, but no abbreviations: `m` is the month in SQL Server and the
+        // minute in DuckDB.
+        Expr::Identifier(name) => Some(name.value.to_lowercase())
+            .filter(|name| canonical_date_part(name) == name.trim_end_matches('s')),
         _ => None,
     };
     difference_macro_of(function, &part.unwrap_or_default())
