@@ -79,6 +79,10 @@ pub(super) struct Args {
     #[arg(long, value_name = "TEXT")]
     pub(super) null: Option<String>,
 
+    /// Keep views, macros and tables in this directory between runs [default: $SWATH_CATALOG]
+    #[arg(long, value_name = "DIR")]
+    pub(super) catalog: Option<PathBuf>,
+
     /// Limit memory use, e.g. 2GB [default: 70% of system memory]
     #[arg(long, value_name = "SIZE")]
     pub(super) memory: Option<String>,

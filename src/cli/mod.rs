@@ -173,6 +173,11 @@ fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
     if !args.allowed_dirs.is_empty() {
         builder = builder.roots(&args.allowed_dirs)?;
     }
+    let catalog =
+        args.catalog.clone().or_else(|| std::env::var_os("SWATH_CATALOG").map(Into::into));
+    if let Some(dir) = catalog.filter(|dir| !dir.as_os_str().is_empty()) {
+        builder = builder.catalog(dir);
+    }
     if let Some(dir) = &args.spill_dir {
         builder = builder.spill_dir(dir);
     }

@@ -6,6 +6,7 @@
 //!          -> merge the schemas by column name -> DatasetTable
 //! ```
 
+mod declared;
 #[cfg(feature = "delta")]
 pub(crate) mod delta;
 mod duplicates;

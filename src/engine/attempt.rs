@@ -15,6 +15,7 @@ use super::cancel::Cancellation;
 use super::planner::column_use::{Inputs, InsertColumns, TypeOverrides};
 use super::planning_timeout::{self, PlanningTimer};
 use super::remote::Remote;
+use super::stored::CatalogUse;
 use super::{EngineBuilder, Inner};
 use crate::common::error::ErrorCode;
 use crate::common::error::{Error, ErrorKind, Place, Result};
@@ -66,6 +67,7 @@ pub(crate) struct Attempt {
     pub(super) inputs: Option<Arc<Inputs>>,
     /// Empty unless the statement is an INSERT into files.
     pub(super) insert_columns: InsertColumns,
+    pub(super) catalog: CatalogUse,
 }
 
 impl Default for Attempt {
@@ -89,6 +91,7 @@ impl Default for Attempt {
             overrides: None,
             inputs: None,
             insert_columns: InsertColumns::default(),
+            catalog: CatalogUse::default(),
         }
     }
 }

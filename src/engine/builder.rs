@@ -12,6 +12,7 @@ use super::attempt::held_max_bytes;
 use super::remote::Remote;
 use super::runtime::Workers;
 use super::session::Session;
+use super::stored::Catalog;
 use super::{Engine, Inner};
 use crate::common::error::{Error, Result};
 use crate::dataset::listing::StorageContext;
@@ -29,6 +30,7 @@ pub struct EngineBuilder {
     pub(super) is_whole_process: bool,
     threads: Option<usize>,
     spill_dir: Option<PathBuf>,
+    catalog: Option<PathBuf>,
     pub(super) batch_rows: Option<usize>,
     pub(super) timeout: Option<Duration>,
     pub(super) places: StorageContext,
@@ -246,13 +248,25 @@ impl EngineBuilder {
         self
     }
 
+    /// Keeps views, macros and tables in this directory, which is created if it is missing. All
+    /// sessions of the engine share them, and so do other processes. `TEMP` objects and registered
+    /// tables stay in their session. The directory may be outside [`EngineBuilder::roots`].
+    #[must_use]
+    pub fn catalog(mut self, directory: impl Into<PathBuf>) -> Self {
+        self.catalog = Some(directory.into());
+        self
+    }
+
     /// Starts the engine.
     ///
     /// # Errors
-    /// When threads cannot be started or the spill directory cannot be used.
+    /// When threads cannot be started or the spill directory or the catalog cannot be used.
     pub fn build(mut self) -> Result<Engine> {
         self.places = self.places.confined();
         self.places.objects = self.places.objects.with_temp_dir(self.spill_dir.clone());
+        let is_confined = self.places.roots.is_confined();
+        let catalog = self.catalog.as_deref().map(|path| Catalog::open(path, is_confined));
+        let catalog = catalog.transpose()?;
         let RuntimeResources { environment, column_cache, spill_directory } =
             crate::exec::resources::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
         let workers = Workers::new(
@@ -265,6 +279,7 @@ impl EngineBuilder {
             column_cache,
             next_id: AtomicU64::new(1),
             options: self,
+            catalog,
             spill_directory,
         });
         let session = Session::new(Arc::clone(&inner));

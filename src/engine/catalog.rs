@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::Schema;
-use datafusion::catalog::{MemTable, TableProvider};
+use datafusion::catalog::{MemTable, SchemaProvider, TableProvider};
 use datafusion::common::TableReference;
 use datafusion::logical_expr::ScalarUDF;
 use datafusion::sql::sqlparser::ast::Query;
@@ -22,13 +22,17 @@ use crate::sql::macros;
 impl Session {
     /// The names of all tables and views, sorted.
     pub fn table_names(&self) -> Vec<String> {
-        let views = self.shared.views.lock();
-        let mut names: Vec<String> = views.keys().cloned().collect();
-        let default = self.shared.context.catalog("datafusion");
-        if let Some(schema) = default.and_then(|catalog| catalog.schema("public")) {
-            names.extend(schema.table_names());
-        }
+        // The next statement reports a catalog that cannot be read.
+        let _ = self.refresh_catalog();
+        self.known_table_names()
+    }
+
+    /// [`Session::table_names`] as the running statement sees them.
+    pub(super) fn known_table_names(&self) -> Vec<String> {
+        let mut names = self.shared.schema.table_names();
+        names.extend(self.shared.views.lock().keys().cloned());
         names.sort();
+        names.dedup();
         names
     }
 
@@ -38,7 +42,8 @@ impl Session {
     }
 
     pub(super) fn view_definition(&self, name: &str) -> Option<View> {
-        self.shared.views.lock().get(name).cloned()
+        let own = self.shared.views.lock().get(name).cloned();
+        own.or_else(|| self.stored_view(name))
     }
 
     /// Names of all prepared statements, sorted.
@@ -50,29 +55,30 @@ impl Session {
 
     /// The name and syntax of every function, such as `round(number [, decimals])`, sorted by name.
     pub fn function_signatures(&self) -> Vec<(String, String)> {
+        let _ = self.refresh_catalog();
         let state = self.shared.context.state();
         let built_in = registry::describe(&state).into_iter().map(|doc| (doc.name, doc.syntax));
         let mut signatures: BTreeMap<String, String> = built_in.collect();
-        signatures.extend(macros::signatures(&self.shared.macros.lock()));
+        signatures.extend(macros::signatures(&self.macros()));
         signatures.into_iter().collect()
     }
 
     /// The description of every function that no macro of the user replaces, sorted by name.
     pub(crate) fn function_docs(&self) -> Vec<FunctionDoc> {
         let mut docs = registry::describe(&self.shared.context.state());
-        let macros = self.shared.macros.lock();
+        let macros = self.macros();
         docs.retain(|doc| macros.keys().all(|(name, _)| *name != doc.name));
         docs
     }
 
-    /// Gives a location a name, as `CREATE VIEW name AS SELECT * FROM 'location'` does.
+    /// Gives a location a name, as `CREATE TEMP VIEW name AS SELECT * FROM 'location'` does.
     ///
     /// # Errors
     /// When the location cannot be read.
     pub fn register(&self, name: &str, location: &str) -> Result<()> {
         let location = crate::common::units::quote_literal(location);
         let name = crate::sql::ast::build::name(name);
-        let sql = format!("CREATE OR REPLACE VIEW {name} AS SELECT * FROM {location}");
+        let sql = format!("CREATE OR REPLACE TEMP VIEW {name} AS SELECT * FROM {location}");
         self.query(&sql).map(drop)
     }
 
@@ -119,14 +125,16 @@ impl Session {
             };
         }
         if error.code() == ErrorCode::UndefinedFunction {
-            let macros = self.shared.macros.lock();
+            if let Some(failure) = self.macro_failure(name) {
+                return failure;
+            }
+            let macros = self.macros();
             let mut same = macros.keys().filter(|(known, _)| known.eq_ignore_ascii_case(name));
             if let Some((_, count)) = same.next() {
                 let arguments = format_counted(*count as u64, "argument");
                 return Error::sql(format!("`{name}` expects {arguments}"))
                     .with_code(ErrorCode::UndefinedFunction);
             }
-            drop(macros);
             if tables::TABLE_FUNCTIONS.iter().any(|known| known.eq_ignore_ascii_case(name)) {
                 return Error::sql(format!("`{name}` is a table function"))
                     .with_code(ErrorCode::UndefinedFunction)
@@ -142,7 +150,7 @@ impl Session {
                     .hint(format!("usage: {}", calls.join(" or "))),
             };
         }
-        let names = self.table_names();
+        let names = self.known_table_names();
         let missing = (error.code() == ErrorCode::UndefinedTable).then_some(name);
         match missing.and_then(|name| nearest(name, names.iter().map(String::as_str))) {
             Some(nearest) => error.hint(format!("did you mean {nearest}?")),

@@ -11,6 +11,7 @@ use super::builder::EngineBuilder;
 use super::params::Params;
 use super::runtime::Workers;
 use super::session::Session;
+use super::stored::Catalog;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::dataset::metadata_cache::MetadataCache;
 use crate::exec::aggregate_cache::AggregateCache;
@@ -48,6 +49,8 @@ pub(super) struct Inner {
     /// Numbers the datasets of all sessions, so that the column cache can tell scans apart.
     pub(super) next_id: AtomicU64,
     pub(super) options: EngineBuilder,
+    /// The catalog that new sessions use.
+    pub(super) catalog: Option<Arc<Catalog>>,
     /// Dropped after the environment, whose spill files are in it.
     pub(super) spill_directory: SpillDirectory,
 }
@@ -100,7 +103,8 @@ impl Engine {
         self.inner.spill_directory.path()
     }
 
-    /// A new session with its own tables and views. It shares the engine's threads and limits.
+    /// A new session with its own temporary tables and views. It shares the engine's threads,
+    /// limits and catalog.
     pub fn session(&self) -> Session {
         Session::new(Arc::clone(&self.inner))
     }

@@ -26,6 +26,7 @@ mod session;
 mod settings;
 mod statement;
 pub(crate) mod statements;
+mod stored;
 mod watch;
 
 pub use self::answer::{Answer, AnswerKind, AnswerStream, Handle};

@@ -22,6 +22,7 @@ use super::remote::Remote;
 use super::retry::ObservedMismatch;
 use super::settings::Settings;
 use super::statement::Statement;
+use super::stored::{SessionSchema, is_definition};
 use super::watch::Watch;
 use crate::common::error::{Error, Result};
 use crate::dataset::LayoutCache;
@@ -47,6 +48,8 @@ pub struct Session {
 pub(super) struct Shared {
     /// Dropped before the engine, whose files it may still hold.
     pub(super) context: SessionContext,
+    /// The default schema of `context`, with the catalog.
+    pub(super) schema: Arc<SessionSchema>,
     pub(super) engine: Arc<Inner>,
     /// Views by lower-case name: their locations are opened anew by each statement.
     pub(super) views: Mutex<BTreeMap<String, View>>,
@@ -80,14 +83,20 @@ impl std::fmt::Debug for Shared {
 impl Session {
     pub(super) fn new(engine: Arc<Inner>) -> Self {
         let context = SessionContext::new_with_state(session_state(&engine));
+        let schema = Arc::new(SessionSchema::default());
+        if let Some(catalog) = context.catalog("datafusion") {
+            let _ = catalog.register_schema("public", Arc::clone(&schema) as _);
+        }
         let remote = Mutex::new(engine.options.remote.clone());
-        Session {
+        let catalog = engine.catalog.clone();
+        let session = Session {
             reuses: false,
             depth: 0,
             shared: Arc::new(Shared {
                 engine,
                 remote,
                 context,
+                schema,
                 views: Mutex::default(),
                 macros: Mutex::default(),
                 prepared: Mutex::default(),
@@ -96,7 +105,11 @@ impl Session {
                 rejecting: Mutex::default(),
                 has_udfs: AtomicBool::new(false),
             }),
+        };
+        if let Some(catalog) = catalog {
+            session.use_catalog(&catalog);
         }
+        session
     }
 
     /// Parses one or more statements.
@@ -114,9 +127,13 @@ impl Session {
             }
             let text: Arc<str> = sql.into();
             let parsed_in = started.elapsed().div_f64(statements.len().max(1) as f64);
+            let defines = statements.iter().any(|parsed| is_definition(&parsed.statement));
+            let sources = defines.then(|| crate::sql::parser::split_statements(sql));
+            let mut sources = sources.into_iter().flatten();
             let statements = statements.into_iter();
             Ok(statements
                 .map(|Parsed { statement: parsed, view, summarize }| Statement {
+                    source: sources.next().filter(|_| is_definition(&parsed)).map(Arc::from),
                     parsed,
                     view,
                     summarize,

@@ -16,6 +16,8 @@ pub struct Statement {
     pub(super) summarize: bool,
     /// The SQL text that contains it. Error positions refer to this text.
     pub(super) text: Arc<str>,
+    /// Its own part of that text, if it defines a view or a macro.
+    pub(super) source: Option<Arc<str>>,
     /// Its share of the time that the text took to parse.
     pub(super) parsed_in: Duration,
 }
@@ -27,6 +29,7 @@ impl Statement {
             view: ExplainView::default(),
             summarize: false,
             text,
+            source: None,
             parsed_in: Duration::ZERO,
         }
     }
@@ -46,6 +49,7 @@ impl Statement {
                 statement.as_ref(),
                 SqlStatement::Delete(_)
                     | SqlStatement::Insert(_)
+                    | SqlStatement::Merge(_)
                     | SqlStatement::Truncate(_)
                     | SqlStatement::Update(_)
             ),

@@ -100,6 +100,7 @@ pub(crate) fn run(
         }
         _ => Outcome::Stay,
     };
+    let from_rc = shell.session.temporary_names();
     // Until it fails.
     let mut history = files.history.as_ref();
     loop {
@@ -131,7 +132,20 @@ pub(crate) fn run(
             Err(error) => return Err(terminal(error)),
         }
     }
+    report_lost_objects(&shell, &from_rc);
     shell.end_output()
+}
+
+/// Names what ends with a session that has no catalog, except what rc.sql creates again.
+fn report_lost_objects(shell: &Shell<'_>, from_rc: &[String]) {
+    let mut lost = shell.session.temporary_names();
+    lost.retain(|name| name != LAST && !from_rc.contains(name));
+    if !lost.is_empty() && shell.session.catalog_directory().is_none() {
+        shell.settings.report.warn(&format!(
+            "not saved: {}; to keep tables, views and macros, start swath with --catalog DIR",
+            lost.join(", ")
+        ));
+    }
 }
 
 /// Whether dot-commands stand between the statements of a text.

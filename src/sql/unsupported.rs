@@ -86,12 +86,6 @@ fn check_sql(statement: &SqlStatement) -> Result<()> {
             "use SET name = value to change a setting, and SHOW ALL to list them",
         ));
     }
-    if matches!(statement, SqlStatement::Merge(_)) {
-        return Err(unsupported(
-            "MERGE INTO",
-            "UPDATE the existing rows, then INSERT ... WHERE NOT EXISTS (...)",
-        ));
-    }
     if let SqlStatement::CreateTable(table) = statement {
         let is_key = |option: &ColumnOption| {
             matches!(

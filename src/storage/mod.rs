@@ -1,6 +1,7 @@
 //! Storage: object stores, the file system sandbox, the disk cache and table formats.
 
 pub(crate) mod archive;
+pub(crate) mod catalog;
 pub(crate) mod column_mapping;
 #[cfg(feature = "delta")]
 pub(crate) mod delta;

@@ -32,6 +32,7 @@ impl Session {
         self.expand(statement, attempt)?;
         self.bind_params(statement, request.params)?;
         attempt.sources = self.bind(statement)?;
+        self.bind_information_schema(statement, attempt).await?;
         if let Some(sql) = identifiers::sql_of_mut(statement) {
             complexity_limits::check_copies(sql, self.settings().planning_limit)?;
         }
@@ -78,7 +79,7 @@ impl Session {
         if matches!(sql, SqlStatement::CreateMacro { .. } | SqlStatement::CreateFunction(_)) {
             return Ok(());
         }
-        let macros = self.shared.macros.lock().clone();
+        let macros = self.macros();
         let state = self.shared.context.state();
         let is_aggregate = |name: &str| {
             state.aggregate_functions().contains_key(name)

@@ -5,12 +5,15 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::Field;
 use datafusion::common::TableReference;
 use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 
 use super::dml::not_a_table;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::engine::attempt::Attempt;
 use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
+use crate::engine::stored::StoredTable;
+use crate::sql::binder::identifiers;
 use crate::sql::statement::dml;
 use crate::sql::statement::dml::Altered;
 
@@ -22,17 +25,22 @@ impl Session {
         attempt: &mut Attempt,
     ) -> Result<Planned> {
         if let Some((old, new)) = dml::renamed(&statement) {
-            self.rename(&old, &new)?;
+            self.rename(&old, &new, attempt)?;
             return Ok(Planned::done());
         }
         if let Some(altered) = dml::lower_alter_table(&mut statement)? {
             self.check_not_view(&altered.table)?;
-            self.check_altered(&altered).await?;
+            let stored = self.stored_table(&TableReference::parse_str(&altered.table))?;
+            self.check_altered(&altered, stored.as_deref()).await?;
+            if let Some(SqlStatement::CreateTable(table)) = identifiers::sql_of_mut(&mut statement)
+            {
+                table.temporary = stored.is_none();
+            }
         }
         self.plan_with_datafusion(statement, request, attempt).await
     }
 
-    fn rename(&self, old: &str, new: &str) -> Result<()> {
+    fn rename(&self, old: &str, new: &str, attempt: &Attempt) -> Result<()> {
         let context = &self.shared.context;
         let name = TableReference::parse_str(new);
         if self.view(&new.to_lowercase()).is_some() || context.table_exist(name.clone())? {
@@ -40,16 +48,19 @@ impl Session {
                 .with_code(ErrorCode::DuplicateObject)
                 .hint(format!("choose another name, or DROP TABLE {new} first")));
         }
-        let table = match self.view(&old.to_lowercase()) {
-            Some(_) => None,
-            None => context.deregister_table(TableReference::parse_str(old))?,
+        if let Some(table) = self.stored_table(&TableReference::parse_str(old))? {
+            return self.rename_stored(&table, &name, attempt);
+        }
+        let table = match self.is_view(&old.to_lowercase()) {
+            true => None,
+            false => context.deregister_table(TableReference::parse_str(old))?,
         };
         context.register_table(name, table.ok_or_else(|| not_a_table(old))?)?;
         Ok(())
     }
 
     /// Checks that recreating the table loses no constraint or default, and duplicates no column.
-    async fn check_altered(&self, altered: &Altered) -> Result<()> {
+    async fn check_altered(&self, altered: &Altered, stored: Option<&StoredTable>) -> Result<()> {
         let name = &altered.table;
         let found = self.shared.context.table_provider(TableReference::parse_str(name)).await;
         let provider = found.map_err(|_| not_a_table(name))?;
@@ -57,7 +68,9 @@ impl Session {
         let has_constraint = |field: &Arc<Field>| {
             !field.is_nullable() || provider.get_column_default(field.name()).is_some()
         };
-        if schema.fields().iter().any(has_constraint) {
+        if schema.fields().iter().any(has_constraint)
+            || stored.is_some_and(StoredTable::has_constraints)
+        {
             return Err(Error::unsupported("ALTER TABLE on a table with NOT NULL or DEFAULT")
                 .hint(format!(
                     "use CREATE TABLE new (...); INSERT INTO new SELECT ... FROM {name}"

@@ -1,16 +1,17 @@
-//! UPDATE, DELETE and TRUNCATE of tables in memory. All new rows are computed before any is replaced.
+//! UPDATE, DELETE and TRUNCATE of tables. All new rows are computed before any is replaced.
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, RecordBatch, UInt64Array};
 use datafusion::arrow::compute::{concat_batches, filter_record_batch, interleave};
-use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef, UInt64Type};
+use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt64Type};
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::{Column, TableReference};
 use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableSource, cast};
 use datafusion::sql::parser::Statement as DfStatement;
+use futures::StreamExt;
 use tokio::sync::RwLockWriteGuard;
 
 use crate::common::error::{Error, ErrorCode, Result, nearest};
@@ -18,7 +19,17 @@ use crate::common::units::unique_names;
 use crate::engine::attempt::{Attempt, relabel};
 use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
-use crate::sql::statement::dml::{self, Change};
+use crate::engine::stored::{NewRows, StoredTable};
+use crate::sql::statement::dml;
+
+/// A table whose rows a statement replaces.
+pub(super) struct LoadedTable {
+    name: String,
+    /// The table in memory or, for a table of the catalog, an empty one with the same columns.
+    pub(super) provider: Arc<dyn TableProvider>,
+    stored: Option<Arc<StoredTable>>,
+    pub(super) rows: Vec<RecordBatch>,
+}
 
 impl Session {
     pub(super) async fn plan_change(
@@ -29,69 +40,112 @@ impl Session {
     ) -> Result<Planned> {
         let change = dml::as_query(&mut statement)?
             .ok_or_else(|| Error::internal("expected UPDATE, DELETE or TRUNCATE"))?;
-        self.check_not_view(&change.table)?;
+        let table = self.load_table(&change.table, request, attempt).await?;
         let bound = self.bind_statement(statement, request, attempt).await?;
         let rows = self.logical(bound.statement, attempt).await?;
         drop(bound.timer);
-        self.apply_change(&change, rows, attempt).await
-    }
-
-    pub(super) fn check_not_view(&self, table: &str) -> Result<()> {
-        match self.view(&table.to_lowercase()) {
-            Some(_) => Err(not_a_table(table)),
-            None => Ok(()),
-        }
-    }
-
-    /// Runs the query that yields the changed rows, then replaces them in the table.
-    async fn apply_change(
-        &self,
-        change: &Change,
-        rows: LogicalPlan,
-        attempt: &Attempt,
-    ) -> Result<Planned> {
-        let name = TableReference::parse_str(&change.table);
-        let provider = self.shared.context.table_provider(name).await?;
-        let Some(table) = provider.downcast_ref::<MemTable>() else {
-            return Err(not_a_table(&change.table));
-        };
-        let schema = table.schema();
+        let schema = table.provider.schema();
         let assigned = change.assigned.as_deref().map(|names| positions(names, &schema));
-        let assigned = assigned.transpose()?.unwrap_or_default();
-        let rows = typed(rows, &schema, &assigned)?;
-        // Rows are counted through one partition. Nothing waits between taking them out and putting them back.
-        let mut partitions = locked(table).await;
-        let before: Vec<RecordBatch> =
-            partitions.iter_mut().flat_map(|batches| std::mem::take(&mut **batches)).collect();
-        let Some(first) = partitions.first_mut() else { return Err(not_a_table(&change.table)) };
-        **first = before.clone();
-        drop(partitions);
+        let assigned = assigned.transpose()?;
+        let rows = typed(rows, &schema, assigned.as_deref().unwrap_or_default())?;
         let changes = self.rows_in_order(&rows, attempt).await?;
         let changes = concat_batches(&Arc::new(rows.schema().as_arrow().clone()), &changes)
             .map_err(DataFusionError::from)?;
-        let changed_count = changes.num_rows() as u64;
+        let count = changes.num_rows();
+        let after = (count > 0).then(|| changed(&table.rows, &changes, assigned.as_deref()));
+        self.save_table(&table, after.transpose()?, Vec::new(), attempt).await?;
+        row_count(count as u64)
+    }
+
+    pub(super) fn check_not_view(&self, table: &str) -> Result<()> {
+        if self.is_view(&table.to_lowercase()) { Err(not_a_table(table)) } else { Ok(()) }
+    }
+
+    /// Takes the rows of a table that a statement is going to change.
+    pub(super) async fn load_table(
+        &self,
+        name: &str,
+        request: Request<'_>,
+        attempt: &Attempt,
+    ) -> Result<LoadedTable> {
+        self.check_not_view(name)?;
+        if name.starts_with('\'') {
+            return Err(not_a_table(name));
+        }
+        let (reference, name) = (TableReference::parse_str(name), name.to_string());
+        if let Some(table) = self.stored_table(&reference)? {
+            let provider = self.empty_copy(&table, request, attempt).await?;
+            let rows = self.read_stored(&table, attempt).await?;
+            return Ok(LoadedTable { name, provider, stored: Some(table), rows });
+        }
+        let provider = self.shared.context.table_provider(reference.clone()).await;
+        let provider = provider.map_err(|_| Error::undefined_table(reference.table()))?;
+        let table = provider.downcast_ref::<MemTable>().ok_or_else(|| not_a_table(&name))?;
+        // Rows are counted through one partition. Nothing waits between taking them out and
+        // putting them back.
         let mut partitions = locked(table).await;
+        let rows: Vec<RecordBatch> =
+            partitions.iter_mut().flat_map(|batches| std::mem::take(&mut **batches)).collect();
+        **partitions.first_mut().ok_or_else(|| not_a_table(&name))? = rows.clone();
+        drop(partitions);
+        Ok(LoadedTable { name, provider, stored: None, rows })
+    }
+
+    /// Replaces the loaded rows by `replaced`, if there is a change, and appends `added`.
+    pub(super) async fn save_table(
+        &self,
+        table: &LoadedTable,
+        replaced: Option<Vec<RecordBatch>>,
+        added: Vec<RecordBatch>,
+        attempt: &Attempt,
+    ) -> Result<()> {
+        if let Some(stored) = &table.stored {
+            let stream = |batches: Vec<RecordBatch>| futures::stream::iter(batches).map(Ok).boxed();
+            let rows = match replaced {
+                Some(replaced) => NewRows::All(stream([replaced, added].concat())),
+                None if added.is_empty() => return Ok(()),
+                None => NewRows::Appended(stream(added)),
+            };
+            return self.write_stored(stored, rows, attempt).await.map(drop);
+        }
+        let in_memory = table.provider.downcast_ref::<MemTable>();
+        let mut partitions = locked(in_memory.ok_or_else(|| not_a_table(&table.name))?).await;
         // The numbers are those of the rows that were there.
         let now: Vec<&RecordBatch> = partitions.iter().flat_map(|batches| batches.iter()).collect();
         let is_same = |(old, new): (&RecordBatch, &&RecordBatch)| {
             old.columns().iter().zip(new.columns()).all(|(old, new)| Arc::ptr_eq(old, new))
         };
-        if now.len() != before.len() || !before.iter().zip(&now).all(is_same) {
-            let message = format!("table {} was changed by a concurrent statement", change.table);
+        if now.len() != table.rows.len() || !table.rows.iter().zip(&now).all(is_same) {
+            let message = format!("table {} was changed by a concurrent statement", table.name);
             return Err(Error::data(message)
                 .with_code(ErrorCode::SerializationFailure)
                 .hint("this statement changed nothing; run it again"));
         }
         attempt.stop.gate.pass()?;
-        if let Some(first) = partitions.first_mut().filter(|_| changed_count > 0) {
-            **first = changed(&before, &changes, change.assigned.as_ref().map(|_| &assigned[..]))?;
+        if let Some(first) = partitions.first_mut() {
+            if let Some(replaced) = replaced {
+                **first = replaced;
+            }
+            first.extend(added);
         }
-        drop(partitions);
-        let counts: ArrayRef = Arc::new(UInt64Array::from(vec![changed_count]));
-        let batch =
-            RecordBatch::try_from_iter([("count", counts)]).map_err(DataFusionError::from)?;
-        Ok(Planned::from_batch(batch))
+        Ok(())
     }
+}
+
+/// The result of a statement that changed this many rows.
+pub(in crate::engine) fn row_count(count: u64) -> Result<Planned> {
+    let counts: ArrayRef = Arc::new(UInt64Array::from(vec![count]));
+    let batch = RecordBatch::try_from_iter([("count", counts)]).map_err(DataFusionError::from)?;
+    Ok(Planned::from_batch(batch))
+}
+
+pub(in crate::engine) fn check_not_null(field: &Field, column: &ArrayRef) -> Result<()> {
+    if field.is_nullable() || column.logical_null_count() == 0 {
+        return Ok(());
+    }
+    Err(Error::data(format!("NULL in column `{}` violates its NOT NULL constraint", field.name()))
+        .with_code(ErrorCode::NotNullViolation)
+        .hint("to replace NULL by another value: coalesce(x, 0)"))
 }
 
 /// Whether a table is one of the session's own.
@@ -132,7 +186,7 @@ pub(crate) fn not_a_table(name: &str) -> Error {
 }
 
 /// Where the columns stand that get new values.
-fn positions(names: &[String], schema: &SchemaRef) -> Result<Vec<usize>> {
+pub(super) fn positions(names: &[String], schema: &SchemaRef) -> Result<Vec<usize>> {
     let fields = || schema.fields().iter().map(|field| field.name().as_str());
     let position = |name: &String| {
         fields().position(|field| field.eq_ignore_ascii_case(name)).ok_or_else(|| {
@@ -170,7 +224,7 @@ fn typed(rows: LogicalPlan, schema: &SchemaRef, positions: &[usize]) -> Result<L
 }
 
 /// The rows of the table after the change: its first column has their numbers from 1, the others new values.
-fn changed(
+pub(super) fn changed(
     before: &[RecordBatch],
     changes: &RecordBatch,
     assigned: Option<&[usize]>,
@@ -210,17 +264,7 @@ fn changed(
         for (value, position) in assigned.iter().enumerate() {
             let arrays = [batch.column(*position).as_ref(), changes.column(value + 1).as_ref()];
             let column = interleave(&arrays, &sources)?;
-            let schema = batch.schema();
-            let field = schema.field(*position);
-            if !field.is_nullable() && column.null_count() > 0 {
-                let message =
-                    format!("NULL in column `{}` violates its NOT NULL constraint", field.name());
-                let hint = "to replace NULL by another value: coalesce(x, 0)";
-                return Err(Error::data(message)
-                    .with_code(ErrorCode::NotNullViolation)
-                    .hint(hint)
-                    .into());
-            }
+            check_not_null(batch.schema_ref().field(*position), &column)?;
             columns[*position] = column;
         }
         after.push(RecordBatch::try_new(batch.schema(), columns)?);

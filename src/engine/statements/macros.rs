@@ -10,6 +10,7 @@ use crate::engine::answer::Answer;
 use crate::engine::attempt::Attempt;
 use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
+use crate::engine::stored::IfExists;
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
 use crate::sql::{desugar, macros};
@@ -41,18 +42,30 @@ impl Session {
                 .with_code(ErrorCode::DuplicateObject)
                 .hint("use CREATE OR REPLACE MACRO"));
         }
+        let is_temporary = macros::is_variable(&key.0)
+            || matches!(sql, Some(SqlStatement::CreateMacro { temporary: true, .. }))
+            || matches!(sql, Some(SqlStatement::CreateFunction(function)) if function.temporary);
+        if self.has_catalog() && !is_temporary {
+            self.store_macro(&key, request.statement, IfExists::new(replaces, false), attempt)?;
+            return Ok(Planned::done());
+        }
         attempt.commit()?;
         self.shared.macros.lock().insert(key, definition);
         Ok(Planned::done())
     }
 
     pub(super) fn drops_macros(&self, drop: &DropFunction) -> bool {
-        let macros = self.shared.macros.lock();
-        dropped_names(drop).all(|name| macros.keys().any(|(known, _)| *known == name))
+        dropped_names(drop).all(|name| self.has_own_macro(&name) || self.has_stored_macro(&name))
+    }
+
+    fn has_own_macro(&self, name: &str) -> bool {
+        self.shared.macros.lock().keys().any(|(known, _)| known == name)
     }
 
     pub(super) fn drop_macros(&self, drop: &DropFunction, attempt: &Attempt) -> Result<Planned> {
-        attempt.commit()?;
+        let stored: Vec<String> =
+            dropped_names(drop).filter(|name| !self.has_own_macro(name)).collect();
+        self.drop_stored(&stored, true, attempt)?;
         self.shared
             .macros
             .lock()

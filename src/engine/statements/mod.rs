@@ -5,10 +5,11 @@
 mod alter;
 mod append_check;
 pub(crate) mod copy;
-mod dml;
+pub(super) mod dml;
 mod explain;
 mod insert;
 mod macros;
+mod merge;
 mod prepare;
 mod query;
 mod show;
@@ -39,6 +40,11 @@ impl Session {
         if let Some(action) = crate::sql::statement::prepare::action(&statement.parsed) {
             return self.plan_prepared(action, request, attempt).await;
         }
+        let sql = match &statement.parsed {
+            DfStatement::Statement(sql) => Some(sql.as_ref()),
+            _ => None,
+        };
+        let _table_lock = self.enter_catalog(sql, attempt).await?;
         if let Some((DfStatement::CopyTo(copy), may_replace)) =
             crate::sql::statement::copy::from_create_table(&statement.parsed)?
         {
@@ -58,13 +64,21 @@ impl Session {
             Some(SqlStatement::Insert(insert)) if self.targets_files(insert) => {
                 self.plan_insert(insert, request, attempt).await
             }
+            Some(SqlStatement::Insert(insert))
+                if let Some(table) = self.stored_target(insert)? =>
+            {
+                self.insert_stored(insert.clone(), &table, request, attempt).await
+            }
+            Some(SqlStatement::Merge(_)) => {
+                Box::pin(self.plan_merge(parsed, request, attempt)).await
+            }
             Some(SqlStatement::Delete(_) | SqlStatement::Update(_) | SqlStatement::Truncate(_)) => {
                 self.plan_change(parsed, request, attempt).await
             }
             Some(SqlStatement::AlterTable(_)) => {
                 self.plan_alter_table(parsed, request, attempt).await
             }
-            Some(SqlStatement::CreateView(_)) => self.create_view(parsed, attempt).await,
+            Some(SqlStatement::CreateView(_)) => self.create_view(parsed, request, attempt).await,
             Some(SqlStatement::Drop { object_type, names, if_exists, .. })
                 if self.drops_views(object_type, names) =>
             {
@@ -86,6 +100,6 @@ impl Session {
 
     /// Gives unquoted table names the case of the tables that they refer to.
     fn resolve_table_case(&self, statement: &mut DfStatement) {
-        identifiers::resolve_table_case(statement, &self.table_names());
+        identifiers::resolve_table_case(statement, &self.known_table_names());
     }
 }

@@ -4,10 +4,11 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::Schema;
+use datafusion::common::TableReference;
 use datafusion::logical_expr::{DdlStatement, LogicalPlan, Statement as LogicalStatement};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+use datafusion::sql::sqlparser::ast::{ColumnDef, ObjectType, Query, Statement as SqlStatement};
 
 use super::dml::{is_in_memory, scan_of};
 use crate::common::error::{Error, ErrorCode, Result};
@@ -23,6 +24,13 @@ use crate::optimizer::logical::tie_break;
 use crate::optimizer::logical::tie_break::Ties;
 use crate::sql::binder::identifiers;
 
+/// What the plan of a CREATE TABLE does not say.
+#[derive(Debug, Default)]
+struct NewTable {
+    is_temporary: bool,
+    columns: Vec<ColumnDef>,
+}
+
 impl Session {
     pub(super) async fn plan_with_datafusion(
         &self,
@@ -30,11 +38,38 @@ impl Session {
         request: Request<'_>,
         attempt: &mut Attempt,
     ) -> Result<Planned> {
+        // Desugaring removes TEMP, and rewrites the defaults.
+        let create = match identifiers::sql_of(&statement) {
+            Some(SqlStatement::CreateTable(table)) => {
+                Some(NewTable { is_temporary: table.temporary, columns: table.columns.clone() })
+            }
+            Some(SqlStatement::Query(query)) => selects_into(query),
+            _ => None,
+        };
+        if let Some(SqlStatement::Drop { object_type: ObjectType::Table, names, .. }) =
+            identifiers::sql_of(&statement)
+            && let [name] = &names[..]
+            && let name = TableReference::parse_str(&name.to_string())
+            && self.is_stored(&name)
+        {
+            // Planning would open the table, which must not be needed to drop a damaged one.
+            self.drop_stored(&[name.table().to_lowercase()], false, attempt)?;
+            return Ok(Planned::done());
+        }
         let bound = self.bind_statement(statement, request, attempt).await?;
-        self.plan_bound(bound, attempt).await
+        self.plan_command_or_query(bound, create.unwrap_or_default(), attempt).await
     }
 
     pub(super) async fn plan_bound(&self, bound: Bound<'_>, attempt: &Attempt) -> Result<Planned> {
+        self.plan_command_or_query(bound, NewTable::default(), attempt).await
+    }
+
+    async fn plan_command_or_query(
+        &self,
+        bound: Bound<'_>,
+        new_table: NewTable,
+        attempt: &Attempt,
+    ) -> Result<Planned> {
         let Bound { statement, headers, keeps_order, tables: _tables, timer } = bound;
         let has_query = !matches!(identifiers::sql_of(&statement),
             Some(SqlStatement::CreateTable(table)) if table.query.is_none());
@@ -44,7 +79,18 @@ impl Session {
                 let query = tie_break::break_ties(query, attempt.ties)?;
                 Ok(Planned::from_plan(self.runnable(&query, keeps_order, attempt).await?, headers))
             }
-            command => {
+            LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create))
+                if self.has_catalog() && !new_table.is_temporary =>
+            {
+                self.create_stored_table(&create, &new_table.columns, keeps_order, attempt).await
+            }
+            mut command => {
+                if let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = &mut command
+                    && self.is_stored(&create.name)
+                {
+                    // A temporary table hides the stored one, which DataFusion cannot remove.
+                    (create.or_replace, create.if_not_exists) = (true, false);
+                }
                 check_setting(&command)?;
                 let command =
                     self.materialize_input(command, has_query, keeps_order, attempt).await?;
@@ -99,6 +145,12 @@ impl Session {
             Arc::new(scan_of(&schema, &if is_insertion { vec![parts.concat()] } else { parts })?);
         Ok(logical)
     }
+}
+
+/// The table of `SELECT ... INTO`.
+fn selects_into(query: &Query) -> Option<NewTable> {
+    let into = query.body.as_select()?.into.as_ref()?;
+    Some(NewTable { is_temporary: into.temporary, columns: Vec::new() })
 }
 
 /// Resource limits are set by whoever starts the process, never by a statement.

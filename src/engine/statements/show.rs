@@ -17,7 +17,7 @@ use datafusion::sql::sqlparser::ast::DescribeAlias;
 
 impl Session {
     pub(super) fn show_tables(&self) -> Result<Planned> {
-        let mut names = self.table_names();
+        let mut names = self.known_table_names();
         // The shell's name for the last result.
         names.retain(|name| name != "_");
         Planned::from_strings([("name", names)])
@@ -43,8 +43,10 @@ impl Session {
     fn show_as_describe(&self, statement: &SqlStatement) -> Option<DfStatement> {
         let SqlStatement::ShowVariable { variable } = statement else { return None };
         let [name] = &variable[..] else { return None };
-        let table =
-            self.table_names().into_iter().find(|table| table.eq_ignore_ascii_case(&name.value))?;
+        let table = self
+            .known_table_names()
+            .into_iter()
+            .find(|table| table.eq_ignore_ascii_case(&name.value))?;
         Some(build::statement(SqlStatement::ExplainTable {
             describe_alias: DescribeAlias::Describe,
             hive_format: None,
@@ -54,15 +56,20 @@ impl Session {
     }
 
     /// The statement that creates a view or a table like the one with this lower-case name.
-    async fn definition(&self, key: &str) -> Result<Option<String>> {
+    pub(in crate::engine) async fn definition(&self, key: &str) -> Result<Option<String>> {
+        if let Some(definition) = self.stored_definition(key)? {
+            return Ok(Some(definition));
+        }
         let quoted = |name: &str| match parser::is_plain_name(name) {
             true => name.to_string(),
             false => build::name(name).to_string(),
         };
-        if let Some(query) = self.view(key) {
-            return Ok(Some(format!("CREATE VIEW {} AS {query}", quoted(key))));
+        if let Some(view) = self.view_definition(key) {
+            let kind = if view.is_materialized { "MATERIALIZED VIEW" } else { "VIEW" };
+            return Ok(Some(format!("CREATE {kind} {} AS {}", quoted(key), view.query)));
         }
-        let Some(table) = self.table_names().into_iter().find(|table| table.to_lowercase() == key)
+        let Some(table) =
+            self.known_table_names().into_iter().find(|table| table.to_lowercase() == key)
         else {
             return Ok(None);
         };

@@ -18,25 +18,35 @@ use crate::engine::params::Params;
 use crate::engine::planner::{Bound, Planned, Request};
 use crate::engine::session::{Session, View};
 use crate::engine::statement::Statement;
+use crate::engine::stored::IfExists;
 use crate::optimizer::logical::tie_break;
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
 use crate::sql::binder::identifiers::view_key;
 use crate::sql::desugar;
+use crate::storage::catalog::Kind;
 
 impl Session {
     pub(super) async fn create_view(
         &self,
         mut statement: DfStatement,
+        request: Request<'_>,
         attempt: &mut Attempt,
     ) -> Result<Planned> {
         let _timer = attempt.clock.run();
+        // A catalog keeps the calls of macros, and the case of table names as they were written.
+        let definition = match &request.statement.parsed {
+            DfStatement::CreateExternalTable(_) => statement.clone(),
+            written => written.clone(),
+        };
         self.expand(&mut statement, attempt)?;
         let Some(SqlStatement::CreateView(view)) = identifiers::sql_of(&statement) else {
             return Err(Error::internal("expected CREATE VIEW"));
         };
         let name = view_key(&view.name);
-        let exists = self.view(&name).is_some();
+        let is_stored = self.has_catalog() && !view.temporary;
+        let exists = self.shared.views.lock().contains_key(&name)
+            || is_stored && self.stored_kind(&name) == Some(Kind::View);
         if exists && !view.or_replace && !view.if_not_exists {
             return Err(Error::sql(format!("view `{name}` already exists"))
                 .with_code(ErrorCode::DuplicateObject)
@@ -51,6 +61,11 @@ impl Session {
         // The view must be valid when it is created.
         let check = Statement::new(build::statement(query.clone()), "".into());
         Box::pin(self.check_view(&check, attempt)).await?;
+        if is_stored {
+            let if_exists = IfExists::new(view.or_replace, view.if_not_exists);
+            self.store_view(&name, &definition, request.statement, if_exists, attempt)?;
+            return Ok(Planned::done());
+        }
         attempt.commit()?;
         if !keeps_existing {
             self.shared
@@ -81,7 +96,7 @@ impl Session {
     }
 
     pub(super) fn drops_views(&self, object_type: &ObjectType, names: &[ObjectName]) -> bool {
-        let is_view = |name| self.view(&view_key(name)).is_some();
+        let is_view = |name| self.is_view(&view_key(name));
         *object_type == ObjectType::View
             || *object_type == ObjectType::Table && names.iter().all(is_view)
     }
@@ -93,13 +108,20 @@ impl Session {
         attempt: &Attempt,
     ) -> Result<Planned> {
         let names: Vec<String> = names.iter().map(view_key).collect();
-        if let Some(missing) = names.iter().find(|name| !if_exists && self.view(name).is_none()) {
+        if let Some(missing) = names.iter().find(|name| !if_exists && !self.is_view(name)) {
             return Err(Error::sql(format!("view `{missing}` does not exist"))
                 .with_code(ErrorCode::UndefinedTable));
         }
-        attempt.commit()?;
+        let is_stored = |name: &&String| self.stored_kind(name) == Some(Kind::View);
+        let stored: Vec<String> = names.iter().filter(is_stored).cloned().collect();
+        self.drop_stored(&stored, false, attempt)?;
         self.shared.views.lock().retain(|name, _| !names.contains(name));
         Ok(Planned::done())
+    }
+
+    /// Whether a view has this lower-case name, even if its definition is invalid.
+    pub(super) fn is_view(&self, name: &str) -> bool {
+        self.relation_kind(name) == Some(Kind::View)
     }
 }
 

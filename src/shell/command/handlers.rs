@@ -340,6 +340,17 @@ impl Shell<'_> {
         STAY
     }
 
+    pub(super) fn open(&self, path: &str) -> Done {
+        if !path.is_empty() {
+            return self.session.open_catalog(self.path(path)).and(STAY);
+        }
+        match self.session.catalog_directory() {
+            Some(directory) => println!("{}", escape_control(&directory.to_string_lossy(), &[])),
+            None => println!("no catalog is open; to open or create one: .open DIR"),
+        }
+        STAY
+    }
+
     /// A path as it was typed; `~` is the home folder.
     fn path(&self, text: &str) -> PathBuf {
         let path = unquoted(text);

@@ -231,6 +231,12 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 "Show all settings, or show or change one",
                 |shell, words| shell.set(words),
             ),
+            command(
+                ".open",
+                "[DIR]",
+                "Keep views, macros and tables in a catalog directory, or show the open one",
+                |shell, path| shell.open(path),
+            ),
             command(".cd", "DIR", "Change the working directory", |shell, path| shell.cd(path)),
             command(".keys", "[emacs|vi]", "Show or set the key bindings", |shell, name| {
                 shell.keys(name)
@@ -349,9 +355,9 @@ pub(super) fn holds_one(path: &Path) -> bool {
 fn unknown(name: &str) -> Error {
     let error =
         Error::usage(format!("unknown command `{name}`")).with_code(ErrorCode::UndefinedObject);
-    if [".open", ".save", ".backup", ".dump"].contains(&name) {
+    if [".save", ".backup", ".dump"].contains(&name) {
         return error
-            .hint("swath has no database file; read and write files directly: FROM 'sales.parquet', COPY sales TO 'sales.parquet'");
+            .hint("swath has no database file; keep tables in a catalog with .open DIR, or write files: COPY sales TO 'sales.parquet'");
     }
     match nearest(name, names()) {
         Some(nearest) => error.hint(format!("did you mean {nearest}?")),

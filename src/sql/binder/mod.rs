@@ -2,5 +2,6 @@
 
 pub(crate) mod ambiguous_columns;
 pub(crate) mod identifiers;
+pub(crate) mod locations;
 pub(crate) mod result_names;
 pub(crate) mod tables;

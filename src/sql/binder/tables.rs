@@ -109,6 +109,12 @@ impl Purpose {
     }
 }
 
+/// Whether the first argument of the table function with this lower-case name is a location.
+pub(super) fn takes_locations(function: &str) -> bool {
+    Purpose::of_function(function).is_some_and(|purpose| purpose != Purpose::Answer)
+        || ReadOptions::for_function(function).is_some()
+}
+
 /// What binding needs to know.
 pub(crate) struct Context<'a> {
     /// Whether a table or view of that name exists.

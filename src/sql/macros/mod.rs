@@ -23,7 +23,7 @@ use super::ast::build;
 use arguments::substitute_args;
 pub(crate) use date_parts::canonical_date_part;
 pub(crate) use expand::expand;
-pub(crate) use variables::{computed_value, variable, variable_value};
+pub(crate) use variables::{computed_value, is_variable, variable, variable_value};
 
 /// The parameters and the body of a macro.
 #[derive(Debug, Clone)]

@@ -65,7 +65,7 @@ pub(crate) fn computed_value(statement: &mut Statement) -> Option<&mut Expr> {
 }
 
 /// Whether the macro with this name holds a variable.
-pub(super) fn is_variable(macro_name: &str) -> bool {
+pub(crate) fn is_variable(macro_name: &str) -> bool {
     macro_name.starts_with(PREFIX)
 }
 

@@ -6,6 +6,7 @@
 
 pub(crate) mod dialect;
 mod errors;
+mod split;
 pub(crate) mod token_rewrite;
 
 use std::ops::ControlFlow;
@@ -27,6 +28,7 @@ use crate::common::error::{Detail, Error, ErrorCode, Result};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::visit_relations_mut;
 use dialect::SwathDialect;
+pub(crate) use split::split_statements;
 use token_rewrite::rewrite_tokens;
 
 /// Walking the deepest tree that is let through needs less stack than this.

@@ -13,9 +13,9 @@ use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use datafusion::sql::sqlparser::ast::{
     AlterColumnOperation, AlterTableOperation, AssignmentTarget, Delete, Distinct,
-    ExcludeSelectItem, Expr, FromTable, Function, Ident, IdentWithAlias, ObjectName, Query,
+    ExcludeSelectItem, Expr, FromTable, Function, Ident, IdentWithAlias, Insert, ObjectName, Query,
     RenameSelectItem, RenameTableNameKind, ReplaceSelectElement, ReplaceSelectItem, SelectItem,
-    Statement, TableFactor, TableWithJoins, Update, UpdateTableFromKind, Value,
+    Statement, TableFactor, TableObject, TableWithJoins, Update, UpdateTableFromKind, Value,
     WildcardAdditionalOptions, WindowSpec, WindowType,
 };
 
@@ -50,10 +50,33 @@ pub(crate) fn as_query(statement: &mut DfStatement) -> Result<Option<Change>> {
             }
             _ => return Err(unsupported_form("TRUNCATE")),
         },
+        // Only EXPLAIN asks for this: a MERGE runs as several queries.
+        Statement::Merge(_) => {
+            return Err(Error::unsupported("EXPLAIN MERGE").hint("explain its source query"));
+        }
         _ => return Ok(None),
     };
     *statement = build::statement(query);
     Ok(Some(change))
+}
+
+/// The table that a statement creates, changes or drops.
+pub(crate) fn written_table(statement: &Statement) -> Option<&ObjectName> {
+    match statement {
+        Statement::AlterTable(alter) => Some(&alter.name),
+        Statement::CreateTable(table) => Some(&table.name),
+        Statement::Delete(delete) => {
+            let (FromTable::WithFromKeyword(tables) | FromTable::WithoutKeyword(tables)) =
+                &delete.from;
+            Some(target_table(tables.first()?, "DELETE").ok()?.0)
+        }
+        Statement::Drop { names, .. } => names.first(),
+        Statement::Insert(Insert { table: TableObject::TableName(name), .. }) => Some(name),
+        Statement::Merge(merge) => super::merge::target_name(merge),
+        Statement::Truncate(truncate) => Some(&truncate.table_names.first()?.name),
+        Statement::Update(update) => Some(target_table(&update.table, "UPDATE").ok()?.0),
+        _ => None,
+    }
 }
 
 /// The old and the new name, if the statement only gives a table another one.

@@ -4,5 +4,6 @@
 pub(crate) mod copy;
 pub(crate) mod dml;
 pub(crate) mod external_table;
+pub(crate) mod merge;
 pub(crate) mod prepare;
 pub(crate) mod summarize;

@@ -29,6 +29,7 @@
 mod clause;
 mod cursor;
 mod expr;
+mod merge;
 mod pivot;
 mod statement;
 
@@ -237,6 +238,7 @@ impl TokenRewriter<'_> {
         }
         let next = self
             .rewrite_token(at)
+            .or_else(|| self.rewrite_merge(at, start, end))
             .or_else(|| self.rewrite_in_list(at, start, end))
             .or_else(|| self.rewrite_statement(at, start, end))
             .or_else(|| self.rewrite_comprehension(at, end))

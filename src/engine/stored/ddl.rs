@@ -1,0 +1,274 @@
+//! CREATE, DROP and RENAME of the objects of a catalog.
+//!
+//! Whether a name is taken is decided inside the commit, so two processes cannot both create it.
+
+use std::sync::Arc;
+
+use datafusion::common::TableReference;
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+
+use super::definitions::{Definitions, Entry, Object, base_line};
+use super::schema::Snapshot;
+use super::table::{StoredTable, format_table};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::engine::attempt::Attempt;
+use crate::engine::session::Session;
+use crate::engine::statement::Statement;
+use crate::sql::ast::build;
+use crate::sql::binder::identifiers;
+use crate::sql::binder::locations::anchor_locations;
+use crate::storage::catalog::{Change, FileId, Files, Kind, Store, with_data_files};
+
+/// What CREATE does if the name is taken.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::engine) enum IfExists {
+    Fail,
+    Keep,
+    Replace,
+}
+
+impl IfExists {
+    pub(in crate::engine) fn new(or_replace: bool, if_not_exists: bool) -> Self {
+        match (or_replace, if_not_exists) {
+            (_, true) => IfExists::Keep,
+            (true, false) => IfExists::Replace,
+            (false, false) => IfExists::Fail,
+        }
+    }
+
+    /// Whether to create an object, given the kind of the one that has its name.
+    pub(super) fn creates(self, kind: Kind, name: &str, existing: Option<Kind>) -> Result<bool> {
+        let Some(existing) = existing else { return Ok(true) };
+        let keyword = existing.name().to_uppercase();
+        let hint = match self {
+            IfExists::Keep => return Ok(false),
+            IfExists::Replace if existing == kind => return Ok(true),
+            _ if existing == kind => format!("use CREATE OR REPLACE {keyword}"),
+            _ => format!("choose another name, or DROP {keyword} {name} first"),
+        };
+        Err(Error::sql(format!("{} `{name}` already exists", existing.name()))
+            .with_code(ErrorCode::DuplicateObject)
+            .hint(hint))
+    }
+}
+
+impl Definitions {
+    /// The changes that create a table or a view.
+    pub(super) fn create_relation(
+        &self,
+        kind: Kind,
+        name: &str,
+        text: String,
+        if_exists: IfExists,
+    ) -> Result<Vec<Change>> {
+        let key = name.to_lowercase();
+        let existing = self.relations.get(&key).map(|entry| entry.file.kind);
+        if !if_exists.creates(kind, name, existing)? {
+            return Ok(Vec::new());
+        }
+        Ok(replace(self.files_of(&key, false), kind, name, text, &self.files))
+    }
+
+    /// The file of a table, unless the table has changed since a statement read it. Writers take
+    /// turns, so only an edit of the file or a statement without the lock can cause that.
+    pub(super) fn unchanged(&self, table: &StoredTable) -> Result<FileId> {
+        match self.relations.get(&table.name.to_lowercase()) {
+            Some(Entry { file, object: Ok(Object::Table(now)), .. })
+                if now.definition == table.definition && now.files == table.files =>
+            {
+                Ok(file.clone())
+            }
+            _ => {
+                let message = format!("table {} was changed by a concurrent statement", table.name);
+                Err(Error::data(message)
+                    .with_code(ErrorCode::SerializationFailure)
+                    .hint("this statement changed nothing; run it again")
+                    .transient())
+            }
+        }
+    }
+}
+
+/// Writes a definition in the place of the old ones.
+fn replace<'a>(
+    old: impl Iterator<Item = &'a FileId>,
+    kind: Kind,
+    name: &str,
+    text: String,
+    files: &Files,
+) -> Vec<Change> {
+    let mut changes: Vec<Change> = old.map(delete).collect();
+    match changes.iter_mut().find(|change| change.file.kind == kind) {
+        Some(change) => change.text = Some(text),
+        None => changes.push(Change { file: FileId::unused(kind, name, files), text: Some(text) }),
+    }
+    changes
+}
+
+fn delete(file: &FileId) -> Change {
+    Change { file: file.clone(), text: None }
+}
+
+/// The name under which a catalog stores a table.
+pub(super) fn stored_name(name: &TableReference) -> Result<&str> {
+    match super::is_in_default_schema(name) {
+        true => Ok(name.table()),
+        false => Err(Error::unsupported("a schema in a catalog")
+            .hint(format!("use the name {} without a schema", name.table()))),
+    }
+}
+
+/// What a later process would load from this text.
+pub(super) fn reload(kind: Kind, text: &str, store: &Store) -> Option<Object> {
+    let file = FileId { kind, stem: String::new() };
+    Entry::load(&file, &Ok(text.into()), store).object.ok()
+}
+
+pub(super) fn not_storable(kind: Kind) -> Error {
+    let keyword = kind.name().to_uppercase();
+    Error::unsupported(format!("storing this {} in a catalog", kind.name()))
+        .hint(format!("to keep it for this session only, use CREATE TEMP {keyword}"))
+}
+
+impl Session {
+    pub(super) fn open_snapshot(&self) -> Result<Arc<Snapshot>> {
+        self.snapshot().ok_or_else(|| Error::internal("no catalog is open"))
+    }
+
+    /// The kind of the table or view with this lower-case name, stored or not.
+    pub(in crate::engine) fn relation_kind(&self, key: &str) -> Option<Kind> {
+        if self.shared.views.lock().contains_key(key) {
+            return Some(Kind::View);
+        }
+        self.shared.schema.own_name(key).map(|_| Kind::Table).or_else(|| self.stored_kind(key))
+    }
+
+    /// Stores a view. `definition` is its statement before macros were expanded.
+    pub(in crate::engine) fn store_view(
+        &self,
+        key: &str,
+        definition: &DfStatement,
+        statement: &Statement,
+        if_exists: IfExists,
+        attempt: &Attempt,
+    ) -> Result<()> {
+        if !if_exists.creates(Kind::View, key, self.relation_kind(key))? {
+            return Ok(());
+        }
+        let catalog = &self.open_snapshot()?.catalog;
+        let text = self.definition_text(Kind::View, definition, statement, &catalog.store)?;
+        catalog
+            .commit(None, attempt, |now| now.create_relation(Kind::View, key, text, if_exists))?;
+        self.drop_own_relation(key)
+    }
+
+    pub(in crate::engine) fn store_macro(
+        &self,
+        key: &(String, usize),
+        statement: &Statement,
+        if_exists: IfExists,
+        attempt: &Attempt,
+    ) -> Result<()> {
+        let catalog = &self.open_snapshot()?.catalog;
+        let text =
+            self.definition_text(Kind::Macro, &statement.parsed, statement, &catalog.store)?;
+        catalog.commit(None, attempt, |now| {
+            let broken = now.broken_macros.iter().filter(|entry| entry.name == key.0);
+            let old: Vec<&FileId> =
+                now.macro_files.get(key).into_iter().chain(broken.map(|it| &it.file)).collect();
+            if_exists.creates(Kind::Macro, &key.0, old.first().map(|file| file.kind))?;
+            Ok(replace(old.into_iter(), Kind::Macro, &key.0, text, &now.files))
+        })?;
+        self.shared.macros.lock().remove(key);
+        Ok(())
+    }
+
+    /// The file of a view or macro: as the user wrote it if possible, and otherwise as it prints.
+    fn definition_text(
+        &self,
+        kind: Kind,
+        definition: &DfStatement,
+        statement: &Statement,
+        store: &Store,
+    ) -> Result<String> {
+        let sql = identifiers::sql_of(definition).ok_or_else(|| not_storable(kind))?;
+        // The argument of a macro may become a location.
+        let mut expanded = build::statement(sql.clone());
+        self.expand(&mut expanded, &Attempt::default())?;
+        let has_relative_locations = identifiers::sql_of_mut(&mut expanded).is_some_and(|sql| {
+            anchor_locations(sql, store.directory(), &|name| self.is_relation(name))
+        });
+        let header = match has_relative_locations {
+            true => base_line(store.directory())?,
+            false => String::new(),
+        };
+        let candidates = statement.source.iter().map(ToString::to_string).chain([sql.to_string()]);
+        let means_the_same = |text: &String| {
+            matches!(reload(kind, text, store),
+                Some(Object::View(stored) | Object::Macro(stored)) if stored.statement == *sql)
+        };
+        let mut texts = candidates.map(|text| format!("{header}{text};\n"));
+        texts.find(means_the_same).ok_or_else(|| not_storable(kind))
+    }
+
+    /// Deletes the tables and views, or the macros, with these lower-case names.
+    pub(in crate::engine) fn drop_stored(
+        &self,
+        keys: &[String],
+        are_macros: bool,
+        attempt: &Attempt,
+    ) -> Result<()> {
+        if keys.is_empty() {
+            return attempt.commit();
+        }
+        self.open_snapshot()?.catalog.commit(None, attempt, |now| {
+            Ok(keys.iter().flat_map(|key| now.files_of(key, are_macros)).map(delete).collect())
+        })
+    }
+
+    pub(in crate::engine) fn rename_stored(
+        &self,
+        table: &StoredTable,
+        name: &TableReference,
+        attempt: &Attempt,
+    ) -> Result<()> {
+        let name = stored_name(name)?;
+        let definition = format_table(name, table.schema()?.as_ref(), &table.columns)?;
+        let text = with_data_files(&definition, &table.files);
+        self.open_snapshot()?.catalog.commit(None, attempt, |now| {
+            let old = now.unchanged(table)?;
+            if name.to_lowercase() == table.name.to_lowercase() {
+                return Ok(vec![Change { file: old, text: Some(text) }]);
+            }
+            let mut changes = now.create_relation(Kind::Table, name, text, IfExists::Fail)?;
+            changes.push(delete(&old));
+            Ok(changes)
+        })
+    }
+
+    /// The statement in the file of the stored table or view with this lower-case name.
+    pub(in crate::engine) fn stored_definition(&self, key: &str) -> Result<Option<String>> {
+        let snapshot = self.snapshot().filter(|_| self.stored_kind(key).is_some());
+        let Some(now) = snapshot.as_ref().map(|snapshot| &snapshot.definitions) else {
+            return Ok(None);
+        };
+        let Some(entry) = now.relations.get(key) else { return Ok(None) };
+        entry.object.clone()?;
+        let text = now.files.get(&entry.file).and_then(|text| text.as_deref().ok());
+        let statements = crate::sql::parser::split_statements(text.unwrap_or_default());
+        Ok(statements.first().map(ToString::to_string))
+    }
+}
+
+/// Whether a catalog would store the text of a statement.
+pub(in crate::engine) fn is_definition(statement: &DfStatement) -> bool {
+    matches!(
+        identifiers::sql_of(statement),
+        Some(
+            SqlStatement::CreateView(_)
+                | SqlStatement::CreateMacro { .. }
+                | SqlStatement::CreateFunction(_)
+        )
+    )
+}

@@ -1,0 +1,196 @@
+//! The definitions of a catalog at one moment, parsed from its files.
+//!
+//! Invariant: loading only parses. A file that is not exactly one definition of its kind is an
+//! error when its object is used, and affects no other object.
+
+use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
+
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+
+use super::table::StoredTable;
+use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::sql::binder::identifiers::view_key;
+use crate::sql::binder::locations::anchor_locations;
+use crate::sql::macros::{self, Macros};
+use crate::sql::{parser, unsupported};
+use crate::storage::catalog::{FileId, Files, Kind, Store, Text};
+
+/// Begins the line that says where relative locations start, relative to the catalog.
+const BASE_LINE: &str = "-- base directory: ";
+
+/// A view or a macro, as it was written.
+#[derive(Debug)]
+pub(in crate::engine) struct StoredSql {
+    pub(super) statement: SqlStatement,
+    /// Where its relative locations start.
+    pub(super) base: PathBuf,
+}
+
+#[derive(Debug, Clone)]
+pub(super) enum Object {
+    Macro(Arc<StoredSql>),
+    Table(Arc<StoredTable>),
+    View(Arc<StoredSql>),
+}
+
+/// One definition file.
+#[derive(Debug, Clone)]
+pub(super) struct Entry {
+    pub(super) file: FileId,
+    /// In lower case, except for a table.
+    pub(super) name: String,
+    pub(super) object: Result<Object>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Definitions {
+    pub(super) files: Files,
+    entries: BTreeMap<FileId, Entry>,
+    /// Tables and views by lower-case name.
+    pub(super) relations: BTreeMap<String, Entry>,
+    pub(super) macros: Macros,
+    pub(super) macro_files: BTreeMap<(String, usize), FileId>,
+    pub(super) broken_macros: Vec<Entry>,
+}
+
+impl Definitions {
+    /// Parses the files that differ from those of `self`.
+    pub(super) fn updated(&self, files: &Files, store: &Store) -> Self {
+        let mut new = Definitions { files: files.clone(), ..Definitions::default() };
+        for (file, text) in files {
+            let known = self.entries.get(file).filter(|_| self.files.get(file) == Some(text));
+            let entry = known.cloned().unwrap_or_else(|| Entry::load(file, text, store));
+            new.entries.insert(file.clone(), entry);
+        }
+        let entries = new.entries.values().cloned();
+        let (macros, relations): (Vec<Entry>, Vec<Entry>) =
+            entries.partition(|entry| entry.file.kind == Kind::Macro);
+        for mut entry in relations {
+            let key = entry.name.to_lowercase();
+            if let Some(other) = new.relations.get(&key) {
+                entry.object = Err(defined_twice(&entry, &other.file, store));
+            }
+            new.relations.insert(key, entry);
+        }
+        macros.into_iter().for_each(|entry| new.add_macro(entry, store));
+        new
+    }
+
+    fn add_macro(&mut self, mut entry: Entry, store: &Store) {
+        if let Ok(Object::Macro(stored)) = &entry.object {
+            let mut statement = stored.statement.clone();
+            let is_table = |name: &str| self.relations.contains_key(&name.to_lowercase());
+            anchor_locations(&mut statement, &stored.base, &is_table);
+            let Some((key, defined)) = macros::define_macro(&statement) else { return };
+            let Some(other) = self.macro_files.get(&key) else {
+                self.macro_files.insert(key.clone(), entry.file);
+                self.macros.insert(key, defined);
+                return;
+            };
+            entry.object = Err(defined_twice(&entry, other, store));
+            self.macros.remove(&key);
+        }
+        self.broken_macros.push(entry);
+    }
+
+    /// The files that define an object, or all overloads of a macro, by lower-case name.
+    pub(super) fn files_of(&self, key: &str, is_macro: bool) -> impl Iterator<Item = &FileId> {
+        let is_wanted = move |entry: &&Entry| {
+            (entry.file.kind == Kind::Macro) == is_macro && entry.name.to_lowercase() == key
+        };
+        self.entries.values().filter(is_wanted).map(|entry| &entry.file)
+    }
+}
+
+impl Entry {
+    pub(super) fn load(file: &FileId, text: &Text, store: &Store) -> Self {
+        let parsed = match text {
+            Ok(text) => parser::with_stack(|| parse(file.kind, text, store.directory())),
+            Err(cause) => Err(Error::data(cause)),
+        };
+        match parsed {
+            Ok((name, object)) => Entry { file: file.clone(), name, object: Ok(object) },
+            Err(cause) => {
+                let name = file.likely_name();
+                let object = Err(invalid_definition(file, &name, cause.message(), store));
+                Entry { file: file.clone(), name, object }
+            }
+        }
+    }
+}
+
+pub(super) fn invalid_definition(file: &FileId, name: &str, cause: &str, store: &Store) -> Error {
+    Error::data(format!("the definition of {} `{name}` is invalid: {cause}", file.kind.name()))
+        .with_code(ErrorCode::BadFileFormat)
+        .at(Place::file(store.definition_path(file).display().to_string()))
+        .hint("fix or delete the file")
+}
+
+fn defined_twice(entry: &Entry, other: &FileId, store: &Store) -> Error {
+    let cause = format!("{} defines the same name", store.definition_path(other).display());
+    invalid_definition(&entry.file, &entry.name, &cause, store)
+}
+
+fn parse(kind: Kind, text: &str, catalog: &Path) -> Result<(String, Object)> {
+    let unexpected = || {
+        Error::data(format!("expected exactly one CREATE {} statement", kind.name().to_uppercase()))
+    };
+    let mut statements = parser::parse(text)?;
+    let Some(parsed) = statements.pop().filter(|last| statements.is_empty() && !last.summarize)
+    else {
+        return Err(unexpected());
+    };
+    unsupported::check(&parsed.statement)?;
+    let DfStatement::Statement(statement) = parsed.statement else { return Err(unexpected()) };
+    let stored = |statement| Arc::new(StoredSql { statement, base: base_directory(text, catalog) });
+    match (kind, *statement) {
+        (Kind::Table, SqlStatement::CreateTable(table)) => {
+            let table = StoredTable::new(table, text)?;
+            Ok((table.name.clone(), Object::Table(Arc::new(table))))
+        }
+        (Kind::View, SqlStatement::CreateView(view)) => {
+            Ok((view_key(&view.name), Object::View(stored(SqlStatement::CreateView(view)))))
+        }
+        (Kind::Macro, statement) => match macros::define_macro(&statement) {
+            Some(((name, _), _)) if !macros::is_variable(&name) => {
+                Ok((name, Object::Macro(stored(statement))))
+            }
+            _ => Err(unexpected()),
+        },
+        _ => Err(unexpected()),
+    }
+}
+
+fn base_directory(text: &str, catalog: &Path) -> PathBuf {
+    let mut comments = text.lines().take_while(|line| line.is_empty() || line.starts_with("--"));
+    let relative = comments.find_map(|line| line.strip_prefix(BASE_LINE)).unwrap_or_default();
+    let mut base = catalog.to_path_buf();
+    for component in Path::new(relative).components() {
+        match component {
+            Component::ParentDir => _ = base.pop(),
+            Component::CurDir => {}
+            other => base.push(other),
+        }
+    }
+    base
+}
+
+/// The line that leads from the catalog to the working directory.
+pub(super) fn base_line(catalog: &Path) -> Result<String> {
+    let here = std::env::current_dir()
+        .and_then(std::fs::canonicalize)
+        .map_err(|error| Error::io("find the working directory", ".", &error))?;
+    let pairs = catalog.components().zip(here.components());
+    let shared_count = pairs.take_while(|(one, other)| one == other).count();
+    let up = catalog.components().skip(shared_count).map(|_| Component::ParentDir);
+    let relative: PathBuf = up.chain(here.components().skip(shared_count)).collect();
+    match relative.to_str().filter(|text| !text.contains(char::is_control)) {
+        Some("") => Ok(String::new()),
+        Some(text) => Ok(format!("{BASE_LINE}{text}\n")),
+        None => Err(Error::usage("the name of the working directory cannot be stored as text")
+            .hint("use absolute locations")),
+    }
+}

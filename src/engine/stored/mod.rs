@@ -1,0 +1,320 @@
+//! The persistent catalog of a session: views, macros and tables that outlive the process.
+//!
+//! Each statement begins by reading the committed definitions, and holds a lease on their data
+//! files until it ends. The objects of the session itself hide stored ones of the same name.
+//! `storage::catalog` has the files and the commit protocol.
+
+mod ddl;
+mod definitions;
+mod information_schema;
+mod rows;
+mod schema;
+mod table;
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::catalog::{SchemaProvider, TableProvider};
+use datafusion::common::TableReference;
+use datafusion::datasource::empty::EmptyTable;
+use datafusion::sql::sqlparser::ast::{ObjectName, Statement as SqlStatement};
+use parking_lot::Mutex;
+
+pub(super) use self::ddl::{IfExists, is_definition};
+use self::definitions::{Definitions, Object};
+pub(super) use self::rows::NewRows;
+pub(super) use self::schema::SessionSchema;
+use self::schema::Snapshot;
+pub(super) use self::table::StoredTable;
+use super::attempt::Attempt;
+use super::session::{Session, View};
+use crate::common::error::{Error, Result};
+use crate::common::notes::NoteKind;
+use crate::dataset::provider::DatasetTable;
+use crate::dataset::{Dataset, LayoutCache};
+use crate::formats::source_file::SourceFile;
+use crate::sql::ast::build;
+use crate::sql::binder::identifiers;
+use crate::sql::binder::locations::anchor_locations;
+use crate::sql::macros::Macros;
+use crate::sql::statement::dml::written_table;
+use crate::sql::{desugar, type_planner};
+use crate::storage::catalog::{Change, Files, Kind, Lease, StagedFile, Store};
+
+/// How often a writer checks whether the one before it has finished.
+const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// An open catalog. The sessions of an engine share it.
+#[derive(Debug)]
+pub(super) struct Catalog {
+    store: Store,
+    latest: Mutex<Arc<Definitions>>,
+    layouts: LayoutCache,
+}
+
+/// What one attempt to run a statement holds.
+#[derive(Debug, Clone, Default)]
+pub(super) struct CatalogUse {
+    lease: Option<Arc<Lease>>,
+    hidden_tables: Vec<Arc<dyn TableProvider>>,
+    /// Whether the statement is planned only to list its columns in `information_schema`.
+    is_described: bool,
+}
+
+impl Catalog {
+    pub(super) fn open(directory: &Path, is_confined: bool) -> Result<Arc<Self>> {
+        let store = Store::open(directory, is_confined)?;
+        let catalog = Catalog { store, latest: Mutex::default(), layouts: LayoutCache::default() };
+        catalog.store.read(|files| drop(catalog.definitions(files)))?;
+        Ok(Arc::new(catalog))
+    }
+
+    fn definitions(&self, files: &Files) -> Arc<Definitions> {
+        let mut latest = self.latest.lock();
+        if latest.files != *files {
+            *latest = Arc::new(latest.updated(files, &self.store));
+        }
+        Arc::clone(&latest)
+    }
+
+    /// A table over data files.
+    fn scan(&self, schema: &SchemaRef, files: &[String]) -> Result<Arc<dyn TableProvider>> {
+        let source = |name: &String| -> Result<Arc<SourceFile>> {
+            let path = self.store.data_path(name);
+            let shown = path.display().to_string();
+            let metadata = std::fs::metadata(&path)
+                .map_err(|error| Error::io("read a data file of the catalog", &shown, &error))?;
+            Ok(Arc::new(SourceFile::within(self.store.sandbox().clone(), shown, path, &metadata)))
+        };
+        let sources = files.iter().map(source).collect::<Result<Vec<_>>>()?;
+        // The datasets of locations are numbered from 1.
+        let dataset = Dataset::from_declared(0, schema, &sources, &self.layouts)?;
+        Ok(match sources.is_empty() {
+            true => Arc::new(EmptyTable::new(dataset.schema)),
+            false => Arc::new(DatasetTable::new(Arc::new(dataset))),
+        })
+    }
+
+    /// Commits the changes that `decide` derives from the latest definitions.
+    fn commit(
+        &self,
+        staged: Option<StagedFile>,
+        attempt: &Attempt,
+        decide: impl FnOnce(&Definitions) -> Result<Vec<Change>>,
+    ) -> Result<()> {
+        attempt.seen.check_confirmed()?;
+        if let Some(lease) = &attempt.catalog.lease {
+            lease.release();
+        }
+        self.store.commit(staged, |files| {
+            let changes = decide(&self.definitions(files))?;
+            attempt.commit().map(|()| changes)
+        })
+    }
+}
+
+impl Session {
+    /// Keeps views, macros and tables in a directory from now on, and makes those that it holds
+    /// available; see [`super::EngineBuilder::catalog`]. It replaces the catalog that was open.
+    /// Objects that the session created without a catalog stay temporary.
+    ///
+    /// # Errors
+    /// When the directory is outside the allowed ones, holds something other than a catalog, or has
+    /// a newer format version.
+    pub fn open_catalog(&self, directory: impl AsRef<Path>) -> Result<()> {
+        let roots = &self.places().roots;
+        roots.check(directory.as_ref())?;
+        self.use_catalog(&Catalog::open(directory.as_ref(), roots.is_confined())?);
+        Ok(())
+    }
+
+    /// The directory of the open catalog, as an absolute path.
+    pub fn catalog_directory(&self) -> Option<PathBuf> {
+        Some(self.snapshot()?.catalog.store.directory().to_path_buf())
+    }
+
+    /// The directory in the open catalog for files that can be recomputed. It may not exist yet.
+    pub fn catalog_cache_directory(&self) -> Option<PathBuf> {
+        Some(self.snapshot()?.catalog.store.cache_directory())
+    }
+
+    pub(super) fn use_catalog(&self, catalog: &Arc<Catalog>) {
+        let definitions = Arc::clone(&catalog.latest.lock());
+        self.shared.schema.set_snapshot(catalog, definitions, self.catalog_time_zone());
+    }
+
+    fn snapshot(&self) -> Option<Arc<Snapshot>> {
+        self.shared.schema.snapshot()
+    }
+
+    pub(super) fn has_catalog(&self) -> bool {
+        self.snapshot().is_some()
+    }
+
+    fn catalog_time_zone(&self) -> String {
+        let zone = self.shared.context.copied_config().options().execution.time_zone.clone();
+        zone.unwrap_or_else(|| type_planner::UTC.to_string())
+    }
+
+    /// Reads the latest committed definitions.
+    pub(super) fn refresh_catalog(&self) -> Result<Option<Lease>> {
+        let Some(snapshot) = self.snapshot() else { return Ok(None) };
+        let (catalog, zone) = (&snapshot.catalog, self.catalog_time_zone());
+        let schema = &self.shared.schema;
+        let load = |files: &Files| schema.set_snapshot(catalog, catalog.definitions(files), zone);
+        catalog.store.read(load).map(Some)
+    }
+
+    /// Brings the catalog up to date for a statement. If that changes a stored table, this waits
+    /// for the table's other writers, and returns the lock that makes later ones wait.
+    pub(super) async fn enter_catalog(
+        &self,
+        statement: Option<&SqlStatement>,
+        attempt: &mut Attempt,
+    ) -> Result<Option<File>> {
+        attempt.catalog.lease = self.refresh_catalog()?.map(Arc::new);
+        let Some(snapshot) = self.snapshot() else { return Ok(None) };
+        // A built-in function of the same name would be called in its place.
+        for entry in &snapshot.definitions.broken_macros {
+            if let Err(error) = &entry.object {
+                let path = snapshot.catalog.store.definition_path(&entry.file);
+                let message = format!("skipped {}: {}", path.display(), error.message());
+                attempt.notes.add(NoteKind::Skipped, message);
+            }
+        }
+        let written = statement.and_then(written_table).and_then(|name| name.0.last()?.as_ident());
+        let Some(written) = written.filter(|name| name.quote_style != Some('\'')) else {
+            return Ok(None);
+        };
+        let key = written.value.to_lowercase();
+        let is_stored = match statement {
+            Some(SqlStatement::CreateTable(table)) => !table.temporary,
+            _ => self.stored_kind(&key) == Some(Kind::Table),
+        };
+        if !is_stored {
+            return Ok(None);
+        }
+        let _paused = attempt.clock.pause();
+        loop {
+            if let Some(lock) = snapshot.catalog.store.try_lock_table(&key)? {
+                attempt.catalog.lease = self.refresh_catalog()?.map(Arc::new);
+                return Ok(Some(lock));
+            }
+            tokio::time::sleep(LOCK_POLL_INTERVAL).await;
+        }
+    }
+
+    /// Whether the session has its own table or view with this lower-case name.
+    fn has_own_relation(&self, key: &str) -> bool {
+        self.shared.views.lock().contains_key(key) || self.shared.schema.own_name(key).is_some()
+    }
+
+    /// What this lower-case name refers to in the catalog, even if its definition is invalid.
+    pub(super) fn stored_kind(&self, key: &str) -> Option<Kind> {
+        let kind = self.snapshot()?.definitions.relations.get(key)?.file.kind;
+        (!self.has_own_relation(key)).then_some(kind)
+    }
+
+    /// Whether a name refers to an object of the catalog.
+    pub(super) fn is_stored(&self, name: &TableReference) -> bool {
+        is_in_default_schema(name) && self.stored_kind(&name.table().to_lowercase()).is_some()
+    }
+
+    /// The table of the catalog that a name refers to.
+    pub(super) fn stored_table(&self, name: &TableReference) -> Result<Option<Arc<StoredTable>>> {
+        let key = name.table().to_lowercase();
+        let Some(snapshot) = self.snapshot() else { return Ok(None) };
+        if !is_in_default_schema(name) || self.has_own_relation(&key) {
+            return Ok(None);
+        }
+        let entry = snapshot.definitions.relations.get(&key);
+        Ok(match entry.map(|entry| entry.object.clone()).transpose()? {
+            Some(Object::Table(table)) => Some(table),
+            _ => None,
+        })
+    }
+
+    /// The view of the catalog with this lower-case name, with the macros that exist now.
+    pub(super) fn stored_view(&self, key: &str) -> Option<View> {
+        let snapshot = self.snapshot()?;
+        let Ok(Object::View(stored)) = &snapshot.definitions.relations.get(key)?.object else {
+            return None;
+        };
+        if self.has_own_relation(key) {
+            return None;
+        }
+        let mut statement = build::statement(stored.statement.clone());
+        if let Err(error) = self.expand(&mut statement, &Attempt::default()) {
+            snapshot.record_failure(key, error.without_place());
+            return None;
+        }
+        let statement = identifiers::sql_of_mut(&mut statement)?;
+        anchor_locations(statement, &stored.base, &|name| self.is_relation(name));
+        let SqlStatement::CreateView(view) = statement else { return None };
+        Some(View { query: desugar::view_query(view), is_materialized: view.materialized })
+    }
+
+    fn is_relation(&self, name: &str) -> bool {
+        let key = name.to_lowercase();
+        self.has_own_relation(&key) || self.stored_kind(&key).is_some()
+    }
+
+    /// The macros and variables of the session, and the macros of its catalog.
+    pub(super) fn macros(&self) -> Macros {
+        let stored = self.snapshot().map(|snapshot| snapshot.definitions.macros.clone());
+        let mut macros = stored.unwrap_or_default();
+        macros.extend(self.shared.macros.lock().clone());
+        macros
+    }
+
+    /// Whether the catalog has a macro of this lower-case name, even if its definition is invalid.
+    pub(super) fn has_stored_macro(&self, name: &str) -> bool {
+        self.snapshot().is_some_and(|now| now.definitions.files_of(name, true).next().is_some())
+    }
+
+    /// Why the catalog's macro of this name cannot be used.
+    pub(super) fn macro_failure(&self, name: &str) -> Option<Error> {
+        let snapshot = self.snapshot()?;
+        let mut broken = snapshot.definitions.broken_macros.iter();
+        broken.find(|entry| entry.name.eq_ignore_ascii_case(name))?.object.clone().err()
+    }
+
+    /// Registers a table under a new name that no list shows, until the attempt ends.
+    pub(super) fn add_hidden_table(
+        &self,
+        table: Arc<dyn TableProvider>,
+        attempt: &mut Attempt,
+    ) -> ObjectName {
+        let name = self.shared.schema.add_hidden(&table);
+        attempt.catalog.hidden_tables.push(table);
+        build::name(name).into()
+    }
+
+    /// The names of the tables, views and macros that end with the session.
+    #[cfg(feature = "shell")]
+    pub(crate) fn temporary_names(&self) -> Vec<String> {
+        let mut names = self.shared.schema.own.table_names();
+        names.extend(self.shared.views.lock().keys().cloned());
+        let own = self.shared.macros.lock();
+        names.extend(crate::sql::macros::signatures(&own).map(|(name, _)| format!("{name}()")));
+        names.sort();
+        names
+    }
+
+    /// Removes the session's own table or view, which a stored one has replaced.
+    fn drop_own_relation(&self, key: &str) -> Result<()> {
+        self.shared.views.lock().remove(key);
+        if let Some(name) = self.shared.schema.own_name(key) {
+            self.shared.schema.own.deregister_table(&name)?;
+        }
+        Ok(())
+    }
+}
+
+fn is_in_default_schema(name: &TableReference) -> bool {
+    name.schema().is_none_or(|schema| schema == "public")
+        && name.catalog().is_none_or(|catalog| catalog == "datafusion")
+}

@@ -1,0 +1,298 @@
+//! Writes to the tables of a catalog: CREATE TABLE, INSERT, and the replacement of all rows.
+//!
+//! A statement streams its rows into one new Parquet file, and then commits a definition that
+//! lists it. It runs while it is planned, on a thread that may block.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, RecordBatch};
+use datafusion::arrow::compute::{CastOptions, cast_with_options};
+use datafusion::arrow::datatypes::{FieldRef, Schema, SchemaRef};
+use datafusion::catalog::{MemTable, TableProvider};
+use datafusion::common::TableReference;
+use datafusion::common::tree_node::TreeNode;
+use datafusion::datasource::provider_as_source;
+use datafusion::error::DataFusionError;
+use datafusion::logical_expr::dml::InsertOp;
+use datafusion::logical_expr::{
+    CreateMemoryTable, DdlStatement, LogicalPlan, LogicalPlanBuilder, WriteOp,
+};
+use datafusion::physical_plan::execute_stream;
+use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
+use datafusion::sql::sqlparser::ast::{
+    ColumnDef, DataType as SqlType, Insert, Statement as SqlStatement, TableObject,
+};
+use futures::{StreamExt, TryStreamExt, stream};
+
+use super::Catalog;
+use super::ddl::{IfExists, not_storable, reload, stored_name};
+use super::definitions::Object;
+use super::table::{StoredTable, default_of, format_table, in_time_zone, stored_schema};
+use crate::common::error::{Error, Result};
+use crate::common::units::unique_names;
+use crate::engine::attempt::{Attempt, Batches};
+use crate::engine::planner::{Bound, Planned, Request};
+use crate::engine::session::Session;
+use crate::engine::statements::dml::{check_not_null, row_count};
+use crate::optimizer::logical::tie_break::{self, Ties};
+use crate::output::{FileOptions, OutputFormat};
+use crate::sql::ast::build;
+use crate::storage::catalog::{Change, Kind, StagedFile, with_data_files};
+
+/// An INSERT merges the last files of a table into its own if there are this many small ones.
+const MERGED_FILES_MIN: usize = 8;
+/// The most that an INSERT rewrites.
+const MERGED_LEN_MAX_BYTES: u64 = 8 << 20;
+
+/// What a statement writes to an existing table.
+pub(in crate::engine) enum NewRows {
+    Appended(Batches),
+    All(Batches),
+}
+
+impl Session {
+    /// CREATE TABLE. `declared` has the columns of the statement, if it lists them.
+    pub(in crate::engine) async fn create_stored_table(
+        &self,
+        create: &CreateMemoryTable,
+        declared: &[ColumnDef],
+        keeps_order: bool,
+        attempt: &Attempt,
+    ) -> Result<Planned> {
+        let (name, catalog) = (stored_name(&create.name)?, &self.open_snapshot()?.catalog);
+        let key = name.to_lowercase();
+        let if_exists = IfExists::new(create.or_replace, create.if_not_exists);
+        if !if_exists.creates(Kind::Table, name, self.relation_kind(&key))? {
+            return Ok(Planned::done());
+        }
+        let (schema, rows) = self.stream_rows(&create.input, keeps_order, attempt).await?;
+        let names = unique_names(schema.fields().iter().map(|field| field.name().clone()));
+        let fields = schema.fields().iter().zip(names);
+        let fields = fields.map(|(field, name)| field.as_ref().clone().with_name(name));
+        let schema = stored_schema(&Schema::new(fields.collect::<Vec<_>>()), declared)?;
+        let definition = format_table(name, &schema, declared)?;
+        if !matches!(reload(Kind::Table, &definition, &catalog.store),
+            Some(Object::Table(table)) if table.schema().is_ok_and(|loaded| loaded == schema))
+        {
+            return Err(not_storable(Kind::Table));
+        }
+        let (staged, _) = self.write_data_file(catalog, name, &schema, rows, attempt).await?;
+        let files: Vec<String> = staged.iter().map(|file| file.name().to_string()).collect();
+        let text = with_data_files(&definition, &files);
+        catalog.commit(staged, attempt, |now| {
+            now.create_relation(Kind::Table, name, text, if_exists)
+        })?;
+        self.drop_own_relation(&key)?;
+        Ok(Planned::done())
+    }
+
+    /// The table of the catalog that an INSERT names.
+    pub(in crate::engine) fn stored_target(
+        &self,
+        insert: &Insert,
+    ) -> Result<Option<Arc<StoredTable>>> {
+        let TableObject::TableName(name) = &insert.table else { return Ok(None) };
+        self.stored_table(&TableReference::parse_str(&name.to_string()))
+    }
+
+    pub(in crate::engine) async fn insert_stored(
+        &self,
+        mut insert: Insert,
+        table: &StoredTable,
+        request: Request<'_>,
+        attempt: &mut Attempt,
+    ) -> Result<Planned> {
+        // DataFusion matches the values to the columns, casts them and adds the defaults.
+        let target = self.empty_copy(table, request, attempt).await?;
+        insert.table = TableObject::TableName(self.add_hidden_table(target, attempt));
+        let statement = build::statement(SqlStatement::Insert(insert));
+        let Bound { statement, keeps_order, tables: _tables, timer: _timer, .. } =
+            self.bind_statement(statement, request, attempt).await?;
+        let LogicalPlan::Dml(insertion) = self.logical(statement, attempt).await? else {
+            return Err(Error::internal("expected INSERT"));
+        };
+        if insertion.op != WriteOp::Insert(InsertOp::Append) {
+            return Err(Error::unsupported("this form of INSERT").hint("use MERGE INTO"));
+        }
+        let (_, rows) = self.stream_rows(&insertion.input, keeps_order, attempt).await?;
+        row_count(self.write_stored(table, NewRows::Appended(rows), attempt).await?)
+    }
+
+    /// A table in memory with the columns, constraints and defaults of a stored one, and no rows.
+    pub(in crate::engine) async fn empty_copy(
+        &self,
+        table: &StoredTable,
+        request: Request<'_>,
+        attempt: &Attempt,
+    ) -> Result<Arc<dyn TableProvider>> {
+        let schema = in_time_zone(table.schema()?.as_ref(), &self.open_snapshot()?.time_zone);
+        // The planner does not know all stored types, and does not need them for the defaults.
+        let columns = table.columns.iter().filter(|column| default_of(column).is_some());
+        let columns = columns.map(|column| ColumnDef {
+            name: build::name(&column.name.value),
+            data_type: SqlType::Text,
+            options: column.options.clone(),
+        });
+        let columns: Vec<ColumnDef> = columns.collect();
+        let mut defaults = HashMap::new();
+        if !columns.is_empty() {
+            let create = CreateTableBuilder::new(build::name("defaults").into()).columns(columns);
+            let mut own = Attempt { overrides: None, ..attempt.clone() };
+            let bound =
+                self.bind_statement(build::statement(create.build()), request, &mut own).await?;
+            if let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) =
+                self.logical(bound.statement, &own).await?
+            {
+                defaults.extend(create.column_defaults);
+            }
+        }
+        Ok(Arc::new(MemTable::try_new(schema, vec![Vec::new()])?.with_column_defaults(defaults)))
+    }
+
+    /// All rows of a table, in order.
+    pub(in crate::engine) async fn read_stored(
+        &self,
+        table: &StoredTable,
+        attempt: &Attempt,
+    ) -> Result<Vec<RecordBatch>> {
+        self.read_data_files(table, &table.files, attempt).await
+    }
+
+    async fn read_data_files(
+        &self,
+        table: &StoredTable,
+        files: &[String],
+        attempt: &Attempt,
+    ) -> Result<Vec<RecordBatch>> {
+        if files.is_empty() {
+            return Ok(Vec::new());
+        }
+        let snapshot = self.open_snapshot()?;
+        let schema = in_time_zone(table.schema()?.as_ref(), &snapshot.time_zone);
+        let source = provider_as_source(snapshot.catalog.scan(&schema, files)?);
+        self.rows_in_order(&LogicalPlanBuilder::scan("rows", source, None)?.build()?, attempt).await
+    }
+
+    /// Writes rows and commits them. Returns their number.
+    pub(in crate::engine) async fn write_stored(
+        &self,
+        table: &StoredTable,
+        rows: NewRows,
+        attempt: &Attempt,
+    ) -> Result<u64> {
+        let catalog = &self.open_snapshot()?.catalog;
+        let (kept, merged, rows) = match rows {
+            NewRows::All(rows) => (&table.files[..0], Vec::new(), rows),
+            NewRows::Appended(rows) => {
+                let (kept, small) = table.files.split_at(kept_file_count(catalog, &table.files));
+                (kept, self.read_data_files(table, small, attempt).await?, rows)
+            }
+        };
+        let merged_count: usize = merged.iter().map(RecordBatch::num_rows).sum();
+        let rows = stream::iter(merged).map(Ok).chain(rows).boxed();
+        let (staged, count) =
+            self.write_data_file(catalog, &table.name, &table.schema()?, rows, attempt).await?;
+        let mut files = kept.to_vec();
+        files.extend(staged.iter().map(|file| file.name().to_string()));
+        let text = Some(with_data_files(&table.definition, &files));
+        catalog.commit(staged, attempt, |now| {
+            Ok(vec![Change { file: now.unchanged(table)?, text }])
+        })?;
+        Ok(count - merged_count as u64)
+    }
+
+    async fn stream_rows(
+        &self,
+        query: &LogicalPlan,
+        keeps_order: bool,
+        attempt: &Attempt,
+    ) -> Result<(SchemaRef, Batches)> {
+        let query = tie_break::break_ties(query.clone(), attempt.ties)?;
+        let keeps_order = keeps_order || attempt.ties == Ties::All || !reorders_rows(&query)?;
+        let plan = self.runnable(&query, keeps_order, attempt).await?;
+        let schema = plan.schema();
+        let _paused = attempt.clock.pause();
+        let plan = self.prepare_to_run(plan, attempt).await?;
+        let rows = execute_stream(plan, self.shared.context.task_ctx())?;
+        Ok((schema, rows.map_err(Error::from).boxed()))
+    }
+
+    /// Writes a data file, unless there are no rows. Also returns the number of rows.
+    async fn write_data_file(
+        &self,
+        catalog: &Catalog,
+        table: &str,
+        schema: &SchemaRef,
+        rows: Batches,
+        attempt: &Attempt,
+    ) -> Result<(Option<StagedFile>, u64)> {
+        let _paused = attempt.clock.pause();
+        let failed = |error: std::io::Error| catalog.store.cannot_write(&error);
+        let mut rows = rows.try_filter(|batch| std::future::ready(batch.num_rows() > 0));
+        let Some(first) = rows.try_next().await? else { return Ok((None, 0)) };
+        let options = FileOptions {
+            row_group_len_bytes: Some(self.row_group_len_max_bytes()),
+            nanosecond_types: schema.fields().iter().map(|it| it.data_type().clone()).collect(),
+            thread_count: self.thread_count(),
+            ..FileOptions::default()
+        };
+        let (staged, file) = catalog.store.stage(table).map_err(failed)?;
+        let mut writer =
+            OutputFormat::Parquet.file_writer(Box::new(&file), schema, &options).map_err(failed)?;
+        let (mut next, mut count) = (Some(first), 0);
+        while let Some(batch) = next {
+            writer.write(&conform(&batch, schema)?).map_err(failed)?;
+            count += batch.num_rows() as u64;
+            // A stream that is always ready would keep a cancellation from being noticed.
+            tokio::task::yield_now().await;
+            next = rows.try_next().await?;
+        }
+        writer.finish().and_then(|()| file.sync_all()).map_err(failed)?;
+        // A file that would not read back with the types of its table must not be committed.
+        catalog.scan(schema, &[staged.name().to_string()])?;
+        Ok((Some(staged), count))
+    }
+}
+
+/// Whether the rows of a query come in another order than those of its input.
+fn reorders_rows(query: &LogicalPlan) -> Result<bool> {
+    Ok(query.exists(|node| {
+        Ok(matches!(
+            node,
+            LogicalPlan::Aggregate(_)
+                | LogicalPlan::Distinct(_)
+                | LogicalPlan::Join(_)
+                | LogicalPlan::Sort(_)
+                | LogicalPlan::Window(_)
+        ))
+    })?)
+}
+
+/// How many files of a table an INSERT leaves as they are. A file is merged only with later ones
+/// that are together at least half as large, so each row is rewritten a logarithmic number of times.
+fn kept_file_count(catalog: &Catalog, files: &[String]) -> usize {
+    let mut total = 0;
+    let is_merged = |name: &&String| {
+        let Ok(metadata) = std::fs::metadata(catalog.store.data_path(name)) else { return false };
+        let is_small = total == 0 || metadata.len() <= 2 * total;
+        total += metadata.len();
+        is_small && total <= MERGED_LEN_MAX_BYTES
+    };
+    match files.iter().rev().take_while(is_merged).count() {
+        count if count >= MERGED_FILES_MIN => files.len() - count,
+        _ => files.len(),
+    }
+}
+
+/// Converts rows to the stored schema and checks its constraints.
+fn conform(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch, DataFusionError> {
+    let options = CastOptions { safe: false, ..CastOptions::default() };
+    let convert = |(field, column): (&FieldRef, &ArrayRef)| -> Result<ArrayRef, DataFusionError> {
+        let column = cast_with_options(column, field.data_type(), &options)?;
+        check_not_null(field, &column)?;
+        Ok(column)
+    };
+    let columns = schema.fields().iter().zip(batch.columns()).map(convert);
+    Ok(RecordBatch::try_new(Arc::clone(schema), columns.collect::<Result<_, _>>()?)?)
+}

@@ -1,0 +1,135 @@
+//! The default schema of a session: its own tables first, then those of its catalog.
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+
+use async_trait::async_trait;
+use datafusion::catalog::{MemorySchemaProvider, SchemaProvider, TableProvider};
+use datafusion::error::DataFusionError;
+use parking_lot::Mutex;
+
+use super::Catalog;
+use super::definitions::{Definitions, Entry, Object, invalid_definition};
+use super::table::in_time_zone;
+use crate::common::error::{Error, Result};
+
+#[derive(Debug, Default)]
+pub(in crate::engine) struct SessionSchema {
+    /// The tables in memory, and those that the program has registered.
+    pub(in crate::engine) own: MemorySchemaProvider,
+    /// Unlisted tables, which exist for as long as their statement holds them.
+    hidden: Mutex<HashMap<String, Weak<dyn TableProvider>>>,
+    hidden_count: AtomicU64,
+    snapshot: Mutex<Option<Arc<Snapshot>>>,
+}
+
+/// The catalog as the latest statement of a session found it.
+#[derive(Debug)]
+pub(super) struct Snapshot {
+    pub(super) catalog: Arc<Catalog>,
+    pub(super) definitions: Arc<Definitions>,
+    pub(super) time_zone: String,
+    /// The tables that were opened, and the views that could not be expanded, by lower-case name.
+    opened: Mutex<HashMap<String, Result<Arc<dyn TableProvider>>>>,
+}
+
+impl Snapshot {
+    pub(super) fn record_failure(&self, key: &str, error: Error) {
+        self.opened.lock().insert(key.to_string(), Err(error));
+    }
+
+    fn entry(&self, name: &str) -> Option<&Entry> {
+        self.definitions.relations.get(&name.to_lowercase()).filter(|entry| entry.name == name)
+    }
+
+    /// A view that can be used is inlined before DataFusion asks for it.
+    fn open(&self, entry: &Entry) -> Result<Option<Arc<dyn TableProvider>>> {
+        let key = entry.name.to_lowercase();
+        if let Some(opened) = self.opened.lock().get(&key) {
+            return opened.clone().map(Some);
+        }
+        let Object::Table(table) = entry.object.clone()? else { return Ok(None) };
+        let schema = table.schema().map_err(|cause| {
+            invalid_definition(&entry.file, &entry.name, cause.message(), &self.catalog.store)
+        })?;
+        let opened = self.catalog.scan(&in_time_zone(&schema, &self.time_zone), &table.files)?;
+        self.opened.lock().insert(key, Ok(Arc::clone(&opened)));
+        Ok(Some(opened))
+    }
+}
+
+impl SessionSchema {
+    pub(super) fn snapshot(&self) -> Option<Arc<Snapshot>> {
+        self.snapshot.lock().clone()
+    }
+
+    pub(super) fn set_snapshot(
+        &self,
+        catalog: &Arc<Catalog>,
+        definitions: Arc<Definitions>,
+        time_zone: String,
+    ) {
+        let (catalog, opened) = (Arc::clone(catalog), Mutex::default());
+        *self.snapshot.lock() =
+            Some(Arc::new(Snapshot { catalog, definitions, time_zone, opened }));
+    }
+
+    /// Makes a table available under a new name until it is dropped.
+    pub(super) fn add_hidden(&self, table: &Arc<dyn TableProvider>) -> String {
+        let name = format!("__swath_hidden_{}", self.hidden_count.fetch_add(1, Ordering::Relaxed));
+        let mut hidden = self.hidden.lock();
+        hidden.retain(|_, table| table.strong_count() > 0);
+        hidden.insert(name.clone(), Arc::downgrade(table));
+        name
+    }
+
+    /// The name of the session's own table that has this lower-case name.
+    pub(super) fn own_name(&self, key: &str) -> Option<String> {
+        self.own.table_names().into_iter().find(|name| name.to_lowercase() == key)
+    }
+}
+
+#[async_trait]
+impl SchemaProvider for SessionSchema {
+    /// Includes the views of the catalog.
+    fn table_names(&self) -> Vec<String> {
+        let mut names = self.own.table_names();
+        if let Some(snapshot) = self.snapshot() {
+            let own: Vec<String> = names.iter().map(|name| name.to_lowercase()).collect();
+            let stored =
+                snapshot.definitions.relations.iter().filter(|(key, _)| !own.contains(key));
+            names.extend(stored.map(|(_, entry)| entry.name.clone()));
+        }
+        names
+    }
+
+    async fn table(&self, name: &str) -> Result<Option<Arc<dyn TableProvider>>, DataFusionError> {
+        let hidden = self.hidden.lock().get(name).and_then(Weak::upgrade);
+        if let Some(table) = hidden.or(self.own.table(name).await?) {
+            return Ok(Some(table));
+        }
+        let Some(snapshot) = self.snapshot() else { return Ok(None) };
+        Ok(snapshot.entry(name).map_or(Ok(None), |entry| snapshot.open(entry))?)
+    }
+
+    fn register_table(
+        &self,
+        name: String,
+        table: Arc<dyn TableProvider>,
+    ) -> Result<Option<Arc<dyn TableProvider>>, DataFusionError> {
+        self.own.register_table(name, table)
+    }
+
+    fn deregister_table(
+        &self,
+        name: &str,
+    ) -> Result<Option<Arc<dyn TableProvider>>, DataFusionError> {
+        self.own.deregister_table(name)
+    }
+
+    fn table_exist(&self, name: &str) -> bool {
+        self.own.table_exist(name)
+            || self.snapshot().is_some_and(|snapshot| snapshot.entry(name).is_some())
+    }
+}

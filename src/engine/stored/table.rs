@@ -1,0 +1,202 @@
+//! The definition of a catalog table: its columns as SQL, and the types that Parquet can hold.
+//!
+//! A type is written by its SQL name if that means exactly the same type, and otherwise by its
+//! Arrow name, as in `ARROW('Timestamp(ms)')`.
+
+use std::collections::HashSet;
+use std::sync::{Arc, LazyLock, OnceLock};
+
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
+use datafusion::common::DFSchema;
+use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
+use datafusion::logical_expr::ExprSchemable;
+use datafusion::prelude::SessionConfig;
+use datafusion::sql::sqlparser::ast::{
+    ColumnDef, ColumnOption, CreateTable, DataType as SqlType, Expr,
+};
+use datafusion::sql::sqlparser::keywords::ALL_KEYWORDS;
+
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::sql_type::sql_type_name;
+use crate::common::units::quote_literal;
+use crate::formats::parquet::viewed;
+use crate::sql::binder::identifiers::written_name;
+use crate::sql::type_planner::{SqlTypePlanner, UTC};
+use crate::storage::catalog::listed_data_files;
+
+const ARROW_TYPE: &str = "ARROW";
+
+/// One version of a table.
+#[derive(Debug)]
+pub(in crate::engine) struct StoredTable {
+    pub(in crate::engine) name: String,
+    /// The text of its file without the list of data files.
+    pub(in crate::engine) definition: String,
+    pub(super) columns: Vec<ColumnDef>,
+    /// In the order of their rows.
+    pub(super) files: Vec<String>,
+    schema: OnceLock<Result<SchemaRef>>,
+}
+
+impl StoredTable {
+    pub(super) fn new(table: CreateTable, text: &str) -> Result<Self> {
+        if table.query.is_some() || table.columns.is_empty() {
+            return Err(Error::data("expected a list of columns and no query"));
+        }
+        let (definition, files) = listed_data_files(text)
+            .map_err(|name| Error::data(format!("`{name}` is not the name of a data file")))?;
+        let name = written_name(&table.name);
+        Ok(StoredTable { name, definition, columns: table.columns, files, schema: OnceLock::new() })
+    }
+
+    /// The columns as they are stored. They are not nullable where the definition says NOT NULL.
+    pub(super) fn schema(&self) -> Result<SchemaRef> {
+        let field = |column: &ColumnDef| -> Result<Field> {
+            let data_type = match &column.data_type {
+                SqlType::Custom(name, arguments) if name.to_string() == ARROW_TYPE => {
+                    arguments.concat().parse().ok().as_ref().and_then(stored_type)
+                }
+                other => parse_type(&other.to_string()),
+            };
+            let name = &column.name.value;
+            let unknown = || Error::data(format!("column `{name}` has an unsupported type"));
+            Ok(Field::new(name, data_type.ok_or_else(unknown)?, !is_not_null(column)))
+        };
+        let parse = || {
+            let fields = self.columns.iter().map(field).collect::<Result<Vec<_>>>()?;
+            check_names(&fields)?;
+            Ok(Arc::new(Schema::new(fields)))
+        };
+        self.schema.get_or_init(parse).clone()
+    }
+
+    /// Whether a column has NOT NULL or DEFAULT.
+    pub(in crate::engine) fn has_constraints(&self) -> bool {
+        self.columns.iter().any(|column| is_not_null(column) || default_of(column).is_some())
+    }
+}
+
+fn is_not_null(column: &ColumnDef) -> bool {
+    column.options.iter().any(|option| option.option == ColumnOption::NotNull)
+}
+
+pub(super) fn default_of(column: &ColumnDef) -> Option<&Expr> {
+    column.options.iter().find_map(|option| match &option.option {
+        ColumnOption::Default(value) => Some(value),
+        _ => None,
+    })
+}
+
+/// The schema in which rows of this one are stored. `declared` may be empty.
+pub(super) fn stored_schema(schema: &Schema, declared: &[ColumnDef]) -> Result<SchemaRef> {
+    let field = |(idx, field): (usize, &FieldRef)| -> Result<Field> {
+        let data_type = stored_type(field.data_type()).ok_or_else(|| unsupported_type(field))?;
+        Ok(Field::new(field.name(), data_type, !declared.get(idx).is_some_and(is_not_null)))
+    };
+    let fields = schema.fields().iter().enumerate().map(field).collect::<Result<Vec<_>>>()?;
+    check_names(&fields)?;
+    Ok(Arc::new(Schema::new(fields)))
+}
+
+/// The CREATE TABLE statement for a stored schema, with the defaults of `declared`.
+pub(super) fn format_table(name: &str, schema: &Schema, declared: &[ColumnDef]) -> Result<String> {
+    let column = |(idx, field): (usize, &FieldRef)| -> Result<String> {
+        let data_type = format_type(field.data_type()).ok_or_else(|| unsupported_type(field))?;
+        let not_null = if field.is_nullable() { "" } else { " NOT NULL" };
+        let default = declared.get(idx).and_then(default_of);
+        let default = default.map(|value| format!(" DEFAULT {value}")).unwrap_or_default();
+        Ok(format!("    {} {data_type}{not_null}{default}", quote_name(field.name())))
+    };
+    let columns = schema.fields().iter().enumerate().map(column).collect::<Result<Vec<_>>>()?;
+    Ok(format!("CREATE TABLE {} (\n{}\n);", quote_name(name), columns.join(",\n")))
+}
+
+/// The schema with its TIMESTAMPTZ columns in the time zone of a session.
+pub(super) fn in_time_zone(schema: &Schema, zone: &str) -> SchemaRef {
+    let fields = schema.fields().iter().map(|field| match field.data_type() {
+        DataType::Timestamp(unit, Some(_)) => {
+            field.as_ref().clone().with_data_type(DataType::Timestamp(*unit, Some(zone.into())))
+        }
+        _ => field.as_ref().clone(),
+    });
+    Arc::new(Schema::new(fields.collect::<Vec<_>>()))
+}
+
+fn check_names(fields: &[Field]) -> Result<()> {
+    let mut seen = HashSet::new();
+    match fields.iter().find(|field| !seen.insert(field.name().to_lowercase())) {
+        Some(field) => Err(Error::sql(format!("column `{}` is specified twice", field.name()))
+            .with_code(ErrorCode::DuplicateObject)
+            .hint("the column names of a catalog table must differ by more than case")),
+        None => Ok(()),
+    }
+}
+
+/// The same SQL type in the representation that scans produce, if Parquet can hold it.
+fn stored_type(data_type: &DataType) -> Option<DataType> {
+    let named = |name: &str, field: &FieldRef, is_nullable: bool| {
+        Some(Arc::new(Field::new(name, stored_type(field.data_type())?, is_nullable)))
+    };
+    let item = |field: &FieldRef| named(Field::LIST_FIELD_DEFAULT_NAME, field, true);
+    Some(match data_type {
+        DataType::Interval(_) | DataType::Union(..) => return None,
+        DataType::Struct(fields) if fields.is_empty() => return None,
+        DataType::Null => DataType::Int32,
+        DataType::Timestamp(unit, Some(_)) => DataType::Timestamp(*unit, Some(UTC.into())),
+        DataType::Dictionary(_, values) => stored_type(values)?,
+        DataType::RunEndEncoded(_, values) => stored_type(values.data_type())?,
+        DataType::List(field) | DataType::ListView(field) => DataType::List(item(field)?),
+        DataType::LargeList(field) | DataType::LargeListView(field) => {
+            DataType::LargeList(item(field)?)
+        }
+        DataType::FixedSizeList(field, len) => DataType::FixedSizeList(item(field)?, *len),
+        DataType::Struct(fields) => {
+            let fields = fields.iter().map(|field| named(field.name(), field, true));
+            DataType::Struct(fields.collect::<Option<Vec<_>>>()?.into())
+        }
+        DataType::Map(entries, is_sorted) => {
+            let DataType::Struct(pair) = entries.data_type() else { return None };
+            let pair =
+                vec![named("key", pair.first()?, false)?, named("value", pair.get(1)?, true)?];
+            DataType::Map(Arc::new(Field::new_struct("entries", pair, false)), *is_sorted)
+        }
+        scalar => viewed(scalar),
+    })
+}
+
+fn format_type(data_type: &DataType) -> Option<String> {
+    let sql = sql_type_name(data_type);
+    if parse_type(&sql).as_ref() == Some(data_type) {
+        return Some(sql);
+    }
+    let arrow = data_type.to_string();
+    let is_exact = arrow.parse::<DataType>().is_ok_and(|parsed| parsed == *data_type);
+    is_exact.then(|| format!("{ARROW_TYPE}({})", quote_literal(&arrow)))
+}
+
+fn parse_type(sql: &str) -> Option<DataType> {
+    // The settings of a session must not change what a stored type means.
+    static PLANNER: LazyLock<SessionState> = LazyLock::new(|| {
+        let mut config = SessionConfig::new();
+        config.options_mut().execution.time_zone = Some(UTC.to_string());
+        let builder = SessionStateBuilder::new().with_config(config);
+        builder.with_type_planner(Arc::new(SqlTypePlanner)).build()
+    });
+    let schema = DFSchema::empty();
+    let cast = PLANNER.create_logical_expr(&format!("CAST(NULL AS {sql})"), &schema).ok()?;
+    stored_type(&cast.get_type(&schema).ok()?)
+}
+
+fn unsupported_type(field: &Field) -> Error {
+    let (name, data_type) = (field.name(), sql_type_name(field.data_type()));
+    Error::sql(format!("cannot store column `{name}` of type {data_type} in a catalog"))
+        .with_code(ErrorCode::FeatureNotSupported)
+        .hint("cast it to VARCHAR, or keep the table in memory with CREATE TEMP TABLE")
+}
+
+fn quote_name(name: &str) -> String {
+    let is_plain = name.starts_with(|c: char| c.is_ascii_lowercase())
+        && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
+        && !ALL_KEYWORDS.contains(&name.to_uppercase().as_str());
+    if is_plain { name.to_string() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
+}

@@ -1,0 +1,367 @@
+//! The files of a persistent catalog, and how several processes change them safely.
+//!
+//! ```text
+//! format-version              1
+//! views/ macros/ tables/      one .sql file for each definition
+//! data/                       immutable Parquet files, which the tables list
+//! .work/                      locks, the journal, and records of data files to delete
+//! ```
+//!
+//! Invariant: a commit takes effect with one rename or unlink, of a definition or, if it changes
+//! several, of the journal. Definitions are read under a shared lock and changed under an
+//! exclusive one; neither is held while rows are read or written.
+
+mod names;
+mod sweep;
+
+use std::collections::{BTreeMap, HashMap};
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::names::{FileId, Kind, listed_data_files, with_data_files};
+pub(crate) use self::sweep::{Lease, StagedFile};
+use super::sandbox::Sandbox;
+use crate::common::error::{Error, ErrorCode, Place, Result};
+
+const FORMAT_VERSION: u64 = 1;
+const VERSION_FILE: &str = "format-version";
+const DATA: &str = "data";
+const WORK: &str = ".work";
+const CACHE: &str = ".cache";
+const JOURNAL: &str = "journal";
+/// A file that changed more recently could change again without getting another modification time.
+const SETTLED: Duration = Duration::from_secs(2);
+
+/// The content of a definition file, or why it cannot be read.
+pub(crate) type Text = std::result::Result<Arc<str>, String>;
+/// All definition files at one moment.
+pub(crate) type Files = BTreeMap<FileId, Text>;
+
+/// A definition file that a commit writes or, without a text, deletes.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Change {
+    pub file: FileId,
+    pub text: Option<String>,
+}
+
+/// A catalog directory.
+#[derive(Debug)]
+pub(crate) struct Store {
+    /// Absolute and without links.
+    directory: PathBuf,
+    /// If statements are confined, links in the catalog must not lead out of it.
+    sandbox: Sandbox,
+    /// Settled files, with their length and modification time.
+    known: Mutex<HashMap<FileId, (u64, SystemTime, Arc<str>)>>,
+}
+
+impl Store {
+    /// Opens a catalog, and creates it if the directory is missing or empty.
+    pub(crate) fn open(path: &Path, is_confined: bool) -> Result<Self> {
+        let name = path.display().to_string();
+        if super::object_store::is_url(&name) || name.is_empty() || path.is_file() {
+            return Err(Error::usage("a catalog must be a local directory")
+                .hint("name a new or empty directory: --catalog my_catalog"));
+        }
+        let directory = fs::create_dir_all(path)
+            .and_then(|()| fs::canonicalize(path))
+            .map_err(|error| Error::io("open the catalog", &name, &error))?;
+        let sandbox = match is_confined {
+            true => Sandbox::new(std::slice::from_ref(&directory))?,
+            false => Sandbox::default(),
+        };
+        let store = Store { directory, sandbox, known: Mutex::default() };
+        if !store.directory.join(VERSION_FILE).exists() {
+            store.initialize()?;
+        }
+        store.check_version()?;
+        // A catalog that cannot be written can still be read.
+        let _ = store.clean_up();
+        Ok(store)
+    }
+
+    pub(crate) fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    pub(crate) fn sandbox(&self) -> &Sandbox {
+        &self.sandbox
+    }
+
+    /// The directory for files that can be recomputed.
+    pub(crate) fn cache_directory(&self) -> PathBuf {
+        self.directory.join(CACHE)
+    }
+
+    pub(crate) fn definition_path(&self, file: &FileId) -> PathBuf {
+        self.directory.join(file.kind.directory()).join(format!("{}.sql", file.stem))
+    }
+
+    pub(crate) fn data_path(&self, name: &str) -> PathBuf {
+        self.directory.join(DATA).join(name)
+    }
+
+    /// Passes the committed definitions to `load`. Their data files, and those of all later
+    /// commits, exist for as long as the lease does.
+    pub(crate) fn read(&self, load: impl FnOnce(&Files)) -> Result<Lease> {
+        let lock = self.open_work_file("lock").ok();
+        if let Some(lock) = &lock {
+            lock.lock_shared().map_err(|error| self.cannot_read(&error))?;
+        }
+        load(&self.read_files()?);
+        Ok(self.lease())
+    }
+
+    /// Makes the changes that `decide` derives from the latest definitions, all or none of them.
+    pub(crate) fn commit(
+        &self,
+        staged: Option<StagedFile>,
+        decide: impl FnOnce(&Files) -> Result<Vec<Change>>,
+    ) -> Result<()> {
+        let failed = |error: io::Error| self.cannot_write(&error);
+        let _lock = self.lock_exclusive().map_err(failed)?;
+        let before = self.read_files()?;
+        self.replay_journal().map_err(failed)?;
+        self.sweep(&before).map_err(failed)?;
+        let changes = decide(&before)?;
+        let mut after = before.clone();
+        overlay(&mut after, &changes);
+        if let Some(staged) = staged {
+            staged.leave_to_sweep();
+        }
+        self.retire(&before, &after).map_err(failed)?;
+        self.publish(&changes).map_err(failed)?;
+        // The commit has taken effect, and the next one sweeps what this leaves.
+        let _ = self.replay_journal().and_then(|()| self.sweep(&after));
+        Ok(())
+    }
+
+    /// The lock by which the writers of one table take turns, or `None` if another one holds it.
+    pub(crate) fn try_lock_table(&self, name: &str) -> Result<Option<File>> {
+        let file = self.open_work_file(&format!("{}.lock", names::encode(name)));
+        file.and_then(try_lock).map_err(|error| self.cannot_write(&error))
+    }
+
+    fn initialize(&self) -> Result<()> {
+        let is_own = |name: &str| {
+            name.starts_with('.')
+                || [VERSION_FILE, DATA].contains(&name)
+                || Kind::ALL.iter().any(|kind| kind.directory() == name)
+        };
+        let entries = list(&self.directory).map_err(|error| self.cannot_read(&error))?;
+        if !entries.iter().all(|name| is_own(name)) {
+            let directory = self.directory.display();
+            return Err(Error::usage(format!("{directory} is not a catalog and is not empty"))
+                .hint(format!("use a new directory, such as {directory}/catalog")));
+        }
+        let write = || {
+            let _lock = self.lock_exclusive()?;
+            let (version, ignore) =
+                (self.directory.join(VERSION_FILE), self.directory.join(".gitignore"));
+            if version.exists() {
+                return Ok(());
+            }
+            let rules = self.read_text(&ignore).unwrap_or_default();
+            let own = format!("/{WORK}/\n/{CACHE}/\n");
+            if !rules.contains(&own) {
+                self.write_atomically(&ignore, &(own + &rules))?;
+            }
+            self.write_atomically(&version, &format!("{FORMAT_VERSION}\n"))
+        };
+        write().map_err(|error| self.cannot_write(&error))
+    }
+
+    fn check_version(&self) -> Result<()> {
+        let path = self.directory.join(VERSION_FILE);
+        let name = path.display().to_string();
+        let text =
+            self.read_text(&path).map_err(|error| Error::io("read the catalog", &name, &error))?;
+        let error = match text.trim().parse::<u64>() {
+            Ok(FORMAT_VERSION) => return Ok(()),
+            Ok(version) if version > FORMAT_VERSION => Error::data(format!(
+                "the catalog has format version {version}, but this swath supports only version {FORMAT_VERSION}"
+            ))
+            .with_code(ErrorCode::FeatureNotSupported)
+            .hint("upgrade swath"),
+            _ => Error::data("the format version of the catalog is invalid")
+                .with_code(ErrorCode::BadFileFormat)
+                .hint("restore the file from version control or a backup"),
+        };
+        Err(error.at(Place::file(name)))
+    }
+
+    fn read_files(&self) -> Result<Files> {
+        self.check_version()?;
+        let mut files = Files::new();
+        for kind in Kind::ALL {
+            let names = list(&self.directory.join(kind.directory()));
+            for name in names.map_err(|error| self.cannot_read(&error))? {
+                // Editors keep hidden files beside the ones that are open.
+                if let Some(stem) = name.strip_suffix(".sql").filter(|_| !name.starts_with('.')) {
+                    let file = FileId { kind, stem: stem.to_string() };
+                    let text = self.read_definition(&file).map_err(|error| error.to_string());
+                    files.insert(file, text);
+                }
+            }
+        }
+        overlay(&mut files, &self.read_journal().map_err(|error| self.cannot_read(&error))?);
+        Ok(files)
+    }
+
+    fn read_definition(&self, file: &FileId) -> io::Result<Arc<str>> {
+        let path = self.definition_path(file);
+        let metadata = fs::metadata(&path)?;
+        if !metadata.is_file() {
+            return Err(io::Error::other("not a regular file"));
+        }
+        let (len, modified) = (metadata.len(), metadata.modified()?);
+        if let Some((known_len, known_time, text)) = self.known.lock().get(file)
+            && (*known_len, *known_time) == (len, modified)
+        {
+            return Ok(Arc::clone(text));
+        }
+        let is_settled = modified.elapsed().is_ok_and(|age| age > SETTLED);
+        let text: Arc<str> = self.read_text(&path)?.trim_start_matches('\u{feff}').into();
+        if is_settled {
+            self.known.lock().insert(file.clone(), (len, modified, Arc::clone(&text)));
+        }
+        Ok(text)
+    }
+
+    /// The changes of a commit whose process died before it had applied all of them.
+    fn read_journal(&self) -> io::Result<Vec<Change>> {
+        let Some(text) = unless_missing(self.read_text(&self.work_path(JOURNAL)))? else {
+            return Ok(Vec::new());
+        };
+        let changes: Vec<Change> = serde_json::from_str(&text)?;
+        match changes.iter().any(|change| change.file.stem.contains(std::path::is_separator)) {
+            true => Err(io::Error::other("the journal names a file outside the catalog")),
+            false => Ok(changes),
+        }
+    }
+
+    fn publish(&self, changes: &[Change]) -> io::Result<()> {
+        match changes {
+            [] => Ok(()),
+            [change] => self.apply(change),
+            _ => self.write_atomically(&self.work_path(JOURNAL), &serde_json::to_string(changes)?),
+        }
+    }
+
+    fn replay_journal(&self) -> io::Result<()> {
+        let changes = self.read_journal()?;
+        if changes.is_empty() {
+            return Ok(());
+        }
+        changes.iter().try_for_each(|change| self.apply(change))?;
+        self.remove(&self.work_path(JOURNAL))?;
+        sync_directory(&self.directory.join(WORK))
+    }
+
+    fn apply(&self, change: &Change) -> io::Result<()> {
+        let path = self.definition_path(&change.file);
+        let directory = self.subdirectory(change.file.kind.directory())?;
+        match &change.text {
+            Some(text) => self.write_atomically(&path, text),
+            None => self.remove(&path).and_then(|()| sync_directory(&directory)),
+        }
+    }
+
+    /// Requires the exclusive lock, under which every temporary file is a leftover.
+    fn write_atomically(&self, path: &Path, text: &str) -> io::Result<()> {
+        let temporary = self.work_path(&format!("{}.tmp", uuid::Uuid::new_v4().simple()));
+        let mut file =
+            self.sandbox.open_with(&temporary, File::options().write(true).create_new(true))?;
+        file.write_all(text.as_bytes())?;
+        file.sync_all()?;
+        fs::rename(self.sandbox.pin(&temporary)?, self.sandbox.pin(path)?)?;
+        path.parent().map_or(Ok(()), sync_directory)
+    }
+
+    fn read_text(&self, path: &Path) -> io::Result<String> {
+        io::read_to_string(self.sandbox.open(path)?)
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        unless_missing(self.sandbox.pin(path).and_then(fs::remove_file)).map(drop)
+    }
+
+    /// Creates a directory of the catalog if it is missing: git does not keep empty ones.
+    fn subdirectory(&self, name: &str) -> io::Result<PathBuf> {
+        let path = self.directory.join(name);
+        match fs::create_dir(&path) {
+            Ok(()) => sync_directory(&self.directory)?,
+            Err(_) if path.is_dir() => {}
+            Err(error) => return Err(error),
+        }
+        Ok(path)
+    }
+
+    fn work_path(&self, name: &str) -> PathBuf {
+        self.directory.join(WORK).join(name)
+    }
+
+    /// Opens or creates a file to lock. Read access is enough for that.
+    fn open_work_file(&self, name: &str) -> io::Result<File> {
+        let path = self.subdirectory(WORK)?.join(name);
+        let mut options = File::options();
+        options.read(true).write(true).create(true).truncate(false);
+        let opened = self.sandbox.open_with(&path, &mut options);
+        opened.or_else(|error| self.sandbox.open(&path).map_err(|_| error))
+    }
+
+    fn lock_exclusive(&self) -> io::Result<File> {
+        let file = self.open_work_file("lock")?;
+        file.lock()?;
+        Ok(file)
+    }
+
+    fn cannot_read(&self, error: &io::Error) -> Error {
+        Error::io("read the catalog", &self.directory.display().to_string(), error)
+    }
+
+    pub(crate) fn cannot_write(&self, error: &io::Error) -> Error {
+        Error::cannot_write(&self.directory, error)
+    }
+}
+
+fn overlay(files: &mut Files, changes: &[Change]) {
+    for Change { file, text } in changes {
+        match text {
+            Some(text) => files.insert(file.clone(), Ok(text.as_str().into())),
+            None => files.remove(file),
+        };
+    }
+}
+
+/// The names in a directory, which may be missing.
+fn list(directory: &Path) -> io::Result<Vec<String>> {
+    let entries = unless_missing(fs::read_dir(directory))?.into_iter().flatten();
+    entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+}
+
+fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+/// The file with an exclusive lock, or `None` if it is locked already.
+fn try_lock(file: File) -> io::Result<Option<File>> {
+    match file.try_lock() {
+        Ok(()) => Ok(Some(file)),
+        Err(fs::TryLockError::WouldBlock) => Ok(None),
+        Err(fs::TryLockError::Error(error)) => Err(error),
+    }
+}
+
+fn sync_directory(path: &Path) -> io::Result<()> {
+    if cfg!(unix) { File::open(path)?.sync_all() } else { Ok(()) }
+}
