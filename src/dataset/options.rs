@@ -117,6 +117,8 @@ pub(crate) struct ReadOptions {
     pub as_of: Option<AsOf>,
     /// The options in the call that only some formats have.
     pub format_specific: Vec<&'static str>,
+    /// The options of a call of `sniff_csv`, which shows them.
+    pub as_written: Option<String>,
 }
 
 /// Time travel: which version of a table is read.
@@ -194,7 +196,7 @@ fn own_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub(crate) const OPTIONS: [OptionDoc; 39] = [
+pub(crate) const OPTIONS: [OptionDoc; 40] = [
     csv("delim", "TEXT", "Field delimiter, of one or more characters [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
@@ -208,6 +210,11 @@ pub(crate) const OPTIONS: [OptionDoc; 39] = [
     csv("skip_footer", "LINES", "Number of lines to skip at the end of each file [detected]"),
     csv("encoding", "NAME", "Character encoding, such as windows-1252 or utf-16le [detected]"),
     csv("names", "LIST", "Column names, in order"),
+    csv(
+        "normalize_names",
+        "BOOL",
+        "Turn the names in the header into lower-case identifiers, such as net_total [false]",
+    ),
     csv("nullstr", "LIST", "Strings to read as NULL in every column [NA, NULL, - and similar]"),
     csv("decimal", "BYTE", "Decimal separator: '.' or ',' [.]"),
     csv("thousands", "BYTE", "Thousands separator [none]"),
@@ -334,6 +341,7 @@ impl ReadOptions {
             "header" => csv.header = Some(flag(name, value)?),
             "strict" => csv.lenient = !flag(name, value)?,
             "all_varchar" => csv.all_varchar = flag(name, value)?,
+            "normalize_names" => csv.normalizes_names = flag(name, value)?,
             "skip" => match value {
                 OptionValue::Number(count @ 0..) => csv.skip_lines = usize::try_from(*count).ok(),
                 _ => return Err(wrong(name, "a number of lines", value)),

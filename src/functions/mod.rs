@@ -132,6 +132,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         quantile_disc::lower_quantile(),
         aggregate::lttb::function(),
         top_count::function(),
+        table::summary::function(),
         range::range(),
         round::round(),
         round::trunc(),
@@ -153,6 +154,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         .chain(utility::functions())
         .chain(format::functions())
         .chain(json_uuid::functions())
+        .chain(json::functions())
         .chain(string::functions())
         .chain(set_ops::functions())
         .chain(list::select::functions())

@@ -107,6 +107,8 @@ pub struct Listing {
     roots: Sandbox,
     /// Compiled patterns: those of braces share theirs.
     globs: HashMap<String, GlobMatcher>,
+    /// Whether every file counts, whatever its name and size, as for `glob`.
+    keeps_all: bool,
     /// Whether this is the part of a listing that one of several threads builds.
     is_fork: bool,
     /// The number of files in a listing and all its forks.
@@ -117,7 +119,13 @@ impl Listing {
     /// An empty listing for another thread, to be merged into this one.
     fn fork(&self) -> Listing {
         let (roots, file_count) = (self.roots.clone(), Arc::clone(&self.file_count));
-        Listing { roots, file_count, is_fork: true, ..Listing::default() }
+        Listing {
+            roots,
+            file_count,
+            keeps_all: self.keeps_all,
+            is_fork: true,
+            ..Listing::default()
+        }
     }
 
     fn merge(&mut self, fork: Listing) {
@@ -267,9 +275,27 @@ pub(super) fn list_with(
     places: &StorageContext,
     remote: &RemoteAccess,
 ) -> Result<Listing> {
+    list_consistently(locations, places, remote, false)
+}
+
+/// Lists every file that the locations match, including hidden and empty files and those that hold
+/// no data. There may be none. A wildcard does not select what is inside a matching directory.
+///
+/// # Errors
+/// When a location cannot be read.
+pub(super) fn list_all(locations: &[String], places: &StorageContext) -> Result<Listing> {
+    list_consistently(locations, places, &RemoteAccess::default(), true)
+}
+
+fn list_consistently(
+    locations: &[String],
+    places: &StorageContext,
+    remote: &RemoteAccess,
+    keeps_all: bool,
+) -> Result<Listing> {
     for _ in 0..LISTINGS_MAX {
         let (roots, remote) = (places.roots.clone(), remote.clone());
-        let mut listing = Listing { roots, remote, ..Listing::default() };
+        let mut listing = Listing { roots, remote, keeps_all, ..Listing::default() };
         let listed = list_once(locations, places, &mut listing);
         if !listing.folders.are_unchanged() {
             continue;
@@ -283,7 +309,7 @@ pub(super) fn list_with(
                     .is_none_or(|path| !left_out.contains(&path))
             });
         }
-        if let ([], [first, ..]) = (&listing.files[..], locations) {
+        if let ([], [first, ..], false) = (&listing.files[..], locations, keeps_all) {
             return Err(no_match_error(first, places, Vec::new()));
         }
         return Ok(listing);
@@ -312,7 +338,7 @@ fn list_once(locations: &[String], places: &StorageContext, listing: &mut Listin
         }
         archive::expand_pending(listing, start)?;
         listing.resolve_undecided(start)?;
-        if listing.files.len() == start {
+        if listing.files.len() == start && !listing.keeps_all {
             let skipped = listing.skipped.split_off(skipped_start);
             return Err(no_match_error(location, places, skipped));
         }

@@ -27,6 +27,9 @@ impl Listing {
         named: Named<'_>,
     ) -> Result<()> {
         let file: Arc<SourceFile> = file.into();
+        if self.keeps_all {
+            return self.add(file);
+        }
         let name = file_name(&file.name);
         let verdict = match named {
             Named::Explicitly => Verdict::Read,
@@ -69,6 +72,15 @@ impl Listing {
         let file: Arc<SourceFile> = file.into();
         tables::detect_in_path(&file.name, path, self);
         let mut matches = match_path(path, steps);
+        if self.keeps_all {
+            let is_recursive = matches!(steps.last(), None | Some(Step::AnyDepth));
+            let is_match = matches.iter().any(|found| {
+                found.rest.is_empty()
+                    && found.skip != Some(SkipReason::OtherCase)
+                    && (is_recursive || found.named != Named::ByDirectory)
+            });
+            return if is_match { self.add(file) } else { Ok(()) };
+        }
         let is_archive = is_archive_name(path) && file.identity.len > 0;
         matches.retain(|found| is_archive || found.rest.is_empty());
         matches.sort_by_key(|found| (found.skip, found.rest.len()));

@@ -105,7 +105,7 @@ fn follow(
         return walk_named(at, ancestors, listing);
     };
     if is_archive(at, listing) {
-        return enter_archive(at, steps, listing);
+        return if listing.keeps_all { Ok(()) } else { enter_archive(at, steps, listing) };
     }
     let is_archive_file = |path: &Path| is_archive_name(&path.to_string_lossy()) && path.is_file();
     match step {
@@ -132,7 +132,7 @@ fn follow(
                     if rest.is_empty() && !is_hidden(name) && glob.matches_other_case(name) {
                         listing.skip(name_of(&next), SkipReason::OtherCase);
                     }
-                } else if glob.skips(name, || entry.is_dir()) {
+                } else if !listing.keeps_all && glob.skips(name, || entry.is_dir()) {
                     skip_hidden(&next, name, rest, listing);
                 } else if (rest.is_empty() || entry.is_dir() || is_archive_file(&next))
                     && !leads_out(&next, listing)
@@ -157,7 +157,7 @@ fn follow(
             let found = entries(at, &identity, listing)?;
             visit_all(at, &found, ancestors, listing, &|entry, ancestors, listing| {
                 let next = at.join(&entry.name);
-                if is_skipped_directory(&entry.name) {
+                if !listing.keeps_all && is_skipped_directory(&entry.name) {
                     skip_hidden(&next, &entry.name, steps, listing);
                 } else if (entry.is_dir() || is_archive_file(&next)) && !leads_out(&next, listing) {
                     follow(&next, steps, ancestors, listing)?;
@@ -339,13 +339,17 @@ fn walk_looked_at(
         }
         Err(error) => return Err(Error::io("read file metadata", &name, &error)),
     };
+    if listing.keeps_all && !metadata.is_file() && matches!(named, Named::ByGlob(_)) {
+        return Ok(());
+    }
     if metadata.is_dir() {
         let identity = Identity::of(&metadata);
         let Some(()) = enter(at, identity, ancestors, listing) else { return Ok(()) };
         let mut found = entries(at, &identity, listing)?;
         found.retain(|entry| {
             let name = &entry.name;
-            let is_skipped = is_hidden(name) || is_skipped_directory(name) && entry.is_dir();
+            let is_skipped = !listing.keeps_all
+                && (is_hidden(name) || is_skipped_directory(name) && entry.is_dir());
             if is_skipped {
                 skip_hidden(&at.join(name), name, &[], listing);
             }

@@ -12,6 +12,7 @@ use datafusion::arrow::compute::cast;
 use datafusion::arrow::error::ArrowError;
 use datafusion::error::DataFusionError;
 use datafusion::scalar::ScalarValue;
+use parquet::file::metadata::ParquetMetaData;
 use parquet::file::statistics::Statistics;
 
 use crate::common::error::{Error, Result};
@@ -120,6 +121,16 @@ pub(crate) fn partitions_table(dataset: &Dataset) -> Result<RecordBatch, DataFus
 /// # Errors
 /// None that a user can cause.
 pub(crate) fn parquet_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
+    chunks_table(dataset.files.iter().filter_map(|file| {
+        let footer = file.layout.as_ref().ok()?.parquet()?;
+        Some((file.source.name.as_str(), footer.metadata.as_ref()))
+    }))
+}
+
+/// The rows of `parquet_metadata` for the names and footers of some files.
+pub(super) fn chunks_table<'a>(
+    footers: impl IntoIterator<Item = (&'a str, &'a ParquetMetaData)>,
+) -> Result<RecordBatch, ArrowError> {
     struct Chunk<'a> {
         file: &'a str,
         group: usize,
@@ -127,11 +138,9 @@ pub(crate) fn parquet_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError
         column: &'a parquet::file::metadata::ColumnChunkMetaData,
     }
     let mut chunks = Vec::new();
-    for file in &dataset.files {
-        let Ok(layout) = &file.layout else { continue };
-        let Some(footer) = layout.parquet() else { continue };
-        for (group, of) in footer.metadata.row_groups().iter().enumerate() {
-            let (file, group_rows) = (file.source.name.as_str(), of.num_rows());
+    for (file, footer) in footers {
+        for (group, of) in footer.row_groups().iter().enumerate() {
+            let group_rows = of.num_rows();
             let columns = of.columns().iter();
             chunks.extend(columns.map(|column| Chunk { file, group, group_rows, column }));
         }

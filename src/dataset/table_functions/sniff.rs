@@ -146,7 +146,7 @@ fn columns_of(layout: &FileLayout) -> String {
 /// The format of the file's dates that start with the day or the month. The order may have been
 /// inferred from other files, so the file alone does not reproduce it. `None` if the columns
 /// differ, because the option applies to all of them.
-fn inferred_date_format(layout: &FileLayout, dataset: &Dataset) -> Option<String> {
+pub(super) fn inferred_date_format(layout: &FileLayout, dataset: &Dataset) -> Option<String> {
     let formats = dataset.columns.iter().filter_map(|spec| {
         let column = &layout.columns[layout.position_of_column(spec)?];
         let Found::Sniffed(evidence) = &column.found else { return None };
@@ -186,7 +186,7 @@ fn leniency_options(given: &CsvOptions) -> impl Iterator<Item = &'static str> {
 
 /// The call that reads the file as it was detected, with the dataset's types where they are
 /// certain.
-fn call(name: &str, layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> String {
+pub(super) fn call(name: &str, layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> String {
     let dialect = &csv.dialect;
     let mut options = Vec::new();
     let byte = |byte: Option<u8>| match byte {
@@ -216,6 +216,9 @@ fn call(name: &str, layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> 
     if csv.has_derived_names || given.names.is_some() || given.names_without_header.is_some() {
         let names = layout.columns.iter().map(|column| &column.name);
         options.push(format!("names => {}", list_literal(names)));
+    }
+    if given.normalizes_names {
+        options.push("normalize_names => true".to_string());
     }
     if let Some(words) = &given.null_words {
         options.push(format!("nullstr => {}", list_literal(words.iter())));

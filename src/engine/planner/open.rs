@@ -24,7 +24,7 @@ use crate::dataset::file_selection::ScanHints;
 use crate::dataset::options::ReadOptions;
 use crate::dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME, file_bytes};
 use crate::dataset::snapshot::no_delta_support;
-use crate::dataset::table_functions::{check, files, sniff};
+use crate::dataset::table_functions::{check, files, sniff, sniff_csv};
 use crate::dataset::{Dataset, OpenRequest};
 use crate::engine::attempt::Attempt;
 use crate::engine::params::Params;
@@ -224,7 +224,9 @@ impl Session {
         let engine = &self.shared.engine;
         // For a function that describes files, the findings are the result and not notes.
         let notes = match source.purpose {
-            Purpose::Read | Purpose::Rejects => attempt.notes.of_dataset(source.id),
+            Purpose::Read | Purpose::Rejects | Purpose::Listed(_) => {
+                attempt.notes.of_dataset(source.id)
+            }
             _ => Notes::default(),
         };
         // Such a function is about all files, so none are pruned by the columns it mentions.
@@ -257,6 +259,9 @@ impl Session {
             notes: &notes,
             in_flight: &attempt.in_flight,
         };
+        if let Purpose::Listed(function) = source.purpose {
+            return Ok(function.open(&request)?);
+        }
         let thread_count = request.thread_count;
         #[cfg(feature = "delta")]
         {
@@ -401,6 +406,10 @@ fn dataset_table(
         Purpose::Read | Purpose::Answer => {
             return Ok((Arc::new(DatasetTable::new(Arc::new(dataset))), stored));
         }
+        Purpose::Listed(_) => {
+            return Err(Error::internal("a listing was opened as a dataset").into());
+        }
+        Purpose::SniffCsv => sniff_csv::sniff_csv_table(&dataset)?,
         Purpose::History => return Err(no_delta_support().into()),
         Purpose::Sniff => sniff::sniff_table(&dataset)?,
         Purpose::Rejects => check::rejects_table(&check::pass(&dataset, thread_count))?,

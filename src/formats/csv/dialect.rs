@@ -160,6 +160,8 @@ pub struct CsvOptions {
     pub names: Option<Vec<String>>,
     /// `columns`: their names, in order, if the file has no header.
     pub names_without_header: Option<Vec<String>>,
+    /// `normalize_names`: the names in the header become plain lower-case identifiers.
+    pub normalizes_names: bool,
     /// `all_varchar`: no types are guessed.
     pub all_varchar: bool,
     /// `decimal`, `thousands`, `dateformat`, `timestampformat`.

@@ -173,6 +173,7 @@ fn as_csv(options: &FormatOptions) -> CsvOptions {
         null_words: given.null_words,
         names: given.names,
         names_without_header: given.names_without_header,
+        normalizes_names: given.normalizes_names,
         all_varchar: given.all_varchar,
         notation: given.notation,
         on_error: given.on_error,

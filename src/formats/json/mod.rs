@@ -71,7 +71,7 @@ impl FileFormat for JsonFormat {
     }
 
     fn function_aliases(&self) -> &'static [&'static str] {
-        &["read_json_auto", "read_ndjson"]
+        &["read_json_auto", "read_ndjson", "read_ndjson_auto"]
     }
 
     fn capabilities(&self) -> Capabilities {

@@ -55,6 +55,10 @@ impl FileFormat for ParquetFormat {
         &["parquet", "parq"]
     }
 
+    fn function_aliases(&self) -> &'static [&'static str] {
+        &["parquet_scan"]
+    }
+
     fn capabilities(&self) -> Capabilities {
         Capabilities {
             is_binary: true,

@@ -40,6 +40,11 @@ pub(crate) fn cast_constant(value: &ScalarValue, target: &DataType) -> Option<Sc
     ScalarValue::try_from_array(&array, 0).ok()
 }
 
+/// Casts strings as CAST or TRY_CAST does.
+pub(crate) fn cast_array(values: ArrayRef, target: &DataType, is_try: bool) -> Result<ArrayRef> {
+    Caster { is_try }.cast(&values, target)
+}
+
 /// The function of a name that [`call`] uses.
 pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
     [false, true].into_iter().map(function).find(|function| function.name() == name)

@@ -93,7 +93,8 @@ fn text(array: &ArrayRef) -> Result<ArrayRef> {
     Ok(Arc::new(texts.finish()))
 }
 
-fn json(array: &ArrayRef) -> Result<ArrayRef> {
+/// Converts values to JSON strings.
+pub(crate) fn json(array: &ArrayRef) -> Result<ArrayRef> {
     let field = Arc::new(Field::new("", array.data_type().clone(), true));
     let options = EncoderOptions::default()
         .with_explicit_nulls(true)

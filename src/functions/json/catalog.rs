@@ -5,6 +5,23 @@ use crate::functions::registry::{Entry, function, unlisted};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[
+    function("from_json(json, structure)",
+        "Converts JSON to the structs, lists and types that a structure describes; what is \
+         missing or does not fit is NULL.",
+        r#"SELECT from_json('{"a": [1, 2]}', '{"a": ["INTEGER"]}')"#)
+        .aliases(&["json_transform"]),
+    function("from_json_strict(json, structure)",
+        "Converts JSON as from_json does, but fails if a key is missing or a value does not \
+         fit.",
+        r#"SELECT from_json_strict('{"a": 1}', '{"a": "INTEGER"}')"#)
+        .aliases(&["json_transform_strict"]),
+    function("json(json)",
+        "Validates JSON and removes its whitespace.",
+        "SELECT json('[1, 2]')")
+        .properties(&[Expensive, ReturnsJson]),
+    function("json_array(value, ...)",
+        "Builds a JSON array from its arguments.",
+        "SELECT json_array(1, 'a', NULL)"),
     function("json_array_length(json)",
         "Counts the elements of a JSON array; returns 0 for any other JSON value.",
         "SELECT json_array_length('[1, 2, 3]')")
@@ -21,6 +38,13 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Tests whether a JSON value occurs anywhere in a document.",
         r#"SELECT json_contains('{"a": [1, 2]}', '2')"#)
         .properties(&[Expensive]),
+    function("json_deep_merge(json, patch, ...)",
+        "Merges objects recursively; a null in a patch keeps the existing value.",
+        r#"SELECT json_deep_merge('{"a": 1}', '{"a": null, "b": 2}')"#)
+        .properties(&[Expensive, ReturnsJson]),
+    function("json_exists(json, path)",
+        "Tests whether there is a value at a path, or at each path of a list.",
+        r#"SELECT json_exists('{"a": [1]}', '$.a[0]')"#),
     function("json_extract(json, path)", "Returns the JSON at a key or a path such as '$.a[0]'.",
         r#"SELECT json_extract('{"a": ["x"]}', '$.a[0]')"#)
         .aliases(&["json_extract_path"])
@@ -63,20 +87,43 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT json_group_array(x) FROM (VALUES (1), (2)) t(x)")
         .properties(&[Expensive])
         .macros(&[
-            "json_group_array(x) AS concat('[', coalesce(string_agg(coalesce(to_json(x), 'null'), \
-             ','), ''), ']')",
+            "json_group_array(x) AS swath_json(concat('[', coalesce(string_agg(coalesce( \
+             to_json(x), 'null'), ','), ''), ']'))",
         ]),
     function("json_group_object(key, value)", "Aggregates keys and values into a JSON object.",
         "SELECT json_group_object(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
         .properties(&[Expensive])
         .macros(&[
-            "json_group_object(k, v) AS concat('{', coalesce(string_agg(concat(to_json(CAST(k AS \
-             VARCHAR)), ':', coalesce(to_json(v), 'null')), ','), ''), '}')",
+            "json_group_object(k, v) AS swath_json(concat('{', coalesce(string_agg(concat(to_json( \
+             CAST(k AS VARCHAR)), ':', coalesce(to_json(v), 'null')), ','), ''), '}'))",
         ]),
+    function("json_group_structure(json)",
+        "Aggregates JSON values into the structure that fits all of them.",
+        r#"SELECT json_group_structure(j) FROM (VALUES ('{"a": 1}'), ('{"b": true}')) t(j)"#)
+        .macros(&[
+            "json_group_structure(x) AS \
+             json_get_json(json_structure(json_group_array(json(x))), 0)",
+        ]),
+    function("json_insert(json, path, value)",
+        "Adds a JSON value at a path that has none.",
+        "SELECT json_insert('[1]', '$[#]', '2')")
+        .properties(&[Expensive, ReturnsJson]),
     function("json_length(json [, key, ...])",
         "Counts the elements of the array, or the keys of the object, at a path.",
         r#"SELECT json_length('{"a": [1, 2]}', 'a')"#)
         .aliases(&["json_len"])
+        .properties(&[Expensive]),
+    function("json_merge_patch(json, patch, ...)",
+        "Applies merge patches (RFC 7396); a null in a patch removes the key.",
+        r#"SELECT json_merge_patch('{"a": 1}', '{"a": null, "b": 2}')"#)
+        .properties(&[Expensive, ReturnsJson]),
+    function("json_merge_patch_diff(old, new)",
+        "Returns the merge patch that turns one value into another.",
+        r#"SELECT json_merge_patch_diff('{"a": 1, "b": 2}', '{"b": 3}')"#)
+        .properties(&[Expensive, ReturnsJson]),
+    function("json_normalize(json)",
+        "Sorts the keys of every object and removes whitespace.",
+        r#"SELECT json_normalize('{"b": 1, "a": 2}')"#)
         .properties(&[Expensive]),
     function("json_object(key, value, ...)",
         "Builds a JSON object from alternating keys and values.",
@@ -88,9 +135,31 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("json_pretty(json)", "Formats JSON with line breaks and indentation.",
         r#"SELECT json_pretty('{"a": 1}')"#)
         .properties(&[Expensive]),
-    function("json_type(json)", "Returns the type of a JSON value, such as OBJECT or ARRAY.",
+    function("json_remove(json, path)",
+        "Removes the value at a path.",
+        r#"SELECT json_remove('{"a": 1, "b": 2}', '$.a')"#)
+        .properties(&[Expensive, ReturnsJson]),
+    function("json_replace(json, path, value)",
+        "Replaces the value at a path, if there is one, with a JSON value.",
+        r#"SELECT json_replace('{"a": 1}', '$.a', '2')"#)
+        .properties(&[Expensive, ReturnsJson]),
+    function("json_set(json, path, value)",
+        "Adds or replaces a JSON value at a path, and creates missing parents.",
+        "SELECT json_set('{}', '$.a.b', to_json('x'))")
+        .properties(&[Expensive, ReturnsJson]),
+    function("json_strip_nulls(json)",
+        "Removes the keys whose value is null from every object.",
+        r#"SELECT json_strip_nulls('{"a": null, "b": 1}')"#)
+        .properties(&[Expensive, ReturnsJson]),
+    function("json_structure(json)",
+        "Describes the types in a JSON value, in the form that from_json takes.",
+        r#"SELECT json_structure('{"a": [1.5], "b": "x"}')"#)
+        .properties(&[Expensive, ReturnsJson]),
+    function("json_type(json [, path])",
+        "Returns the type of a JSON value, such as OBJECT or ARRAY.",
         "SELECT json_type('[1]')")
-        .properties(&[Expensive]),
+        .properties(&[Expensive])
+        .macros(&["json_type(x, path) AS json_type(json_extract(x, path))"]),
     function("json_union_to_text(union)", "Converts a result of json_get to a JSON string.",
         r#"SELECT json_union_to_text(json_get('{"a": "x"}', 'a'))"#)
         .properties(&[Expensive]),
@@ -100,9 +169,20 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&[
             "json_valid(x) AS CASE WHEN x IS NOT NULL THEN TRY_CAST(x AS JSON) IS NOT NULL END",
         ]),
-    function("to_json(value)", "Converts a value, including lists and structs, to JSON.",
-        "SELECT to_json({'a': [1, 2]})"),
+    function("json_value(json, path)",
+        "Returns the scalar at a path as JSON, or NULL for an array or object.",
+        r#"SELECT json_value('{"a": [1, 2]}', '$.a[#-1]')"#),
+    function("to_json(value)",
+        "Converts a value, including lists and structs, to JSON.",
+        "SELECT to_json({'a': [1, 2]})")
+        .aliases(&["array_to_json", "json_quote", "row_to_json"])
+        .macros(&[
+            "array_to_json(x) AS to_json(x)",
+            "json_quote(x) AS to_json(x)",
+            "row_to_json(x) AS to_json(x)",
+        ]),
     unlisted("swath_json").properties(&[ReturnsJson]),
+    unlisted("swath_json_array").properties(&[ReturnsJson]),
     unlisted("swath_json_of").properties(&[HiddenInExplain]),
     unlisted("swath_try_json").properties(&[ReturnsJson]),
 ];

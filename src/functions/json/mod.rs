@@ -1,5 +1,24 @@
 //! JSON functions, which extend those of `datafusion-functions-json`.
 
+pub(crate) mod arguments;
 pub(crate) mod catalog;
 pub(crate) mod contains;
+pub(crate) mod documents;
+mod edit;
+pub(crate) mod entries;
+mod lookup;
+mod path;
 pub(crate) mod strict;
+pub(crate) mod structure;
+pub(crate) mod transform;
+mod value;
+
+use datafusion::logical_expr::ScalarUDF;
+
+/// The functions that parse whole documents.
+pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
+    documents::functions()
+        .chain(lookup::functions())
+        .chain(transform::functions())
+        .chain(entries::functions())
+}

@@ -7,7 +7,6 @@ mod digest;
 mod digits;
 mod encoding;
 pub(crate) mod format;
-mod json;
 mod like_escape;
 mod path;
 pub(crate) mod regexp;
@@ -45,7 +44,6 @@ pub(crate) fn functions() -> Vec<ScalarUDF> {
     all.extend(digest::functions());
     all.extend(digits::functions());
     all.extend(encoding::functions());
-    all.extend(json::functions());
     all.extend(like_escape::functions());
     all.extend(path::functions());
     all.extend(similarity::functions());

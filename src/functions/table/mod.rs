@@ -1,5 +1,5 @@
-//! Table functions such as `read_csv`, which appear in FROM. Those that take a location need the
-//! state of the statement, so `sql/binder/tables.rs` resolves them and there is only a catalog
-//! here.
+//! Table functions such as `read_csv`, which appear in FROM. `sql/binder/` resolves them, because
+//! they need the state of the statement. Only their catalog and their scalar parts are here.
 
 pub(crate) mod catalog;
+pub(crate) mod summary;

@@ -19,8 +19,10 @@ use datafusion::sql::sqlparser::ast::{
     VisitorMut,
 };
 
+use super::derived_tables;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::options::{OptionValue, ReadOptions};
+use crate::dataset::table_functions::listed::ListedFunction;
 use crate::formats::{FORMATS, InputFormat};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::walk_mut;
@@ -42,7 +44,7 @@ pub(crate) struct Source {
     pub purpose: Purpose,
 }
 
-/// The names of all table functions, in alphabetical order.
+/// The table functions that hints and completion offer.
 pub(crate) const TABLE_FUNCTIONS: [&str; TABLE_FUNCTION_COUNT] = {
     let mut names = [""; TABLE_FUNCTION_COUNT];
     let (before, rest) = names.split_at_mut(BEFORE_READ_FUNCTIONS.len());
@@ -56,16 +58,23 @@ pub(crate) const TABLE_FUNCTIONS: [&str; TABLE_FUNCTION_COUNT] = {
     }
     names
 };
-const BEFORE_READ_FUNCTIONS: [&str; 7] = [
+const BEFORE_READ_FUNCTIONS: [&str; 13] = [
     "check",
     "delta_scan",
     "files",
     "generate_series",
+    "glob",
     "history",
+    "json_each",
+    "json_tree",
+    "parquet_file_metadata",
+    "parquet_kv_metadata",
     "parquet_metadata",
+    "parquet_schema",
     "partitions",
 ];
-const AFTER_READ_FUNCTIONS: [&str; 2] = ["rejects", "sniff"];
+const AFTER_READ_FUNCTIONS: [&str; 5] =
+    ["read_blob", "read_json_objects", "read_text", "rejects", "sniff"];
 const TABLE_FUNCTION_COUNT: usize =
     BEFORE_READ_FUNCTIONS.len() + FORMATS.len() + AFTER_READ_FUNCTIONS.len();
 
@@ -76,6 +85,10 @@ pub(crate) enum Purpose {
     Read,
     /// How its files are written: `sniff('path')`.
     Sniff,
+    /// The same in DuckDB's columns: `sniff_csv('path')`.
+    SniffCsv,
+    /// Something that needs only its listing, such as `glob('path')` or `read_text('path')`.
+    Listed(ListedFunction),
     /// What cannot be read: `rejects('path')`.
     Rejects,
     /// All that is wrong with it: `check('path')`.
@@ -97,6 +110,7 @@ impl Purpose {
     fn of_function(name: &str) -> Option<Self> {
         match name {
             "sniff" => Some(Purpose::Sniff),
+            "sniff_csv" => Some(Purpose::SniffCsv),
             "rejects" => Some(Purpose::Rejects),
             "check" => Some(Purpose::Check),
             "files" => Some(Purpose::Files),
@@ -104,7 +118,7 @@ impl Purpose {
             "parquet_metadata" => Some(Purpose::Parquet),
             "history" => Some(Purpose::History),
             ANSWER_OF => Some(Purpose::Answer),
-            _ => None,
+            _ => ListedFunction::named(name).map(Purpose::Listed),
         }
     }
 }
@@ -216,7 +230,7 @@ impl Binder<'_> {
     }
 
     fn replace(&mut self, table: &mut TableFactor) -> Result<()> {
-        if self.expand_view(table)? {
+        if self.expand_view(table)? || derived_tables::expand(table)? {
             return Ok(());
         }
         let TableFactor::Table { name, alias, args, .. } = table else { return Ok(()) };
@@ -226,7 +240,10 @@ impl Binder<'_> {
                 let function = name.to_string().to_lowercase();
                 let options = if let Some(found) = Purpose::of_function(&function) {
                     purpose = found;
-                    self.defaults(ReadOptions::default())?
+                    match found {
+                        Purpose::Listed(_) => ReadOptions::default(),
+                        _ => self.defaults(ReadOptions::default())?,
+                    }
                 } else if let Some(options) = ReadOptions::for_function(&function) {
                     match options.format.format {
                         Some(format) if format.capabilities().takes_csv_options => {
@@ -237,7 +254,12 @@ impl Binder<'_> {
                 } else {
                     return Ok(());
                 };
-                let (locations, options) = self.call(&function, &args.args, options)?;
+                let (locations, mut options) =
+                    self.call(&function, &args.args, options, &mut purpose)?;
+                if purpose == Purpose::SniffCsv && args.args.len() > 1 {
+                    let written: Vec<_> = args.args[1..].iter().map(ToString::to_string).collect();
+                    options.as_written = Some(written.join(", "));
+                }
                 if purpose == Purpose::Answer {
                     self.check_answer(&locations)?;
                 }
@@ -251,7 +273,11 @@ impl Binder<'_> {
             },
         };
         if alias.is_none() {
-            *alias = Some(build::alias(build::name(stem(&locations[0]))));
+            let own = match purpose {
+                Purpose::Listed(_) => name.to_string().to_lowercase(),
+                _ => stem(&locations[0]),
+            };
+            *alias = Some(build::alias(build::name(own)));
         }
         *name = ObjectName::from(vec![build::name(self.add(locations, options, purpose))]);
         *args = None;
@@ -344,7 +370,17 @@ impl Binder<'_> {
         function: &str,
         args: &[FunctionArg],
         mut options: ReadOptions,
+        purpose: &mut Purpose,
     ) -> Result<(Vec<String>, ReadOptions)> {
+        let mut set = |name: &str, expr: &Expr| -> Result<()> {
+            let value = value(expr)?;
+            if let Purpose::Listed(listed) = &mut *purpose
+                && !listed.take_option(name, &value)?
+            {
+                return Ok(());
+            }
+            options.set(name, &value, self.context.parse_type)
+        };
         let mut locations = Vec::new();
         for (idx, arg) in args.iter().enumerate() {
             match arg {
@@ -353,7 +389,7 @@ impl Binder<'_> {
                     op: BinaryOperator::Eq,
                     right,
                 })) if idx > 0 => {
-                    options.set(&left.to_string(), &value(right)?, self.context.parse_type)?;
+                    set(&left.to_string(), right)?;
                 }
                 FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) if idx == 0 => {
                     locations = match value(expr)? {
@@ -363,10 +399,10 @@ impl Binder<'_> {
                     };
                 }
                 FunctionArg::Named { name, arg: FunctionArgExpr::Expr(expr), .. } => {
-                    options.set(&name.value, &value(expr)?, self.context.parse_type)?;
+                    set(&name.value, expr)?;
                 }
                 FunctionArg::ExprNamed { name, arg: FunctionArgExpr::Expr(expr), .. } => {
-                    options.set(&name.to_string(), &value(expr)?, self.context.parse_type)?;
+                    set(&name.to_string(), expr)?;
                 }
                 other => {
                     return Err(Error::sql(format!("invalid argument to {function}: {other}"))
@@ -401,6 +437,8 @@ fn value(expr: &Expr) -> Result<OptionValue> {
             Value::Null => OptionValue::Null,
             other => OptionValue::Text(build::text_of(other).ok_or_else(fail)?.to_string()),
         },
+        // Macros put their arguments in parentheses.
+        Expr::Nested(inner) => value(inner)?,
         // A double-quoted text is an identifier to the parser.
         Expr::Identifier(ident) if ident.quote_style == Some('"') => {
             OptionValue::Text(ident.value.clone())

@@ -338,6 +338,7 @@ impl VisitorMut for Rewriter<'_> {
             *expr = double(text);
         }
         flow(expr::check_clauses(expr, self.lookups.is_scalar))?;
+        flow(expr::rewrite_from_json(expr, self.lookups))?;
         let was_subquery = is_subquery(expr);
         let getter = flow(json_operators::rewrite_extraction(expr))?;
         if let Some(new) = getter.or_else(|| expr::rewrite_expr(expr, self.lookups)) {

@@ -20,6 +20,7 @@ use super::call_rewrites::{
     rewrite_list_aggregate, rewrite_method_chain, rewrite_ordered_set, split_quantile_list,
 };
 use super::date_parts::{self, extraction_macro, rewrite_extract};
+use super::query_function::{constant_text, parse_query};
 use super::switch::rewrite_switch;
 use super::variables::get_variable;
 use super::{Macro, Macros};
@@ -258,7 +259,27 @@ impl Expander<'_> {
         )
     }
 
+    /// Replaces `query('SELECT ...')` with that query, unless a macro has the name.
+    fn expand_query_function(&mut self, table: &mut TableFactor) -> Result<()> {
+        let TableFactor::Table { name, alias, args: Some(args), sample, .. } = table else {
+            return Ok(());
+        };
+        if !name.to_string().eq_ignore_ascii_case("query") || self.find(name, 1).is_some() {
+            return Ok(());
+        }
+        let [FunctionArg::Unnamed(FunctionArgExpr::Expr(text))] = &mut args.args[..] else {
+            return Ok(());
+        };
+        result(walk_mut(text, self))?;
+        let Some(text) = constant_text(text) else { return Ok(()) };
+        self.count(name)?;
+        let (subquery, alias, sample) = (parse_query(&text)?, alias.take(), sample.take());
+        *table = TableFactor::Derived { lateral: false, subquery, alias, sample };
+        Ok(())
+    }
+
     fn expand_table(&mut self, table: &mut TableFactor) -> Result<()> {
+        self.expand_query_function(table)?;
         let TableFactor::Table { name, alias, args: Some(args), .. } = table else { return Ok(()) };
         if has_property(&name.to_string().to_lowercase(), Property::Series) {
             cast_series_bounds(&mut args.args);

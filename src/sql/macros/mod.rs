@@ -10,6 +10,7 @@ mod builtin;
 mod call_rewrites;
 mod date_parts;
 mod expand;
+mod query_function;
 mod switch;
 mod variables;
 

@@ -13,6 +13,7 @@ mod dialect;
 pub(super) mod directives;
 mod header;
 mod header_rows;
+mod normalize;
 mod notes;
 pub(super) mod sample;
 
@@ -115,9 +116,12 @@ pub fn sniff(
     let first = header.last();
     let has_derived_names = directives.fields_line.is_some()
         || merged_names.as_ref().zip(first).is_some_and(|(names, row)| *names != row.values);
-    let own_names = merged_names.or_else(|| {
+    let mut own_names = merged_names.or_else(|| {
         first.map(|record| record.values.iter().map(|value| value.trim().to_string()).collect())
     });
+    for name in own_names.iter_mut().flatten().filter(|_| options.normalizes_names) {
+        *name = normalize::normalize_name(name);
+    }
     let raw_names = choose_names(own_names, width, options, file_name)?;
     let names = unique_names(raw_names, dialect.header, file_name, &mut notes);
     let file_offset = (mark_len_bytes + skipped) as u64;

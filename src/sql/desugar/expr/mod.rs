@@ -23,6 +23,7 @@ use super::{Lookups, row_values, subqueries, to_char};
 use crate::functions::datetime::parts::canonical_date_part;
 use crate::functions::operators::compares;
 use crate::sql::ast::build;
+pub(super) use json::rewrite_from_json;
 pub(super) use operators::negate_base;
 pub(super) use window::hoist_null_treatment;
 pub(super) use workarounds::check_clauses;
@@ -125,6 +126,7 @@ fn rewrite_call(function: &Function, lookups: Lookups<'_>) -> Option<Expr> {
             (known != part).then(|| build::text(known))
         }),
         "json_object" => Some(json::rewrite_json_object(function)),
+        "json_array" => Some(json::rewrite_json_array(function)),
         "to_json" => json::rewrite_to_json(function),
         "sum" | "avg" if only_arg(&function.args).is_some_and(is_condition) => {
             with_arg(function, 0, |condition| {

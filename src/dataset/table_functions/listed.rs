@@ -1,0 +1,121 @@
+//! Table functions that need only the listing of a location and no merged schema: `glob`,
+//! `read_text`, `read_json_objects`, `parquet_schema` and their relatives.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::catalog::{MemTable, TableProvider};
+use datafusion::error::DataFusionError;
+
+use super::contents::{Content, ContentTable};
+use super::files::texts;
+use super::json_objects::Framing;
+use super::parquet_footer::{FooterPart, footer_table};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::notes::NoteKind;
+use crate::dataset::OpenRequest;
+use crate::dataset::listing::{self, Listing, SkipReason, Skipped};
+use crate::dataset::options::OptionValue;
+use crate::dataset::provider::{FILE_ROW_NUMBER, FILENAME};
+use crate::formats::csv::reject::OnError;
+use crate::formats::source_file::SourceFile;
+use crate::storage::object_store::shown;
+
+/// One of these functions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct ListedFunction(Kind);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Glob,
+    Content(Content),
+    Footer(FooterPart),
+}
+
+impl ListedFunction {
+    /// The function with a lower-case name.
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        Some(ListedFunction(match name {
+            "glob" => Kind::Glob,
+            "read_text" => Kind::Content(Content::Text),
+            "read_blob" => Kind::Content(Content::Blob),
+            "read_json_objects" | "read_json_objects_auto" => {
+                Kind::Content(Content::Json(Framing::Detect))
+            }
+            "read_ndjson_objects" => Kind::Content(Content::Json(Framing::Sequence)),
+            "parquet_schema" => Kind::Footer(FooterPart::Schema),
+            "parquet_file_metadata" => Kind::Footer(FooterPart::File),
+            "parquet_kv_metadata" => Kind::Footer(FooterPart::KeyValues),
+            "parquet_full_metadata" => Kind::Footer(FooterPart::All),
+            _ => return None,
+        }))
+    }
+
+    /// Checks an option of a call, and returns whether it remains to be set as a read option.
+    ///
+    /// # Errors
+    /// When the function does not have the option.
+    pub(crate) fn take_option(&mut self, name: &str, value: &OptionValue) -> Result<bool> {
+        let error = Error::sql(format!("unknown option `{name}`"))
+            .with_code(ErrorCode::InvalidParameterValue);
+        let Kind::Content(Content::Json(framing)) = &mut self.0 else {
+            return Err(error.hint("this function takes only a location"));
+        };
+        match name.to_lowercase().as_str() {
+            "format" => {
+                *framing = Framing::from_option(value)?;
+                Ok(false)
+            }
+            "filename" | "ignore_errors" | "compression" => Ok(true),
+            _ => Err(error.hint("valid options: format, filename, ignore_errors, compression")),
+        }
+    }
+
+    /// Lists the files, and returns the table with the names that are not virtual columns of it.
+    /// It blocks.
+    ///
+    /// # Errors
+    /// When a location cannot be listed, or a footer cannot be read.
+    pub(crate) fn open(
+        self,
+        request: &OpenRequest<'_>,
+    ) -> Result<(Arc<dyn TableProvider>, Vec<String>), DataFusionError> {
+        let reads_json = matches!(self.0, Kind::Content(Content::Json(_)));
+        let files = self.list(request, reads_json || matches!(self.0, Kind::Footer(_)))?;
+        let in_memory = |batch: RecordBatch| MemTable::try_new(batch.schema(), vec![vec![batch]]);
+        let table: Arc<dyn TableProvider> = match self.0 {
+            Kind::Glob => {
+                let names = texts(&files, |file| Some(file.name.clone()));
+                let columns = [("file", names, false)];
+                Arc::new(in_memory(RecordBatch::try_from_iter_with_nullable(columns)?)?)
+            }
+            Kind::Footer(part) => Arc::new(in_memory(footer_table(part, &files)?)?),
+            Kind::Content(content) => Arc::new(ContentTable {
+                content,
+                files: files.into(),
+                has_filename: request.options.filename,
+                skips_invalid: request.options.format.csv.on_error == OnError::Reject,
+                notes: request.notes.clone(),
+            }),
+        };
+        let mut not_virtual = vec![FILE_ROW_NUMBER.to_string()];
+        not_virtual.extend((!reads_json).then(|| FILENAME.to_string()));
+        Ok((table, not_virtual))
+    }
+
+    fn list(self, request: &OpenRequest<'_>, only_data: bool) -> Result<Vec<Arc<SourceFile>>> {
+        let list = if only_data { listing::list } else { listing::list_all };
+        let Listing { files, mut skipped, notes, .. } = list(request.locations, request.places)?;
+        skipped.retain(|it| !matches!(it.reason, SkipReason::NotData | SkipReason::OtherCase));
+        let skipped = Skipped::describe(&skipped).map(|(_, message)| (NoteKind::Skipped, message));
+        for (kind, message) in notes.into_iter().chain(skipped) {
+            request.notes.add(kind, message);
+        }
+        if files.is_empty() && self.0 != Kind::Glob {
+            let locations: Vec<_> = request.locations.iter().map(|it| shown(it)).collect();
+            let message = format!("no file matches {}", locations.join(", "));
+            request.notes.add(NoteKind::Skipped, message);
+        }
+        Ok(files)
+    }
+}

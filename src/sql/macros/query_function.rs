@@ -1,0 +1,44 @@
+//! The `query('SELECT ...')` table function. It is replaced during macro expansion, because the
+//! query may call macros, and its text may be an argument of one.
+
+use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Query, Statement as SqlStatement};
+
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::sql::ast::build;
+use crate::sql::ast::call_sites::forget_call_sites;
+use crate::sql::{desugar, parser, unsupported};
+
+/// The value of a string literal, or of a concatenation of them.
+pub(super) fn constant_text(expr: &Expr) -> Option<String> {
+    match expr {
+        Expr::Value(literal) => build::text_of(&literal.value).map(String::from),
+        Expr::Nested(inner) => constant_text(inner),
+        Expr::BinaryOp { left, op: BinaryOperator::StringConcat, right } => {
+            Some(constant_text(left)? + &constant_text(right)?)
+        }
+        _ => None,
+    }
+}
+
+/// Parses a text that must be one query.
+pub(super) fn parse_query(text: &str) -> Result<Box<Query>> {
+    let not_a_query = || {
+        Error::sql("the argument of `query` must be a single SELECT statement")
+            .with_code(ErrorCode::InvalidParameterValue)
+    };
+    let mut statements = parser::parse(text).map_err(Error::without_place)?;
+    let parsed = statements.pop().filter(|_| statements.is_empty()).ok_or_else(not_a_query)?;
+    unsupported::check(&parsed.statement)?;
+    let Statement::Statement(statement) = parsed.statement else { return Err(not_a_query()) };
+    let SqlStatement::Query(query) = *statement else { return Err(not_a_query()) };
+    // As a subquery, it gets its column names before macros change its expressions.
+    let mut statement =
+        SqlStatement::Query(Box::new(build::select_all(build::derived(*query, None))));
+    desugar::name_parts(&mut statement);
+    forget_call_sites(&mut statement);
+    match statement {
+        SqlStatement::Query(query) => Ok(query),
+        _ => Err(not_a_query()),
+    }
+}
