@@ -41,7 +41,9 @@ pub(crate) fn sql_type_name(data_type: &DataType) -> String {
         DataType::Struct(fields) => {
             let fields: Vec<_> = fields
                 .iter()
-                .map(|field| format!("{} {}", field.name(), sql_type_name(field.data_type())))
+                .map(|field| {
+                    format!("{} {}", quote_field(field.name()), sql_type_name(field.data_type()))
+                })
                 .collect();
             format!("STRUCT({})", fields.join(", "))
         }
@@ -56,4 +58,11 @@ pub(crate) fn sql_type_name(data_type: &DataType) -> String {
         DataType::Union(..) => "UNION".into(),
         DataType::Null => "NULL".into(),
     }
+}
+
+/// The name of a struct field, in quotes if the type would not parse without them.
+fn quote_field(name: &str) -> String {
+    let is_word = name.starts_with(|c: char| c.is_alphabetic() || c == '_')
+        && name.chars().all(|c| c.is_alphabetic() || c.is_ascii_digit() || c == '_');
+    if is_word { name.to_string() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
 }

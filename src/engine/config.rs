@@ -74,6 +74,7 @@ pub(super) fn session_state(engine: &Inner) -> SessionState {
     let planners = builder.expr_planners().get_or_insert_default();
     planners.insert(0, Arc::new(slice::StringSlicePlanner));
     planners.insert(0, Arc::new(operators::OperatorPlanner));
+    planners.insert(0, Arc::new(functions::struct_map::field_case::FieldCasePlanner));
     let mut context = SessionContext::new_with_state(builder.build());
     functions::register(&mut context);
     context.state()

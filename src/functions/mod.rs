@@ -104,6 +104,8 @@ pub(crate) fn register(context: &mut SessionContext) {
     list::aggregate::register(context);
     sliding_aggregate::register(context);
     window::shift::register(context);
+    // After all aggregates.
+    window::general::register(context);
     for function in higher_order::functions() {
         context.register_higher_order_function(Arc::new(function));
     }

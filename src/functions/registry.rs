@@ -174,6 +174,7 @@ fn find_entry(name: &str) -> Option<&'static Entry> {
 
 /// Whether the function with this lower-case name or alias has a property.
 pub(crate) fn has_property(name: &str, property: Property) -> bool {
+    let name = name.strip_prefix(window::general::PREFIX).unwrap_or(name);
     find_entry(name).is_some_and(|entry| entry.properties.contains(&property))
 }
 

@@ -58,6 +58,7 @@ impl Session {
         if is_described || matches!(sql, SqlStatement::Explain { .. }) {
             desugar::name_described(sql);
         }
+        crate::sql::type_planner::bind_time_zone(sql, state);
         desugar::rewrite(sql, lookups)
     }
 

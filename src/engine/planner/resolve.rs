@@ -4,8 +4,7 @@
 use std::sync::atomic::Ordering;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::{DFSchema, TableReference};
-use datafusion::logical_expr::ExprSchemable;
+use datafusion::common::TableReference;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 
@@ -120,12 +119,7 @@ impl Session {
                 .hint("valid types include BIGINT, DOUBLE, DECIMAL(10,2), VARCHAR, DATE, TIMESTAMP")
         };
         let state = self.shared.context.state();
-        let schema = DFSchema::empty();
-        let cast = state
-            .create_logical_expr(&format!("CAST(NULL AS {text})"), &schema)
-            .map_err(|_| unknown())?;
-        cast.get_type(&schema)
-            .map(|data_type| crate::formats::parquet::viewed(&data_type))
-            .map_err(|_| unknown())
+        let data_type = type_planner::parse_type(text, &state).ok_or_else(unknown)?;
+        Ok(crate::formats::parquet::viewed(&data_type))
     }
 }

@@ -416,7 +416,7 @@ impl ColumnBuilder {
             },
             Values::Cast(builder) => {
                 let Ok(text) = std::str::from_utf8(text) else { return false };
-                if strict_cast(&StringArray::from(vec![text]), &self.spec.data_type).is_err() {
+                if convert(&StringArray::from(vec![text]), &self.spec).is_err() {
                     return false;
                 }
                 return builder.append(text.as_bytes());
@@ -449,8 +449,18 @@ impl ColumnBuilder {
             }
             Values::Text(builder) | Values::Cast(builder) => Arc::new(builder.finish()),
         };
-        if array.data_type() == wanted { Ok(array) } else { strict_cast(&array, wanted) }
+        if array.data_type() == wanted { Ok(array) } else { convert(&array, &self.spec) }
     }
+}
+
+/// Converts what a builder has collected to the type of its column.
+fn convert(array: &dyn Array, spec: &ColumnSpec) -> Result<ArrayRef, ArrowError> {
+    use DataType::{FixedSizeList, LargeList, List, Map, Struct};
+    if !matches!(spec.data_type, List(_) | LargeList(_) | FixedSizeList(..) | Struct(_) | Map(..)) {
+        return strict_cast(array, &spec.data_type);
+    }
+    let texts = strict_cast(array, &DataType::Utf8View)?;
+    Ok(super::nested::decode(texts.as_string_view().clone(), spec)?)
 }
 
 /// Appends the values before the first that is refused, and says how many.

@@ -11,6 +11,7 @@
 pub mod decode;
 pub mod dialect;
 pub(super) mod filter_pushdown;
+mod nested;
 pub mod reader;
 pub mod reject;
 pub(crate) mod shape;

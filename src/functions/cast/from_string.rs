@@ -7,26 +7,24 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, BinaryArray, IntervalMonthDayNanoArray, ListArray, StringViewArray,
-    StringViewBuilder, StructArray,
+    Array, ArrayRef, AsArray, BinaryArray, IntervalMonthDayNanoArray, StringViewArray,
 };
-use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
 use datafusion::arrow::compute::{CastOptions, cast, cast_with_options};
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields, IntervalUnit};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit};
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility, lit,
 };
 
-use super::nested_text::{self, Element};
 use super::number_text;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
+use crate::formats::text::nested::NestedParser;
 use crate::formats::text::parse::parse_interval;
 use crate::functions::datetime::{clock_of, date_of, instant_of, time_of};
 
-/// A call that casts `value`, a string or a list of strings, to `target`.
+/// A call that casts `value`, a string or a nested value, to `target`.
 ///
 /// The second argument shows the type in printed plans; the third is a NULL that carries it.
 pub(crate) fn call(value: Expr, target: &DataType, is_try: bool) -> Result<Expr> {
@@ -82,22 +80,23 @@ impl ScalarUDFImpl for StringCast {
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let values = args.args[0].to_array(args.number_rows)?;
-        Caster { is_try: self.is_try }.cast(&values, args.return_type()).map(ColumnarValue::Array)
+        let (caster, target) = (Caster { is_try: self.is_try }, args.return_type());
+        let result = match target.is_nested() {
+            true => caster.cast_any(&values, target),
+            false => caster.cast(&values, target),
+        };
+        result.map(ColumnarValue::Array)
     }
 }
 
 #[derive(Clone, Copy)]
-struct Caster {
-    is_try: bool,
+pub(super) struct Caster {
+    pub(super) is_try: bool,
 }
 
 impl Caster {
-    fn cast(self, values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
-        if let (Some(lists), DataType::List(item)) = (values.as_list_opt::<i32>(), target) {
-            let items = self.cast(lists.values(), item.data_type())?;
-            let (offsets, nulls) = (lists.offsets().clone(), lists.nulls().cloned());
-            return Ok(Arc::new(ListArray::try_new(Arc::clone(item), offsets, items, nulls)?));
-        }
+    /// Casts strings, or values by way of their strings.
+    pub(super) fn cast(self, values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
         if !values.data_type().is_string() {
             return self.cast(&cast(values, &DataType::Utf8View)?, target);
         }
@@ -119,15 +118,19 @@ impl Caster {
                     views(values)?.iter().map(|text| text.map(unescape_bytes)).collect();
                 self.arrow_cast(&bytes, target)
             }
-            DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
-                self.arrow_cast(&self.parse_lists(&views(values)?, item, target)?, target)
+            _ if target.is_nested() => {
+                let parse_scalars =
+                    &|texts: StringViewArray, target: &DataType| match target.is_nested() {
+                        true => self.arrow_cast(&texts, target),
+                        false => self.cast(&(Arc::new(texts) as ArrayRef), target),
+                    };
+                NestedParser { is_try: self.is_try, parse_scalars }.parse(views(values)?, target)
             }
-            DataType::Struct(fields) => self.parse_structs(&views(values)?, fields, target),
             _ => self.arrow_cast(values, target),
         }
     }
 
-    fn arrow_cast(self, values: &dyn Array, target: &DataType) -> Result<ArrayRef> {
+    pub(super) fn arrow_cast(self, values: &dyn Array, target: &DataType) -> Result<ArrayRef> {
         let options = CastOptions { safe: self.is_try, ..CastOptions::default() };
         Ok(cast_with_options(values, target, &options)?)
     }
@@ -193,82 +196,10 @@ impl Caster {
         });
         Ok(Arc::new(intervals.collect::<Result<IntervalMonthDayNanoArray>>()?))
     }
-
-    fn parse_lists(
-        self,
-        texts: &StringViewArray,
-        item: &FieldRef,
-        target: &DataType,
-    ) -> Result<ListArray> {
-        let (mut items, mut lengths, mut valid) =
-            (StringViewBuilder::new(), Vec::new(), Vec::new());
-        for text in texts.iter().map(without_json_null) {
-            let list = match (text, text.and_then(nested_text::split_list)) {
-                (Some(text), None) => self.reject(|| {
-                    Error::invalid_cast(text, &sql_type_name(target)).hint(
-                        "a list is written as [1, 2]; \
-                         to split a string without brackets: string_to_array(x, ',')",
-                    )
-                })?,
-                (_, list) => list,
-            };
-            valid.push(list.is_some());
-            let list = list.unwrap_or_default();
-            lengths.push(list.len());
-            list.into_iter().for_each(|element| items.append_option(element));
-        }
-        let items: ArrayRef = Arc::new(items.finish());
-        let items = self.cast(&items, item.data_type())?;
-        let offsets = OffsetBuffer::from_lengths(lengths);
-        Ok(ListArray::try_new(Arc::clone(item), offsets, items, Some(NullBuffer::from(valid)))?)
-    }
-
-    fn parse_structs(
-        self,
-        texts: &StringViewArray,
-        fields: &Fields,
-        target: &DataType,
-    ) -> Result<ArrayRef> {
-        let mut rows = Vec::with_capacity(texts.len());
-        for text in texts.iter().map(without_json_null) {
-            rows.push(match (text, text.and_then(|text| field_values(text, fields))) {
-                (Some(text), None) => self.reject(|| {
-                    Error::invalid_cast(text, &sql_type_name(target))
-                        .hint("a struct is written as {name: value}, with the names of its type")
-                })?,
-                (_, values) => values,
-            });
-        }
-        let columns = fields.iter().enumerate().map(|(index, field)| {
-            let column: StringViewArray =
-                rows.iter().map(|row| row.as_ref().and_then(|row| row[index].as_deref())).collect();
-            self.cast(&(Arc::new(column) as ArrayRef), field.data_type())
-        });
-        let columns = columns.collect::<Result<Vec<_>>>()?;
-        let valid: NullBuffer = rows.iter().map(Option::is_some).collect();
-        Ok(Arc::new(StructArray::try_new(fields.clone(), columns, Some(valid))?))
-    }
 }
 
 fn views(values: &ArrayRef) -> Result<StringViewArray> {
     Ok(cast(values, &DataType::Utf8View)?.as_string_view().clone())
-}
-
-fn without_json_null(text: Option<&str>) -> Option<&str> {
-    text.filter(|text| !text.trim().eq_ignore_ascii_case("null"))
-}
-
-/// The values of a struct in the order of `fields`. A missing field is NULL; an unknown one would
-/// be lost, so it fails the cast.
-fn field_values<'t>(text: &'t str, fields: &Fields) -> Option<Vec<Element<'t>>> {
-    let mut values = vec![None; fields.len()];
-    for (name, value) in nested_text::split_struct(text)? {
-        let exact = fields.iter().position(|field| *field.name() == *name);
-        let index = exact
-            .or_else(|| fields.iter().position(|field| field.name().eq_ignore_ascii_case(&name)))?;
-        values[index] = value;
-    }
-    Some(values)
 }
 
 /// The bytes of a string in which `\x41` stands for one byte, as BLOB values are written.

@@ -4,6 +4,6 @@ pub(crate) mod catalog;
 pub(crate) mod from_string;
 pub(crate) mod json_uuid;
 pub(crate) mod lossless;
-mod nested_text;
+mod nested;
 pub(crate) mod nested_to_string;
 mod number_text;

@@ -84,7 +84,17 @@ impl ScalarUDFImpl for ToStringFunction {
     }
 }
 
-fn text(array: &ArrayRef) -> Result<ArrayRef> {
+/// Whether swath writes values of a type differently from Arrow.
+pub(crate) fn has_own_format(data_type: &DataType) -> bool {
+    data_type.is_nested()
+        || matches!(
+            data_type,
+            DataType::Timestamp(..) | DataType::Interval(_) | DataType::Duration(_)
+        )
+}
+
+/// Values as result tables display them.
+pub(super) fn text(array: &ArrayRef) -> Result<ArrayRef> {
     let values = Values::new(array)?;
     let mut texts = StringViewBuilder::with_capacity(array.len());
     for row in 0..array.len() {

@@ -9,7 +9,11 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns the fraction of the rows of the partition that sort before or tie with this row.",
         "SELECT x, cume_dist() OVER (ORDER BY x) FROM (VALUES (1), (1), (2)) t(x)"),
     function("dense_rank()", "Returns the rank of the row, with no gaps after ties.",
-        "SELECT x, dense_rank() OVER (ORDER BY x) FROM (VALUES (1), (1), (2)) t(x)"),
+        "SELECT x, dense_rank() OVER (ORDER BY x) FROM (VALUES (1), (1), (2)) t(x)")
+        .aliases(&["rank_dense"])
+        .macros(&["rank_dense() AS dense_rank()"]),
+    function("fill(x)", "Replaces NULLs by linear interpolation over the ORDER BY key.",
+        "SELECT k, fill(x) OVER (ORDER BY k) FROM (VALUES (1, 10), (2, NULL), (3, 30)) t(k, x)"),
     function("first_value(x)",
         "Returns the value in the first row of the frame; it is also an aggregate.",
         "SELECT x, first_value(x) OVER (ORDER BY x) FROM range(1, 5) t(x)")

@@ -1,5 +1,5 @@
-//! String casts in SQL format: strings to numbers, times, intervals, lists and structs, and
-//! timestamps and lists to strings.
+//! String casts in SQL format: strings to numbers, times, intervals, lists, structs and maps,
+//! and timestamps and lists to strings. Casts between structs and maps convert their elements alike.
 //!
 //! Arrow writes `2024-01-01T10:00:00`, and cannot parse `2024-01-01 10:00`, `1e3` as an integer, or
 //! `[1, 2]`.
@@ -9,7 +9,8 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, lit};
 
-use crate::functions::cast::{from_string, nested_to_string};
+use crate::functions::cast::from_string;
+use crate::functions::cast::nested_to_string::{self, has_own_format};
 use crate::functions::datetime;
 use crate::optimizer::rule::ExprRule;
 use crate::optimizer::{cast_parts, is_cast};
@@ -35,14 +36,24 @@ fn rewrite_explicit_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transforme
 }
 
 fn needs_parsing(source: &DataType, target: &DataType) -> bool {
+    use DataType::{FixedSizeList, LargeList, List};
     match (source, target) {
-        (DataType::List(source), DataType::List(target)) => {
+        (
+            List(source) | LargeList(source) | FixedSizeList(source, _),
+            List(target) | LargeList(target) | FixedSizeList(target, _),
+        ) => {
             let (source, target) = (source.data_type(), target.data_type());
-            needs_parsing(source, target) || is_string(source) && target.is_temporal()
+            needs_parsing(source, target)
+                || is_string(source) && target.is_temporal()
+                || (source.is_floating() || source.is_decimal()) && target.is_integer()
+                || has_own_format(source) && target.is_string()
+        }
+        (DataType::Struct(_) | DataType::Map(..), DataType::Struct(_) | DataType::Map(..)) => {
+            source != target
         }
         (DataType::Time32(_) | DataType::Time64(_), target) => *target == INTERVAL,
-        (_, DataType::Binary | DataType::BinaryView | DataType::Struct(_)) => is_string(source),
-        _ => is_string(source) && (target.is_numeric() || target.is_list()),
+        (_, DataType::Binary | DataType::BinaryView) => is_string(source),
+        _ => is_string(source) && (target.is_numeric() || target.is_nested()),
     }
 }
 
@@ -95,15 +106,6 @@ fn rewrite_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> 
         return Ok(Transformed::yes(expr));
     }
     Ok(Transformed::no(expr))
-}
-
-/// Whether swath writes values of a type differently from Arrow.
-fn has_own_format(data_type: &DataType) -> bool {
-    data_type.is_nested()
-        || matches!(
-            data_type,
-            DataType::Timestamp(..) | DataType::Interval(_) | DataType::Duration(_)
-        )
 }
 
 fn text_of(expr: &Expr) -> Option<&str> {

@@ -250,6 +250,7 @@ impl VisitorMut for Rewriter<'_> {
         if select.flavor == SelectFlavor::FromFirst {
             select.flavor = SelectFlavor::Standard;
         }
+        flow(named_windows::inline_named_windows(select))?;
         select
             .selection
             .iter_mut()
@@ -339,6 +340,7 @@ impl VisitorMut for Rewriter<'_> {
         }
         flow(expr::check_clauses(expr, self.lookups.is_scalar))?;
         flow(expr::rewrite_from_json(expr, self.lookups))?;
+        flow(expr::rewrite_general_window(expr, self.lookups))?;
         let was_subquery = is_subquery(expr);
         let getter = flow(json_operators::rewrite_extraction(expr))?;
         if let Some(new) = getter.or_else(|| expr::rewrite_expr(expr, self.lookups)) {
@@ -396,7 +398,6 @@ impl<'a> Rewriter<'a> {
             };
         }
         wildcard::rewrite_unnested_series(select);
-        named_windows::inline_named_windows(select)?;
         wildcard::unqualify_excludes(select)?;
         self.resolve_row_references(select)?;
         self.rewrite_special_joins(select)?;

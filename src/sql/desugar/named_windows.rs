@@ -1,5 +1,6 @@
-//! Window inheritance: `OVER (w ORDER BY x)` and `WINDOW w2 AS (w1 ORDER BY x)`. DataFusion does
-//! not merge a window with the one that it names, so inherited clauses are copied into it.
+//! Named windows: `OVER w`, `OVER (w ORDER BY x)` and `WINDOW w2 AS (w1 ORDER BY x)`. DataFusion
+//! does not merge a window with the one that it names, and the rewrites of a call need its whole
+//! window, so each call gets a copy.
 
 use datafusion::sql::sqlparser::ast::{
     Expr, Ident, NamedWindowDefinition, NamedWindowExpr, Select, WindowSpec, WindowType,
@@ -8,7 +9,7 @@ use datafusion::sql::sqlparser::ast::{
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::visit::change_own;
 
-/// Spells out what windows inherit.
+/// Replaces the names of windows by their definitions.
 ///
 /// # Errors
 /// When a window is not there, or would be ordered or partitioned twice.
@@ -28,24 +29,20 @@ pub(crate) fn inline_named_windows(select: &mut Select) -> Result<()> {
         };
         known.push((name.clone(), spec));
     }
-    let mut spell = |expr: &mut Expr| match expr {
-        Expr::Function(function) => match &mut function.over {
+    let mut inline = |expr: &mut Expr| {
+        let Expr::Function(function) = expr else { return Ok(()) };
+        match &mut function.over {
             Some(WindowType::WindowSpec(spec)) => inherit(spec, &known),
-            _ => Ok(()),
-        },
-        _ => Ok(()),
-    };
-    change_own(&mut select.projection, &mut spell)?;
-    change_own(&mut select.qualify, &mut spell)?;
-    // There the planner does not know the names.
-    change_own(&mut select.qualify, &mut |expr: &mut Expr| {
-        if let Expr::Function(function) = expr
-            && let Some(WindowType::NamedWindow(name)) = &function.over
-        {
-            function.over = Some(WindowType::WindowSpec(find(name, &known)?.clone()));
+            Some(WindowType::NamedWindow(name)) => {
+                function.over = Some(WindowType::WindowSpec(find(name, &known)?.clone()));
+                Ok(())
+            }
+            None => Ok(()),
         }
-        Ok(())
-    })
+    };
+    change_own(&mut select.projection, &mut inline)?;
+    change_own(&mut select.distinct, &mut inline)?;
+    change_own(&mut select.qualify, &mut inline)
 }
 
 fn find<'a>(name: &Ident, known: &'a [(Ident, WindowSpec)]) -> Result<&'a WindowSpec> {

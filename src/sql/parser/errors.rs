@@ -78,8 +78,6 @@ pub(super) fn translate(error: DataFusionError, sql: &str, rewritten: &Rewritten
         Some(("an operator", "DIV")) => {
             Error::unsupported("DIV").hint("for integer division, use a // b")
         }
-        Some((")", "EXCLUDE")) => Error::unsupported("EXCLUDE in a window frame")
-            .hint("subtract the excluded value: sum(x) OVER (...) - x"),
         Some((wanted, found)) => syntax_error(format!("expected {wanted}, found {found}")),
         None => syntax_error(text.replacen("Expected: ", "expected ", 1).replacen(
             "Unterminated",

@@ -4,6 +4,7 @@
 //! only forms that DataFusion plans correctly. A rewrite returns `None` when it does not apply.
 
 mod casts;
+mod general_window;
 mod intervals;
 mod json;
 mod nested;
@@ -23,6 +24,7 @@ use super::{Lookups, row_values, subqueries, to_char};
 use crate::functions::datetime::parts::canonical_date_part;
 use crate::functions::operators::compares;
 use crate::sql::ast::build;
+pub(super) use general_window::rewrite_general_window;
 pub(super) use json::rewrite_from_json;
 pub(super) use operators::negate_base;
 pub(super) use window::hoist_null_treatment;

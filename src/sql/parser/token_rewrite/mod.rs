@@ -32,6 +32,8 @@ mod expr;
 mod merge;
 mod pivot;
 mod statement;
+mod types;
+pub(crate) mod window;
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -239,6 +241,8 @@ impl TokenRewriter<'_> {
         let next = self
             .rewrite_token(at)
             .or_else(|| self.rewrite_merge(at, start, end))
+            .or_else(|| self.rewrite_nested_type(at, start, end))
+            .or_else(|| self.rewrite_window(at, start, end))
             .or_else(|| self.rewrite_in_list(at, start, end))
             .or_else(|| self.rewrite_statement(at, start, end))
             .or_else(|| self.rewrite_comprehension(at, end))
@@ -258,7 +262,8 @@ impl TokenRewriter<'_> {
 
 /// An expression as it was written, without the names that this module puts in.
 pub(crate) fn as_written(printed: &str) -> String {
-    let text = crate::sql::ast::build::in_plain_quotes(printed);
+    let printed = types::as_written(&window::as_written(printed));
+    let text = crate::sql::ast::build::in_plain_quotes(&printed);
     static LISTS: LazyLock<Option<Regex>> = LazyLock::new(|| {
         Regex::new(r" (= ANY|<> ALL)\(listed\((.*?)\)\)|SELECT \* FROM answer_of\('(.*?)'\)").ok()
     });

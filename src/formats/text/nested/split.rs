@@ -1,5 +1,5 @@
-//! Splitting of the string forms of lists and structs into their elements: `[1, 'a, b', NULL]` and
-//! `{name: x}`, as swath writes them, and also as JSON, DuckDB and Python do.
+//! Splitting of the string forms of lists, structs and maps into their elements: `[1, 'a, b', NULL]`
+//! and `{name: x}`, as swath writes them, and also as JSON, DuckDB and Python do.
 
 use std::borrow::Cow;
 
@@ -18,9 +18,20 @@ const ESCAPES: [Escape; 2] = [Escape::Doubled, Escape::Backslash];
 
 /// The elements of a list, or `None` if the string is not a list.
 pub(super) fn split_list(text: &str) -> Option<Vec<Element<'_>>> {
-    let inner = text.trim().strip_prefix('[')?.strip_suffix(']')?;
+    split_elements(text.trim().strip_prefix('[')?.strip_suffix(']')?)
+}
+
+/// The values of `(1, 2)`, or `None` if the string has another form.
+pub(super) fn split_tuple(text: &str) -> Option<Vec<Element<'_>>> {
+    split_elements(text.trim().strip_prefix('(')?.strip_suffix(')')?)
+}
+
+fn split_elements(inner: &str) -> Option<Vec<Element<'_>>> {
     ESCAPES.into_iter().find_map(|escape| {
-        split_at_commas(inner, escape)?.into_iter().map(|item| unquote(item, escape)).collect()
+        split_at_commas(inner, escape, false)?
+            .into_iter()
+            .map(|item| unquote(item, escape))
+            .collect()
     })
 }
 
@@ -28,23 +39,54 @@ pub(super) fn split_list(text: &str) -> Option<Vec<Element<'_>>> {
 pub(super) fn split_struct(text: &str) -> Option<Vec<(Cow<'_, str>, Element<'_>)>> {
     let inner = text.trim().strip_prefix('{')?.strip_suffix('}')?;
     ESCAPES.into_iter().find_map(|escape| {
-        split_at_commas(inner, escape)?.into_iter().map(|item| split_field(item, escape)).collect()
+        split_at_commas(inner, escape, false)?
+            .into_iter()
+            .map(|item| split_field(item, escape))
+            .collect()
     })
 }
 
+/// The keys and values of a map, or `None` if the string is not a map.
+pub(super) fn split_map(text: &str) -> Option<Vec<(Element<'_>, Element<'_>)>> {
+    let inner = text.trim().strip_prefix('{')?.strip_suffix('}')?;
+    ESCAPES.into_iter().find_map(|escape| {
+        let entries = split_at_commas(inner, escape, true)?;
+        entries.into_iter().map(|entry| split_entry(entry, escape)).collect()
+    })
+}
+
+/// Splits `key=value` or `key: value`. Either sign may also be part of a key or a value, so a colon
+/// counts first only if it follows a quote or precedes a space.
+fn split_entry(entry: &str, escape: Escape) -> Option<(Element<'_>, Element<'_>)> {
+    let equals = find_delimiter(entry, b'=', escape, true)?;
+    let (mut first_colon, mut from) = (None, 0);
+    let at = loop {
+        let colon = from + find_delimiter(&entry[from..], b':', escape, true)?;
+        if colon >= equals {
+            break if equals < entry.len() { equals } else { first_colon? };
+        }
+        if entry[colon + 1..].starts_with(' ') || entry[..colon].trim_end().ends_with(['\'', '"']) {
+            break colon;
+        }
+        first_colon.get_or_insert(colon);
+        from = colon + 1;
+    };
+    Some((unquote(&entry[..at], escape)?, unquote(&entry[at + 1..], escape)?))
+}
+
 fn split_field(field: &str, escape: Escape) -> Option<(Cow<'_, str>, Element<'_>)> {
-    let (name, value) = field.split_at_checked(find_delimiter(field, b':', escape)?)?;
+    let (name, value) = field.split_at_checked(find_delimiter(field, b':', escape, false)?)?;
     let name = unquote(name, escape)?.unwrap_or(Cow::Borrowed(name.trim()));
     Some((name, unquote(value.strip_prefix(':')?, escape)?))
 }
 
-fn split_at_commas(mut text: &str, escape: Escape) -> Option<Vec<&str>> {
+fn split_at_commas(mut text: &str, escape: Escape, is_map: bool) -> Option<Vec<&str>> {
     let mut items = Vec::new();
     if text.trim().is_empty() {
         return Some(items);
     }
     loop {
-        let end = find_delimiter(text, b',', escape)?;
+        let end = find_delimiter(text, b',', escape, is_map)?;
         items.push(&text[..end]);
         match text.get(end + 1..) {
             Some(rest) => text = rest,
@@ -55,7 +97,7 @@ fn split_at_commas(mut text: &str, escape: Escape) -> Option<Vec<&str>> {
 
 /// The position of the first delimiter outside quotes and brackets, or else the length. `None` if
 /// those are unbalanced.
-fn find_delimiter(text: &str, delimiter: u8, escape: Escape) -> Option<usize> {
+fn find_delimiter(text: &str, delimiter: u8, escape: Escape, is_map: bool) -> Option<usize> {
     let (mut at, mut depth, mut starts_value) = (0, 0_usize, true);
     while let Some(&byte) = text.as_bytes().get(at) {
         match byte {
@@ -66,7 +108,9 @@ fn find_delimiter(text: &str, delimiter: u8, escape: Escape) -> Option<usize> {
             b']' | b'}' => depth = depth.checked_sub(1)?,
             _ => {}
         }
-        starts_value = b"[{,:".contains(&byte) || starts_value && byte.is_ascii_whitespace();
+        starts_value = b"[{,:".contains(&byte)
+            || byte == b'=' && (is_map || depth > 0)
+            || starts_value && byte.is_ascii_whitespace();
         at += 1;
     }
     (depth == 0).then_some(text.len())

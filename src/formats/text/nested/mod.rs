@@ -1,0 +1,192 @@
+//! Parsing of lists, structs and maps from strings. Casts and the CSV reader share it, and each
+//! converts the innermost elements by its own rules.
+
+mod split;
+
+use std::collections::HashSet;
+use std::ops::Range;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, ListArray, MapArray, StringViewArray, StringViewBuilder, StructArray,
+    UInt64Array,
+};
+use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
+use datafusion::arrow::compute::{CastOptions, cast_with_options, take};
+use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
+use datafusion::arrow::row::{RowConverter, SortField};
+use datafusion::common::{Result, internal_err};
+
+use crate::common::error::Error;
+use crate::common::sql_type::sql_type_name;
+use split::Element;
+
+/// Converts strings to values of any type.
+pub(crate) struct NestedParser<'a> {
+    /// Whether a string that is not a value of its type becomes NULL instead of an error.
+    pub(crate) is_try: bool,
+    /// Converts strings to a type that is not nested.
+    pub(crate) parse_scalars: &'a dyn Fn(StringViewArray, &DataType) -> Result<ArrayRef>,
+}
+
+impl NestedParser<'_> {
+    pub(crate) fn parse(&self, texts: StringViewArray, target: &DataType) -> Result<ArrayRef> {
+        match target {
+            DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
+                let options = CastOptions { safe: self.is_try, ..CastOptions::default() };
+                Ok(cast_with_options(&self.parse_lists(&texts, item, target)?, target, &options)?)
+            }
+            DataType::Struct(fields) => self.parse_structs(&texts, fields, target),
+            DataType::Map(..) => self.parse_maps(&texts, target),
+            _ => (self.parse_scalars)(texts, target),
+        }
+    }
+
+    /// Splits each string into its parts; `None` is NULL. `hint` describes the expected form.
+    fn split_all<'t, T>(
+        &self,
+        texts: &'t StringViewArray,
+        split: impl Fn(&'t str) -> Option<T>,
+        target: &DataType,
+        hint: &str,
+    ) -> Result<Vec<Option<T>>> {
+        let mut rows = Vec::with_capacity(texts.len());
+        for text in texts {
+            let text = text.filter(|text| !text.trim().eq_ignore_ascii_case("null"));
+            match (text, text.and_then(&split)) {
+                (Some(text), None) if !self.is_try => {
+                    return Err(Error::invalid_cast(text, &sql_type_name(target))
+                        .hint(hint)
+                        .into());
+                }
+                (_, parts) => rows.push(parts),
+            }
+        }
+        Ok(rows)
+    }
+
+    fn parse_lists(
+        &self,
+        texts: &StringViewArray,
+        item: &FieldRef,
+        target: &DataType,
+    ) -> Result<ListArray> {
+        let hint = "a list is written as [1, 2]; \
+                    to split a string without brackets: string_to_array(x, ',')";
+        let lists = self.split_all(texts, split::split_list, target, hint)?;
+        let items = lists.iter().flatten().flatten().map(|element| element.as_deref()).collect();
+        let items = self.parse(items, item.data_type())?;
+        let (offsets, nulls) = layout(&lists);
+        Ok(ListArray::try_new(Arc::clone(item), offsets, items, Some(nulls))?)
+    }
+
+    fn parse_structs(
+        &self,
+        texts: &StringViewArray,
+        fields: &Fields,
+        target: &DataType,
+    ) -> Result<ArrayRef> {
+        let hint = "a struct is written as {name: value}, with the names of its type";
+        let rows = self.split_all(texts, |text| field_values(text, fields), target, hint)?;
+        let columns = fields.iter().enumerate().map(|(index, field)| {
+            let column = rows.iter().map(|row| row.as_ref().and_then(|row| row[index].as_deref()));
+            self.parse(column.collect(), field.data_type())
+        });
+        let columns = columns.collect::<Result<Vec<_>>>()?;
+        let valid: NullBuffer = rows.iter().map(Option::is_some).collect();
+        Ok(Arc::new(StructArray::try_new(fields.clone(), columns, Some(valid))?))
+    }
+
+    fn parse_maps(&self, texts: &StringViewArray, target: &DataType) -> Result<ArrayRef> {
+        let hint = "a map is written as {key: value} or {key=value}";
+        let maps = self.split_all(texts, split::split_map, target, hint)?;
+        let (mut keys, mut values) = (StringViewBuilder::new(), StringViewBuilder::new());
+        for (key, value) in maps.iter().flatten().flatten() {
+            keys.append_option(key.as_deref());
+            values.append_option(value.as_deref());
+        }
+        let (key_type, value_type) = entry_types(target)?;
+        let entries =
+            [self.parse(keys.finish(), key_type)?, self.parse(values.finish(), value_type)?];
+        let (offsets, nulls) = layout(&maps);
+        build_maps(target, &offsets, Some(&nulls), entries, self.is_try)
+    }
+}
+
+fn layout<T>(rows: &[Option<Vec<T>>]) -> (OffsetBuffer<i32>, NullBuffer) {
+    let lengths = rows.iter().map(|row| row.as_ref().map_or(0, Vec::len));
+    (OffsetBuffer::from_lengths(lengths), rows.iter().map(Option::is_some).collect())
+}
+
+/// The values of a struct in the order of `fields`. A missing field is NULL; an unknown one would
+/// be lost, so it fails the cast.
+fn field_values<'t>(text: &'t str, fields: &Fields) -> Option<Vec<Element<'t>>> {
+    if let Some(values) = split::split_tuple(text) {
+        return (values.len() == fields.len()).then_some(values);
+    }
+    let mut values = vec![None; fields.len()];
+    for (name, value) in split::split_struct(text)? {
+        values[find_field(fields, &name)?] = value;
+    }
+    Some(values)
+}
+
+/// The position of the field with this name, or else with this name in another case.
+pub(crate) fn find_field(fields: &Fields, name: &str) -> Option<usize> {
+    let exact = fields.iter().position(|field| field.name() == name);
+    exact.or_else(|| fields.iter().position(|field| field.name().eq_ignore_ascii_case(name)))
+}
+
+/// The types of the keys and the values of a map type.
+pub(crate) fn entry_types(map: &DataType) -> Result<(&DataType, &DataType)> {
+    if let DataType::Map(entry, _) = map
+        && let DataType::Struct(fields) = entry.data_type()
+        && let [key, value] = &fields[..]
+    {
+        return Ok((key.data_type(), value.data_type()));
+    }
+    internal_err!("{map} is not a map type")
+}
+
+/// Builds maps from their keys and values. A map with a NULL or repeated key is an error, or NULL
+/// if `is_try` is set.
+pub(crate) fn build_maps(
+    target: &DataType,
+    offsets: &OffsetBuffer<i32>,
+    nulls: Option<&NullBuffer>,
+    [keys, values]: [ArrayRef; 2],
+    is_try: bool,
+) -> Result<ArrayRef> {
+    let DataType::Map(entry, is_sorted) = target else { return internal_err!("not a map type") };
+    let DataType::Struct(fields) = entry.data_type() else {
+        return internal_err!("not a map type");
+    };
+    let converter = RowConverter::new(vec![SortField::new(keys.data_type().clone())])?;
+    let (encoded, key_nulls) =
+        (converter.convert_columns(&[Arc::clone(&keys)])?, keys.logical_nulls());
+    let (mut maps, mut seen) = (Vec::<Option<Range<usize>>>::new(), HashSet::new());
+    for (row, bounds) in offsets.windows(2).enumerate() {
+        let range = bounds[0] as usize..bounds[1] as usize;
+        let is_present = nulls.is_none_or(|nulls| nulls.is_valid(row));
+        seen.clear();
+        let is_valid = range.clone().all(|at| {
+            key_nulls.as_ref().is_none_or(|nulls| nulls.is_valid(at))
+                && seen.insert(encoded.row(at))
+        });
+        if is_present && !is_valid && !is_try {
+            let name = sql_type_name(target);
+            let message = format!("cannot cast to {name}: map keys must be unique and not NULL");
+            return Err(Error::data(message).into());
+        }
+        maps.push((is_present && is_valid).then_some(range));
+    }
+    let kept = maps.iter().flatten().flat_map(Range::clone).map(|at| at as u64).collect::<Vec<_>>();
+    let kept = UInt64Array::from(kept);
+    let columns = vec![take(&keys, &kept, None)?, take(&values, &kept, None)?];
+    let entries = StructArray::try_new(fields.clone(), columns, None)?;
+    let lengths = maps.iter().map(|map| map.as_ref().map_or(0, ExactSizeIterator::len));
+    let (offsets, valid) = (OffsetBuffer::from_lengths(lengths), maps.iter().map(Option::is_some));
+    let maps =
+        MapArray::try_new(Arc::clone(entry), offsets, entries, Some(valid.collect()), *is_sorted);
+    Ok(Arc::new(maps?))
+}

@@ -1,0 +1,176 @@
+//! Casts between lists, structs and maps. Each element is converted as a cast of that element alone
+//! would convert it: numbers are rounded, and strings are read and written in the SQL formats.
+//!
+//! Struct fields are matched by name. A field that only the target has is NULL, and one that only
+//! the source has is dropped. Fields without names, as in `row(1, 2)`, are matched by position.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, ListArray, StringViewArray, StructArray, UInt64Array, new_null_array,
+};
+use datafusion::arrow::buffer::OffsetBuffer;
+use datafusion::arrow::compute::{cast, interleave, is_null, nullif, take};
+use datafusion::arrow::datatypes::{
+    DECIMAL128_MAX_PRECISION, DataType, Field, Fields, Float32Type, Float64Type,
+};
+use datafusion::common::{DataFusionError, Result};
+
+use super::from_string::Caster;
+use super::nested_to_string;
+use crate::common::error::{Error, ErrorCode};
+use crate::common::sql_type::sql_type_name;
+use crate::formats::text::nested::{build_maps, entry_types, find_field};
+
+impl Caster {
+    /// Casts values of any type.
+    pub(super) fn cast_any(self, values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
+        use DataType::{Dictionary, FixedSizeList, LargeList, List, Map, Struct, Timestamp};
+        match (values.data_type(), target) {
+            (source, _) if source == target => Ok(Arc::clone(values)),
+            (DataType::Null, _) => Ok(new_null_array(target, values.len())),
+            (Dictionary(_, source), _) => self.cast_any(&cast(values, source)?, target),
+            (source, _) if source.is_string() => self.cast(values, target),
+            (
+                List(from) | LargeList(from) | FixedSizeList(from, _),
+                List(to) | LargeList(to) | FixedSizeList(to, _),
+            ) => {
+                let lists = cast(values, &List(Arc::clone(from)))?;
+                let lists = lists.as_list::<i32>();
+                let (offsets, used) = compact(lists.offsets(), lists);
+                let items = self.cast_any(&take(lists.values(), &used, None)?, to.data_type())?;
+                let lists =
+                    ListArray::try_new(Arc::clone(to), offsets, items, lists.nulls().cloned());
+                self.arrow_cast(&lists?, target)
+            }
+            (Struct(_), Struct(fields)) => self.cast_structs(values.as_struct(), fields, target),
+            (Struct(_), Map(..)) => self.structs_to_maps(values.as_struct(), target),
+            (Map(..), Map(..)) => {
+                let (maps, (key_type, value_type)) = (values.as_map(), entry_types(target)?);
+                let (offsets, used) = compact(maps.offsets(), maps);
+                let keys = self.cast_any(&take(maps.keys(), &used, None)?, key_type)?;
+                let values = self.cast_any(&take(maps.values(), &used, None)?, value_type)?;
+                build_maps(target, &offsets, maps.nulls(), [keys, values], self.is_try)
+            }
+            (source, _) if target.is_string() && nested_to_string::has_own_format(source) => {
+                self.arrow_cast(&nested_to_string::text(values)?, target)
+            }
+            (source, _) if source.is_nested() || target.is_nested() => {
+                Err(mismatch(source, target))
+            }
+            // Arrow would give the time in UTC instead of the local time.
+            (Timestamp(_, Some(_)), Timestamp(_, None)) => {
+                self.cast(&nested_to_string::text(values)?, target)
+            }
+            (DataType::Time32(_) | DataType::Time64(_), DataType::Interval(_)) => {
+                self.cast(values, target)
+            }
+            _ => self.cast_scalars(values, target),
+        }
+    }
+
+    fn cast_scalars(self, values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
+        let source = values.data_type();
+        if source.is_decimal() && target.is_integer() {
+            let whole =
+                self.arrow_cast(values, &DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0))?;
+            return self.arrow_cast(&whole, target);
+        }
+        if !source.is_floating() || !(target.is_integer() || *target == DataType::Float32) {
+            return self.arrow_cast(values, target);
+        }
+        let doubles = cast(values, &DataType::Float64)?;
+        let doubles = doubles.as_primitive::<Float64Type>();
+        if target.is_integer() {
+            return self.arrow_cast(&doubles.unary::<_, Float64Type>(f64::round_ties_even), target);
+        }
+        let fits = |double: &f64| !double.is_finite() || (*double as f32).is_finite();
+        if let Some(double) = doubles.iter().flatten().find(|double| !self.is_try && !fits(double))
+        {
+            let error = Error::data(format!("{double:e} is out of range for REAL"));
+            return Err(error.with_code(ErrorCode::NumericOutOfRange).into());
+        }
+        Ok(Arc::new(doubles.unary_opt::<_, Float32Type>(|x| fits(&x).then_some(x as f32))))
+    }
+
+    fn cast_structs(
+        self,
+        structs: &StructArray,
+        to: &Fields,
+        target: &DataType,
+    ) -> Result<ArrayRef> {
+        let from = structs.fields();
+        let mut positions: Vec<_> = to.iter().map(|field| find_field(from, field.name())).collect();
+        if positions.iter().all(Option::is_none) {
+            if from.len() != to.len() || !(is_unnamed(from) || is_unnamed(to)) {
+                return Err(mismatch(structs.data_type(), target));
+            }
+            positions = (0..to.len()).map(Some).collect();
+        }
+        let columns =
+            positions.into_iter().zip(to.iter()).map(|(position, field)| match position {
+                Some(position) => {
+                    self.cast_any(&visible_column(structs, position)?, field.data_type())
+                }
+                None => Ok(new_null_array(field.data_type(), structs.len())),
+            });
+        let columns = columns.collect::<Result<Vec<_>>>()?;
+        Ok(Arc::new(StructArray::try_new(to.clone(), columns, structs.nulls().cloned())?))
+    }
+
+    fn structs_to_maps(self, structs: &StructArray, target: &DataType) -> Result<ArrayRef> {
+        let ((key_type, value_type), fields) = (entry_types(target)?, structs.fields());
+        let columns = (0..fields.len())
+            .map(|position| self.cast_any(&visible_column(structs, position)?, value_type));
+        let columns = columns.collect::<Result<Vec<_>>>()?;
+        let picks: Vec<(usize, usize)> = (0..structs.len())
+            .flat_map(|row| (0..fields.len()).map(move |position| (position, row)))
+            .collect();
+        let values =
+            interleave(&columns.iter().map(|column| &**column).collect::<Vec<_>>(), &picks)?;
+        let names = picks.iter().map(|(position, _)| fields[*position].name());
+        let names: ArrayRef = Arc::new(StringViewArray::from_iter_values(names));
+        let entries = [self.cast_any(&names, key_type)?, values];
+        let offsets = OffsetBuffer::from_lengths(vec![fields.len(); structs.len()]);
+        build_maps(target, &offsets, structs.nulls(), entries, self.is_try)
+    }
+}
+
+/// New offsets and the positions of the elements, without those that a slice or a NULL hides: a
+/// hidden element must not fail the cast.
+fn compact(offsets: &OffsetBuffer<i32>, rows: &dyn Array) -> (OffsetBuffer<i32>, UInt64Array) {
+    let ranges = offsets
+        .windows(2)
+        .enumerate()
+        .map(|(row, bounds)| bounds[0] as usize..bounds[usize::from(rows.is_valid(row))] as usize);
+    let used: Vec<u64> = ranges.clone().flatten().map(|position| position as u64).collect();
+    (OffsetBuffer::from_lengths(ranges.map(|range| range.len())), UInt64Array::from(used))
+}
+
+/// A field of structs, which is NULL where the struct is.
+fn visible_column(structs: &StructArray, position: usize) -> Result<ArrayRef> {
+    let column = structs.column(position);
+    match structs.null_count() == 0 || column.data_type().is_null() {
+        true => Ok(Arc::clone(column)),
+        false => Ok(nullif(column, &is_null(structs)?)?),
+    }
+}
+
+/// Whether fields have the names that stand in for missing ones.
+fn is_unnamed(fields: &Fields) -> bool {
+    let is_default =
+        |(position, field): (usize, &Arc<Field>)| *field.name() == format!("c{position}");
+    fields.iter().enumerate().all(is_default)
+}
+
+fn mismatch(source: &DataType, target: &DataType) -> DataFusionError {
+    let error =
+        Error::sql(format!("cannot cast {} to {}", sql_type_name(source), sql_type_name(target)))
+            .with_code(ErrorCode::DatatypeMismatch);
+    match (source, target) {
+        (DataType::Struct(_), DataType::Struct(_)) => error
+            .hint("fields are matched by name; to match them by position, cast row(s.a, s.b)")
+            .into(),
+        _ => error.into(),
+    }
+}

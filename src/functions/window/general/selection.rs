@@ -1,0 +1,137 @@
+//! The rows that a window function reads, and the order in which it reads them: the effect of
+//! FILTER, IGNORE NULLS and an ORDER BY among the arguments.
+//!
+//! Selected rows are numbered from 0 without gaps. [`Selection::narrow`] translates a frame to these
+//! numbers, and the other methods take such frames.
+
+use std::cell::OnceCell;
+use std::ops::Range;
+
+use datafusion::arrow::array::{ArrayRef, UInt64Array};
+use datafusion::arrow::compute::take;
+use datafusion::arrow::row::Rows;
+use datafusion::common::Result;
+
+use super::frames::{self, Frame};
+use super::keys;
+use super::spec::Direction;
+use super::wavelet::Wavelet;
+
+pub(super) struct Selection {
+    /// The selected rows of the partition.
+    rows: Vec<usize>,
+    /// How many rows are selected before each row, and then in all.
+    before: Vec<usize>,
+    /// The rows of the partition in the order of the function; ties keep the order of the window.
+    sorted: Vec<usize>,
+    /// The position of each row in `sorted`.
+    ranks: Vec<usize>,
+    keys: Option<Rows>,
+    /// The ranks of the selected rows.
+    index: OnceCell<Wavelet>,
+}
+
+impl Selection {
+    pub(super) fn try_new(
+        row_count: usize,
+        is_selected: impl Fn(usize) -> bool,
+        keys: &[ArrayRef],
+        directions: &[Direction],
+    ) -> Result<Selection> {
+        let (mut rows, mut before) = (Vec::new(), vec![0]);
+        for row in 0..row_count {
+            if is_selected(row) {
+                rows.push(row);
+            }
+            before.push(rows.len());
+        }
+        let keys = (!keys.is_empty()).then(|| keys::encode(keys, directions)).transpose()?;
+        let mut sorted: Vec<usize> = (0..row_count).collect();
+        if let Some(keys) = &keys {
+            sorted.sort_by_key(|row| keys.row(*row));
+        }
+        let mut ranks = vec![0; row_count];
+        for (rank, row) in sorted.iter().enumerate() {
+            ranks[*row] = rank;
+        }
+        Ok(Selection { rows, before, sorted, ranks, keys, index: OnceCell::new() })
+    }
+
+    /// The number of rows in the partition.
+    pub(super) fn row_count(&self) -> usize {
+        self.ranks.len()
+    }
+
+    pub(super) fn contains(&self, row: usize) -> bool {
+        self.before[row] < self.before[row + 1]
+    }
+
+    /// All rows of the partition, in the order of the function.
+    pub(super) fn sorted(&self) -> &[usize] {
+        &self.sorted
+    }
+
+    pub(super) fn rank(&self, row: usize) -> usize {
+        self.ranks[row]
+    }
+
+    /// The ranks of the rows that tie with a row.
+    pub(super) fn ties(&self, row: usize) -> Range<usize> {
+        let Some(keys) = &self.keys else { return 0..self.row_count() };
+        let start = self.sorted.partition_point(|other| keys.row(*other) < keys.row(row));
+        start..self.sorted.partition_point(|other| keys.row(*other) <= keys.row(row))
+    }
+
+    /// The values of the selected rows.
+    pub(super) fn filter(&self, columns: &[ArrayRef]) -> Result<Vec<ArrayRef>> {
+        take_rows(columns, &self.rows)
+    }
+
+    pub(super) fn narrow(&self, frame: Frame) -> Frame {
+        frame.map(|rows| self.before[rows.start]..self.before[rows.end])
+    }
+
+    /// The rows of a frame, in the order of the function.
+    pub(super) fn rows_of(&self, frame: &Frame) -> Vec<usize> {
+        let mut rows = frame.clone().map(|range| &self.rows[range]).concat();
+        rows.sort_unstable_by_key(|row| self.ranks[*row]);
+        rows
+    }
+
+    /// The nth row of a frame in the order of the function, from 0.
+    pub(super) fn nth(&self, frame: &Frame, mut n: usize) -> Option<usize> {
+        if self.keys.is_some() {
+            let rank = (n < frames::len(frame)).then(|| self.index().nth(frame.clone(), n))?;
+            return Some(self.sorted[rank]);
+        }
+        for range in frame {
+            match n.checked_sub(range.len()) {
+                Some(rest) => n = rest,
+                None => return Some(self.rows[range.start + n]),
+            }
+        }
+        None
+    }
+
+    /// How many rows of a frame have a rank less than `rank`.
+    pub(super) fn count_before(&self, frame: &Frame, rank: usize) -> usize {
+        if self.keys.is_some() {
+            return self.index().count_less(frame.clone(), rank);
+        }
+        frame
+            .iter()
+            .map(|range| self.before[rank].clamp(range.start, range.end) - range.start)
+            .sum()
+    }
+
+    fn index(&self) -> &Wavelet {
+        let ranks = || self.rows.iter().map(|row| self.ranks[*row]).collect();
+        self.index.get_or_init(|| Wavelet::new(ranks(), self.row_count()))
+    }
+}
+
+/// The given rows of each column.
+pub(super) fn take_rows(columns: &[ArrayRef], rows: &[usize]) -> Result<Vec<ArrayRef>> {
+    let indices = UInt64Array::from_iter_values(rows.iter().map(|row| *row as u64));
+    columns.iter().map(|column| Ok(take(column, &indices, None)?)).collect()
+}

@@ -1,0 +1,234 @@
+//! Window calls that DataFusion cannot express become calls of [`general`] window functions: ORDER
+//! BY among the arguments, EXCLUDE, offsets that are not constant, FILTER on a function that picks a
+//! row, and `fill`. Any other call keeps DataFusion's form, which has faster operators.
+
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator, DataType, DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr,
+    FunctionArgumentClause, FunctionArguments, OrderByExpr, WindowFrame, WindowFrameBound,
+    WindowFrameUnits, WindowSpec, WindowType,
+};
+
+use super::workarounds::ignores_nulls;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::functions::window::general::spec::{Bound, Direction, Exclude, Spec, Units};
+use crate::functions::window::general::{self, Positional};
+use crate::sql::ast::build;
+use crate::sql::ast::visit::has;
+use crate::sql::desugar::Lookups;
+use crate::sql::desugar::syntax::{is_called, text_in};
+use crate::sql::parser::token_rewrite::window::EXCLUSION;
+
+/// Rewrites a window call if it needs general evaluation.
+///
+/// # Errors
+/// When its frame or its clauses are invalid.
+pub(crate) fn rewrite_general_window(expr: &mut Expr, lookups: Lookups<'_>) -> Result<()> {
+    let Expr::Function(function) = expr else { return Ok(()) };
+    let Some(WindowType::WindowSpec(window)) = &mut function.over else { return Ok(()) };
+    let exclude = window.window_frame.as_mut().map_or(Exclude::NoOthers, take_exclusion);
+    let name = function.name.0.last().and_then(|part| part.as_ident());
+    let name = name.map(|name| name.value.to_lowercase()).unwrap_or_default();
+    let positional = Positional::from_name(&name);
+    let is_fill = name == general::FILL;
+    let (args, mut order) = match split_arguments(&function.args) {
+        Some(parts) => parts,
+        None if exclude == Exclude::NoOthers => return Ok(()),
+        None => {
+            return Err(Error::unsupported(format!("EXCLUDE with these arguments of `{name}`")));
+        }
+    };
+    let reads_frame = match positional {
+        Some(positional) => positional.reads_frame() || !order.is_empty(),
+        None => (lookups.is_aggregate)(&name),
+    };
+    let computed = |frame: &WindowFrame| bounds(frame).into_iter().any(has_computed_offset);
+    let has_general_frame =
+        exclude != Exclude::NoOthers || window.window_frame.as_ref().is_some_and(computed);
+    if has_general_frame && !reads_frame {
+        window.window_frame = None;
+    }
+    let offset = positional.and_then(|positional| args.get(positional.offset_position()?));
+    let is_general = is_fill
+        || reads_frame && (has_general_frame || !order.is_empty())
+        || offset.is_some_and(may_vary)
+        || positional.is_some_and(Positional::reads_frame) && function.filter.is_some();
+    if !is_general {
+        return Ok(());
+    }
+
+    let window = window.clone();
+    let is_distinct = matches!(&function.args, FunctionArguments::List(list)
+        if list.duplicate_treatment == Some(DuplicateTreatment::Distinct));
+    if is_distinct && (is_fill || positional.is_some()) || !reads_frame && function.filter.is_some()
+    {
+        return Err(Error::sql(format!("`{name}` is not an aggregate function"))
+            .with_code(ErrorCode::GroupingError)
+            .hint("DISTINCT and FILTER require an aggregate function"));
+    }
+    if is_fill && order.is_empty() {
+        order.clone_from(&window.order_by);
+    }
+    let (frame, exclude) = match reads_frame {
+        true => (window.window_frame.clone().unwrap_or_default(), exclude),
+        false => (whole_partition(), Exclude::NoOthers),
+    };
+    let [(start, start_value), (end, end_value)] = translate_bounds(&frame, &window.order_by)?;
+    let spec = Spec {
+        units: match frame.units {
+            WindowFrameUnits::Rows => Units::Rows,
+            WindowFrameUnits::Range => Units::Range,
+            WindowFrameUnits::Groups => Units::Groups,
+        },
+        start,
+        end,
+        exclude,
+        is_descending: window.order_by.first().is_some_and(|key| direction(key).descending),
+        order: order.iter().map(direction).collect(),
+        is_distinct,
+        ignores_nulls: ignores_nulls(function),
+    };
+    let filter = function.filter.as_deref().cloned().unwrap_or_else(|| build::boolean(true));
+    let keys = if spec.needs_keys() { pack(&window.order_by) } else { build::null() };
+    let leading = [build::text(spec.encode()), filter, start_value, end_value, keys, pack(&order)];
+    // `count(*)` counts a constant.
+    let row = (args.is_empty() && name == "count").then(|| build::number(1));
+    let args = leading.into_iter().chain(args).chain(row);
+    let window = WindowSpec { window_frame: Some(whole_partition()), ..window };
+    *function = Function {
+        over: Some(WindowType::WindowSpec(window)),
+        ..build::function(&format!("{}{name}", general::PREFIX), args)
+    };
+    Ok(())
+}
+
+/// The arguments other than `*`, and their ORDER BY. `None` if the call has anything else.
+fn split_arguments(args: &FunctionArguments) -> Option<(Vec<Expr>, Vec<OrderByExpr>)> {
+    let FunctionArguments::List(list) = args else { return None };
+    let (mut values, mut order) = (Vec::new(), Vec::new());
+    for arg in &list.args {
+        match arg {
+            FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => values.push(value.clone()),
+            FunctionArg::Unnamed(FunctionArgExpr::Wildcard) if list.args.len() == 1 => {}
+            _ => return None,
+        }
+    }
+    for clause in &list.clauses {
+        match clause {
+            FunctionArgumentClause::OrderBy(keys) => order.extend(keys.iter().cloned()),
+            FunctionArgumentClause::IgnoreOrRespectNulls(_) => {}
+            _ => return None,
+        }
+    }
+    Some((values, order))
+}
+
+/// Restores the last bound of a frame, in which the token rewrite has stored an EXCLUDE clause.
+fn take_exclusion(frame: &mut WindowFrame) -> Exclude {
+    let last = frame.end_bound.as_mut().unwrap_or(&mut frame.start_bound);
+    let Some((bound, exclude)) = read_exclusion(last) else { return Exclude::NoOthers };
+    *last = bound;
+    exclude
+}
+
+fn read_exclusion(bound: &WindowFrameBound) -> Option<(WindowFrameBound, Exclude)> {
+    let Some(Expr::Function(marker)) = offset_of(bound) else { return None };
+    let (mut args, _) = split_arguments(&marker.args).filter(|_| is_called(marker, EXCLUSION))?;
+    let words = args.pop()?;
+    let (kind, excluded) = text_in(&words)?.split_once(" EXCLUDE ")?;
+    let offset = args.pop().map(Box::new);
+    let bound = match kind {
+        "CURRENT ROW" => WindowFrameBound::CurrentRow,
+        _ if kind.ends_with("PRECEDING") => WindowFrameBound::Preceding(offset),
+        _ => WindowFrameBound::Following(offset),
+    };
+    let exclude = match excluded {
+        "CURRENT ROW" => Exclude::CurrentRow,
+        "GROUP" => Exclude::Group,
+        "TIES" => Exclude::Ties,
+        _ => Exclude::NoOthers,
+    };
+    Some((bound, exclude))
+}
+
+fn bounds(frame: &WindowFrame) -> [&WindowFrameBound; 2] {
+    static CURRENT_ROW: WindowFrameBound = WindowFrameBound::CurrentRow;
+    [&frame.start_bound, frame.end_bound.as_ref().unwrap_or(&CURRENT_ROW)]
+}
+
+fn offset_of(bound: &WindowFrameBound) -> Option<&Expr> {
+    match bound {
+        WindowFrameBound::Preceding(offset) | WindowFrameBound::Following(offset) => {
+            offset.as_deref()
+        }
+        WindowFrameBound::CurrentRow => None,
+    }
+}
+
+fn has_computed_offset(bound: &WindowFrameBound) -> bool {
+    match offset_of(bound) {
+        None | Some(Expr::Value(_) | Expr::Interval(_)) => false,
+        // A negative literal is rejected during planning.
+        Some(Expr::UnaryOp { expr, .. }) => !matches!(**expr, Expr::Value(_)),
+        Some(_) => true,
+    }
+}
+
+/// Whether constant folding may leave something other than a literal.
+fn may_vary(expr: &Expr) -> bool {
+    use Expr::{CompoundIdentifier, Exists, Identifier, InSubquery, Subquery};
+    has(expr, |part| {
+        matches!(part, Identifier(_) | CompoundIdentifier(_) | Expr::Function(_))
+            || matches!(part, Subquery(_) | InSubquery { .. } | Exists { .. })
+    })
+}
+
+/// The kind of each bound, with its offset or, in a RANGE frame, its boundary value.
+fn translate_bounds(frame: &WindowFrame, keys: &[OrderByExpr]) -> Result<[(Bound, Expr); 2]> {
+    use WindowFrameBound::{CurrentRow, Following, Preceding};
+    let invalid = |problem: &str| Error::sql(format!("invalid window frame: {problem}"));
+    let translate = |bound: &WindowFrameBound| -> Result<(Bound, Expr)> {
+        let (kind, offset) = match bound {
+            CurrentRow => return Ok((Bound::CurrentRow, build::null())),
+            Preceding(None) | Following(None) => return Ok((Bound::Unbounded, build::null())),
+            Preceding(Some(offset)) => (Bound::Preceding, build::nested((**offset).clone())),
+            Following(Some(offset)) => (Bound::Following, build::nested((**offset).clone())),
+        };
+        if frame.units != WindowFrameUnits::Range {
+            return Ok((kind, build::cast(offset, DataType::BigInt(None))));
+        }
+        let [key] = keys else {
+            return Err(invalid("RANGE with an offset requires exactly one ORDER BY key"));
+        };
+        let is_larger = (kind == Bound::Following) != direction(key).descending;
+        let operator = if is_larger { BinaryOperator::Plus } else { BinaryOperator::Minus };
+        Ok((kind, build::binary(build::nested(key.expr.clone()), operator, offset)))
+    };
+    match bounds(frame) {
+        [Following(None), _] => Err(invalid("it cannot start at UNBOUNDED FOLLOWING")),
+        [_, Preceding(None)] => Err(invalid("it cannot end at UNBOUNDED PRECEDING")),
+        [start, end] => Ok([translate(start)?, translate(end)?]),
+    }
+}
+
+fn whole_partition() -> WindowFrame {
+    WindowFrame {
+        units: WindowFrameUnits::Rows,
+        start_bound: WindowFrameBound::Preceding(None),
+        end_bound: Some(WindowFrameBound::Following(None)),
+    }
+}
+
+fn direction(key: &OrderByExpr) -> Direction {
+    Direction {
+        descending: key.options.asc == Some(false),
+        nulls_first: key.options.nulls_first == Some(true),
+    }
+}
+
+/// Sort keys as one argument.
+fn pack(keys: &[OrderByExpr]) -> Expr {
+    match keys {
+        [] => build::null(),
+        _ => build::call("struct", keys.iter().map(|key| key.expr.clone())),
+    }
+}

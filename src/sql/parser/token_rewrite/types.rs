@@ -1,0 +1,74 @@
+//! The types `STRUCT(a T, ..)` and `ROW(a T, ..)`, which the parser knows as `Tuple(a T, ..)`.
+//!
+//! The same words are also functions, so they are replaced only where a type is expected: after
+//! `::`, after the AS of a cast, and after the name of a column in CREATE TABLE.
+
+use datafusion::sql::sqlparser::tokenizer::Token;
+
+use super::TokenRewriter;
+
+const STRUCTS: [&str; 2] = ["struct", "row"];
+
+impl TokenRewriter<'_> {
+    /// Rewrites a nested type, with all the types inside it.
+    pub(super) fn rewrite_nested_type(
+        &mut self,
+        at: usize,
+        start: usize,
+        end: usize,
+    ) -> Option<usize> {
+        let has_arguments =
+            |own: &Self, at: usize| matches!(own.token(at + 1), Some(Token::LParen));
+        if !has_arguments(self, at)
+            || !(self.is_any(at, &STRUCTS) || self.is_any(at, &["map", "tuple"]))
+            || !self.expects_type(at, start)
+        {
+            return None;
+        }
+        let close = self.closing(at + 1, end)?;
+        for at in at..=close {
+            match self.is_any(at, &STRUCTS) && has_arguments(self, at) {
+                true => self.add(" Tuple"),
+                false => self.copy(at),
+            }
+        }
+        Some(close + 1)
+    }
+
+    /// `start` is the first token within the enclosing brackets.
+    fn expects_type(&self, at: usize, start: usize) -> bool {
+        if at == start {
+            return false;
+        }
+        if matches!(self.token(at - 1), Some(Token::DoubleColon)) {
+            return true;
+        }
+        let Some(mut before) = start.checked_sub(2) else { return false };
+        if self.is(at - 1, "as") {
+            return self.is_any(before, &["cast", "try_cast", "safe_cast"]);
+        }
+        // The parentheses may follow a qualified name.
+        while before >= 2 && matches!(self.token(before - 1), Some(Token::Period)) {
+            before -= 2;
+        }
+        let is_second = at == start + 1 || matches!(self.token(at - 2), Some(Token::Comma));
+        is_second
+            && before > 0
+            && self.is_any(before - 1, &["table", "exists"])
+            && !self.is_any(at - 1, &["select", "distinct"])
+    }
+}
+
+/// A printed expression with the names of its nested types as they are usually written.
+pub(super) fn as_written(printed: &str) -> String {
+    let mut pieces: Vec<String> = printed.split('\'').map(str::to_string).collect();
+    // Every other piece is a string literal.
+    for piece in pieces.iter_mut().step_by(2).filter(|piece| piece.contains('(')) {
+        for (parsed, written) in [("Tuple(", "STRUCT("), ("Map(", "MAP(")] {
+            for before in ["::", " ", "("] {
+                *piece = piece.replace(&format!("{before}{parsed}"), &format!("{before}{written}"));
+            }
+        }
+    }
+    pieces.join("'")
+}
