@@ -103,7 +103,7 @@ impl ScalarUDFImpl for DateTrunc {
     fn return_type(&self, arguments: &[DataType]) -> Result<DataType> {
         match &arguments[1] {
             time @ DataType::Timestamp(..) => Ok(time.clone()),
-            DataType::Time32(_) | DataType::Time64(_) => self.inner.return_type(arguments),
+            time @ (DataType::Time32(_) | DataType::Time64(_)) => Ok(time.clone()),
             other if other.is_string() || other.is_null() => Ok(TIMESTAMP),
             DataType::Date32 | DataType::Date64 => Ok(TIMESTAMP),
             other => {

@@ -172,7 +172,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT isoyear(DATE '2024-12-31')")
         .macros(&["isoyear(x) AS CAST(date_part('isoyear', x) AS BIGINT)"]),
     function("julian(timestamp)", "Returns the Julian day, with the fraction since midnight.",
-        "SELECT julian(TIMESTAMP '2024-03-15 12:00')"),
+        "SELECT julian(TIMESTAMP '2024-03-15 12:00')")
+        .macros(&["julian(x) AS swath_julian(x)"]),
     function("last_day(date)", "Returns the last date of the month.",
         "SELECT last_day(DATE '2024-02-10')")
         .macros(&[
@@ -269,7 +270,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("timezone(zone, timestamp) or timezone(timestamp)",
         "Works like AT TIME ZONE; with one argument, returns the offset from UTC in seconds.",
         "SELECT timezone('Asia/Tokyo', TIMESTAMPTZ '2024-03-15 12:00:00+00'), timezone(now())")
-        .macros(&["timezone(zone, x) AS at_time_zone(x, zone)"]),
+        .macros(&["timezone(zone, x) AS at_time_zone(x, zone)", "timezone(x) AS swath_timezone(x)"]),
     function("timezone_hour(timestamp)", "Returns the whole hours of the offset from UTC.",
         "SELECT timezone_hour(now())")
         .macros(&["timezone_hour(x) AS timezone(x) // 3600"]),

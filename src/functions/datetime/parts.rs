@@ -77,8 +77,12 @@ pub(crate) fn functions() -> Vec<ScalarUDF> {
     let any = || Signature::any(1, Volatility::Immutable);
     let interval = DataType::Interval(IntervalUnit::MonthDayNano);
     vec![
-        udf_with_signature("timezone", any(), DataType::Int64, |arrays| utc_offsets(&arrays[0])),
-        udf_with_signature("julian", any(), DataType::Float64, |arrays| julian_days(&arrays[0])),
+        udf_with_signature("swath_timezone", any(), DataType::Int64, |arrays| {
+            utc_offsets(&arrays[0])
+        }),
+        udf_with_signature("swath_julian", any(), DataType::Float64, |arrays| {
+            julian_days(&arrays[0])
+        }),
         array_udf("to_microseconds", vec![DataType::Int64], interval, to_microseconds),
         array_udf(PART_NAME, vec![DataType::Utf8View; 2], DataType::Utf8View, part_names),
     ]

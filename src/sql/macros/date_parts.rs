@@ -12,7 +12,7 @@ use crate::common::error::{Error, ErrorCode};
 use crate::functions::datetime::parts::{PART_NAME, canonical_date_part, unit_of_date_part};
 use crate::sql::ast::build;
 
-/// Date parts that DataFusion does not have. Each is a function of the same name.
+/// Date parts that DataFusion does not have. Each is a macro of the same name.
 const MACRO_PARTS: [&str; 9] = [
     "decade",
     "century",
