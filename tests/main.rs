@@ -4,6 +4,8 @@
 mod archives;
 /// The metadata cache, across processes.
 mod cache;
+/// The persistent catalog.
+mod catalog;
 /// Charts in the terminal and as images.
 mod charts;
 /// The command line: what it prints, where, and with which exit code.

@@ -43,6 +43,9 @@ pub(crate) type Text = std::result::Result<Arc<str>, String>;
 /// All definition files at one moment.
 pub(crate) type Files = BTreeMap<FileId, Text>;
 
+/// The length, modification time and content of a file that has not changed recently.
+type SettledFile = (u64, SystemTime, Arc<str>);
+
 /// A definition file that a commit writes or, without a text, deletes.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Change {
@@ -57,8 +60,7 @@ pub(crate) struct Store {
     directory: PathBuf,
     /// If statements are confined, links in the catalog must not lead out of it.
     sandbox: Sandbox,
-    /// Settled files, with their length and modification time.
-    known: Mutex<HashMap<FileId, (u64, SystemTime, Arc<str>)>>,
+    known: Mutex<HashMap<FileId, SettledFile>>,
 }
 
 impl Store {

@@ -1,0 +1,2 @@
+-- base directory: ..
+CREATE VIEW prices AS FROM 'prices.csv';

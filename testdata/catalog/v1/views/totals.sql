@@ -1,0 +1,1 @@
+CREATE VIEW totals AS SELECT item, sum(twice(price)) AS total FROM orders JOIN prices USING (item) GROUP BY ALL;

@@ -1,0 +1,292 @@
+//! The persistent catalog: what survives, edits by hand, concurrent use and killed writers.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use datafusion::arrow::util::display::array_value_to_string;
+use swath::{Engine, ErrorCode, Handle, Params, Session};
+use tempfile::TempDir;
+
+fn scratch() -> TempDir {
+    tempfile::tempdir().expect("a directory")
+}
+
+/// A session of a new engine, as another process would have.
+fn open(catalog: &Path) -> Session {
+    Engine::builder().threads(2).catalog(catalog).build().expect("a catalog").session()
+}
+
+/// The rows, separated by `;`, with their values separated by spaces.
+fn rows(session: &Session, sql: &str) -> String {
+    let answer = session.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
+    let mut rows = Vec::new();
+    for batch in answer.batches() {
+        for row in 0..batch.num_rows() {
+            let values = batch.columns().iter().map(|column| array_value_to_string(column, row));
+            rows.push(values.collect::<Result<Vec<_>, _>>().expect("values").join(" "));
+        }
+    }
+    rows.join("; ")
+}
+
+#[track_caller]
+fn check(session: &Session, sql: &str, expected: &str) {
+    assert_eq!(rows(session, sql), expected, "{sql}");
+}
+
+#[track_caller]
+fn check_error(session: &Session, sql: &str, code: ErrorCode) {
+    let error = session.query(sql).expect_err(sql);
+    assert_eq!(error.code(), code, "{sql}: {error}");
+}
+
+fn swath(directory: &Path) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
+    command.current_dir(directory).env_clear().stdin(Stdio::null());
+    command.args(["--format", "csv", "--no-header", "--threads", "2"]);
+    command
+}
+
+fn stdout(command: &mut Command) -> String {
+    let output = command.output().expect("swath runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).trim().to_string()
+}
+
+fn file_count(directory: &Path) -> usize {
+    fs::read_dir(directory).map_or(0, Iterator::count)
+}
+
+#[test]
+fn objects_survive_unless_they_are_temporary() {
+    let dir = scratch();
+    let first = open(dir.path());
+    rows(
+        &first,
+        "CREATE TABLE t (a INT NOT NULL, b VARCHAR DEFAULT 'x');
+         INSERT INTO t VALUES (3, 'c'), (1, NULL);
+         CREATE MACRO twice(x) AS 2 * x;
+         CREATE MACRO above(k) AS TABLE FROM t WHERE a > k;
+         CREATE VIEW v AS FROM t SELECT total: sum(twice(a));
+         CREATE TEMP TABLE own AS SELECT 1; CREATE TEMP VIEW own_view AS SELECT 1;
+         CREATE TEMP MACRO own() AS 1; SET VARIABLE n = 1",
+    );
+    first.register("registered", "testdata/sales").expect("a view");
+    let second = open(dir.path());
+    check(&second, "SHOW TABLES", "t; v");
+    check_error(&second, "SELECT own()", ErrorCode::UndefinedFunction);
+    check_error(&second, "SELECT getvariable('n')", ErrorCode::UndefinedObject);
+    check_error(&second, "INSERT INTO t (b) VALUES ('y')", ErrorCode::NotNullViolation);
+    check_error(&second, "CREATE VIEW t AS SELECT 1", ErrorCode::DuplicateObject);
+    check(&second, "INSERT INTO t (a) VALUES (2); FROM t", "3 c; 1 ; 2 x");
+    check(&first, "FROM v", "12");
+    check(&second, "FROM above(2)", "3 c");
+    check(&second, "SHOW CREATE VIEW v", "CREATE VIEW v AS FROM t SELECT total: sum(twice(a))");
+    check(
+        &second,
+        "SELECT table_name, table_type, column_name, is_nullable
+         FROM information_schema.tables JOIN information_schema.columns USING (table_name)
+         ORDER BY ALL",
+        "t BASE TABLE a NO; t BASE TABLE b YES; v VIEW total YES",
+    );
+    check(&second, "SELECT table_name FROM information_schema.views", "v");
+    check(&second, "CREATE TEMP TABLE t AS SELECT 7; FROM t", "7");
+    check(&second, "DROP TABLE t; SELECT count(*) FROM t", "3");
+    rows(&second, "DROP VIEW v; DROP MACRO twice; DROP TABLE t");
+    check(&first, "SHOW TABLES", "own; own_view; registered");
+}
+
+#[test]
+fn changes_keep_the_order_of_rows() {
+    let dir = scratch();
+    let session = open(dir.path());
+    rows(&session, "CREATE TABLE t AS SELECT 0 AS n");
+    for n in 1..20 {
+        check(&session, &format!("INSERT INTO t VALUES ({n})"), "1");
+    }
+    let definition = fs::read_to_string(dir.path().join("tables/t.sql")).expect("a definition");
+    assert!(definition.matches(".parquet").count() < 10, "{definition}");
+    check(&session, "DELETE FROM t WHERE n % 5 <> 0", "16");
+    check(&session, "UPDATE t SET n = -n WHERE n = 5; FROM t", "0; -5; 10; 15");
+    rows(
+        &session,
+        "MERGE INTO t USING (VALUES (10), (7)) s(n) USING (n)
+         WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT;
+         ALTER TABLE t RENAME COLUMN n TO m; ALTER TABLE t RENAME TO u",
+    );
+    check(&open(dir.path()), "SELECT m FROM u", "0; -5; 15; 7");
+    check(&session, "TRUNCATE u; SELECT count(*) FROM u", "0");
+}
+
+#[test]
+fn types_and_names_round_trip() {
+    let dir = scratch();
+    let query = "SELECT 1::UTINYINT AS \"select\", 1.50 AS \"a \"\"b\", 'nan'::DOUBLE AS f,
+        'ab'::BLOB AS b, TIME '01:02:03.123456789' AS t, DATE '2024-02-29' AS d,
+        '2024-01-01 00:00:00.000000001'::TIMESTAMP_NS AS ns, TIMESTAMPTZ '2024-01-01 00:00+02' AS z,
+        arrow_cast(1, 'Timestamp(s)') AS s, [['a'], NULL] AS l, {'K': 1, 'v w': [2.5]} AS r,
+        MAP {'k': 1} AS m";
+    let session = open(dir.path());
+    for name in ["\"../Größe /.\"", &"x".repeat(300), &"x".repeat(301)] {
+        rows(&session, &format!("CREATE TABLE {name} AS {query}"));
+    }
+    let (later, name) = (open(dir.path()), "\"../Größe /.\"");
+    check(&later, &format!("FROM {name}"), &rows(&session, query));
+    check(&later, &format!("DESCRIBE {name}"), &rows(&session, &format!("DESCRIBE {query}")));
+    assert_eq!(later.table_names().len(), 3);
+    check_error(&later, "CREATE TABLE i (a INTERVAL)", ErrorCode::FeatureNotSupported);
+}
+
+#[test]
+fn relative_locations_move_with_the_project() {
+    let dir = scratch();
+    let (old, new) = (dir.path().join("old"), dir.path().join("new"));
+    fs::create_dir_all(old.join("in")).expect("created");
+    fs::write(old.join("in/a.csv"), "n\n1\n2\n").expect("written");
+    let create = "CREATE VIEW v AS FROM 'in';
+        CREATE MACRO m(f) AS TABLE FROM read_csv('in/' || f)";
+    stdout(swath(&old).args(["--catalog", "db", create]));
+    fs::rename(&old, &new).expect("moved");
+    let sum = "SELECT sum(v.n * m.n) FROM v, m('a.csv')";
+    assert_eq!(stdout(swath(dir.path()).env("SWATH_CATALOG", "new/db").arg(sum)), "9");
+    assert_eq!(stdout(swath(&new.join("in")).arg(format!(".open ../db\n{sum}"))), "9");
+}
+
+#[test]
+fn edits_are_picked_up_and_never_executed() {
+    let dir = scratch();
+    let session = open(dir.path());
+    rows(&session, "CREATE VIEW a AS SELECT 1; CREATE TABLE t AS SELECT 1 AS n");
+    let write = |name: &str, text: &str| fs::write(dir.path().join(name), text).expect("written");
+    write("views/a.sql", "CREATE VIEW a AS SELECT 2;");
+    write("views/b.sql", "CREATE VIEW b AS SELECT 3; DROP TABLE t;");
+    check(&session, "FROM a, t", "2 1");
+    check_error(&session, "FROM b", ErrorCode::BadFileFormat);
+    check(&session, "DROP VIEW b; SHOW TABLES", "a; t");
+    let table = fs::read_to_string(dir.path().join("tables/t.sql")).expect("a definition");
+    write("tables/t.sql", &table.replace("n BIGINT", "m BIGINT"));
+    check_error(&session, "FROM t", ErrorCode::BadFileFormat);
+    // As when another git branch is checked out.
+    fs::remove_file(dir.path().join("tables/t.sql")).expect("removed");
+    rows(&open(dir.path()), "CREATE TABLE u AS SELECT 1; DROP TABLE u");
+    write("tables/t.sql", &table);
+    check(&session, "FROM t", "1");
+    write("format-version", "2\n");
+    check_error(&session, "FROM t", ErrorCode::FeatureNotSupported);
+    assert!(Engine::builder().catalog(dir.path()).build().is_err());
+}
+
+#[test]
+fn concurrent_writers_lose_nothing() {
+    let dir = scratch();
+    rows(&open(dir.path()), "CREATE TABLE t AS SELECT 0 AS n");
+    std::thread::scope(|scope| {
+        for _ in 0..3 {
+            scope.spawn(|| {
+                let session = open(dir.path());
+                for _ in 0..4 {
+                    rows(&session, "UPDATE t SET n = n + 1; INSERT INTO t VALUES (NULL); FROM t");
+                }
+            });
+        }
+    });
+    check(&open(dir.path()), "SELECT sum(n), count(*) FROM t", "12 13");
+}
+
+#[test]
+fn a_reader_survives_the_replacement_of_its_table() {
+    let dir = scratch();
+    let builder = Engine::builder().threads(1).batch_rows(10).catalog(dir.path());
+    let reader = builder.build().expect("a catalog").session();
+    let writer = open(dir.path());
+    rows(&writer, "CREATE TABLE t AS FROM range(20000); INSERT INTO t FROM range(20000)");
+    let stream = reader.query_stream("FROM t", &Params::new(), &Handle::default()).expect("rows");
+    rows(&writer, "CREATE OR REPLACE TABLE t AS SELECT 1; DROP TABLE t");
+    assert_eq!(stream.map(|batch| batch.expect("a batch").num_rows()).sum::<usize>(), 40_000);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn the_sandbox_applies_to_views_but_not_to_the_catalog() {
+    let (dir, allowed) = (scratch(), scratch());
+    rows(&open(dir.path()), "CREATE VIEW outside AS FROM 'testdata/sales'");
+    let builder = Engine::builder().roots(&[allowed.path().into()]).expect("a sandbox");
+    let session = builder.catalog(dir.path()).build().expect("a catalog").session();
+    check(&session, "CREATE TABLE t AS SELECT 1 AS n; UPDATE t SET n = 2; FROM t", "2");
+    check_error(&session, "FROM outside", ErrorCode::InsufficientPrivilege);
+    assert!(session.open_catalog(dir.path().join("other")).is_err());
+}
+
+#[test]
+fn format_version_1_can_be_read() {
+    let dir = scratch();
+    let copy = Command::new("cp").args(["-R", "testdata/catalog/."]).arg(dir.path()).status();
+    assert!(copy.expect("cp runs").success());
+    let session = open(&dir.path().join("v1"));
+    check(&session, "SHOW TABLES", "orders; prices; totals");
+    check(&session, "SELECT id, item, tags FROM orders", "2 tea [a, b]; 1 jam []; 3 tea ");
+    check(&session, "SELECT max(placed) FROM orders", "2024-01-02T03:04:05.678");
+    check(&session, "FROM totals ORDER BY item", "jam 8; tea 12");
+    check(&session, "SELECT count(*) FROM orders_of('tea')", "2");
+    check(
+        &session,
+        "INSERT INTO orders (id) VALUES (4); SELECT item FROM orders WHERE id = 4",
+        "tea",
+    );
+}
+
+/// Each step adds the next number to `t`, by one of several kinds of statement, and prints it.
+fn writer_script(first: u64) -> String {
+    let step = |n: u64| {
+        let write = match n % 4 {
+            0 => format!("INSERT INTO t VALUES ({n})"),
+            1 => format!("CREATE OR REPLACE TABLE t AS FROM t UNION ALL SELECT {n}"),
+            2 => format!(
+                "MERGE INTO t USING (SELECT {n} AS n) s USING (n) WHEN NOT MATCHED THEN INSERT
+                 WHEN NOT MATCHED BY SOURCE THEN UPDATE SET n = n"
+            ),
+            _ => format!(
+                "INSERT INTO t VALUES ({n}); ALTER TABLE t RENAME TO u; ALTER TABLE u RENAME TO t"
+            ),
+        };
+        format!("{write}; CREATE OR REPLACE VIEW v AS SELECT {n}; SELECT 'done {n}';\n")
+    };
+    (first..first + 40).map(step).collect()
+}
+
+#[test]
+fn killed_writers_lose_nothing() {
+    let rounds = std::env::var("SWATH_KILL_ROUNDS").map_or(6, |n| n.parse().expect("a number"));
+    let dir = scratch();
+    let session = open(dir.path());
+    rows(&session, "CREATE TABLE t AS SELECT 0 AS n; CREATE VIEW v AS SELECT 0");
+    let mut last = 0;
+    for _ in 0..rounds {
+        let mut command = swath(dir.path());
+        command.args(["--catalog", ".", &writer_script(last + 1)]).stdout(Stdio::piped());
+        let mut writer = command.spawn().expect("swath starts");
+        let lines = BufReader::new(writer.stdout.take().expect("a pipe")).lines();
+        let mut steps = lines.filter_map(|line| line.ok()?.strip_prefix("done ")?.parse().ok());
+        let mut confirmed: u64 = steps.next().expect("a first step");
+        let started = std::time::Instant::now();
+        confirmed = confirmed.max(steps.next().expect("a second step"));
+        // The kill falls at a random point of the next steps.
+        std::thread::sleep(started.elapsed().mul_f64(3.0 * rand::random::<f64>()));
+        writer.kill().expect("killed");
+        writer.wait().expect("ended");
+        confirmed = steps.last().unwrap_or(confirmed);
+        match rows(&session, "SHOW TABLES").as_str() {
+            "u; v" => drop(rows(&session, "ALTER TABLE u RENAME TO t")),
+            names => assert_eq!(names, "t; v"),
+        }
+        last = rows(&session, "SELECT max(n) FROM t").parse().expect("a number");
+        assert!((confirmed..=confirmed + 1).contains(&last), "{last} after {confirmed}");
+        check(&session, "SELECT count(*), count(DISTINCT n) FROM t", &format!("{0} {0}", last + 1));
+        let view: u64 = rows(&session, "FROM v").parse().expect("a number");
+        assert!((confirmed..=last).contains(&view), "{view} after {confirmed}");
+    }
+    stdout(swath(dir.path()).args(["--catalog", ".", "DROP TABLE t"]));
+    assert_eq!(file_count(&dir.path().join("data")), 0);
+}
