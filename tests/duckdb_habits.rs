@@ -75,7 +75,7 @@ fn datediff_takes_the_full_name_of_a_part_without_quotes() {
     for (part, expected) in [("day", "30\n"), ("MONTHS", "2\n")] {
         assert_eq!(stdout(&["-csv", "-noheader", &sql(part)]), expected);
     }
-    assert!(swath(&[&sql("m")]).stderr.contains("invalid date part m"));
+    assert!(swath(&[&sql("m")]).stderr.contains("column `m` does not exist"));
 }
 
 #[test]

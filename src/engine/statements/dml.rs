@@ -69,8 +69,8 @@ impl Session {
         attempt: &Attempt,
     ) -> Result<LoadedTable> {
         self.check_not_view(name)?;
-        if name.starts_with('\'') {
-            return Err(not_a_table(name));
+        if let Some(location) = name.strip_prefix('\'').and_then(|name| name.strip_suffix('\'')) {
+            return Err(Error::location_as_target(location));
         }
         let (reference, name) = (TableReference::parse_str(name), name.to_string());
         if let Some(table) = self.stored_table(&reference)? {

@@ -42,7 +42,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Rounds down to a multiple of an interval, counted from the origin (default 1970-01-01).",
         "SELECT date_bin(INTERVAL '15 minutes', TIMESTAMP '2024-03-15 10:47:30')"),
     function("date_diff(part, start, end)",
-        "Counts the boundaries of a date part, such as 'month', that lie between start and end.",
+        "Counts the boundaries of a date part, such as 'month' or month, that lie between start and end.",
         "SELECT date_diff('month', DATE '2024-01-31', DATE '2024-02-01')")
         .aliases(&["datediff"])
         .properties(&[TakesDatePart])

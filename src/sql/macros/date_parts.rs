@@ -71,6 +71,7 @@ pub(super) fn rewrite_computed_part(function: &str, args: &[Expr]) -> Option<Exp
     let call = |part: Expr| build::call(function, std::iter::once(part).chain(times.to_vec()));
     match part {
         Expr::Value(value) if build::text_of(&value.value).is_some() => None,
+        _ if !is_extraction && unquoted_unit(part).is_some() => None,
         Expr::Array(parts) if is_extraction => {
             let fields = parts.elem.iter().flat_map(|part| [part.clone(), call(part.clone())]);
             Some(build::call("named_struct", fields))
@@ -99,13 +100,20 @@ pub(super) fn rewrite_computed_part(function: &str, args: &[Expr]) -> Option<Exp
 pub(super) fn difference_macro(function: &str, part: &Expr) -> String {
     let part = match part {
         Expr::Value(value) => value.value.clone().into_string(),
-        // `datediff(day, a, b)`, but no abbreviations: `m` is the month in SQL Server and the
-        // minute in DuckDB.
-        Expr::Identifier(name) => Some(name.value.to_lowercase())
-            .filter(|name| canonical_date_part(name) == name.trim_end_matches('s')),
-        _ => None,
+        other => unquoted_unit(other),
     };
     difference_macro_of(function, &part.unwrap_or_default())
+}
+
+/// The unit in `datediff(day, a, b)`. Other names are columns, including abbreviations: `m` is the
+/// month in SQL Server and the minute in DuckDB.
+fn unquoted_unit(part: &Expr) -> Option<String> {
+    const UNITS: &str = "year quarter month week day hour minute second millisecond microsecond";
+    let Expr::Identifier(name) = part else { return None };
+    let lower = name.value.to_lowercase();
+    let unit = lower.strip_suffix('s').unwrap_or(&lower);
+    let is_unit = name.quote_style.is_none() && UNITS.split(' ').any(|known| known == unit);
+    is_unit.then(|| unit.to_string())
 }
 
 fn difference_macro_of(function: &str, part: &str) -> String {

@@ -93,15 +93,7 @@ fn undefined_table(text: &str) -> Option<Error> {
 
 fn file_as_target(text: &str) -> Option<Error> {
     let file = between(text, "No table named ''", "''")?;
-    let code = ErrorCode::FeatureNotSupported;
-    let message = format!("cannot modify the file or directory {file} in place");
-    let copy = format!("COPY (SELECT * FROM '{file}' WHERE ...) TO");
-    if file.contains(['*', '?']) {
-        return error(code, message, format!("write the rows to keep: {copy} 'new.parquet'"));
-    }
-    let hint = format!("rewrite it with the rows to keep: {copy} '{file}' (OVERWRITE)");
-    let partitions = "to keep the partitions of a directory: (OVERWRITE, PARTITION_BY (...))";
-    Some(error(code, message, hint)?.hint(partitions))
+    Some(Error::location_as_target(file))
 }
 
 fn undefined_function(text: &str) -> Option<Error> {
