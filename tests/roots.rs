@@ -310,3 +310,18 @@ fn a_folder_that_becomes_a_link_during_a_write_lets_nothing_out() {
         }
     }
 }
+
+#[test]
+fn functions_that_list_or_read_raw_files_stay_inside() {
+    let builder = Engine::builder().roots(&["testdata/raw_files/inner".into()]).expect("a root");
+    let session = builder.build().expect("an engine").session();
+    for function in ["glob", "read_text", "read_blob", "read_json_objects", "parquet_schema"] {
+        for location in ["testdata/raw_files/a.txt", "testdata/raw_files/inner/../*"] {
+            let error = session.query(&format!("FROM {function}('{location}')")).err();
+            let message = error.map(|error| error.to_string()).unwrap_or_default();
+            assert!(message.contains("outside the allowed"), "{function} {location}: {message}");
+        }
+    }
+    let inside = session.query("FROM read_text('testdata/raw_files/inner/*')").expect("rows");
+    assert_eq!(crate::slt::rows(&inside)[0][1], "deep");
+}

@@ -21,6 +21,8 @@ use super::value::Json;
 pub(crate) const JSON_EACH: &str = "swath_json_each";
 /// Lists the value at a path and all its descendants.
 pub(crate) const JSON_TREE: &str = "swath_json_tree";
+/// The name of an unnested item.
+pub(crate) const ENTRY: &str = "__swath_entry";
 /// The columns of both.
 pub(crate) const COLUMNS: [&str; 8] =
     ["key", "value", "type", "atom", "id", "parent", "fullkey", "path"];

@@ -116,7 +116,11 @@ fn struct_fields(fields: &[(String, Shape)], types: &[DataType]) -> Fields {
 }
 
 fn entry_fields(key: &Shape, value: &Shape, types: &[DataType]) -> Fields {
-    let key = Field::new("key", data_type(key, types), false);
+    // DataFusion cannot look up a string literal among keys that are views.
+    let key = match data_type(key, types) {
+        DataType::Utf8View => Field::new("key", DataType::Utf8, false),
+        other => Field::new("key", other, false),
+    };
     Fields::from(vec![key, Field::new("value", data_type(value, types), true)])
 }
 
@@ -148,9 +152,9 @@ impl Converter<'_> {
                 let (children, offsets, nulls) = self.flatten(values, "OBJECT")?;
                 let (keys, items): (Vec<_>, Vec<_>) = children.into_iter().unzip();
                 let keys = Arc::new(StringViewArray::from(keys));
-                // A key cannot be NULL, so one that does not fit is always an error.
-                let keys = from_string::cast_array(keys, &data_type(key, self.types), false)?;
                 let fields = entry_fields(key, value, self.types);
+                // A key cannot be NULL, so one that does not fit is always an error.
+                let keys = from_string::cast_array(keys, fields[0].data_type(), false)?;
                 let field = Arc::new(Field::new_struct("entries", fields.clone(), false));
                 let columns = vec![keys, self.convert(&items, value)?];
                 let entries = StructArray::try_new(fields, columns, None)?;

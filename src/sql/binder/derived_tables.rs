@@ -17,12 +17,11 @@ use crate::common::error::{Error, Result};
 use crate::formats::InputFormat;
 use crate::formats::compression::Compression;
 use crate::functions::json::arguments::wrong_arguments;
-use crate::functions::json::entries::{COLUMNS, JSON_EACH, JSON_TREE};
+use crate::functions::json::entries::{COLUMNS, ENTRY, JSON_EACH, JSON_TREE};
 use crate::functions::table::summary;
 use crate::sql::ast::build;
 use crate::sql::parser::dialect::SwathDialect;
 
-const ENTRY: &str = "__swath_entry";
 const ROW: &str = "__swath_row";
 
 /// Replaces a call of one of these functions with its subquery, and returns whether it was one.

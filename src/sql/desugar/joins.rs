@@ -23,6 +23,7 @@ use datafusion::sql::sqlparser::ast::{
 use super::syntax::factors;
 use super::{Rewriter, row_values};
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::functions::json::entries;
 use crate::sql::ast::build::{self, alias};
 use crate::sql::ast::visit::{visit_expressions, walk_mut};
 use crate::sql::binder::identifiers::mentioned_in;
@@ -337,7 +338,8 @@ pub(crate) fn name_series(statement: &mut Statement) {
         }
     }
     let used = mentioned_in(statement);
-    let is_named = !used.contains(row_values::OF_SERIES);
+    // With `json_each` in the statement, `value` means its column.
+    let is_named = !used.contains(row_values::OF_SERIES) || used.contains(entries::ENTRY);
     let _ = walk_mut(statement, &mut Series { used, is_named });
 }
 

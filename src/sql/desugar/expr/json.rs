@@ -108,6 +108,12 @@ fn is_json(expr: &Expr) -> bool {
     }
 }
 
+fn is_marked(function: &Function) -> bool {
+    let FunctionArguments::List(list) = &function.args else { return false };
+    matches!(list.args.first(), Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(name)))
+        if text_in(name) == Some(JSON_WITHIN))
+}
+
 fn args_in(args: &mut FunctionArguments) -> impl Iterator<Item = &mut Expr> {
     let args = match args {
         FunctionArguments::List(list) => &mut list.args[..],
@@ -142,6 +148,8 @@ fn within_json(expr: &mut Expr) -> bool {
             within_json(expr);
             true
         }
+        // An inner constructor has marked it already.
+        Expr::Function(function) if is_marked(function) => true,
         _ if is_json(expr) => {
             *expr = build::call("named_struct", [build::text(JSON_WITHIN), expr.clone()]);
             true
