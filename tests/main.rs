@@ -32,6 +32,8 @@ mod json;
 mod layers;
 /// The library as other programs use it.
 mod library;
+/// Materialized views equal their queries, and read only what has changed.
+mod materialized_views;
 /// Inferred notations: their notes, and values beyond the sample.
 mod notation;
 /// The requests that list object stores.

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use swath::{Engine, EngineBuilder, Handle, Params, Session};
 
 /// Writes a CSV file of some rows that is old enough to be kept.
-fn write_csv(path: &Path, seed: u32, row_count: u32) {
+pub(crate) fn write_csv(path: &Path, seed: u32, row_count: u32) {
     let mut text = String::from("key,number,half,flag,day,text\n");
     for row in 0..row_count {
         let value = row.wrapping_mul(2_654_435_761).wrapping_add(seed) >> 7;
@@ -33,12 +33,12 @@ fn age(path: &Path, to: SystemTime) {
 }
 
 /// Waits until the clock of changes has gone on, so that files are kept.
-fn settle() {
+pub(crate) fn settle() {
     std::thread::sleep(Duration::from_millis(60));
 }
 
 /// The rows as text: numbers to ten digits, because sums of fractions depend on their order.
-fn rows(session: &Session, sql: &str) -> (Vec<String>, u64) {
+pub(crate) fn rows(session: &Session, sql: &str) -> (Vec<String>, u64) {
     use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
     let mut answer = session
         .query_stream(sql, &Params::new(), &Handle::default())

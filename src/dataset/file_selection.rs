@@ -152,7 +152,7 @@ impl FileSelection {
         FileSelection(Arc::new(Mutex::new(Inner { is_glance: true, ..Inner::default() })))
     }
 
-    pub(super) fn is_glance(&self) -> bool {
+    pub(crate) fn is_glance(&self) -> bool {
         self.0.lock().is_glance
     }
 

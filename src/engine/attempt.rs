@@ -12,6 +12,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::answer::{Handle, Message};
 use super::cancel::Cancellation;
+use super::materialized_view::{Refresh, ViewSummaries};
 use super::planner::column_use::{Inputs, InsertColumns, TypeOverrides};
 use super::planning_timeout::{self, PlanningTimer};
 use super::remote::Remote;
@@ -68,6 +69,10 @@ pub(crate) struct Attempt {
     /// Empty unless the statement is an INSERT into files.
     pub(super) insert_columns: InsertColumns,
     pub(super) catalog: CatalogUse,
+    /// Set if the statement is the query of a materialized view.
+    pub(super) refresh: Option<Arc<Refresh>>,
+    /// Set if materialized views are to be explained instead of refreshed.
+    pub(super) view_summaries: Option<ViewSummaries>,
 }
 
 impl Default for Attempt {
@@ -92,6 +97,8 @@ impl Default for Attempt {
             inputs: None,
             insert_columns: InsertColumns::default(),
             catalog: CatalogUse::default(),
+            refresh: None,
+            view_summaries: None,
         }
     }
 }

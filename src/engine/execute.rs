@@ -211,6 +211,23 @@ impl Session {
             .hint("filter on a partition key, or raise the limit with --max-scan-bytes 10GB"))
     }
 
+    /// Starts a statement that is nested in another.
+    pub(super) fn start_nested<'a>(
+        &'a self,
+        statement: Statement,
+        params: &'a Params,
+        attempt: &'a Attempt,
+    ) -> BoxFuture<'a, Result<AnswerStream>> {
+        Box::pin(async move {
+            if self.depth > NESTING_MAX {
+                return Err(Error::sql(format!("{statement} refers to itself")));
+            }
+            let inner = Session { depth: self.depth + 1, ..self.clone() };
+            let started = inner.start(statement, params.clone(), attempt.stop.handle.clone()).await;
+            started.map_err(without_sql_position)
+        })
+    }
+
     /// Runs a statement that is nested in another, and returns its whole result.
     pub(super) fn run_nested<'a>(
         &'a self,
@@ -219,26 +236,22 @@ impl Session {
         attempt: &'a Attempt,
     ) -> BoxFuture<'a, Result<Answer>> {
         Box::pin(async move {
-            if self.depth > NESTING_MAX {
-                return Err(Error::sql(format!("{statement} refers to itself")));
-            }
-            let inner = Session { depth: self.depth + 1, ..self.clone() };
             let _paused = attempt.clock.pause();
-            let started = inner.start(statement, params.clone(), attempt.stop.handle.clone()).await;
-            let answer = match started {
-                Ok(answer) => answer.collect_async().await,
-                Err(error) => Err(error),
-            };
-            // A position in this text means nothing in the outer statement.
-            let answer = answer.map_err(|error| match error.place() {
-                Some(Place::Sql { .. }) => error.without_place(),
-                _ => error,
-            })?;
+            let stream = self.start_nested(statement, params, attempt).await?;
+            let answer = stream.collect_async().await.map_err(without_sql_position)?;
             answer
                 .notes()
                 .iter()
                 .for_each(|note| attempt.notes.add(note.kind, note.message.clone()));
             Ok(answer)
         })
+    }
+}
+
+/// A position in the text of a nested statement means nothing in the outer one.
+fn without_sql_position(error: Error) -> Error {
+    match error.place() {
+        Some(Place::Sql { .. }) => error.without_place(),
+        _ => error,
     }
 }

@@ -14,6 +14,7 @@ mod compact;
 mod config;
 mod execute;
 mod instance;
+mod materialized_view;
 mod params;
 mod planner;
 mod planning_timeout;

@@ -140,6 +140,7 @@ impl Session {
                     summarize,
                     text: Arc::clone(&text),
                     parsed_in,
+                    refresh: None,
                 })
                 .collect())
         })

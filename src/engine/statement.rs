@@ -20,6 +20,8 @@ pub struct Statement {
     pub(super) source: Option<Arc<str>>,
     /// Its share of the time that the text took to parse.
     pub(super) parsed_in: Duration,
+    /// Set if it is the query of a materialized view.
+    pub(super) refresh: Option<Arc<super::materialized_view::Refresh>>,
 }
 
 impl Statement {
@@ -31,6 +33,7 @@ impl Statement {
             text,
             source: None,
             parsed_in: Duration::ZERO,
+            refresh: None,
         }
     }
 
@@ -65,6 +68,7 @@ impl Statement {
         !matches!(
             statement.as_ref(),
             SqlStatement::AlterTable(_)
+                | SqlStatement::Call(_)
                 | SqlStatement::CreateFunction(_)
                 | SqlStatement::CreateMacro { .. }
                 | SqlStatement::CreateTable(_)

@@ -67,20 +67,16 @@ impl SharedTable {
         inner: Arc<dyn ExecutionPlan>,
         estimate: Option<Statistics>,
     ) -> Self {
-        let written = inner.schema();
-        let fields = written
-            .fields()
-            .iter()
-            .enumerate()
-            .map(|(idx, field)| field.as_ref().clone().with_name(format!("c{idx}")));
-        let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
+        let schema = numbered_schema(&inner.schema());
         SharedTable { plan: Arc::new(SharedSubplanExec::new(id, inner, schema)), estimate }
     }
+}
 
-    /// Which of the statement's shared plans it is, from 1.
-    pub(crate) fn id(&self) -> usize {
-        self.plan.id
-    }
+/// The same columns, named `c0`, `c1` and so on.
+pub(crate) fn numbered_schema(schema: &Schema) -> SchemaRef {
+    let fields = schema.fields().iter().enumerate();
+    let fields = fields.map(|(idx, field)| field.as_ref().clone().with_name(format!("c{idx}")));
+    Arc::new(Schema::new(fields.collect::<Vec<_>>()))
 }
 
 #[async_trait]

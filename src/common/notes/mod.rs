@@ -57,7 +57,7 @@ pub enum NoteKind {
     NotWritten,
     /// The output format cannot represent some values.
     Lost,
-    /// Partial aggregates were too large to cache.
+    /// Partial aggregates are not cached: they are too large, or the query does not allow it.
     NotKept,
 }
 
@@ -335,6 +335,11 @@ impl Notes {
         for ((kind, subject), Tally { count, first, order, .. }) in tallies {
             self.tally_in_order(kind, &subject, count, order, || first);
         }
+        self.absorb_counts(part);
+    }
+
+    /// Moves only the counts.
+    pub(crate) fn absorb_counts(&self, part: &Notes) {
         for quantity in Quantity::ALL {
             let count = quantity.of(part.counts()).swap(0, Ordering::Relaxed);
             Counts::bump(quantity.of(self.counts()), count);

@@ -213,6 +213,15 @@ pub(crate) fn file_bytes(table: &dyn TableProvider) -> Option<u64> {
     Some(files.iter().map(|file| file.source.identity.len).sum())
 }
 
+/// The number of files of a table; `None` if it is not stored in files.
+pub(crate) fn file_count(table: &dyn TableProvider) -> Option<usize> {
+    #[cfg(feature = "delta")]
+    if let Some(table) = table.downcast_ref::<super::delta::DeltaTable>() {
+        return Some(table.files().len());
+    }
+    Some(table.downcast_ref::<DatasetTable>()?.dataset.files.len())
+}
+
 /// A scan of the columns `names` of a source.
 fn file_scan(
     source: Arc<dyn FileSource>,

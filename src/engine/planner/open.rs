@@ -21,14 +21,17 @@ use crate::common::notes::Notes;
 #[cfg(feature = "delta")]
 use crate::dataset::delta::{self, DeltaTable};
 use crate::dataset::file_selection::ScanHints;
+use crate::dataset::listing::StorageContext;
 use crate::dataset::options::ReadOptions;
 use crate::dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME, file_bytes};
 use crate::dataset::snapshot::no_delta_support;
 use crate::dataset::table_functions::{check, files, sniff, sniff_csv};
 use crate::dataset::{Dataset, OpenRequest};
 use crate::engine::attempt::Attempt;
+use crate::engine::materialized_view::Rows;
 use crate::engine::params::Params;
 use crate::engine::session::Session;
+use crate::formats::InputFormat;
 use crate::formats::csv::dialect::Ragged;
 use crate::formats::csv::reject::OnError;
 use crate::sql::ast::visit::walk_mut;
@@ -46,11 +49,6 @@ pub(in crate::engine) struct OpenTable {
 
 impl OpenTable {
     pub(in crate::engine) fn as_dataset(&self) -> Option<&DatasetTable> {
-        self.provider.downcast_ref()
-    }
-
-    #[cfg(feature = "delta")]
-    pub(in crate::engine) fn as_delta(&self) -> Option<&DeltaTable> {
         self.provider.downcast_ref()
     }
 
@@ -145,6 +143,7 @@ impl Session {
             }
             let table = match source.purpose {
                 Purpose::Answer => self.open_nested_statement(&source, attempt).await?,
+                Purpose::MaterializedView => self.open_view(&source, &spelling, attempt).await?,
                 Purpose::Read => self.open_source(&mentioned, &source, &spelling, &hinted).await?,
                 _ => self.open_source(&mentioned, &source, &spelling, attempt).await?,
             };
@@ -158,6 +157,27 @@ impl Session {
             tables.iter().map(|table| (table.name.clone(), table.hidden.clone())).collect();
         identifiers::spell(statement, columns.iter().map(String::as_str), &hidden);
         Registered::new(&self.shared.context, tables)
+    }
+
+    /// The rows of a materialized view, after bringing them up to date.
+    async fn open_view(
+        &self,
+        source: &Source,
+        spelling: &HashMap<String, String>,
+        attempt: &Attempt,
+    ) -> Result<OpenTable> {
+        match self.view_rows(&source.locations.concat(), attempt).await? {
+            Rows::Table(provider) => {
+                Ok(OpenTable { name: source.table.clone(), provider, hidden: Vec::new() })
+            }
+            Rows::ArrowFile(path) => {
+                let mut file =
+                    Source { locations: vec![path.display().to_string()], ..source.clone() };
+                file.options.format.format = Some(InputFormat::Arrow);
+                file.options.no_partitions = true;
+                self.open_source(&HashSet::new(), &file, spelling, attempt).await
+            }
+        }
     }
 
     /// The result of a statement in FROM, such as `FROM (DESCRIBE t)`.
@@ -245,7 +265,11 @@ impl Session {
             id: source.id,
             locations: &source.locations,
             options: source.options.clone(),
-            places: &engine.options.places,
+            // The stored result of a view is our own file, wherever the sandbox is.
+            places: match source.purpose {
+                Purpose::MaterializedView => &StorageContext::default(),
+                _ => &engine.options.places,
+            },
             misfits: &self.known_mismatches(source),
             spelling,
             mentioned,
@@ -403,7 +427,7 @@ fn dataset_table(
 ) -> Result<(Arc<dyn TableProvider>, Vec<String>), DataFusionError> {
     let stored = dataset.columns.iter().map(|column| column.name.clone()).collect();
     let description = match purpose {
-        Purpose::Read | Purpose::Answer => {
+        Purpose::Read | Purpose::Answer | Purpose::MaterializedView => {
             return Ok((Arc::new(DatasetTable::new(Arc::new(dataset))), stored));
         }
         Purpose::Listed(_) => {

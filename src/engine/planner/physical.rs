@@ -77,6 +77,11 @@ impl Session {
         // A dynamic filter would make the partial aggregate of a file depend on other files.
         options.optimizer.enable_aggregate_dynamic_filter_pushdown &= cache.is_none();
         options.optimizer.enable_topk_dynamic_filter_pushdown &= cache.is_none();
+        if attempt.refresh.is_some() {
+            // A cached fragment runs its joins for one file at a time.
+            options.optimizer.repartition_joins &= !options.optimizer.prefer_hash_join;
+            options.optimizer.enable_join_dynamic_filter_pushdown = false;
+        }
         let time_zone = format!("{:?}", options.execution.time_zone);
         let paused = attempt.clock.pause();
         let state = attempt.remote.planning(reconfigured(state, config)).await?;
@@ -86,6 +91,9 @@ impl Session {
         let start = &mut state.execution_props_mut().query_execution_start_time;
         *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));
         let mut logical = state.optimize(logical).map_err(not_decorrelated)?;
+        if attempt.refresh.is_some() && !attempt.uses_spill_plan {
+            logical = self.read_small_inputs(logical, attempt).await?;
+        }
         let are_bounds = aggregate_dynamic_filter::are_bounds(&logical)?;
         let joins_doubles = normalize_zero::joins_doubles(&logical)?;
         if !are_bounds || joins_doubles {
@@ -129,6 +137,9 @@ impl Session {
         match cache {
             Some(cache) => {
                 let reused = aggregate_cache::reuse(physical, &cache, &time_zone, &attempt.notes)?;
+                if let Some(refresh) = &attempt.refresh {
+                    refresh.set_obstacle(aggregate_cache::find_obstacle(&reused));
+                }
                 // A plan with nothing to cache runs as it would without the cache.
                 match self.shared.engine.options.plain_plans || aggregate_cache::is_reused(&reused)?
                 {
@@ -146,6 +157,9 @@ impl Session {
         // A UDF may have the name of a function whose results are in the cache.
         if attempt.remote.is_set() || self.shared.has_udfs.load(Ordering::Relaxed) {
             return Ok(None);
+        }
+        if let Some(refresh) = &attempt.refresh {
+            return Ok(Some(refresh.aggregate_cache()));
         }
         match (self.shared.engine.options.fragments.clone(), self.settings().reuse) {
             (None, true) => Err(Error::usage("swath.reuse is on, but there is no cache directory")
@@ -278,7 +292,7 @@ async fn share(
         let inner = optimizer::use_own_operators(inner)?;
         let table =
             Arc::new(SharedTable::new(first_id + idx, inner, cardinality::statistics(aggregate)));
-        logical = common_subplan::replace_with_table(logical, aggregate, table)?;
+        logical = common_subplan::replace_with_table(logical, aggregate, first_id + idx, table)?;
     }
     Ok(logical)
 }

@@ -31,7 +31,10 @@ impl Session {
     ) -> Result<()> {
         self.expand(statement, attempt)?;
         self.bind_params(statement, request.params)?;
-        attempt.sources = self.bind(statement)?;
+        // The columns of a materialized view are known without refreshing it.
+        let needs_rows = !attempt.seen.is_glance()
+            && !matches!(identifiers::sql_of(statement), Some(SqlStatement::ExplainTable { .. }));
+        attempt.sources = self.bind_tables(statement, needs_rows)?;
         self.bind_information_schema(statement, attempt).await?;
         if let Some(sql) = identifiers::sql_of_mut(statement) {
             complexity_limits::check_copies(sql, self.settings().planning_limit)?;
@@ -96,6 +99,14 @@ impl Session {
 
     /// Replaces the locations in a statement by tables, and views by their queries.
     pub(in crate::engine) fn bind(&self, parsed: &mut DfStatement) -> Result<Vec<Source>> {
+        self.bind_tables(parsed, false)
+    }
+
+    fn bind_tables(
+        &self,
+        parsed: &mut DfStatement,
+        reads_materialized: bool,
+    ) -> Result<Vec<Source>> {
         let shared = &self.shared;
         tables::bind(
             parsed,
@@ -104,6 +115,10 @@ impl Session {
                     shared.context.table_exist(TableReference::bare(name)).unwrap_or(false)
                 },
                 view: &|name| self.view(name),
+                is_materialized: &|name| {
+                    reads_materialized
+                        && self.view_definition(name).is_some_and(|view| view.is_materialized)
+                },
                 rejecting: &|locations| shared.rejecting.lock().get(locations).cloned(),
                 defaults: &shared.engine.options.csv_options,
                 parse_type: &|text| self.parse_type(text),

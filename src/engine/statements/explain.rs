@@ -32,6 +32,7 @@ impl Session {
         let written = crate::explain::unwrap_write_statement(&mut explain.statement)?;
         let mut statement = DfStatement::Explain(explain);
         self.resolve_table_case(&mut statement);
+        let summaries = Arc::clone(attempt.view_summaries.insert(Arc::default()));
         let bound = self.bind_statement(statement, request, attempt).await?;
         let explain = match &bound.statement {
             DfStatement::Explain(explain)
@@ -59,7 +60,10 @@ impl Session {
                 attempt,
             )
             .await?;
-        let lines = text.lines().map(str::to_string).collect();
+        let mut lines: Vec<String> = text.lines().map(str::to_string).collect();
+        if request.statement.view != ExplainView::Json {
+            lines.append(&mut summaries.lock());
+        }
         Ok(Planned { kind: AnswerKind::Text, ..Planned::from_strings([("plan", lines)])? })
     }
 

@@ -26,7 +26,7 @@ use super::session::Session;
 use super::statement::Statement;
 use crate::common::error::Result;
 use crate::sql::binder::identifiers;
-use crate::sql::statement::external_table;
+use crate::sql::statement::{external_table, refresh};
 
 impl Session {
     /// Plans a statement. One that only changes the session also takes effect here.
@@ -37,6 +37,12 @@ impl Session {
         attempt: &mut Attempt,
     ) -> Result<Planned> {
         let request = Request { statement, params };
+        if let Some(refresh) = &statement.refresh {
+            return self.plan_refresh(refresh, request, attempt).await;
+        }
+        if let Some(view) = refresh::refreshed_view(&statement.parsed) {
+            return self.refresh_view(&view, attempt).await;
+        }
         if let Some(action) = crate::sql::statement::prepare::action(&statement.parsed) {
             return self.plan_prepared(action, request, attempt).await;
         }
@@ -99,7 +105,7 @@ impl Session {
     }
 
     /// Gives unquoted table names the case of the tables that they refer to.
-    fn resolve_table_case(&self, statement: &mut DfStatement) {
+    pub(super) fn resolve_table_case(&self, statement: &mut DfStatement) {
         identifiers::resolve_table_case(statement, &self.known_table_names());
     }
 }

@@ -53,14 +53,14 @@ impl Session {
                 .hint(format!("use CREATE OR REPLACE VIEW {name} AS ...")));
         }
         let keeps_existing = exists && view.if_not_exists;
-        if view.materialized && !keeps_existing {
-            return Err(Error::unsupported("CREATE MATERIALIZED VIEW")
-                .hint(format!("use CREATE TABLE {name} AS SELECT ...")));
-        }
         let query = desugar::view_query(view);
         // The view must be valid when it is created.
-        let check = Statement::new(build::statement(query.clone()), "".into());
-        Box::pin(self.check_view(&check, attempt)).await?;
+        if view.materialized && !keeps_existing {
+            self.populate_view(&name, query.clone(), attempt).await?;
+        } else {
+            let check = Statement::new(build::statement(query.clone()), "".into());
+            Box::pin(self.check_view(&check, attempt)).await?;
+        }
         if is_stored {
             let if_exists = IfExists::new(view.or_replace, view.if_not_exists);
             self.store_view(&name, &definition, request.statement, if_exists, attempt)?;
@@ -97,7 +97,7 @@ impl Session {
 
     pub(super) fn drops_views(&self, object_type: &ObjectType, names: &[ObjectName]) -> bool {
         let is_view = |name| self.is_view(&view_key(name));
-        *object_type == ObjectType::View
+        matches!(object_type, ObjectType::View | ObjectType::MaterializedView)
             || *object_type == ObjectType::Table && names.iter().all(is_view)
     }
 
@@ -116,6 +116,7 @@ impl Session {
         let stored: Vec<String> = names.iter().filter(is_stored).cloned().collect();
         self.drop_stored(&stored, false, attempt)?;
         self.shared.views.lock().retain(|name, _| !names.contains(name));
+        names.iter().for_each(|name| self.discard_view_store(name));
         Ok(Planned::done())
     }
 

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use datafusion::DATAFUSION_VERSION;
 use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::common::JoinType;
 use datafusion::common::pruning::PrunableStatistics;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::datasource::listing::PartitionedFile;
@@ -22,9 +23,14 @@ use datafusion::physical_optimizer::pruning::PruningPredicateBuilder;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::filter::FilterExec;
+use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::projection::ProjectionExec;
-use datafusion::physical_plan::repartition::RepartitionExec;
 
+use super::is_exchange;
+use super::join::{
+    SMALL_INPUT_LEN_MAX_BYTES, as_file_scan, hash_memory_scan, is_row_by_row, reads_files,
+};
+use crate::common::units::format_bytes;
 use crate::exec::expr::adaptive_filter::strip_adaptive_filters;
 use crate::exec::expr::conjunction::written;
 use crate::formats::file_source::{FilePlan, RowSource};
@@ -42,18 +48,16 @@ pub(super) struct CacheKey {
 }
 
 impl CacheKey {
-    /// The key of a partial aggregate, and its scan; None if something in it is not known to give the same each time.
+    /// The key of a partial aggregate, and its scan. The error says why it cannot be cached.
     pub(super) fn new<'a>(
         partial: &'a AggregateExec,
         settings: &str,
-    ) -> Option<(CacheKey, &'a FileScanConfig)> {
-        if !aggregates_are_known(partial) {
-            return None;
-        }
+    ) -> Result<(CacheKey, &'a FileScanConfig), String> {
+        check_aggregates(partial)?;
         let (Expressions { always, conjuncts }, scan) = fragment_of(partial)?;
         let common = format!("{} {settings}\n{always}\n{}", version_key(), reading_key(scan));
         let table = Arc::clone(scan.file_source().table_schema().table_schema());
-        Some((CacheKey { common, conjuncts, table }, scan))
+        Ok((CacheKey { common, conjuncts, table }, scan))
     }
 
     /// The key of what some files give together; None if a state of one cannot be told from its others.
@@ -88,16 +92,39 @@ fn version_key() -> String {
     format!("{STATES_VERSION} datafusion-{DATAFUSION_VERSION}")
 }
 
-fn aggregates_are_known(aggregate: &AggregateExec) -> bool {
-    !aggregate.group_expr().has_grouping_set()
-        && aggregate.aggr_expr().iter().all(|function| {
-            has_property(function.fun().name(), Property::OrderInsensitive)
-                && !function.is_distinct()
-                && function.order_bys().is_empty()
-                && function.expressions().iter().all(is_known)
-        })
-        && aggregate.filter_expr().iter().flatten().all(is_known)
-        && aggregate.group_expr().expr().iter().all(|(expr, _)| is_known(expr))
+fn check_aggregates(aggregate: &AggregateExec) -> Result<(), String> {
+    if aggregate.group_expr().has_grouping_set() {
+        return Err("it has grouping sets".into());
+    }
+    for function in aggregate.aggr_expr() {
+        let name = function.fun().name().trim_start_matches("swath_");
+        if function.is_distinct() {
+            return Err(format!("{name}(DISTINCT ...) needs the values of all files"));
+        }
+        if has_property(function.fun().name(), Property::Holistic) {
+            return Err(format!("{name}() needs the values of all files"));
+        }
+        if !has_property(function.fun().name(), Property::OrderInsensitive)
+            || !function.order_bys().is_empty()
+        {
+            return Err(format!("{name}() cannot be combined from the results of single files"));
+        }
+        check_known(&function.expressions())?;
+    }
+    check_known(aggregate.filter_expr().iter().flatten())?;
+    check_known(aggregate.group_expr().expr().iter().map(|(expr, _)| expr))
+}
+
+fn check_known<'a>(
+    exprs: impl IntoIterator<Item = &'a Arc<dyn PhysicalExpr>>,
+) -> Result<(), String> {
+    match exprs.into_iter().all(is_known) {
+        true => Ok(()),
+        false => {
+            Err("an expression has a subquery, a list or struct constant, or a volatile function"
+                .into())
+        }
+    }
 }
 
 /// Whether an expression gives the same for the same row, today and in another process.
@@ -145,8 +172,17 @@ struct Expressions {
     conjuncts: Vec<(Arc<dyn PhysicalExpr>, SchemaRef)>,
 }
 
-/// Follows a partial aggregate down to its scan; None if something on the way is not known.
-fn fragment_of(aggregate: &AggregateExec) -> Option<(Expressions, &FileScanConfig)> {
+impl Expressions {
+    /// Makes some conjuncts part of the key of every file.
+    fn fix_conjuncts(&mut self, is_fixed: impl Fn(&Arc<dyn PhysicalExpr>) -> bool) {
+        for (conjunct, _) in self.conjuncts.extract_if(.., |(conjunct, _)| is_fixed(conjunct)) {
+            self.always += &format!("\n{}", spelled(&conjunct));
+        }
+    }
+}
+
+/// Follows a partial aggregate down to its scan of files.
+fn fragment_of(aggregate: &AggregateExec) -> Result<(Expressions, &FileScanConfig), String> {
     let functions: Vec<String> = aggregate
         .aggr_expr()
         .iter()
@@ -169,45 +205,93 @@ fn fragment_of(aggregate: &AggregateExec) -> Option<(Expressions, &FileScanConfi
         ),
         conjuncts: Vec::new(),
     };
-    let mut node = aggregate.input();
-    loop {
-        if let Some(filter) = node.downcast_ref::<FilterExec>() {
+    let leaf = follow(aggregate.input(), &mut expressions)?;
+    let config = as_file_scan(leaf).ok_or("it aggregates rows that are not in files")?;
+    if config.limit.is_some() {
+        return Err(LIMITED.into());
+    }
+    check_scan(config)?;
+    Ok((expressions, config))
+}
+
+const LIMITED: &str = "it has a LIMIT below its aggregate";
+
+/// Adds the operators from `node` down to a scan to `expressions`, and returns that scan.
+fn follow<'a>(
+    mut node: &'a Arc<dyn ExecutionPlan>,
+    expressions: &mut Expressions,
+) -> Result<&'a Arc<dyn ExecutionPlan>, String> {
+    while !node.is::<DataSourceExec>() {
+        if node.fetch().is_some() {
+            return Err(LIMITED.into());
+        }
+        node = if let Some(filter) = node.downcast_ref::<FilterExec>() {
             let predicate = written(filter.predicate());
-            if filter.fetch().is_some() || !is_known(predicate) {
-                return None;
-            }
+            check_known([predicate])?;
             let schema = filter.input().schema();
             let conjuncts = split_conjunction(predicate);
             expressions
                 .conjuncts
                 .extend(conjuncts.into_iter().map(|expr| (Arc::clone(expr), Arc::clone(&schema))));
             expressions.always += &format!("\n{:?}", filter.projection());
-            node = filter.input();
+            filter.input()
         } else if let Some(projection) = node.downcast_ref::<ProjectionExec>() {
-            if !projection.expr().iter().all(|column| is_known(&column.expr)) {
-                return None;
-            }
-            // What files say bounds their own columns; conditions on others are part of the key.
-            let (of_files, others) = std::mem::take(&mut expressions.conjuncts)
-                .into_iter()
-                .partition(|(conjunct, _)| passes_through(conjunct, projection));
-            expressions.conjuncts = of_files;
-            for (conjunct, _) in others {
-                expressions.always += &format!("\n{}", spelled(&conjunct));
-            }
+            check_known(projection.expr().iter().map(|column| &column.expr))?;
+            // The statistics of a file bound its own columns only.
+            expressions.fix_conjuncts(|conjunct| !passes_through(conjunct, projection));
             let columns =
                 projection.expr().iter().map(|column| (spelled(&column.expr), &column.alias));
             expressions.always += &format!("\n{:?}", columns.collect::<Vec<_>>());
-            node = projection.input();
-        } else if let Some(exchange) = node.downcast_ref::<RepartitionExec>() {
-            // Dealing rows to more tasks changes nothing of what the rows are.
-            node = exchange.input();
+            projection.input()
+        } else if let Some(join) = node.downcast_ref::<HashJoinExec>() {
+            follow_join(join, expressions)?
+        } else if is_exchange(node) {
+            node.children()[0]
+        } else if node.name().contains("Join") {
+            return Err("it has a join that is not on equal keys alone".into());
         } else {
-            let source = node.downcast_ref::<DataSourceExec>()?.data_source();
-            let config = source.downcast_ref::<FileScanConfig>()?;
-            return (config.limit.is_none() && is_plain(config)).then_some((expressions, config));
-        }
+            return Err(
+                "only filters and joins with small tables may come before its aggregate".into()
+            );
+        };
     }
+    Ok(node)
+}
+
+/// Adds a join and its input in memory to `expressions`, and returns its other input.
+fn follow_join<'a>(
+    join: &'a HashJoinExec,
+    expressions: &mut Expressions,
+) -> Result<&'a Arc<dyn ExecutionPlan>, String> {
+    let is_left_scanned = reads_files(join.left());
+    let (scanned, fixed) =
+        if is_left_scanned { (join.left(), join.right()) } else { (join.right(), join.left()) };
+    if reads_files(fixed) || !is_row_by_row(*join.join_type(), is_left_scanned) {
+        return Err(match *join.join_type() == JoinType::Inner {
+            true => format!(
+                "it joins inputs that each exceed {}",
+                format_bytes(SMALL_INPUT_LEN_MAX_BYTES)
+            ),
+            false => "it has a join whose result depends on which rows of all files match".into(),
+        });
+    }
+    // Files are not assigned to tasks by the join key.
+    if *join.partition_mode() != PartitionMode::CollectLeft {
+        return Err("its join is partitioned".into());
+    }
+    let keys = join.on().iter().flat_map(|(left, right)| [left, right]);
+    let exprs: Vec<_> = keys.chain(join.filter().map(|filter| filter.expression())).collect();
+    check_known(exprs.iter().copied())?;
+    expressions.fix_conjuncts(|_| true);
+    let kind = (join.join_type(), join.null_equality(), join.null_aware, is_left_scanned);
+    let columns = (&join.projection, join.filter().map(|filter| filter.column_indices()));
+    expressions.always += &format!("\njoin {kind:?} {:?} {columns:?}", all_spelled(exprs));
+    let rows =
+        follow(fixed, expressions)?.downcast_ref().and_then(|scan| hash_memory_scan(scan, false));
+    expressions.fix_conjuncts(|_| true);
+    let rows = rows.ok_or("it joins a table whose rows cannot be compared")?;
+    expressions.always += &format!("\n{:?} {rows}", fixed.schema());
+    Ok(scanned)
 }
 
 /// Whether a projection gives the columns of a condition as they are, each under its own name.
@@ -219,16 +303,13 @@ fn passes_through(conjunct: &Arc<dyn PhysicalExpr>, projection: &ProjectionExec)
     })
 }
 
-/// Whether a scan gives the same rows of a file whatever else its statement does.
-fn is_plain(config: &FileScanConfig) -> bool {
+/// Checks that a scan gives the same rows of a file whatever else its statement does.
+fn check_scan(config: &FileScanConfig) -> Result<(), String> {
     let source = config.file_source();
     // Filters of a scan that hold only in this statement, such as those of a join, change with it.
     let filter = source.filter().map(strip_adaptive_filters).transpose();
-    let is_static = filter.is_ok_and(|filter| filter.is_none_or(|filter| is_known(&filter)));
-    let projected = source
-        .projection()
-        .is_none_or(|projection| projection.iter().all(|column| is_known(&column.expr)));
-    is_static && projected
+    check_known(&filter.map_err(|error| error.to_string())?)?;
+    check_known(source.projection().into_iter().flat_map(|it| it.iter()).map(|column| &column.expr))
 }
 
 /// How files are read: their columns and types, and what is made of them.

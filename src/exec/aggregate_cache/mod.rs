@@ -16,8 +16,10 @@
 //! be deterministic are cached. A file is not cached if it produced a note, was modified too
 //! recently, or has states that are too large to be worth storing.
 
+mod join;
 mod key;
 mod multi_file;
+mod obstacle;
 mod task;
 
 use std::collections::{HashMap, HashSet};
@@ -34,6 +36,7 @@ use datafusion::physical_expr::{Partitioning, PhysicalExpr};
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet};
+use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
@@ -45,8 +48,10 @@ use super::phase;
 use crate::common::notes::Notes;
 use crate::formats::file_source::{FilePlan, SkippedRanges};
 use crate::storage::disk_cache::DiskCache;
+pub(crate) use join::{SMALL_INPUT_LEN_MAX_BYTES, hash_memory_scan, is_row_by_row};
 use key::CacheKey;
 use multi_file::{Bundle, Index};
+pub(crate) use obstacle::find_obstacle;
 use task::{Queue, Task};
 
 /// All states together are not longer than this.
@@ -63,6 +68,8 @@ const BUNDLES_MIN: usize = 8;
 pub(crate) struct AggregateCache {
     store: DiskCache,
     is_by_file: bool,
+    /// Whether caching matters more than keeping all tasks busy.
+    is_for_view: bool,
 }
 
 impl AggregateCache {
@@ -71,12 +78,18 @@ impl AggregateCache {
         AggregateCache {
             store: DiskCache::new(folder.into().join("fragments"), LEN_MAX_BYTES),
             is_by_file: false,
+            is_for_view: false,
         }
     }
 
     /// The same for files that are expected to change: each is read by itself, however long its states are.
     pub(crate) fn by_file(self) -> Self {
         AggregateCache { is_by_file: true, ..self }
+    }
+
+    /// The same for a materialized view.
+    pub(crate) fn for_view(self) -> Self {
+        AggregateCache { is_for_view: true, ..self }
     }
 
     /// The files of it.
@@ -132,12 +145,22 @@ fn rewrite(
         }
         _ => return Ok(None),
     });
-    let Some((key, scan)) = CacheKey::new(&partial, settings) else { return Ok(None) };
-    let tasks = whole_files(scan);
+    let Ok((key, scan)) = CacheKey::new(&partial, settings) else { return Ok(None) };
+    let mut tasks = whole_files(scan);
     // Fewer files than tasks would leave tasks without work.
     let file_count: usize = tasks.iter().map(Vec::len).sum();
-    if file_count < scan.file_groups.len() || is_lopsided(&tasks) {
+    let wastes_tasks = match fragments.is_for_view {
+        true => file_count == 1 && is_lopsided(&tasks),
+        false => file_count < scan.file_groups.len() || is_lopsided(&tasks),
+    };
+    if wastes_tasks {
         return Ok(None);
+    }
+    // Above a join that builds on the files, there may be fewer partitions than the scan has.
+    let partition_count = partial.properties().output_partitioning().partition_count();
+    if tasks.len() > partition_count {
+        let surplus = tasks.split_off(partition_count).concat();
+        tasks[0].extend(surplus);
     }
     let store = fragments.store.clone();
     let index = (may_move(&partial) && has_sketches(&partial)).then(|| Index::load(&store, &key));
@@ -176,6 +199,11 @@ fn rewrite(
     let whole = phase(aggregate, final_mode, states)?;
     // Names may depend on the mode: then the plan stays as it is.
     Ok((whole.schema() == aggregate.schema()).then(|| Arc::new(whole) as Arc<dyn ExecutionPlan>))
+}
+
+/// Whether an operator only moves rows between tasks.
+fn is_exchange(node: &Arc<dyn ExecutionPlan>) -> bool {
+    node.is::<RepartitionExec>() || node.is::<CoalescePartitionsExec>()
 }
 
 /// Whether the states of a file may come out of any task: groups of a partition key are expected of one.

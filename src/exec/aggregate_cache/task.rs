@@ -12,20 +12,23 @@ use datafusion::arrow::ipc::writer::StreamWriter;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::physical_plan::parquet::source::ParquetSource;
-use datafusion::datasource::physical_plan::{FileGroup, FileScanConfig, FileScanConfigBuilder};
+use datafusion::datasource::physical_plan::{FileGroup, FileScanConfigBuilder};
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::aggregates::AggregateMode;
+use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::execution_plan::{ChildrenPropertiesMode, ReplaceChildrenOptions};
+use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::metrics::{Count, ExecutionPlanMetricsSet, MetricBuilder, Time};
-use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, collect};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 use zstd::bulk::{Compressor, Decompressor};
 
+use super::is_exchange;
+use super::join::as_file_scan;
 use super::multi_file::Bundle;
 use super::{FILES_REUSED, Fragment};
 use crate::common::notes::{Counts, NoteKind, Notes};
@@ -343,13 +346,14 @@ fn with_leaf(
     files: &[PartitionedFile],
     notes: &Notes,
 ) -> Result<Arc<dyn ExecutionPlan>> {
-    if let Some(exchange) = node.downcast_ref::<RepartitionExec>() {
-        return with_leaf(exchange.input(), files, notes);
+    if is_exchange(node) {
+        return with_leaf(node.children()[0], files, notes);
     }
-    if let Some(scan) = node.downcast_ref::<DataSourceExec>() {
-        let config = scan.data_source().downcast_ref::<FileScanConfig>().ok_or_else(|| {
-            DataFusionError::Internal("the aggregate cache was asked to scan no files".into())
-        })?;
+    if node.is::<DataSourceExec>() {
+        let Some(config) = as_file_scan(node) else {
+            // The other input of a join.
+            return Ok(Arc::new(CoalescePartitionsExec::new(Arc::clone(node))));
+        };
         let mut builder = FileScanConfigBuilder::from(config.clone())
             .with_file_groups(vec![FileGroup::new(files.to_vec())]);
         if let Some(rows) = config.file_source().downcast_ref::<RowSource>() {
@@ -365,6 +369,9 @@ fn with_leaf(
         .into_iter()
         .map(|child| with_leaf(child, files, notes))
         .collect::<Result<Vec<_>>>()?;
+    if let Some(join) = node.downcast_ref::<HashJoinExec>() {
+        return join.builder().reset_state().with_new_children(children)?.build_exec();
+    }
     let options = ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute);
     Arc::clone(node).replace_children(children, options)
 }

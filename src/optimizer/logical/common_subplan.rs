@@ -9,12 +9,12 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use datafusion::catalog::TableProvider;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{Column, Result};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 
-use crate::exec::shared_subplan::SharedTable;
 use crate::optimizer::{any_expr, any_node};
 
 /// More constants than this are kept from what stands above them.
@@ -92,9 +92,9 @@ pub(super) fn depends_on_its_place(plan: &LogicalPlan) -> Result<bool> {
 pub(crate) fn replace_with_table(
     plan: LogicalPlan,
     aggregate: &LogicalPlan,
-    table: Arc<SharedTable>,
+    id: usize,
+    table: Arc<dyn TableProvider>,
 ) -> Result<LogicalPlan> {
-    let id = table.id();
     let source = provider_as_source(table);
     let mut use_count = 0;
     let plan = plan.transform_down_with_subqueries(|node| {

@@ -101,6 +101,8 @@ pub(crate) enum Purpose {
     Parquet,
     /// The commits of a Delta Lake table: `history('path')`.
     History,
+    /// The rows of the materialized view whose name stands in the place of the location.
+    MaterializedView,
     /// The answer of a statement, which stands in the place of the location: `FROM (DESCRIBE t)`.
     Answer,
 }
@@ -135,6 +137,8 @@ pub(crate) struct Context<'a> {
     pub table_exists: &'a dyn Fn(&str) -> bool,
     /// The query of a view, by lower-case name.
     pub view: &'a dyn Fn(&str) -> Option<Query>,
+    /// Whether a view is read from its stored rows instead of being replaced by its query.
+    pub is_materialized: &'a dyn Fn(&str) -> bool,
     /// The options under which locations have had rows rejected.
     pub rejecting: &'a dyn Fn(&[String]) -> Option<ReadOptions>,
     /// Options that are set for all locations, by name.
@@ -230,6 +234,14 @@ impl Binder<'_> {
         }
         let alias =
             alias.clone().unwrap_or_else(|| build::alias(build::name(ident.value.to_lowercase())));
+        let query = match (self.context.is_materialized)(&lower) {
+            true => {
+                let stored =
+                    self.add(vec![lower], ReadOptions::default(), Purpose::MaterializedView);
+                build::select_all(build::table(build::name(stored).into(), None, None))
+            }
+            false => query,
+        };
         let (subquery, sample) = (Box::new(query), sample.take());
         *table = TableFactor::Derived { lateral: false, subquery, alias: Some(alias), sample };
         Ok(true)
@@ -514,6 +526,7 @@ mod tests {
         let mut statement = crate::sql::parser::parse(sql).expect("parses").remove(0).statement;
         let mut id = 0;
         let context = Context {
+            is_materialized: &|_| false,
             rejecting: &|_| None,
             table_exists: &|name| name == "known",
             view: &|_| None,

@@ -161,6 +161,8 @@ fn parse_all(
                 let statement = if summarize && !starts_query(&parser.parser) {
                     let table = parser.parser.parse_table_factor()?;
                     build::statement(build::select_all(table))
+                } else if !summarize && consume_word(&mut parser.parser, "refresh") {
+                    super::statement::refresh::parse(&mut parser.parser)?
                 } else if let Some(variable) = parse_set_variable(&mut parser.parser)? {
                     Statement::Statement(Box::new(variable))
                 } else {

@@ -6,4 +6,5 @@ pub(crate) mod dml;
 pub(crate) mod external_table;
 pub(crate) mod merge;
 pub(crate) mod prepare;
+pub(crate) mod refresh;
 pub(crate) mod summarize;
