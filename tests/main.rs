@@ -18,6 +18,8 @@ mod column_cache;
 mod column_use;
 /// Compaction keeps the rows, types and values.
 mod compact;
+/// COPY FROM loads files into tables.
+mod copy_from;
 mod csv_shape;
 /// Reading Delta Lake tables.
 mod delta_read;

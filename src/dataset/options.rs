@@ -99,6 +99,8 @@ pub(crate) struct ReadOptions {
     pub types: BTreeMap<String, DataType>,
     /// Types that the user gave to the first columns, in their order.
     pub types_in_order: Vec<DataType>,
+    /// Whether `types` may name columns that the files lack.
+    pub allows_unused_types: bool,
     /// Adds the column `filename`.
     pub filename: bool,
     /// Adds the column `file_row_number`.

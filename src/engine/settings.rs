@@ -7,6 +7,7 @@ use datafusion::common::config::{ConfigEntry, ConfigExtension, ExtensionOptions}
 use datafusion::error::{DataFusionError, Result};
 
 use crate::common::error::{Error, ErrorCode, nearest};
+use crate::sql::macros::{DefaultOrder, NullOrder};
 
 /// The settings whose names begin with `swath.`.
 #[derive(Debug, Clone)]
@@ -23,6 +24,8 @@ pub(super) struct Settings {
     pub(super) planning_limit: Duration,
     /// What a statement may read from files.
     pub(super) max_scan_bytes: Option<u64>,
+    /// The order of sort keys that specify none.
+    pub(super) default_order: DefaultOrder,
 }
 
 impl Default for Settings {
@@ -35,17 +38,20 @@ impl Default for Settings {
             repeatable: false,
             planning_limit,
             max_scan_bytes: None,
+            default_order: DefaultOrder::default(),
         }
     }
 }
 
-const NAMES: [&str; 6] = [
+const NAMES: [&str; 8] = [
     "swath.reuse",
     "swath.column_cache",
     "swath.frugal",
     "swath.repeatable",
     "swath.planning_limit",
     "swath.max_scan_bytes",
+    "swath.default_order",
+    "swath.default_null_order",
 ];
 
 impl ConfigExtension for Settings {
@@ -96,6 +102,16 @@ impl ExtensionOptions for Settings {
                 Ok(len) => self.max_scan_bytes = Some(len as u64),
                 Err(error) => return fail(error),
             },
+            ("default_order", "asc" | "ascending") => self.default_order.is_descending = false,
+            ("default_order", "desc" | "descending") => self.default_order.is_descending = true,
+            ("default_order", _) => return fail(invalid_value(key, value, "asc or desc")),
+            ("default_null_order", text) => match NullOrder::parse(text) {
+                Some(nulls) => self.default_order.nulls = nulls,
+                None => {
+                    let valid = "nulls_first, nulls_last, postgres, sqlite or mysql";
+                    return fail(invalid_value(key, value, valid));
+                }
+            },
             _ => {
                 let keys = NAMES.map(|name| name.trim_start_matches("swath."));
                 let hint = match nearest(key, keys) {
@@ -123,9 +139,13 @@ impl ExtensionOptions for Settings {
             "Make ties and row order independent of the thread count, at some cost in speed",
             "Maximum time for planning a statement",
             "Maximum number of bytes that a statement may read from files",
+            "Direction of a sort key without ASC or DESC",
+            "Place of NULLs in a sort key without NULLS FIRST or NULLS LAST",
         ];
         let switches = [self.reuse, self.column_cache, self.frugal, self.repeatable].map(switch);
-        let values = switches.into_iter().chain([planning_limit, max_scan_bytes]);
+        let direction = if self.default_order.is_descending { "desc" } else { "asc" };
+        let order = [direction, self.default_order.nulls.name()].map(String::from);
+        let values = switches.into_iter().chain([planning_limit, max_scan_bytes]).chain(order);
         let entries = NAMES.into_iter().zip(values).zip(descriptions);
         entries
             .map(|((key, value), description)| ConfigEntry {
@@ -135,6 +155,11 @@ impl ExtensionOptions for Settings {
             })
             .collect()
     }
+}
+
+fn invalid_value(key: &str, value: &str, valid: &str) -> Error {
+    Error::sql(format!("{key} must be {valid}, got {value}"))
+        .with_code(ErrorCode::InvalidParameterValue)
 }
 
 /// Refuses a value of a setting by which DataFusion makes room at once, more than a process may survive.

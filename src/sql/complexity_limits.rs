@@ -23,7 +23,7 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Word};
 
-use super::parser::dialect::is_null_test;
+use super::parser::dialect::{is_glob, is_null_test};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::show_count;
 use crate::sql::ast::visit::walk;
@@ -158,7 +158,7 @@ fn is_operator(token: &Token, before: &Token) -> bool {
         Token::Minus | Token::Mul | Token::LBracket => {
             !matches!(before, Token::Comma | Token::LParen | Token::LBracket | Token::Eq)
         }
-        Token::Word(word) => words.contains(&word.keyword) || is_null_test(word),
+        Token::Word(word) => words.contains(&word.keyword) || is_null_test(word) || is_glob(word),
         Token::Number(..) | Token::SingleQuotedString(_) | Token::Placeholder(_) => false,
         Token::LParen | Token::RParen | Token::RBracket | Token::LBrace | Token::RBrace => false,
         Token::Period | Token::SemiColon => false,

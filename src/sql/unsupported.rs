@@ -17,16 +17,16 @@ use datafusion::logical_expr::{
 };
 use datafusion::sql::parser::{CopyToSource, Statement};
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, ColumnOption, Cte, DataType as SqlType, DuplicateTreatment, Expr, Function,
-    FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr, Join, JoinConstraint,
-    JoinOperator, ObjectName, OrderByKind, Query, Select, SelectItem, SetExpr, SetOperator,
-    SetQuantifier, Statement as SqlStatement, TableAlias, TableFactor, Value, Visitor,
-    WildcardAdditionalOptions,
+    ColumnOption, Cte, DataType as SqlType, DuplicateTreatment, Expr, Function, FunctionArg,
+    FunctionArgExpr, FunctionArguments, GroupByExpr, Join, JoinConstraint, JoinOperator,
+    ObjectName, OrderByKind, Query, Select, SelectItem, SetExpr, SetOperator, SetQuantifier,
+    Statement as SqlStatement, TableAlias, TableFactor, Value, Visitor, WildcardAdditionalOptions,
 };
 
 use super::desugar::grouping_sets::CUBED_MAX;
 use super::desugar::to_char::unknown_pattern;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::functions::operators;
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::{any_expr, any_node, compares, schema_within};
 use crate::sql::ast::visit::{result, visit_relations, walk};
@@ -458,22 +458,11 @@ impl Visitor for UnsupportedClauses {
 
     fn pre_visit_expr(&mut self, expr: &Expr) -> Verdict {
         match expr {
-            // These two are IN and NOT IN, and are written so (`sql/desugar`).
-            Expr::AnyOp { compare_op: BinaryOperator::Eq, .. }
-            | Expr::AllOp { compare_op: BinaryOperator::NotEq, .. } => ControlFlow::Continue(()),
             Expr::AnyOp { compare_op, right, .. } | Expr::AllOp { compare_op, right, .. } => {
-                let is_ordered = matches!(
-                    compare_op,
-                    BinaryOperator::Lt
-                        | BinaryOperator::LtEq
-                        | BinaryOperator::Gt
-                        | BinaryOperator::GtEq
-                );
-                let is_subquery = matches!(right.as_ref(), Expr::Subquery(_));
                 reject_if(
-                    is_subquery && !is_ordered,
-                    "<> ANY or = ALL (subquery)",
-                    "compare with (SELECT min(...)) and (SELECT max(...))",
+                    matches!(right.as_ref(), Expr::Subquery(_)) && !operators::compares(compare_op),
+                    &format!("{compare_op} with ANY or ALL of a subquery"),
+                    "use EXISTS (SELECT 1 FROM ... WHERE ...)",
                 )
             }
             // They would be months in one place, and nanoseconds in another.

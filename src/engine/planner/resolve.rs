@@ -19,6 +19,7 @@ use crate::engine::statement::Statement;
 use crate::sql::binder::tables::Source;
 use crate::sql::binder::{identifiers, tables};
 use crate::sql::error_span::StatementCasts;
+use crate::sql::statement::copy_from;
 use crate::sql::{complexity_limits, desugar, macros, type_planner};
 
 impl Session {
@@ -28,6 +29,9 @@ impl Session {
         request: Request<'_>,
         attempt: &mut Attempt,
     ) -> Result<()> {
+        let order = self.settings().default_order;
+        // Macros need the order of the statement's own keys; those of views appear only later.
+        identifiers::sql_of_mut(statement).into_iter().for_each(|sql| order.apply(sql));
         self.expand(statement, attempt)?;
         self.bind_params(statement, request.params)?;
         // The columns of a materialized view are known without refreshing it.
@@ -35,7 +39,9 @@ impl Session {
             && !matches!(identifiers::sql_of(statement), Some(SqlStatement::ExplainTable { .. }));
         attempt.sources = self.bind_tables(statement, needs_rows)?;
         self.bind_information_schema(statement, attempt).await?;
+        self.type_copy_source(statement, &mut attempt.sources).await;
         if let Some(sql) = identifiers::sql_of_mut(statement) {
+            order.apply(sql);
             complexity_limits::check_copies(sql, self.settings().planning_limit)?;
         }
         attempt.casts =
@@ -43,6 +49,16 @@ impl Session {
         let columns = self.columns_by_table(statement).await;
         identifiers::unify(statement, &columns);
         Ok(())
+    }
+
+    /// Gives the file of a COPY FROM the types of its target table, if that exists.
+    async fn type_copy_source(&self, statement: &DfStatement, sources: &mut [Source]) {
+        let target = identifiers::sql_of(statement).and_then(copy_from::target_of);
+        let (Some((table, columns)), [source]) = (target, sources) else { return };
+        let table = TableReference::parse_str(&table.to_string());
+        if let Ok(table) = self.shared.context.table_provider(table).await {
+            copy_from::use_table_types(&mut source.options, &table.schema(), &columns);
+        }
     }
 
     /// The part of resolution that also applies to the definitions of views and macros.

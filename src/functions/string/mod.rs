@@ -7,6 +7,7 @@ mod digest;
 mod digits;
 mod encoding;
 pub(crate) mod format;
+pub(crate) mod glob;
 mod like_escape;
 mod path;
 pub(crate) mod regexp;
@@ -39,6 +40,7 @@ const TEXT: DataType = DataType::Utf8View;
 /// The functions of the private submodules.
 pub(crate) fn functions() -> Vec<ScalarUDF> {
     let mut all = vec![bar::bar(), reverse::reverse(), shift_left(), split::split_text()];
+    all.push(glob::function());
     all.push(regexp_extract::function());
     all.extend(byte_size::functions());
     all.extend(digest::functions());

@@ -2,4 +2,5 @@
 
 pub(crate) mod build;
 pub(crate) mod call_sites;
+pub(crate) mod sort_keys;
 pub(crate) mod visit;

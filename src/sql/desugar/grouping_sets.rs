@@ -64,6 +64,22 @@ impl Rewriter<'_> {
     }
 }
 
+/// `GROUP BY (a, b)` as `GROUP BY a, b`. The empty list `()` is a grouping set.
+pub(super) fn flatten_keys(select: &mut Select) {
+    fn flatten(key: Expr) -> Vec<Expr> {
+        match key {
+            Expr::Tuple(keys) if !keys.is_empty() => keys.into_iter().flat_map(flatten).collect(),
+            Expr::Nested(inner) if matches!(unparenthesized(&inner), Expr::Tuple(_)) => {
+                flatten(*inner)
+            }
+            key => vec![key],
+        }
+    }
+    if let GroupByExpr::Expressions(keys, _) = &mut select.group_by {
+        *keys = std::mem::take(keys).into_iter().flat_map(flatten).collect();
+    }
+}
+
 /// Spells out the sets that the planner does not know.
 pub(crate) fn expand_grouping_sets(select: &mut Select) {
     let GroupByExpr::Expressions(keys, _) = &mut select.group_by else { return };

@@ -2,21 +2,18 @@
 //! hidden from `*`. Also WITH ORDINALITY, and the column names of series and `unnest` in FROM.
 //!
 //! ```text
-//! t ASOF JOIN u ON t.k = u.k AND t.at >= u.at
-//!   t JOIN (SELECT *, lead(at) OVER (PARTITION BY k ORDER BY at) AS next FROM u WHERE at IS NOT NULL) u
-//!     ON t.k = u.k AND t.at >= u.at AND (u.next IS NULL OR t.at < u.next)
 //! t POSITIONAL JOIN u
 //!   (SELECT *, row_number() OVER () AS p FROM t) t FULL JOIN (SELECT *, ... AS q FROM u) u ON t.p = u.q
 //! ```
 //!
-//! Each row of `u` is then valid for an interval, which the range join finds by binary search.
+//! See [`super::asof`] for the conditions of an ASOF join.
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, ExcludeSelectItem, Expr, Ident, JoinConstraint, JoinOperator, ObjectName,
-    Select, SelectItem, SelectItemQualifiedWildcardKind, Statement, TableAlias,
+    ObjectNamePart, Select, SelectItem, SelectItemQualifiedWildcardKind, Statement, TableAlias,
     TableAliasColumnDef, TableFactor, VisitorMut, WildcardAdditionalOptions,
 };
 
@@ -25,7 +22,7 @@ use super::{Rewriter, row_values};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::functions::json::entries;
 use crate::sql::ast::build::{self, alias};
-use crate::sql::ast::visit::{visit_expressions, walk_mut};
+use crate::sql::ast::visit::walk_mut;
 use crate::sql::binder::identifiers::mentioned_in;
 use crate::sql::parser::token_rewrite::{ASOF_INNER, POSITIONAL};
 
@@ -95,11 +92,11 @@ impl Rewriter<'_> {
                 }
                 let name = format!("{HIDDEN}end{number}");
                 let join = &mut table.joins[idx];
-                let on = self.as_of(&mut join.relation, &conditions, &name)?;
-                let on = JoinConstraint::On(on);
+                let rewritten = self.rewrite_as_of(&mut join.relation, &conditions, &name)?;
+                let on = JoinConstraint::On(rewritten.on);
                 join.join_operator =
                     if is_inner { JoinOperator::Inner(on) } else { JoinOperator::LeftOuter(on) };
-                hidden.push(name);
+                hidden.extend(rewritten.has_end.then_some(name));
             }
         }
         if !hidden.is_empty() {
@@ -118,81 +115,6 @@ impl Rewriter<'_> {
             self.propagate_subquery_orders(subquery)?;
         }
         Ok(numbered)
-    }
-
-    /// Gives the right table of an ASOF JOIN the end of each row's time; returns the join's condition.
-    fn as_of(&self, right: &mut TableFactor, conditions: &[Expr], end: &str) -> Result<Expr> {
-        let wrong = || {
-            Error::sql(
-                "ASOF JOIN requires equalities and one inequality, each comparing an expression over one table with an expression over the other",
-            )
-            .hint("use ASOF JOIN u ON t.key = u.key AND t.time >= u.time")
-        };
-        let own = name_of(right).ok_or_else(wrong)?;
-        let columns = self.columns_of_table(right)?;
-        let is_own_column = |expr: &Expr| match expr {
-            Expr::CompoundIdentifier(parts) => {
-                parts.first().is_some_and(|part| part.value.eq_ignore_ascii_case(&own.value))
-            }
-            Expr::Identifier(name) => {
-                name.value.starts_with(HIDDEN)
-                    || columns.iter().any(|column| column.eq_ignore_ascii_case(&name.value))
-            }
-            _ => false,
-        };
-        // Whether an expression uses columns, and only those of the right table.
-        let is_own = |expr: &Expr| {
-            let mut columns = Vec::new();
-            let _: ControlFlow<()> = visit_expressions(expr, |part| {
-                if matches!(part, Expr::Identifier(_) | Expr::CompoundIdentifier(_)) {
-                    columns.push(is_own_column(part));
-                }
-                ControlFlow::Continue(())
-            });
-            !columns.is_empty() && !columns.contains(&false)
-        };
-        let (mut keys, mut order) = (Vec::new(), None);
-        for condition in conditions {
-            let Expr::BinaryOp { left, op, right } = condition else { return Err(wrong()) };
-            let (mine, theirs, is_turned) = match (is_own(left), is_own(right)) {
-                (false, true) => (right.as_ref(), left.as_ref(), false),
-                (true, false) => (left.as_ref(), right.as_ref(), true),
-                _ => return Err(wrong()),
-            };
-            match op {
-                BinaryOperator::Eq => keys.push(mine.clone()),
-                BinaryOperator::Gt
-                | BinaryOperator::GtEq
-                | BinaryOperator::Lt
-                | BinaryOperator::LtEq
-                    if order.is_none() =>
-                {
-                    let is_later = matches!(op, BinaryOperator::Gt | BinaryOperator::GtEq);
-                    let is_strict = matches!(op, BinaryOperator::Gt | BinaryOperator::Lt);
-                    // Whether the partner is the last one before.
-                    order = Some((mine, theirs, is_later != is_turned, is_strict));
-                }
-                _ => return Err(wrong()),
-            }
-        }
-        let (mine, theirs, is_before, is_strict) = order.ok_or_else(wrong)?;
-        let column = build::nested(mine.clone());
-        let (function, beyond) = match (is_before, is_strict) {
-            (true, false) => ("lead", BinaryOperator::Lt),
-            (true, true) => ("lead", BinaryOperator::LtEq),
-            (false, false) => ("lag", BinaryOperator::Gt),
-            (false, true) => ("lag", BinaryOperator::GtEq),
-        };
-        let next = build::function(function, [column.clone()]);
-        let next = build::over(next, keys, vec![build::sort_key(column.clone())]);
-        let items = [build::wildcard(), build::item(next, Ident::new(end))];
-        let mut select = build::select(items, [right.clone()]);
-        select.selection = Some(build::is_not_null(column));
-        *right = build::derived(build::select_query(select), Some(alias(own)));
-        let is_last = build::is_null(build::identifier(end));
-        let is_within = build::binary(theirs.clone(), beyond, build::identifier(end));
-        let is_nearest = build::nested(build::or(is_last, is_within));
-        Ok(build::conjunction(conditions.iter().cloned().chain([is_nearest])))
     }
 }
 
@@ -314,6 +236,14 @@ pub(crate) fn name_series(statement: &mut Statement) {
         type Break = ();
 
         fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
+            // The planner does not fold the case of a table function's name.
+            if let TableFactor::Table { name, args: Some(_), .. }
+            | TableFactor::Function { name, .. } = table
+                && let [ObjectNamePart::Identifier(function)] = &mut name.0[..]
+                && function.quote_style.is_none()
+            {
+                function.value.make_ascii_lowercase();
+            }
             if let (true, Some((function, _))) = (self.is_named, row_values::series_of(table))
                 && let TableFactor::Table { alias: named, .. } = table
             {

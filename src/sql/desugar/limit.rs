@@ -1,14 +1,13 @@
 //! LIMIT and ORDER BY variants that DataFusion does not support: LIMIT n %, LIMIT n BY, a subquery
-//! in LIMIT, FETCH FIRST, ORDER BY ALL, and DISTINCT ON with an order that does not start with its
-//! keys.
+//! in LIMIT, FETCH FIRST and ORDER BY ALL.
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Distinct, Expr, Ident, LimitClause, OrderBy, OrderByExpr, OrderByKind, Query,
-    Select, SelectItem, SetExpr, Value,
+    BinaryOperator, Expr, Ident, LimitClause, OrderBy, OrderByExpr, OrderByKind, Query, Select,
+    SelectItem, SetExpr,
 };
 
 use super::Rewriter;
-use super::syntax::{aliased, both, expr_of, factors, is_grouped, only_arg};
+use super::syntax::{both, factors, only_arg};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
 use crate::sql::parser::token_rewrite::PERCENT;
@@ -103,53 +102,6 @@ impl Rewriter<'_> {
     }
 }
 
-/// DISTINCT ON with an order that does not begin with its keys: the first row of each by a numbering.
-pub(crate) fn rewrite_distinct_on(query: &mut Query) {
-    let (SetExpr::Select(select), Some(OrderByKind::Expressions(order))) =
-        (query.body.as_mut(), query.order_by.as_ref().map(|by| &by.kind))
-    else {
-        return;
-    };
-    let Some(Distinct::On(keys)) = &select.distinct else { return };
-    let begins_with = |keys: &[Expr], order: &[OrderByExpr]| {
-        order.len() >= keys.len() && order[..keys.len()].iter().all(|key| keys.contains(&key.expr))
-    };
-    let is_written_so = begins_with(keys, order);
-    // Positions and aliases, as the numbering needs them.
-    let Some(keys) = keys.iter().map(|key| item_meant(key, select)).collect::<Option<Vec<Expr>>>()
-    else {
-        return;
-    };
-    let mut order = order.clone();
-    for key in &mut order {
-        let Some(expr) = item_meant(&key.expr, select) else { return };
-        key.expr = expr;
-    }
-    let begins_with_keys = is_written_so || begins_with(&keys, &order);
-    if begins_with_keys || order.is_empty() || is_grouped(select) {
-        return;
-    }
-    let first = build::eq(build::row_number(keys, order), build::number(1));
-    select.distinct = None;
-    select.qualify = Some(both(select.qualify.take(), first));
-}
-
-/// What a key stands for, where it is the position of an item or its alias; nothing if a wildcard hides it.
-fn item_meant(key: &Expr, select: &Select) -> Option<Expr> {
-    match key {
-        Expr::Value(value) => {
-            let Value::Number(position, _) = &value.value else { return Some(key.clone()) };
-            let position: usize = position.parse().ok()?;
-            let items = select.projection.get(..position)?;
-            items.iter().map(expr_of).collect::<Option<Vec<_>>>()?.pop().cloned()
-        }
-        Expr::Identifier(name) => {
-            Some(aliased(&select.projection, &name.value).unwrap_or(key).clone())
-        }
-        _ => Some(key.clone()),
-    }
-}
-
 /// FETCH FIRST and LIMIT n BY.
 pub(crate) fn rewrite_limits(query: &mut Query) -> Result<()> {
     if let Some(fetch) = query.fetch.take() {
@@ -196,8 +148,8 @@ pub(crate) fn rewrite_limits(query: &mut Query) -> Result<()> {
 }
 
 /// `select ORDER BY key LIMIT count`
-pub(super) fn first_rows(select: Select, key: Expr, count: Expr) -> Query {
-    let kind = OrderByKind::Expressions(vec![build::sort_key(key)]);
+pub(super) fn first_rows(select: Select, key: OrderByExpr, count: Expr) -> Query {
+    let kind = OrderByKind::Expressions(vec![key]);
     let limit = LimitClause::LimitOffset { limit: Some(count), offset: None, limit_by: Vec::new() };
     Query {
         order_by: Some(OrderBy { kind, interpolate: None }),

@@ -16,7 +16,10 @@
 //! FETCH FIRST n, LIMIT n BY x     LIMIT n, QUALIFY row_number() OVER (PARTITION BY x) <= n
 //! a ^ b, TRY(CAST(..))            power(a, b), TRY_CAST(..)
 //! = ANY (..), <> ALL (..)         IN (..), NOT IN (..)
-//! > ALL (..), < ANY (..)          comparisons with the greatest or least
+//! > ALL (..), <> ANY (..)         comparisons with the greatest or least
+//! a COLLATE NOCASE = b, a GLOB p  lower(a) = lower(b), regexp_like(a, ..)
+//! f(*COLUMNS(*)), GROUP BY (a, b) f(a, b), GROUP BY a, b
+//! (SELECT a, b) AS t(x)           (SELECT a, b) AS t(x, b)
 //! sum(x), sum(x::INT)             the same, with distinct names
 //! j -> 'a', j ->> '$.a.b'         json_get_json(j, 'a'), json_as_text(j, 'a', 'b')
 //! x.f(y), INTERVAL 4 DAY          f(x, y), INTERVAL '4' DAY
@@ -34,8 +37,12 @@
 //! ```
 
 mod aliases;
+mod asof;
 mod cast_names;
+mod collation;
+mod column_aliases;
 mod cte_shadowing;
+mod distinct_on;
 mod expr;
 mod float_literals;
 pub(super) mod grouping_sets;
@@ -60,6 +67,7 @@ mod subqueries;
 mod subquery_order;
 mod syntax;
 pub(super) mod to_char;
+mod unpack;
 mod volatile;
 mod wildcard;
 
@@ -138,6 +146,7 @@ pub(crate) fn rewrite(statement: &mut Statement, lookups: Lookups<'_>) -> Result
     let result_aliases = result_names::take_aliases(statement);
     assign_call_sites(statement);
     joins::name_series(statement);
+    collation::rewrite_collations(statement)?;
     let mut rewriter = Rewriter::new(lookups, statement);
     result(walk_mut(statement, &mut rewriter))?;
     let counts_rows = rewriter.counts_rows.get();
@@ -191,7 +200,7 @@ impl VisitorMut for Rewriter<'_> {
         if self.around.is_empty() {
             aliases::name_beside_wildcards(query);
         }
-        limit::rewrite_distinct_on(query);
+        distinct_on::rewrite_in_place(query);
         let withs = self.around.iter().filter_map(|around| around.with.as_ref());
         let known: Vec<String> = withs
             .flat_map(|with| &with.cte_tables)
@@ -211,7 +220,15 @@ impl VisitorMut for Rewriter<'_> {
     }
 
     fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
+        // The column lists of its WITH were completed in the scope's copy.
+        let completed = self.around.last().and_then(|around| around.with.as_ref());
+        if let (Some(with), Some(completed)) = (&mut query.with, completed) {
+            for (table, completed) in with.cte_tables.iter_mut().zip(&completed.cte_tables) {
+                table.alias.columns.clone_from(&completed.alias.columns);
+            }
+        }
         flow(self.expand_order_by_all(query))?;
+        flow(self.rewrite_distinct_on(query))?;
         flow(self.evaluate_limit_subqueries(query))?;
         flow(self.rewrite_bag_operations(&mut query.body))?;
         flow(self.propagate_subquery_orders(query))?;
@@ -232,14 +249,23 @@ impl VisitorMut for Rewriter<'_> {
             }
             _ => {}
         });
+        each_side(&mut query.body, true, &mut |side, _| subqueries::rewrite_values(side));
         flow(self.rewrite_limit_percent(query))?;
         flow(limit::rewrite_limits(query))?;
         flow(check_volatile_ctes(query, self.lookups))?;
         // The tables of a WITH are visited first and in order: this may be the next one of them.
+        let next = self
+            .around
+            .last()
+            .and_then(|around| around.with.as_ref()?.cte_tables.get(around.done_count));
+        let Some(mut alias) = next.map(|table| table.alias.clone()) else {
+            return ControlFlow::Continue(());
+        };
+        self.complete_query_alias(&mut alias, query);
         if let Some(QueryScope { with: Some(with), done_count, .. }) = self.around.last_mut()
             && let Some(table) = with.cte_tables.get_mut(*done_count)
         {
-            *table.query = query.clone();
+            (*table.query, table.alias) = (query.clone(), alias);
             *done_count += 1;
         }
         ControlFlow::Continue(())
@@ -251,6 +277,7 @@ impl VisitorMut for Rewriter<'_> {
             select.flavor = SelectFlavor::Standard;
         }
         flow(named_windows::inline_named_windows(select))?;
+        grouping_sets::flatten_keys(select);
         select
             .selection
             .iter_mut()
@@ -288,6 +315,7 @@ impl VisitorMut for Rewriter<'_> {
         if matches!(table, TableFactor::Derived { lateral: true, .. }) {
             flow(self.outer_aggregates.leave_lateral())?;
         }
+        self.complete_table_alias(table);
         let rewritten = match table {
             TableFactor::Table { sample: Some(_), .. }
             | TableFactor::Derived { sample: Some(_), .. } => self.rewrite_sample(table),
@@ -300,11 +328,15 @@ impl VisitorMut for Rewriter<'_> {
             _ => return ControlFlow::Continue(()),
         };
         *table = flow(rewritten)?;
+        self.complete_table_alias(table);
         ControlFlow::Continue(())
     }
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         if let Some(new) = subqueries::rewrite_array_subquery(expr, self.lookups.is_aggregate) {
+            *expr = new;
+        }
+        if let Some(new) = subqueries::quantified_value_as_comparison(expr, self.lookups) {
             *expr = new;
         }
         if is_subquery(expr) {
@@ -341,12 +373,16 @@ impl VisitorMut for Rewriter<'_> {
         flow(expr::check_clauses(expr, self.lookups.is_scalar))?;
         flow(expr::rewrite_from_json(expr, self.lookups))?;
         flow(expr::rewrite_general_window(expr, self.lookups))?;
+        if unpack::has_packed_operands(expr) {
+            return ControlFlow::Continue(());
+        }
         let was_subquery = is_subquery(expr);
         let getter = flow(json_operators::rewrite_extraction(expr))?;
         if let Some(new) = getter.or_else(|| expr::rewrite_expr(expr, self.lookups)) {
             *expr = new;
             flow(self.check_size(expr))?;
         }
+        flow(subqueries::check_quantified_comparison(expr))?;
         if was_subquery {
             self.outer_aggregates.leave_subquery(expr);
         }
@@ -415,6 +451,7 @@ impl<'a> Rewriter<'a> {
         self.inline_aliases(select, known)?;
         self.inline_aliases_in_having(select);
         aliases::deduplicate_names(&mut select.projection);
+        self.resolve_distinct_positions(select)?;
         Ok((merged, made))
     }
 }

@@ -2,12 +2,13 @@
 //! with one SELECT for each unpivoted column. A PIVOT without an IN list queries the table for its
 //! values while the statement is rewritten.
 
+use std::collections::HashSet;
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Expr, ExprWithAlias, FunctionArg, FunctionArgExpr, FunctionArguments,
-    GroupByExpr, Ident, NullInclusion, PivotValueSource, SelectItem, SetExpr, SetOperator,
-    SetQuantifier, TableFactor,
+    GroupByExpr, Ident, LimitClause, NullInclusion, PivotValueSource, Query, SelectItem, SetExpr,
+    SetOperator, SetQuantifier, TableFactor,
 };
 use datafusion::sql::sqlparser::tokenizer::Token;
 
@@ -43,16 +44,15 @@ impl Rewriter<'_> {
         for key in value_column {
             let values = match value_source {
                 PivotValueSource::List(values) if value_column.len() == 1 => values.clone(),
-                PivotValueSource::List(_) => {
+                PivotValueSource::Subquery(query) if value_column.len() == 1 => {
+                    self.values_of_query(query)?
+                }
+                PivotValueSource::List(_) | PivotValueSource::Subquery(_) => {
                     return Err(Error::sql("PIVOT with IN (...) requires exactly one FOR column")
                         .with_code(ErrorCode::FeatureNotSupported)
                         .hint("omit IN (...) to get a column for every value"));
                 }
                 PivotValueSource::Any(_) => self.values_of_key(table, key)?,
-                PivotValueSource::Subquery(_) => {
-                    return Err(Error::unsupported("PIVOT ... IN (subquery)")
-                        .hint("omit IN (...) to get a column for every value"));
-                }
             };
             if places.len().saturating_mul(values.len()) > VALUES_MAX {
                 let error = format!("PIVOT has more than {VALUES_MAX} combinations of values");
@@ -171,13 +171,33 @@ impl Rewriter<'_> {
         select.group_by = GroupByExpr::Expressions(vec![build::number(1)], Vec::new());
         let count = build::call("count", [key.clone()]);
         select.having = Some(build::binary(count, BinaryOperator::Gt, build::number(0)));
-        let distinct = first_rows(select, build::number(1), build::number(limit));
+        let distinct = first_rows(select, build::sort_key(build::number(1)), build::number(limit));
         let values = (self.lookups.values)(self.in_context(distinct))?;
         if values.len() == limit {
             return Err(Error::sql(format!("PIVOT key {key} has more than {VALUES_MAX} values"))
                 .with_code(ErrorCode::LimitExceeded)
                 .hint(format!("list the values that become columns: ON {key} IN ('a', 'b')")));
         }
+        Ok(values.into_iter().map(|expr| ExprWithAlias { expr, alias: None }).collect())
+    }
+
+    /// The distinct values of `IN (subquery)`, in the order of its rows. If it has very many rows
+    /// and no order, they are sorted instead.
+    fn values_of_query(&self, query: &Query) -> Result<Vec<ExprWithAlias>> {
+        const ROWS_MAX: usize = 100 * VALUES_MAX;
+        let mut limited = query.clone();
+        let may_sort = query.order_by.is_none() && query.limit_clause.is_none();
+        if may_sort {
+            let (limit, limit_by) = (Some(build::number(ROWS_MAX)), Vec::new());
+            limited.limit_clause = Some(LimitClause::LimitOffset { limit, offset: None, limit_by });
+        }
+        let mut values = (self.lookups.values)(self.in_context(limited))?;
+        if may_sort && values.len() == ROWS_MAX {
+            let alias = build::alias_with_columns(Ident::new("pivot_keys"), [Ident::new("key")]);
+            return self.values_of_key(&build::derived(query.clone(), Some(alias)), &named("key"));
+        }
+        let mut seen = HashSet::new();
+        values.retain(|value| *value != build::null() && seen.insert(value.to_string()));
         Ok(values.into_iter().map(|expr| ExprWithAlias { expr, alias: None }).collect())
     }
 

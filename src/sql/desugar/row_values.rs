@@ -158,17 +158,10 @@ pub(crate) fn series_of(table: &TableFactor) -> Option<(String, String)> {
 
 /// A comparison of rows as comparisons of their fields.
 pub(crate) fn rewrite_row_comparison(expr: &Expr, lookups: Lookups<'_>) -> Option<Expr> {
-    use BinaryOperator::{Eq, Gt, GtEq, Lt, LtEq, NotEq};
+    use BinaryOperator::Eq;
     let condition = match expr {
         Expr::BinaryOp { left, op, right } => {
-            let (left, right) = (row(left, lookups)?, row(right, lookups)?);
-            match op {
-                _ if left.len() != right.len() => return None,
-                Eq => equal(left, right),
-                NotEq => build::not(nested(equal(left, right))),
-                Lt | LtEq | Gt | GtEq => ordered(left, op, right),
-                _ => return None,
-            }
+            compare_rows(row(left, lookups)?, op, row(right, lookups)?)?
         }
         Expr::InList { expr, list, negated } => {
             let own = row(expr, lookups)?;
@@ -180,27 +173,70 @@ pub(crate) fn rewrite_row_comparison(expr: &Expr, lookups: Lookups<'_>) -> Optio
             build::not_if(*negated, nested(build::disjunction(matches)))
         }
         Expr::InSubquery { expr, subquery, negated } if !lookups.has_volatile_call(expr) => {
-            let own = row(expr, lookups)?;
-            let found = exists_row(own, subquery, |same| same);
-            let unknown = exists_row(own, subquery, |same| build::is_null(nested(same)));
-            let branches = [(found, build::boolean(!negated)), (unknown, build::null())];
-            build::case(branches, Some(build::boolean(*negated)))
+            any_row(row(expr, lookups)?, &Eq, subquery, *negated)?
+        }
+        Expr::AnyOp { left, compare_op, right, .. } | Expr::AllOp { left, compare_op, right }
+            if !lookups.has_volatile_call(left) =>
+        {
+            let Expr::Subquery(subquery) = right.as_ref() else { return None };
+            let is_all = matches!(expr, Expr::AllOp { .. });
+            // ALL holds if the opposite comparison holds for no row.
+            let op = if is_all { opposite(compare_op)? } else { compare_op.clone() };
+            any_row(row(left, lookups)?, &op, subquery, is_all)?
         }
         _ => return None,
     };
     Some(nested(condition))
 }
 
-/// Whether a query has a row whose equality with `own` passes `test`.
-fn exists_row(own: &[Expr], subquery: &Query, test: impl FnOnce(Expr) -> Expr) -> Expr {
-    let names = || (0..own.len()).map(|number| Ident::new(format!("{HIDDEN}value{number}")));
-    let same = names()
-        .zip(own)
-        .map(|(name, value)| build::eq(Expr::Identifier(name), nested(value.clone())));
-    let alias = build::alias_with_columns(Ident::new(format!("{HIDDEN}row")), names());
+fn compare_rows(left: &[Expr], op: &BinaryOperator, right: &[Expr]) -> Option<Expr> {
+    use BinaryOperator::{Eq, Gt, GtEq, Lt, LtEq, NotEq};
+    match op {
+        _ if left.len() != right.len() => None,
+        Eq => Some(equal(left, right)),
+        NotEq => Some(build::not(nested(equal(left, right)))),
+        Lt | LtEq | Gt | GtEq => Some(ordered(left, op, right)),
+        _ => None,
+    }
+}
+
+fn opposite(op: &BinaryOperator) -> Option<BinaryOperator> {
+    use BinaryOperator::{Eq, Gt, GtEq, Lt, LtEq, NotEq};
+    Some(match op {
+        Eq => NotEq,
+        NotEq => Eq,
+        Lt => GtEq,
+        LtEq => Gt,
+        Gt => LtEq,
+        GtEq => Lt,
+        _ => return None,
+    })
+}
+
+/// `[NOT] (own op ANY (subquery))`, with three-valued logic.
+fn any_row(own: &[Expr], op: &BinaryOperator, subquery: &Query, negated: bool) -> Option<Expr> {
+    let holds = compare_rows(own, op, &subquery_row(own.len()))?;
+    let unknown = exists_row(own.len(), subquery, build::is_null(nested(holds.clone())));
+    let found = exists_row(own.len(), subquery, holds);
+    let branches = [(found, build::boolean(!negated)), (unknown, build::null())];
+    Some(build::case(branches, Some(build::boolean(negated))))
+}
+
+fn field_names(width: usize) -> impl Iterator<Item = Ident> {
+    (0..width).map(|number| Ident::new(format!("{HIDDEN}value{number}")))
+}
+
+/// The fields of a row of the subquery, as the condition of [`exists_row`] names them.
+fn subquery_row(width: usize) -> Vec<Expr> {
+    field_names(width).map(Expr::Identifier).collect()
+}
+
+/// Whether a query has a row that meets a condition.
+fn exists_row(width: usize, subquery: &Query, condition: Expr) -> Expr {
+    let alias = build::alias_with_columns(Ident::new(format!("{HIDDEN}row")), field_names(width));
     let rows = build::derived(subquery.clone(), Some(alias));
     let mut select = build::select([SelectItem::UnnamedExpr(build::number(1))], [rows]);
-    select.selection = Some(test(build::conjunction(same)));
+    select.selection = Some(condition);
     Expr::Exists { subquery: Box::new(build::select_query(select)), negated: false }
 }
 
@@ -214,7 +250,7 @@ pub(crate) fn rewrite_in_as_exists(condition: &mut Expr, lookups: Lookups<'_>) {
         }
         Expr::InSubquery { expr, subquery, negated: false } if !lookups.has_volatile_call(expr) => {
             if let Some(own) = row(expr, lookups) {
-                *condition = exists_row(own, subquery, |same| same);
+                *condition = exists_row(own.len(), subquery, equal(&subquery_row(own.len()), own));
             }
         }
         _ => {}

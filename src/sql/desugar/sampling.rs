@@ -78,7 +78,7 @@ impl Rewriter<'_> {
         let mut select = build::select([columns], [build::derived(drawn, None)]);
         let draw = build::identifier(DRAW);
         let query = if by_count {
-            first_rows(select, draw, quantity.value.clone())
+            first_rows(select, build::sort_key(draw), quantity.value.clone())
         } else {
             let share = build::number(value / 100.0);
             select.selection = Some(build::binary(draw, BinaryOperator::Lt, share));

@@ -1,5 +1,5 @@
 //! Subquery expressions that become simpler forms: ARRAY subqueries, scalar subqueries without a
-//! FROM, and quantified comparisons (ANY and ALL).
+//! FROM, quantified comparisons (ANY and ALL), and subqueries in VALUES.
 //!
 //! ```text
 //! ARRAY (SELECT x .. ORDER BY y)        (SELECT array_agg(x ORDER BY y) ..)
@@ -12,8 +12,10 @@ use datafusion::sql::sqlparser::ast::{
     OrderByKind, Query, Select, SelectItem, SetExpr,
 };
 
-use super::syntax::{expr_of, has_rows, is_called, is_grouped, only_item};
+use super::joins::HIDDEN;
+use super::syntax::{expr_of, has_rows, is_called, is_grouped, is_subquery, only_item};
 use super::{FunctionTest, Lookups};
+use crate::common::error::{Error, Result};
 use crate::sql::ast::build::{self, nested};
 use crate::sql::ast::visit::has_own;
 
@@ -31,7 +33,7 @@ pub(crate) fn rewrite_array_subquery(expr: &Expr, known: FunctionTest<'_>) -> Op
         Some(list) => Expr::Subquery(Box::new(list)),
         None => {
             let list = collect_list(build::identifier("item"), Vec::new());
-            aggregate_over(list, subquery, "items", "item")
+            aggregate_over(list, subquery, &format!("{HIDDEN}items"), "item")
         }
     })
 }
@@ -122,7 +124,33 @@ pub(crate) fn inline_scalar_subquery(subquery: &Query, lookups: Lookups<'_>) -> 
     (is_value && is_same).then(|| Expr::Nested(Box::new(value.clone())))
 }
 
-/// `x > ALL (subquery)` and `x > ANY (subquery)` by the greatest or the least of its values.
+/// `x > ALL (SELECT t.y)` as `x > (SELECT t.y)`, before that subquery is inlined.
+pub(super) fn quantified_value_as_comparison(expr: &Expr, lookups: Lookups<'_>) -> Option<Expr> {
+    let (Expr::AnyOp { left, compare_op, right, .. } | Expr::AllOp { left, compare_op, right }) =
+        expr
+    else {
+        return None;
+    };
+    let Expr::Subquery(subquery) = right.as_ref() else { return None };
+    inline_scalar_subquery(subquery, lookups)?;
+    Some(build::binary(left.as_ref().clone(), compare_op.clone(), right.as_ref().clone()))
+}
+
+/// Rejects an `= ALL` or `<> ANY` that could not be rewritten.
+pub(super) fn check_quantified_comparison(expr: &Expr) -> Result<()> {
+    match expr {
+        Expr::AllOp { compare_op: BinaryOperator::Eq, right, .. }
+        | Expr::AnyOp { compare_op: BinaryOperator::NotEq, right, .. }
+            if is_subquery(right) =>
+        {
+            Err(Error::unsupported("= ALL or <> ANY with a volatile left operand")
+                .hint("compute the operand in a subquery: WITH a AS (SELECT ...) SELECT ..."))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// `x op ALL (subquery)` and `x op ANY (subquery)` by the greatest and the least of its values.
 pub(crate) fn rewrite_quantified_comparison(
     left: &Expr,
     operator: &BinaryOperator,
@@ -136,13 +164,19 @@ pub(crate) fn rewrite_quantified_comparison(
     }
     let of = |aggregate: Expr| aggregate_over(aggregate, subquery, "members", "member");
     let member = || build::identifier("member");
-    let is_up = match operator {
-        BinaryOperator::Gt | BinaryOperator::GtEq => true,
-        BinaryOperator::Lt | BinaryOperator::LtEq => false,
+    let compare = |extreme: &str| {
+        let bound = of(build::call(extreme, [member()]));
+        build::binary(nested(left.clone()), operator.clone(), bound)
+    };
+    let holds = match (operator, is_all) {
+        (BinaryOperator::Gt | BinaryOperator::GtEq, true)
+        | (BinaryOperator::Lt | BinaryOperator::LtEq, false) => compare("max"),
+        (BinaryOperator::Gt | BinaryOperator::GtEq, false)
+        | (BinaryOperator::Lt | BinaryOperator::LtEq, true) => compare("min"),
+        (BinaryOperator::Eq, true) => build::and(compare("min"), compare("max")),
+        (BinaryOperator::NotEq, false) => build::or(compare("min"), compare("max")),
         _ => return None,
     };
-    let bound = of(build::call(if is_up == is_all { "max" } else { "min" }, [member()]));
-    let holds = build::binary(nested(left.clone()), operator.clone(), bound);
     let null_count = of(build::count_star(Some(build::is_null(member()))));
     let has_nulls = build::binary(null_count, BinaryOperator::Gt, build::number(0));
     let is_unknown = nested(build::or(build::is_null(nested(left.clone())), has_nulls));
@@ -155,4 +189,31 @@ pub(crate) fn rewrite_quantified_comparison(
         (is_unknown, build::null()),
     ];
     Some(nested(build::case(branches, Some(build::boolean(is_all)))))
+}
+
+/// VALUES with subqueries, which DataFusion evaluates only in a SELECT. This keeps the order of the
+/// rows, unlike a union:
+///
+/// ```text
+/// SELECT CASE WHEN n = 0 THEN (SELECT ..) WHEN n = 1 THEN 5 END AS column1 FROM range(2) AS t(n)
+/// ```
+pub(super) fn rewrite_values(body: &mut SetExpr) {
+    let SetExpr::Values(values) = &*body else { return };
+    let width = values.rows.first().map_or(0, |row| row.content.len());
+    if !has_own(values, is_subquery) || values.rows.iter().any(|row| row.content.len() != width) {
+        return;
+    }
+    let number = Ident::new(format!("{HIDDEN}row_number"));
+    let item = |column: usize| {
+        let branches = values.rows.iter().enumerate().map(|(idx, row)| {
+            let is_row = build::eq(Expr::Identifier(number.clone()), build::number(idx));
+            (is_row, row.content[column].clone())
+        });
+        build::item(build::case(branches, None), Ident::new(format!("column{}", column + 1)))
+    };
+    let items: Vec<SelectItem> = (0..width).map(item).collect();
+    let alias = build::alias_with_columns(Ident::new(format!("{HIDDEN}values")), [number]);
+    let count = build::argument(build::number(values.rows.len()));
+    let rows = build::table(build::object_name("range"), Some(vec![count]), Some(alias));
+    *body = SetExpr::Select(Box::new(build::select(items, [rows])));
 }

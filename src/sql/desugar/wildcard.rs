@@ -13,11 +13,11 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::aliases::source_names;
 use super::syntax::{expr_of, factors, is_called, named, only_arg, text_in};
-use super::{Rewriter, joins};
+use super::{Rewriter, joins, unpack};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
 use crate::sql::ast::call_sites::forget_call_sites;
-use crate::sql::ast::visit::{change_own, flow, has, result, walk_mut};
+use crate::sql::ast::visit::{change_own, flow, has, has_own, result, walk_mut};
 
 /// Whether an item stands for columns in a way that the planner does not know.
 pub(crate) fn names_columns(item: &SelectItem) -> bool {
@@ -217,7 +217,7 @@ impl Rewriter<'_> {
 pub(crate) struct ExpandedColumn {
     /// The table that it comes from, where that is known.
     table: Option<Ident>,
-    name: String,
+    pub(super) name: String,
     expr: Expr,
 }
 
@@ -270,7 +270,8 @@ impl Rewriter<'_> {
             item => names_columns(item),
         };
         let in_where = select.selection.as_ref().is_some_and(has_columns);
-        if !select.projection.iter().any(is_wanted) && !in_where {
+        let unpacks = has_own(&*select, unpack::is_unpack);
+        if !select.projection.iter().any(is_wanted) && !in_where && !unpacks {
             return Ok(None);
         }
         let columns = self.columns_of(select)?;
@@ -285,7 +286,10 @@ impl Rewriter<'_> {
             Some(meant) => meant,
             None => columns.iter().map(plain).collect(),
         };
-        if let Some(condition) = select.selection.take_if(|_| in_where) {
+        if unpacks {
+            self.unpack_columns(select, &all)?;
+        }
+        if let Some(condition) = select.selection.take_if(|condition| has_columns(condition)) {
             select.selection = Some(for_all(&condition, &all)?);
         }
         // In a subquery, `COLUMNS(*) + 1` keeps the names of its columns, as in DuckDB, unless they
@@ -506,21 +510,31 @@ fn expand_expr(
     columns: &[ExpandedColumn],
     name: &dyn Fn(String, &str) -> String,
 ) -> Result<Vec<SelectItem>> {
-    let mut items = Vec::new();
+    let item = |(column, one): (&ExpandedColumn, Expr)| {
+        if one == column.expr {
+            return column.item();
+        }
+        let alias = name(one.to_string().replace('"', ""), &column.name);
+        build::item(one, build::name(alias))
+    };
+    Ok(instances(expr, columns)?.into_iter().map(item).collect())
+}
+
+/// An expression with COLUMNS, filled in with each of the columns that it selects.
+pub(super) fn instances<'a>(
+    expr: &Expr,
+    columns: &'a [ExpandedColumn],
+) -> Result<Vec<(&'a ExpandedColumn, Expr)>> {
+    let mut found = Vec::new();
     for column in columns {
         let mut one = expr.clone();
         if fill_columns(&mut one, column)?.is_some() {
-            items.push(if one == column.expr {
-                column.item()
-            } else {
-                let alias = name(one.to_string().replace('"', ""), &column.name);
-                build::item(one, build::name(alias))
-            });
+            found.push((column, one));
         }
     }
-    match items.is_empty() {
+    match found.is_empty() {
         true => Err(no_match(&expr.to_string(), columns.iter().map(|own| own.name.as_str()))),
-        false => Ok(items),
+        false => Ok(found),
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::{LazyLock, OnceLock};
 
 use datafusion::sql::parser::Statement;
 
-use super::{Macro, define_macro};
+use super::{DefaultOrder, Macro, define_macro};
 use crate::functions::registry::macro_definitions;
 use crate::sql::parser::parse;
 
@@ -34,9 +34,13 @@ pub(super) fn find_builtin(name: &str, arg_count: usize) -> Option<&'static Macr
 }
 
 fn parse_definition(definition: &str) -> Macro {
-    let statements = parse(&format!("CREATE MACRO {definition}")).unwrap_or_default();
-    let defined = statements.first().and_then(|parsed| match &parsed.statement {
-        Statement::Statement(statement) => define_macro(statement),
+    let mut statements = parse(&format!("CREATE MACRO {definition}")).unwrap_or_default();
+    let defined = statements.first_mut().and_then(|parsed| match &mut parsed.statement {
+        Statement::Statement(statement) => {
+            // What `arg_min` means must not depend on the default order of a session.
+            DefaultOrder::default().fill_sort_keys(statement);
+            define_macro(statement)
+        }
         _ => None,
     });
     defined.expect("a test parses every built-in macro").1

@@ -9,6 +9,7 @@ mod arguments;
 mod builtin;
 mod call_rewrites;
 mod date_parts;
+mod default_order;
 mod expand;
 mod query_function;
 mod switch;
@@ -23,6 +24,7 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::ast::build;
 use arguments::substitute_args;
+pub(crate) use default_order::{DefaultOrder, NullOrder};
 pub(crate) use expand::expand;
 pub(crate) use variables::{computed_value, is_variable, variable, variable_value};
 

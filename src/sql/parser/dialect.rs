@@ -4,7 +4,7 @@
 use std::any::TypeId;
 use std::cell::RefCell;
 
-use datafusion::sql::sqlparser::ast::{Expr, UnaryOperator};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, UnaryOperator};
 use datafusion::sql::sqlparser::dialect::{Dialect, GenericDialect, Precedence};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
@@ -27,6 +27,57 @@ pub(crate) const ARROW: &str = "->";
 pub(crate) fn is_null_test(word: &Word) -> bool {
     let is_test = word.keyword == Keyword::NOTNULL || word.value.eq_ignore_ascii_case("isnull");
     is_test && word.quote_style.is_none()
+}
+
+/// The operators that match a string with a glob pattern.
+pub(crate) const GLOB: &str = "GLOB";
+pub(crate) const NOT_GLOB: &str = "NOT GLOB";
+
+/// Whether a word is GLOB, which is no keyword of the parser.
+pub(crate) fn is_glob(word: &Word) -> bool {
+    word.quote_style.is_none() && word.value.eq_ignore_ascii_case(GLOB)
+}
+
+fn is_keyword(token: &Token, keyword: Keyword) -> bool {
+    matches!(token, Token::Word(word) if word.keyword == keyword)
+}
+
+/// Whether the next token is NOT, and the `N` tokens that follow an optional NOT.
+fn peek_negatable<'a, const N: usize>(parser: &'a Parser<'_>) -> (bool, [&'a Token; N]) {
+    let negated = is_keyword(&parser.peek_token_ref().token, Keyword::NOT);
+    let skipped = usize::from(negated);
+    (negated, std::array::from_fn(|at| &parser.peek_nth_token_ref(skipped + at).token))
+}
+
+/// Whether `[NOT] GLOB` and a pattern follow, and if so whether it is negated. Without a pattern
+/// the word is an alias.
+fn peek_glob(parser: &Parser<'_>) -> Option<bool> {
+    let (negated, [Token::Word(word), next]) = peek_negatable::<2>(parser) else { return None };
+    let is_alias = match next {
+        Token::Comma | Token::RParen | Token::SemiColon | Token::EOF => true,
+        Token::Word(next) => [Keyword::FROM, Keyword::UNION].contains(&next.keyword),
+        _ => false,
+    };
+    (is_glob(word) && !is_alias).then_some(negated)
+}
+
+/// `[NOT] IN ((`, which starts a subquery or a list. The parser does not try the list if its first
+/// element starts with a subquery.
+fn parse_in(parser: &mut Parser<'_>, value: &Expr, negated: bool) -> Result<Expr, ParserError> {
+    let _ = parser.parse_keyword(Keyword::NOT);
+    parser.expect_keyword_is(Keyword::IN)?;
+    parser.expect_token(&Token::LParen)?;
+    let expr = Box::new(value.clone());
+    let subquery = parser.maybe_parse(|parser| {
+        let subquery = parser.parse_query()?;
+        parser.expect_token(&Token::RParen).map(|_| subquery)
+    })?;
+    if let Some(subquery) = subquery {
+        return Ok(Expr::InSubquery { expr, subquery, negated });
+    }
+    let list = parser.parse_comma_separated(Parser::parse_expr)?;
+    parser.expect_token(&Token::RParen)?;
+    Ok(Expr::InList { expr, list, negated })
 }
 
 /// What this dialect shares with the generic one, which leaves everything else to the parser.
@@ -64,6 +115,9 @@ impl Dialect for SwathDialect {
             Token::Caret => Some(Ok(self.prec_value(Precedence::AtTz))),
             Token::StringConcat => below(Precedence::PlusMinus),
             Token::Word(word) if is_null_test(word) => Some(Ok(self.prec_value(Precedence::Is))),
+            // The parser takes it only directly after an operand, so not after a cast.
+            Token::Word(word) if word.keyword == Keyword::COLLATE => below(Precedence::DoubleColon),
+            Token::Word(_) => peek_glob(parser).map(|_| Ok(self.prec_value(Precedence::Like))),
             _ => None,
         }
     }
@@ -80,7 +134,7 @@ impl Dialect for SwathDialect {
     }
 
     /// `x IS DISTINCT FROM y AND z`, of which the parser would compare with all that follows, and
-    /// `x ISNULL`.
+    /// `x ISNULL`, GLOB, COLLATE and IN.
     fn parse_infix(
         &self,
         parser: &mut Parser<'_>,
@@ -95,6 +149,26 @@ impl Dialect for SwathDialect {
             let is_null = word.keyword != Keyword::NOTNULL;
             parser.next_token();
             return Some(Ok(if is_null { Expr::IsNull(left()) } else { Expr::IsNotNull(left()) }));
+        }
+        if let Some(negated) = peek_glob(parser) {
+            let _ = parser.parse_keyword(NOT);
+            parser.next_token();
+            let op = BinaryOperator::Custom(if negated { NOT_GLOB } else { GLOB }.to_string());
+            let pattern = parser.parse_subexpr(self.prec_value(Precedence::Like));
+            return Some(pattern.map(|right| Expr::BinaryOp {
+                left: left(),
+                op,
+                right: right.into(),
+            }));
+        }
+        if parser.parse_keyword(Keyword::COLLATE) {
+            let name = parser.parse_object_name(false);
+            return Some(name.map(|collation| Expr::Collate { expr: left(), collation }));
+        }
+        if let (negated, [word, Token::LParen, Token::LParen]) = peek_negatable::<3>(parser)
+            && is_keyword(word, Keyword::IN)
+        {
+            return Some(parse_in(parser, expr, negated));
         }
         let is_negated = if parser.parse_keywords(&[IS, DISTINCT, FROM]) {
             false

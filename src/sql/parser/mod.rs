@@ -181,7 +181,7 @@ fn parse_all(
 
 fn statement(parser: &mut DFParser<'_>) -> Result<Statement, DataFusionError> {
     match parser.parser.parse_keyword(Keyword::COPY) {
-        true => Ok(Statement::CopyTo(super::statement::copy::parse(&mut parser.parser)?)),
+        true => super::statement::copy::parse(&mut parser.parser),
         false => parser.parse_statement(),
     }
 }
@@ -444,7 +444,6 @@ mod tests {
             copy("COPY t TO 'a' STORED AS csv PARTITIONED BY (x)"),
             r#"a Some("csv") ["x"] []"#
         );
-        assert!(parse("COPY t FROM 'a'").is_err());
         assert!(parse("COPY t (a) 'x'").is_err());
     }
 

@@ -2,16 +2,17 @@
 //! parquet, PARTITION_BY (year))`.
 //!
 //! The DataFusion syntax (`STORED AS`, `PARTITIONED BY`, `OPTIONS ('key' 'value')`) is accepted
-//! too.
+//! too. `COPY ... FROM` is parsed here and lowered in [`super::copy_from`].
 
 use datafusion::error::DataFusionError;
 use datafusion::sql::parser::{CopyToSource, CopyToStatement, Statement};
 use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use datafusion::sql::sqlparser::ast::{
-    CreateTable, ObjectNamePart, Statement as SqlStatement, Value,
+    CreateTable, Expr, Ident, ObjectName, ObjectNamePart, SelectItem, Statement as SqlStatement,
+    Value,
 };
 use datafusion::sql::sqlparser::keywords::Keyword;
-use datafusion::sql::sqlparser::parser::{Parser, ParserError};
+use datafusion::sql::sqlparser::parser::{IsOptional, Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use crate::common::error::{Error, ErrorCode};
@@ -21,19 +22,61 @@ use crate::sql::parser::normalize;
 /// Reads what follows the word COPY.
 ///
 /// # Errors
-/// When it is no COPY ... TO.
-pub(crate) fn parse(parser: &mut Parser<'_>) -> Result<CopyToStatement, DataFusionError> {
-    let source = if parser.consume_token(&Token::LParen) {
+/// When it is neither a COPY ... TO nor a COPY ... FROM.
+pub(crate) fn parse(parser: &mut Parser<'_>) -> Result<Statement, DataFusionError> {
+    if parser.consume_token(&Token::LParen) {
         let query = parser.parse_query()?;
         parser.expect_token(&Token::RParen)?;
-        CopyToSource::Query(query)
-    } else {
-        CopyToSource::Relation(parser.parse_object_name(true)?)
-    };
-    if parser.parse_keyword(Keyword::FROM) {
-        let error = Error::unsupported("COPY ... FROM");
-        return Err(error.hint("use INSERT INTO table SELECT * FROM 'file'").into());
+        return parse_to(parser, CopyToSource::Query(query)).map(Statement::CopyTo);
     }
+    let table = parser.parse_object_name(true)?;
+    let columns = parser.parse_parenthesized_column_list(IsOptional::Optional, false)?;
+    if parser.parse_keyword(Keyword::FROM) {
+        return parse_from(parser, table, columns);
+    }
+    let source = if columns.is_empty() {
+        CopyToSource::Relation(table)
+    } else {
+        let items = columns.into_iter().map(Expr::Identifier).map(SelectItem::UnnamedExpr);
+        CopyToSource::Query(Box::new(build::select_from(items, build::table(table, None, None))))
+    };
+    parse_to(parser, source).map(Statement::CopyTo)
+}
+
+/// `'file' [WITH] (options)`, or with the older options of PostgreSQL: `DELIMITER ';' CSV HEADER`.
+fn parse_from(
+    parser: &mut Parser<'_>,
+    table: ObjectName,
+    columns: Vec<Ident>,
+) -> Result<Statement, DataFusionError> {
+    use Keyword::{AS, CSV, DELIMITER, ESCAPE, HEADER, NULL, QUOTE, WITH};
+    let location = word(parser)?;
+    let _ = parser.parse_keyword(WITH);
+    let (mut given, mut partitioned_by) = (Vec::new(), Vec::new());
+    if parser.peek_token().token == Token::LParen {
+        options(parser, &mut given, &mut partitioned_by)?;
+    }
+    if !partitioned_by.is_empty() {
+        return Err(Error::sql("PARTITION_BY applies only to COPY ... TO").into());
+    }
+    let words = [CSV, DELIMITER, ESCAPE, HEADER, NULL, QUOTE];
+    while let Some(keyword) = parser.parse_one_of_keywords(&words) {
+        given.push(match keyword {
+            CSV => ("format".into(), Value::SingleQuotedString("csv".into())),
+            HEADER => ("header".into(), Value::Boolean(true)),
+            _ => {
+                let _ = parser.parse_keyword(AS);
+                (format!("{keyword:?}").to_lowercase(), Value::SingleQuotedString(word(parser)?))
+            }
+        });
+    }
+    Ok(build::statement(super::copy_from::as_insert(table, columns, location, given)?))
+}
+
+fn parse_to(
+    parser: &mut Parser<'_>,
+    source: CopyToSource,
+) -> Result<CopyToStatement, DataFusionError> {
     let mut copy = CopyToStatement {
         source,
         target: String::new(),
@@ -46,7 +89,7 @@ pub(crate) fn parse(parser: &mut Parser<'_>) -> Result<CopyToStatement, DataFusi
     let mut has_target = false;
     loop {
         if parser.peek_token().token == Token::LParen && has_target {
-            options(parser, &mut copy)?;
+            options(parser, &mut copy.options, &mut copy.partitioned_by)?;
             continue;
         }
         match parser.parse_one_of_keywords(&words) {
@@ -114,7 +157,11 @@ pub(crate) fn query_of(copy: &CopyToStatement) -> Result<Statement, Error> {
 }
 
 /// `(name, name value, name (a, b), ...)`.
-fn options(parser: &mut Parser<'_>, copy: &mut CopyToStatement) -> Result<(), ParserError> {
+fn options(
+    parser: &mut Parser<'_>,
+    given: &mut Vec<(String, Value)>,
+    partitioned_by: &mut Vec<String>,
+) -> Result<(), ParserError> {
     parser.expect_token(&Token::LParen)?;
     while !parser.consume_token(&Token::RParen) {
         let mut name = word(parser)?.to_lowercase();
@@ -127,18 +174,23 @@ fn options(parser: &mut Parser<'_>, copy: &mut CopyToStatement) -> Result<(), Pa
         let _ = parser.consume_token(&Token::Eq) || parser.consume_token(&Token::RArrow);
         let is_partitions = matches!(name.as_str(), "partition_by" | "partitioned_by");
         match parser.peek_token().token {
-            Token::Comma | Token::RParen => copy.options.push((name, Value::Boolean(true))),
-            Token::LParen if is_partitions => copy.partitioned_by = list(parser)?,
+            Token::Comma | Token::RParen => given.push((name, Value::Boolean(true))),
+            Token::LParen if is_partitions => *partitioned_by = list(parser)?,
             Token::LParen => {
                 let text = list(parser)?.join(",");
-                copy.options.push((name, Value::SingleQuotedString(text)));
+                given.push((name, Value::SingleQuotedString(text)));
             }
-            _ if is_partitions => copy.partitioned_by = vec![word(parser)?],
+            _ if is_partitions => *partitioned_by = vec![word(parser)?],
             Token::Number(..) => {
                 let number = parser.parse_number_value()?.value;
-                copy.options.push((name, number));
+                given.push((name, number));
             }
-            _ => copy.options.push((name, Value::SingleQuotedString(word(parser)?))),
+            Token::Minus => {
+                parser.next_token();
+                let number = format!("-{}", parser.parse_number_value()?);
+                given.push((name, Value::Number(number, false)));
+            }
+            _ => given.push((name, Value::SingleQuotedString(word(parser)?))),
         }
         if !parser.consume_token(&Token::Comma) && parser.peek_token().token != Token::RParen {
             return parser.expected(", or )", parser.peek_token());
@@ -159,7 +211,9 @@ fn word(parser: &mut Parser<'_>) -> Result<String, ParserError> {
     let found = parser.next_token();
     match found.token {
         Token::Word(word) => Ok(word.value),
-        Token::SingleQuotedString(text) | Token::DoubleQuotedString(text) => Ok(text),
+        Token::SingleQuotedString(text)
+        | Token::DoubleQuotedString(text)
+        | Token::EscapedStringLiteral(text) => Ok(text),
         _ => parser.expected("a name or a string", found),
     }
 }

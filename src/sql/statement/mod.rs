@@ -2,6 +2,7 @@
 //! queries or into other statements.
 
 pub(crate) mod copy;
+pub(crate) mod copy_from;
 pub(crate) mod dml;
 pub(crate) mod external_table;
 pub(crate) mod merge;

@@ -103,7 +103,9 @@ fn percentile(value: Expr, fraction: &str, is_exact: bool) -> Expr {
         return build::call("percentile_cont", [value, build::number(fraction)]);
     }
     let mut estimate = build::function("approx_percentile_cont", [build::number(fraction)]);
-    estimate.within_group.push(build::sort_key(value));
+    let mut ascending = build::sort_key(value);
+    ascending.options.asc = Some(true);
+    estimate.within_group.push(ascending);
     Expr::Function(estimate)
 }
 

@@ -34,10 +34,6 @@ impl From<DataFusionError> for Error {
             | DataFusionError::IoError(_)
             | DataFusionError::ObjectStore(_)
             | DataFusionError::Execution(_) => execution::translate(text),
-            DataFusionError::Internal(_) if text.contains("evaluated before the subquery was") => {
-                Error::unsupported("a subquery inside VALUES")
-                    .hint("write the rows as queries: SELECT 1, (SELECT ...) UNION ALL ...")
-            }
             DataFusionError::Internal(_) if text.contains("unnest on struct can only be") => {
                 Error::sql("unnest of a struct must be a whole item of the select list")
                     .with_code(ErrorCode::FeatureNotSupported)

@@ -17,6 +17,7 @@
 //! predicates, and treats NULL as false.
 
 pub(in crate::optimizer) mod builders;
+mod join_conditions;
 mod outer_aggregates;
 mod outer_refs;
 mod scalar_subquery;
@@ -33,7 +34,7 @@ use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::expr::{Exists, InSubquery, Sort as SortKey};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::logical_plan::{Subquery, Unnest};
-use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
+use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{
     Aggregate, Distinct, DistinctOn, Expr, ExprFunctionExt, ExprSchemable, Join, JoinType, Limit,
     LogicalPlan, LogicalPlanBuilder, Projection, SubqueryAlias, Union, Window, cast, lit, when,
@@ -44,7 +45,8 @@ use crate::common::error::Error;
 use crate::common::units::HIDDEN;
 use crate::functions::single_row_check;
 use crate::optimizer::{any_expr, any_node, schema_within, with_expressions};
-use builders::{column, columns_of, filter, joined, outer, projected, same, seen_from_within};
+use builders::{column, columns_of, filter, joined, outer, projected, same};
+use join_conditions::asks;
 pub(crate) use outer_aggregates::BindOuterAggregates;
 use outer_refs::{
     has_plain_filters, is_plain_value, lateral_of, outside, subquery_from, subquery_of,
@@ -577,69 +579,6 @@ impl Decorrelator {
         items.extend(keys.map(|((_, key), other)| coalesce(vec![column(key), other]).alias(key)));
         projected(rows, items)
     }
-
-    /// Takes subqueries out of the condition of a join: into a filter above it, or of the side that may have no partner.
-    fn conditions(&mut self, mut join: Join) -> Result<Transformed<LogicalPlan>> {
-        let parts = join.filter.clone().map(split_conjunction_owned).unwrap_or_default();
-        let (asking, plain): (Vec<Expr>, Vec<Expr>) =
-            parts.into_iter().partition(|part| asks(part).unwrap_or(false));
-        if asking.is_empty() {
-            return Ok(Transformed::no(LogicalPlan::Join(join)));
-        }
-        let side = match join.join_type {
-            JoinType::Inner => {
-                join.filter = conjunction(plain);
-                return self.expressions(filter(LogicalPlan::Join(join), asking)?);
-            }
-            JoinType::Left | JoinType::LeftSemi | JoinType::LeftAnti => &mut join.right,
-            JoinType::Right | JoinType::RightSemi | JoinType::RightAnti => &mut join.left,
-            _ => return Ok(Transformed::no(LogicalPlan::Join(join))),
-        };
-        let is_own = |column: &Column| side.schema().has_column(column);
-        let is_of_others = |part: &Expr| {
-            Ok(match (part, subquery_of(part)) {
-                (Expr::Column(column), _) => !is_own(column),
-                (_, Some(subquery)) => !outside(&subquery.subquery)?.iter().all(is_own),
-                _ => false,
-            })
-        };
-        let mut is_about_side = true;
-        for part in &asking {
-            is_about_side &= !part.exists(is_of_others)?;
-        }
-        if is_about_side {
-            let asked = filter(side.as_ref().clone(), asking)?;
-            *side = Arc::new(self.expressions(asked)?.data);
-            join.filter = conjunction(plain);
-            return Ok(Transformed::yes(LogicalPlan::Join(join)));
-        }
-        match join.join_type {
-            JoinType::Left | JoinType::Right => self.of_both_sides(join),
-            _ => Ok(Transformed::no(LogicalPlan::Join(join))),
-        }
-    }
-
-    /// An outer join with subqueries about both of its sides: a LATERAL query has those rows that its condition lets
-    /// through.
-    fn of_both_sides(&mut self, mut join: Join) -> Result<Transformed<LogicalPlan>> {
-        if join.join_type == JoinType::Right {
-            std::mem::swap(&mut join.left, &mut join.right);
-            join.on = join.on.into_iter().map(|(left, right)| (right, left)).collect();
-            join.join_type = JoinType::Left;
-        }
-        let condition = join.filter.take();
-        let condition = condition.map(|given| seen_from_within(given, join.left.schema()));
-        let condition = condition.transpose()?.into_iter().collect();
-        let rows = filter(join.right.as_ref().clone(), condition)?;
-        join.right = Arc::new(LogicalPlan::Subquery(subquery_from(rows)));
-        // Its schema still has the columns as they were written.
-        self.lateral(join, true)
-    }
-}
-
-/// Whether a condition has subqueries.
-fn asks(condition: &Expr) -> Result<bool> {
-    condition.exists(|part| Ok(subquery_of(part).is_some()))
 }
 
 /// The subquery of an IN with a table for its column: of one without, DataFusion (55) takes two below OR.

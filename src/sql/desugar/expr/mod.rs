@@ -24,6 +24,7 @@ use super::{Lookups, row_values, subqueries, to_char};
 use crate::functions::datetime::parts::canonical_date_part;
 use crate::functions::operators::compares;
 use crate::sql::ast::build;
+use crate::sql::parser::dialect::{GLOB, NOT_GLOB};
 pub(super) use general_window::rewrite_general_window;
 pub(super) use json::rewrite_from_json;
 pub(super) use operators::negate_base;
@@ -34,6 +35,11 @@ pub(super) use workarounds::check_clauses;
 pub(super) fn rewrite_expr(expr: &Expr, lookups: Lookups<'_>) -> Option<Expr> {
     let is_ilike = matches!(expr, Expr::ILike { .. });
     match expr {
+        Expr::BinaryOp { left, op: BinaryOperator::Custom(op), right }
+            if op == GLOB || op == NOT_GLOB =>
+        {
+            Some(patterns::rewrite_glob(left, right, op == NOT_GLOB))
+        }
         Expr::BinaryOp { left, op, right } => match operators::function_for_operator(op) {
             Some(name) => Some(build::call(name, [left.as_ref().clone(), right.as_ref().clone()])),
             None => row_values::rewrite_row_comparison(expr, lookups),
@@ -55,6 +61,11 @@ pub(super) fn rewrite_expr(expr: &Expr, lookups: Lookups<'_>) -> Option<Expr> {
         ),
         Expr::TypedString(typed) => {
             casts::rewrite_cast(&typed.data_type, &Expr::Value(typed.value.clone()), false)
+        }
+        Expr::AnyOp { left, right, .. } | Expr::AllOp { left, right, .. }
+            if matches!((&**left, &**right), (Expr::Tuple(_), Expr::Subquery(_))) =>
+        {
+            row_values::rewrite_row_comparison(expr, lookups)
         }
         Expr::AnyOp { left, compare_op: BinaryOperator::Eq, right, .. } => {
             operators::rewrite_membership(left, right, false, lookups)

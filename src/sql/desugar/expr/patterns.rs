@@ -1,4 +1,4 @@
-//! Pattern matching: the ESCAPE clause of LIKE, SIMILAR TO, and the replacement string of
+//! Pattern matching: the ESCAPE clause of LIKE, SIMILAR TO, GLOB, and the replacement string of
 //! `regexp_replace`.
 //!
 //! Literal patterns are translated here; other patterns are wrapped in an expression that
@@ -6,6 +6,7 @@
 
 use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Value, ValueWithSpan};
 
+use crate::functions::string::glob;
 use crate::sql::ast::build;
 use crate::sql::desugar::syntax::text_in;
 
@@ -87,6 +88,12 @@ pub(super) fn rewrite_similar_to(
     }
     regex.push_str(")$");
     Some(matches(build::text(regex)))
+}
+
+/// `value [NOT] GLOB pattern`
+pub(super) fn rewrite_glob(value: &Expr, pattern: &Expr, negated: bool) -> Expr {
+    let regex = build::call(glob::TO_REGEX, [pattern.clone()]);
+    build::nested(build::not_if(negated, build::call("regexp_like", [value.clone(), regex])))
 }
 
 /// A regular expression that must match the whole string.

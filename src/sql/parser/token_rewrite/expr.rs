@@ -1,9 +1,10 @@
 //! Token rewrites inside expressions: `?` parameters, hexadecimal literals, `**`, `FILTER` without
-//! `WHERE`, `IN` with a list value, and list comprehensions.
+//! `WHERE`, `IN` with a list value, `*COLUMNS`, the queries of ANY and ALL, and list
+//! comprehensions.
 
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use super::{LISTED, TokenRewriter};
+use super::{LISTED, TokenRewriter, UNPACK};
 
 fn is_question(token: &Token) -> bool {
     matches!(token, Token::Placeholder(text) if text == "?")
@@ -44,6 +45,45 @@ impl TokenRewriter<'_> {
             return Some(at + 1);
         }
         None
+    }
+
+    /// `*COLUMNS(..)` at the start of an argument or an element.
+    pub(super) fn rewrite_unpack(&mut self, at: usize, end: usize) -> Option<usize> {
+        let before = at.checked_sub(1)?;
+        let is_unpack = self.token(at) == Some(&Token::Mul)
+            && self.is(at + 1, "columns")
+            && self.token(at + 2) == Some(&Token::LParen)
+            && (self.is_open(before)
+                || self.token(before) == Some(&Token::Comma)
+                || self.is(before, "select"));
+        if !is_unpack {
+            return None;
+        }
+        let next = self.closing(at + 2, end)? + 1;
+        self.add(&format!(" {UNPACK}("));
+        self.write(at + 1, next);
+        self.add(")");
+        Some(next)
+    }
+
+    /// `ALL (FROM t)` and `ANY (VALUES ..)`: the parser wants such a query to start with SELECT.
+    pub(super) fn rewrite_quantified_query(&mut self, at: usize, end: usize) -> Option<usize> {
+        use Token::{DoubleEq, Eq, Gt, GtEq, Lt, LtEq, Neq};
+        let is_query = self.token(at) == Some(&Token::LParen)
+            && self.is_any(at + 1, &["from", "values"])
+            && self.is_any(at.checked_sub(1)?, &["all", "any", "some"])
+            && matches!(
+                self.token(at.checked_sub(2)?)?,
+                DoubleEq | Eq | Gt | GtEq | Lt | LtEq | Neq
+            );
+        if !is_query {
+            return None;
+        }
+        let close = self.closing(at, end)?;
+        self.add(" (SELECT * FROM (");
+        self.write(at + 1, close);
+        self.add("))");
+        Some(close + 1)
     }
 
     /// Whether the condition of an aggregate's FILTER begins here, without its WHERE.

@@ -14,6 +14,9 @@
 //! USING SAMPLE 10                         TABLESAMPLE (10 ROWS)
 //! count(*) FILTER (x > 1)                 count(*) FILTER (WHERE x > 1)
 //! PREPARE p AS SELECT ? + ?               PREPARE p AS SELECT $1 + $2
+//! f(*COLUMNS(*))                          f(UNPACK(COLUMNS(*)))
+//! x > ALL (FROM t)                        x > ALL (SELECT * FROM (FROM t))
+//! SET default_order = DESC                SET swath.default_order = DESC
 //! 0x1F ** 2                               31 ^ 2
 //! TABLE t, DESCRIBE t, SHOW PARTITIONS p  SELECT * FROM t, DESCRIBE SELECT * FROM t, ... partitions(p)
 //! SHOW COLUMNS FROM t                     DESCRIBE SELECT * FROM t
@@ -52,6 +55,8 @@ pub(crate) const BY_NAME: &str = "_by_n";
 pub(crate) const ANSWER_OF: &str = "answer_of";
 /// Stands around a list behind IN: a NULL in it is none of the values, as in DuckDB.
 pub(crate) const LISTED: &str = "listed";
+/// Stands around `COLUMNS(..)` for the `*` before it.
+pub(crate) const UNPACK: &str = "UNPACK";
 /// Stands for LIMIT n %.
 pub(crate) const PERCENT: &str = "percent_of_rows";
 /// Stands for the GROUP BY of a PIVOT, among its aggregates.
@@ -244,6 +249,8 @@ impl TokenRewriter<'_> {
             .or_else(|| self.rewrite_nested_type(at, start, end))
             .or_else(|| self.rewrite_window(at, start, end))
             .or_else(|| self.rewrite_in_list(at, start, end))
+            .or_else(|| self.rewrite_unpack(at, end))
+            .or_else(|| self.rewrite_quantified_query(at, end))
             .or_else(|| self.rewrite_statement(at, start, end))
             .or_else(|| self.rewrite_comprehension(at, end))
             .or_else(|| self.rewrite_limit_percent(at, end));

@@ -16,13 +16,48 @@ impl TokenRewriter<'_> {
         let follows = |words: &[&str]| at > start && self.is_any(at - 1, words);
         let is_statement = self.begins(at, start)
             || follows(&["explain", "analyze", "stages"])
+            || self.is_any(at, &["pivot", "unpivot"]) && self.follows_with_clause(at, start)
             || follows(&["as"])
                 && self.is_any(at, &["pivot", "unpivot"])
                 && self.is(self.statement_start(at, start), "create");
         if !is_statement {
             return None;
         }
-        self.statement_as_subquery(at, end).or_else(|| self.statement_form(at, end))
+        self.statement_as_subquery(at, end)
+            .or_else(|| self.statement_form(at, end))
+            .or_else(|| self.rewrite_setting(at))
+    }
+
+    /// Whether a token comes directly after the last table of a WITH.
+    fn follows_with_clause(&self, at: usize, start: usize) -> bool {
+        let is_clause = |at: usize| {
+            self.is_any(at, &["select", "from"])
+                || self.is(at, "with") && !self.is(at + 1, "ordinality")
+        };
+        self.token(at - 1) == Some(&Token::RParen)
+            && self.find_back(at, start, is_clause).is_some_and(|clause| self.is(clause, "with"))
+    }
+
+    /// SET, PRAGMA, RESET and SHOW of the settings that DuckDB has without the prefix `swath.`.
+    fn rewrite_setting(&mut self, at: usize) -> Option<usize> {
+        let name = at + 1 + usize::from(self.is_any(at + 1, &["session", "global"]));
+        let (setting, default) = if self.is(name, "default_order") {
+            ("default_order", "asc")
+        } else if self.is_any(name, &["default_null_order", "null_order"]) {
+            ("default_null_order", "nulls_last")
+        } else {
+            return None;
+        };
+        if self.is_any(at, &["set", "pragma"]) {
+            self.add(&format!(" SET swath.{setting}"));
+        } else if self.is(at, "reset") {
+            self.add(&format!(" SET swath.{setting} = '{default}'"));
+        } else if self.is(at, "show") {
+            self.add(&format!(" SHOW swath.{setting}"));
+        } else {
+            return None;
+        }
+        Some(name + 1)
     }
 
     /// `(DESCRIBE t)`, `(SUMMARIZE t)` or `(SHOW ...)` where a subquery is expected.

@@ -1,0 +1,151 @@
+//! `COPY table [(columns)] FROM 'file' (options)`, which is parsed as an INSERT.
+//!
+//! ```text
+//! COPY t FROM 'a.csv' (HEADER, DELIMITER ';')
+//!   INSERT INTO t SELECT * FROM read_csv('a.csv', header => true, delimiter => ';')
+//! ```
+//!
+//! JSON keys are matched with columns by name, and the columns of other formats by position. Text is
+//! read with the types of the table, so that no inferred type changes a value on its way.
+
+use datafusion::arrow::datatypes::Schema;
+use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
+use datafusion::sql::sqlparser::ast::{
+    Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, Insert, ObjectName, Query,
+    SelectItem, SetExpr, Statement, TableFactor, TableObject, Value,
+};
+
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::dataset::options::{OptionDoc, ReadOptions};
+use crate::formats::compression::Compression;
+use crate::formats::parquet::viewed;
+use crate::formats::{FORMATS, InputFormat};
+use crate::sql::ast::build;
+use crate::sql::binder::identifiers::written_name;
+use crate::sql::parser::token_rewrite::BY_NAME;
+
+/// The alias of the file, which marks an INSERT as a COPY.
+const SOURCE: &str = "swath_copy_source";
+
+/// The INSERT that a COPY FROM stands for. The names of the options are in lower case.
+///
+/// # Errors
+/// When the format or an option does not exist.
+pub(super) fn as_insert(
+    table: ObjectName,
+    columns: Vec<Ident>,
+    location: String,
+    mut options: Vec<(String, Value)>,
+) -> Result<Statement> {
+    let format = options.iter().position(|(name, _)| name == "format").map(|at| options.remove(at));
+    let format = format.map(|(_, value)| value.into_string().unwrap_or_default().to_lowercase());
+    let (format, function) = reader_for(format.as_deref(), &location)?;
+    let mut args = vec![build::argument(build::text(location))];
+    for (name, value) in options {
+        args.push(read_option(name, value)?);
+    }
+    let alias = build::alias(Ident::new(SOURCE));
+    let file = build::table(build::object_name(function), Some(args), Some(alias));
+    let mut names: Vec<ObjectName> = columns.iter().cloned().map(ObjectName::from).collect();
+    let mut items = vec![build::wildcard()];
+    if format == InputFormat::Json && columns.is_empty() {
+        names.push(build::object_name(BY_NAME));
+    } else if format == InputFormat::Json {
+        items = columns.into_iter().map(Expr::Identifier).map(SelectItem::UnnamedExpr).collect();
+    }
+    Ok(Statement::Insert(insert(table, names, build::select_from(items, file))))
+}
+
+/// The format and the table function for a FORMAT option, or else for the extension of a location.
+fn reader_for(format: Option<&str>, location: &str) -> Result<(InputFormat, &'static str)> {
+    let find = |extension: &str| {
+        let found = FORMATS.iter().find(|(.., reader)| reader.extensions().contains(&extension));
+        found.map(|(format, function, _)| (*format, *function))
+    };
+    let Some(format) = format else {
+        let location = location.to_lowercase();
+        let extension = Compression::strip_extension(&location).rsplit('.').next();
+        return Ok(extension.and_then(find).unwrap_or((InputFormat::Csv, "read_csv")));
+    };
+    find(format).ok_or_else(|| {
+        Error::sql(format!("COPY ... FROM cannot read the format `{format}`"))
+            .with_code(ErrorCode::InvalidParameterValue)
+            .hint("use FORMAT csv, json, parquet, arrow or xlsx")
+    })
+}
+
+/// An option as a named argument. COPY also takes words and numbers for booleans.
+fn read_option(name: String, value: Value) -> Result<FunctionArg> {
+    let is_flag = OptionDoc::find(&name)?.value == "BOOL";
+    let value = match (value.to_string().trim_matches('\'').to_lowercase().as_str(), value) {
+        ("true" | "on" | "1", _) if is_flag => build::boolean(true),
+        ("false" | "off" | "0", _) if is_flag => build::boolean(false),
+        (_, value) => Expr::Value(value.into()),
+    };
+    let (name, arg) = (Ident::new(name), FunctionArgExpr::Expr(value));
+    Ok(FunctionArg::Named { name, arg, operator: FunctionArgOperator::RightArrow })
+}
+
+fn insert(table: ObjectName, columns: Vec<ObjectName>, source: Query) -> Insert {
+    Insert {
+        insert_token: AttachedToken::empty(),
+        optimizer_hints: Vec::new(),
+        or: None,
+        ignore: false,
+        into: true,
+        table: TableObject::TableName(table),
+        table_alias: None,
+        columns,
+        overwrite: false,
+        source: Some(Box::new(source)),
+        assignments: Vec::new(),
+        partitioned: None,
+        after_columns: Vec::new(),
+        has_table_keyword: false,
+        on: None,
+        returning: None,
+        output: None,
+        replace_into: false,
+        priority: None,
+        insert_alias: None,
+        settings: None,
+        format_clause: None,
+        multi_table_insert_type: None,
+        multi_table_into_clauses: Vec::new(),
+        multi_table_when_clauses: Vec::new(),
+        multi_table_else_clause: None,
+    }
+}
+
+/// The target table and the listed columns of a statement, if it was written as a COPY FROM.
+pub(crate) fn target_of(statement: &Statement) -> Option<(ObjectName, Vec<String>)> {
+    let Statement::Insert(insert) = statement else { return None };
+    let TableObject::TableName(table) = &insert.table else { return None };
+    let SetExpr::Select(select) = insert.source.as_ref()?.body.as_ref() else { return None };
+    let TableFactor::Table { alias: Some(alias), .. } = &select.from.first()?.relation else {
+        return None;
+    };
+    let columns = insert.columns.iter().map(written_name).filter(|name| name != BY_NAME);
+    (alias.name.value == SOURCE).then(|| (table.clone(), columns.collect()))
+}
+
+/// Makes a file be read with the types of the listed columns of a table, or of all its columns.
+pub(crate) fn use_table_types(options: &mut ReadOptions, table: &Schema, listed: &[String]) {
+    let all = || table.fields().iter();
+    let named = |name: &String| all().find(|field| field.name().eq_ignore_ascii_case(name));
+    let fields: Vec<_> =
+        if listed.is_empty() { all().collect() } else { listed.iter().map_while(named).collect() };
+    match options.format.format {
+        Some(InputFormat::Csv | InputFormat::Excel) => {
+            options.types_in_order = fields.iter().map(|field| viewed(field.data_type())).collect();
+        }
+        Some(InputFormat::Json) => {
+            let scalars = fields.iter().filter(|field| !field.data_type().is_nested());
+            let types =
+                scalars.map(|field| (field.name().to_lowercase(), viewed(field.data_type())));
+            options.types.extend(types);
+            options.allows_unused_types = true;
+        }
+        _ => {}
+    }
+}
