@@ -72,6 +72,7 @@ pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
     rules.insert(position + 3, Arc::new(literal_precision::RULE));
     rules.insert(position, Arc::new(string_casts::EXPLICIT_RULE));
     rules.insert(position, Arc::new(regex_match_all::RULE));
+    rules.push(Arc::new(workarounds::map_key_type::RULE));
     rules.push(Arc::new(decorrelate::Decorrelate));
     // Decorrelation adds comparisons, which may be of intervals.
     rules.push(Arc::new(normalize_intervals::NormalizeIntervals));

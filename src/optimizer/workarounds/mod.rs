@@ -16,6 +16,7 @@ pub(crate) mod filter_pushdown_by_name;
 pub(crate) mod functional_dependencies;
 pub(crate) mod in_list_simplify;
 pub(crate) mod join_literal_order;
+pub(crate) mod map_key_type;
 pub(crate) mod null_equality;
 pub(crate) mod range_ordering;
 pub(crate) mod regex_match_all;

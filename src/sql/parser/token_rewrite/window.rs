@@ -89,15 +89,16 @@ impl TokenRewriter<'_> {
     }
 }
 
-/// A printed expression with its EXCLUDE clauses as they were written.
+/// A printed expression with its window clauses as they were written.
 pub(super) fn as_written(printed: &str) -> String {
     static MARKER: LazyLock<Option<Regex>> = LazyLock::new(|| {
         Regex::new(&format!(r"{EXCLUSION}\((?:(.*?),( ))??'([A-Z ]+)'\) FOLLOWING")).ok()
     });
+    let printed = printed.replace("(* ORDER BY ", "(ORDER BY ");
     if printed.contains(EXCLUSION)
         && let Some(marker) = MARKER.as_ref()
     {
-        return marker.replace_all(printed, "$1$2$3").into_owned();
+        return marker.replace_all(&printed, "$1$2$3").into_owned();
     }
-    printed.to_string()
+    printed
 }
