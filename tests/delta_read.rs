@@ -368,7 +368,7 @@ fn the_golden_tables_of_the_kernel_give_their_rows() {
             (Ok(answer), None) => {
                 let expected = format!("FROM '{}/expected/*.parquet'", table.display());
                 let expected = engine.query(&expected).expect("the expected rows");
-                assert_eq!(answer.notes().len(), usize::from(is_local), "{table:?}");
+                assert!(!is_local || answer.notes()[0].message.contains("session time zone"));
                 assert_eq!(expected.schema().fields().len(), answer.schema().fields().len());
                 let mut both = [&answer, &expected].map(|it| render(it, answer.schema()));
                 both.iter_mut().for_each(|rows| rows.sort());

@@ -130,26 +130,22 @@ impl Session {
             physical if attempt.remote.is_set() => replace_top_n_with_sorts(physical)?,
             physical => make_spilling_plan(physical, &self.shared.engine.environment.disk_manager)?,
         };
-        let physical = match attempt.remote.is_set() || self.shared.engine.options.plain_plans {
-            true => physical,
-            false => use_range_joins(physical, attempt.uses_merge_joins)?,
+        let physical = match &cache {
+            Some(cache) => aggregate_cache::reuse(physical, cache, &time_zone, &attempt.notes)?,
+            None => physical,
         };
-        match cache {
-            Some(cache) => {
-                let reused = aggregate_cache::reuse(physical, &cache, &time_zone, &attempt.notes)?;
-                if let Some(refresh) = &attempt.refresh {
-                    refresh.set_obstacle(aggregate_cache::find_obstacle(&reused));
-                }
-                // A plan with nothing to cache runs as it would without the cache.
-                match self.shared.engine.options.plain_plans || aggregate_cache::is_reused(&reused)?
-                {
-                    true => Ok(reused),
-                    false => Ok(optimizer::use_own_operators(reused)?),
-                }
-            }
-            None if uses_own_operators => Ok(optimizer::use_own_operators(physical)?),
-            None => Ok(physical),
+        if let Some(refresh) = attempt.refresh.as_ref().filter(|_| cache.is_some()) {
+            refresh.set_obstacle(aggregate_cache::find_obstacle(&physical));
         }
+        if attempt.remote.is_set() || self.shared.engine.options.plain_plans {
+            return Ok(physical);
+        }
+        let physical = use_range_joins(physical, attempt.uses_merge_joins)?;
+        // A plan with nothing to cache runs as it would without the cache.
+        if cache.is_some() && aggregate_cache::is_reused(&physical)? {
+            return Ok(physical);
+        }
+        Ok(optimizer::use_own_operators(physical)?)
     }
 
     /// The cache of partial aggregates, if this statement may use it.

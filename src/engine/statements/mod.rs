@@ -37,12 +37,6 @@ impl Session {
         attempt: &mut Attempt,
     ) -> Result<Planned> {
         let request = Request { statement, params };
-        if let Some(refresh) = &statement.refresh {
-            return self.plan_refresh(refresh, request, attempt).await;
-        }
-        if let Some(view) = refresh::refreshed_view(&statement.parsed) {
-            return self.refresh_view(&view, attempt).await;
-        }
         if let Some(action) = crate::sql::statement::prepare::action(&statement.parsed) {
             return self.plan_prepared(action, request, attempt).await;
         }
@@ -51,6 +45,12 @@ impl Session {
             _ => None,
         };
         let _table_lock = self.enter_catalog(sql, attempt).await?;
+        if let Some(refresh) = &statement.refresh {
+            return self.plan_refresh(refresh, request, attempt).await;
+        }
+        if let Some(view) = refresh::refreshed_view(&statement.parsed) {
+            return self.refresh_view(&view, attempt).await;
+        }
         if let Some((DfStatement::CopyTo(copy), may_replace)) =
             crate::sql::statement::copy::from_create_table(&statement.parsed)?
         {
