@@ -59,8 +59,8 @@ impl Collation {
         let string = std::mem::replace(value, build::null());
         *value = match self.ignores_case {
             true => build::call("lower", [string]),
-            // This trims nothing, but rejects the other types that `strip_accents` would cast.
-            false => build::call("ltrim", [string, build::text("")]),
+            // This changes nothing, but rejects the other types that `strip_accents` would cast.
+            false => build::call("repeat", [string, build::number(1)]),
         };
         if self.ignores_accents {
             *value = build::call("strip_accents", [value.clone()]);
