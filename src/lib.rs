@@ -7,6 +7,7 @@
 //! let engine = swath::Engine::open()?;
 //! let answer = engine.query("SELECT sum(value) AS total FROM 'queries/seeds/pairs.csv'")?;
 //! println!("{answer}");
+//! assert_eq!(answer.scalar::<i64>()?, 55);
 //! # Ok(())
 //! # }
 //! ```
@@ -59,8 +60,12 @@ pub use engine::{
     Answer, AnswerKind, AnswerStream, CompactOptions, CompactReport, Engine, EngineBuilder, Handle,
     Param, Params, Session, Statement, Watch,
 };
+pub use engine::{AnswerReader, ColumnIndex, FromSql, Row, ValueRef, WriteReport};
 pub use exec::progress::Progress;
 pub use exec::stage_graph::StageGraph;
+pub use output::OutputFormat;
+// The crates whose types appear in the API, so that programs need not match their versions.
+pub use {arrow, chrono, datafusion, object_store};
 
 /// Internals for the binary, the tests and the fuzz targets. They may change in any release, except
 /// for what the fields of `cluster::ExecutorOptions` need.

@@ -29,6 +29,8 @@ mod diagnostics;
 mod docs;
 /// Flags, commands and files that users of DuckDB's shell try.
 mod duckdb_habits;
+/// The programs in `examples/`.
+mod examples;
 /// The same rows give the same table however they are split into files, and wherever those are.
 mod file_splits;
 mod json;
@@ -61,6 +63,8 @@ mod queries;
 /// Range joins and ASOF joins give the same rows as joins that filter all pairs.
 mod range_joins;
 mod release;
+/// Typed rows, serde, readers and writers of the library.
+mod results;
 /// The cache of partial aggregates.
 mod reuse;
 /// The sandbox.

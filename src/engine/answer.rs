@@ -9,15 +9,20 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::execution::memory_pool::MemoryPool;
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 use futures::Stream;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
 use super::attempt::Attempt;
+use super::session::Session;
+use super::statement::Statement;
 use crate::common::error::Result;
 use crate::common::notes::{Note, Notes};
 use crate::exec::progress::{Progress, RemoteProgress};
 use crate::exec::stage_graph::StageGraph;
+use crate::sql::statement::prepare::{self, PreparedAction};
 
 /// What a result consists of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -139,6 +144,41 @@ pub struct AnswerStream {
     receiver: mpsc::Receiver<Message>,
     done: bool,
     started: Instant,
+    pub(super) origin: Origin,
+}
+
+/// What a result remembers of its statement and engine.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Origin {
+    /// Whether the result is the number of rows that were written or changed.
+    pub(super) gives_count: bool,
+    /// The threads that may encode the result when it is written.
+    pub(super) thread_count: usize,
+    pub(super) row_group_len_max_bytes: Option<usize>,
+}
+
+impl Session {
+    pub(super) fn describe_origin(&self, statement: &Statement) -> Origin {
+        let executed = || {
+            let Some(PreparedAction::Run(name, values)) = prepare::action(&statement.parsed) else {
+                return None;
+            };
+            let parsed = self.shared.prepared.lock().get(&name)?.with(&values).ok()?;
+            Some(Statement::new(parsed, "".into()).gives_count())
+        };
+        // Copying a syntax tree is recursive, and the caller's stack may be small.
+        let executes_count = match &statement.parsed {
+            DfStatement::Statement(sql) if matches!(**sql, SqlStatement::Execute { .. }) => {
+                crate::sql::parser::with_stack(executed)
+            }
+            _ => None,
+        };
+        Origin {
+            gives_count: executes_count.unwrap_or_else(|| statement.gives_count()),
+            thread_count: self.thread_count(),
+            row_group_len_max_bytes: Some(self.row_group_len_max_bytes()),
+        }
+    }
 }
 
 /// What the task that runs a statement sends; a stream without `End` was cut off.
@@ -170,7 +210,13 @@ impl AnswerStream {
             receiver,
             done: false,
             started: attempt.started,
+            origin: Origin::default(),
         }
+    }
+
+    pub(super) fn with_origin(mut self, origin: Origin) -> Self {
+        self.origin = origin;
+        self
     }
 
     /// A stream whose batches are all known.
@@ -273,6 +319,7 @@ impl AnswerStream {
             batches,
             notes: self.notes.list(),
             elapsed: self.started.elapsed(),
+            origin: self.origin,
         }
     }
 }
@@ -305,6 +352,7 @@ pub struct Answer {
     batches: Vec<RecordBatch>,
     notes: Vec<Note>,
     elapsed: Duration,
+    pub(super) origin: Origin,
 }
 
 impl Answer {
@@ -326,6 +374,12 @@ impl Answer {
     /// The number of rows.
     pub fn row_count(&self) -> usize {
         self.batches.iter().map(RecordBatch::num_rows).sum()
+    }
+
+    /// The number of rows that an INSERT, UPDATE, DELETE, MERGE, TRUNCATE or COPY wrote or changed.
+    /// `None` for other statements, and for a COPY that returns statistics.
+    pub fn rows_affected(&self) -> Option<u64> {
+        if self.origin.gives_count { self.scalar().ok() } else { None }
     }
 
     /// Notes about what was inferred, skipped or converted.

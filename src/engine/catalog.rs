@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::array::{RecordBatch, RecordBatchReader};
 use datafusion::arrow::datatypes::Schema;
+use datafusion::arrow::error::ArrowError;
 use datafusion::catalog::{MemTable, SchemaProvider, TableProvider};
 use datafusion::common::TableReference;
 use datafusion::logical_expr::ScalarUDF;
@@ -89,6 +90,27 @@ impl Session {
     pub fn register_batches(&self, name: &str, batches: Vec<RecordBatch>) -> Result<()> {
         let schema = batches.first().map_or_else(|| Arc::new(Schema::empty()), RecordBatch::schema);
         let table = MemTable::try_new(schema, vec![batches])?;
+        self.register_table(name, Arc::new(table))
+    }
+
+    /// Reads all batches of a reader into memory and registers them as a table with the reader's
+    /// schema. It replaces the session's table or view of that name, if there is one.
+    ///
+    /// # Errors
+    /// When the reader fails or a batch has another schema. Nothing is replaced then.
+    pub fn register_reader(&self, name: &str, reader: impl RecordBatchReader) -> Result<()> {
+        let failure = |cause: String| Error::data(format!("cannot register `{name}`: {cause}"));
+        let schema = reader.schema();
+        let batches = reader.collect::<Result<Vec<_>, _>>().map_err(|error| {
+            let own = match &error {
+                ArrowError::ExternalError(cause) => cause.downcast_ref::<Error>().cloned(),
+                _ => None,
+            };
+            own.unwrap_or_else(|| failure(error.to_string()))
+        })?;
+        let table = MemTable::try_new(schema, vec![batches])
+            .map_err(|_| failure("a batch does not have the schema of the reader".into()))?;
+        self.drop_own_relation(&name.to_lowercase())?;
         self.register_table(name, Arc::new(table))
     }
 

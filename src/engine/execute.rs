@@ -48,6 +48,7 @@ impl Session {
         cancel: Handle,
     ) -> Result<AnswerStream> {
         let text = Arc::clone(&statement.text);
+        let origin = self.describe_origin(&statement);
         let clock = PlanningTimer::after_parsing(
             statement.parsed_in,
             self.settings().planning_limit,
@@ -75,7 +76,7 @@ impl Session {
         };
         let started = done(self.shared.engine.workers.wait(work)).await?;
         started
-            .and_then(|started| started)
+            .and_then(|started| Ok(started?.with_origin(origin)))
             .map_err(|error| error_span::locate(self.with_name_hints(error), &text))
     }
 

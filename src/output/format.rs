@@ -26,12 +26,13 @@ use super::table::{TableOptions, TableStyle, TableWriter};
 use super::value::{has_empty_string, is_finite};
 use crate::common::error::{Error, ErrorCode, Result};
 
-/// How rows are written.
+/// A format that results can be written in. It parses from the names that `--format` takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum OutputFormat {
-    /// A table for people: fitted to the terminal, long results cut in the middle.
+#[non_exhaustive]
+pub enum OutputFormat {
+    /// A text table with aligned columns.
     Table,
-    /// The same with a border around it.
+    /// A text table with a border.
     Box,
     /// Comma-separated values with a header.
     Csv,
@@ -39,22 +40,30 @@ pub(crate) enum OutputFormat {
     Tsv,
     /// One JSON array of objects.
     Json,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Jsonl,
     /// A Markdown table.
     Markdown,
-    /// Arrow IPC: the stream format to a pipe, the file format to a file.
+    /// Arrow IPC: the stream format, except in files that swath creates itself.
     Arrow,
     /// Apache Parquet.
     Parquet,
-    /// One value a line under its name.
+    /// One `name = value` pair per line.
     Line,
-    /// The table of a page.
+    /// An HTML table.
     Html,
-    /// One INSERT statement a row.
+    /// One INSERT statement per row.
     Insert,
-    /// An Excel workbook with one sheet.
+    /// An Excel workbook with one sheet. Writing it requires the `excel` feature.
     Xlsx,
+}
+
+impl std::str::FromStr for OutputFormat {
+    type Err = Error;
+
+    fn from_str(name: &str) -> Result<Self> {
+        Self::parse(name)
+    }
 }
 
 /// How a file is written; what is `None` is the format's own choice.

@@ -40,7 +40,8 @@ pub(crate) use self::table::{Table, TableOptions, UPRIGHT_LINES_MAX, fit};
 #[cfg(feature = "cluster")]
 pub(crate) use self::value::Values;
 pub(crate) use atomic_file::OutputFile;
-pub(crate) use format::{Compression, FileOptions, OutputFormat, RowWriter};
+pub use format::OutputFormat;
+pub(crate) use format::{Compression, FileOptions, RowWriter};
 pub(crate) use line::text_lines;
 pub(crate) use parquet_concat::{ParquetConcat, StoredRowGroup};
 pub(crate) use parquet_types::has_nanoseconds;

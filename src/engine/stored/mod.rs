@@ -304,8 +304,8 @@ impl Session {
         names
     }
 
-    /// Removes the session's own table or view, which a stored one has replaced.
-    fn drop_own_relation(&self, key: &str) -> Result<()> {
+    /// Removes the session's own table or view, which another one replaces.
+    pub(super) fn drop_own_relation(&self, key: &str) -> Result<()> {
         self.shared.views.lock().remove(key);
         if let Some(name) = self.shared.schema.own_name(key) {
             self.shared.schema.own.deregister_table(&name)?;
