@@ -6,7 +6,8 @@ use std::time::Duration;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 
-use crate::sql::parser::ExplainView;
+use crate::sql::binder::references;
+use crate::sql::parser::{ExplainView, with_stack};
 
 /// One parsed statement.
 #[derive(Debug, Clone)]
@@ -35,6 +36,18 @@ impl Statement {
             parsed_in: Duration::ZERO,
             refresh: None,
         }
+    }
+
+    /// The distinct keys that it looks up in [`crate::Params`], in order of appearance: `day` for
+    /// `$day`, and `1` for `$1` or the first `?`. A variable of the session can also supply one.
+    pub fn parameters(&self) -> Vec<String> {
+        with_stack(|| references::parameters(&self.parsed))
+    }
+
+    /// The distinct unqualified names of the tables and views that it reads, as written but without
+    /// quotes. CTEs, locations and table functions are not included.
+    pub fn table_names(&self) -> Vec<String> {
+        with_stack(|| references::table_names(&self.parsed))
     }
 
     /// Whether it is a SUMMARIZE.

@@ -480,6 +480,14 @@ fn value(expr: &Expr) -> Result<OptionValue> {
             OptionValue::Text(build::text_of(&typed.value.value).ok_or_else(fail)?.to_string())
         }
         Expr::Cast { expr, data_type: SqlType::Timestamp(..) | SqlType::Date, .. } => value(expr)?,
+        // A typed parameter.
+        Expr::Function(call) if call.name.to_string() == "arrow_cast" => {
+            let FunctionArguments::List(list) = &call.args else { return Err(fail()) };
+            let [FunctionArg::Unnamed(FunctionArgExpr::Expr(plain)), _] = &list.args[..] else {
+                return Err(fail());
+            };
+            value(plain)?
+        }
         // Control characters are hard to type: `delim => chr(1)`.
         Expr::Function(call) if call.name.to_string().eq_ignore_ascii_case("chr") => {
             let FunctionArguments::List(list) = &call.args else { return Err(fail()) };

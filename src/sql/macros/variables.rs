@@ -9,6 +9,7 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::Macros;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::sql::binder::references::parameter_key;
 use crate::sql::desugar::has;
 
 const PREFIX: char = '$';
@@ -59,7 +60,7 @@ pub(crate) fn computed_value(statement: &mut Statement) -> Option<&mut Expr> {
                 | Expr::Exists { .. }
                 | Expr::InSubquery { .. }
                 | Expr::Identifier(_)
-        )
+        ) || parameter_key(part).is_some()
     });
     (is_variable(&name.to_string()) && is_computed).then_some(value)
 }

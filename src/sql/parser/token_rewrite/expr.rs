@@ -6,7 +6,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::{LISTED, TokenRewriter, UNPACK};
 
-fn is_question(token: &Token) -> bool {
+pub(super) fn is_question(token: &Token) -> bool {
     matches!(token, Token::Placeholder(text) if text == "?")
 }
 
@@ -14,13 +14,12 @@ impl TokenRewriter<'_> {
     /// Rewrites a parameter, literal, operator or name that the parser would misread.
     pub(super) fn rewrite_token(&mut self, at: usize) -> Option<usize> {
         if self.token(at).is_some_and(is_question) {
-            // The values of `?` are given in their order.
-            self.question_count += 1;
-            self.add(&format!(" ${}", self.question_count));
+            // Numbered by position, because other rewrites reorder and repeat tokens.
+            let ends = &self.semicolons[..self.semicolons.partition_point(|end| *end < at)];
+            let before = |end: usize| self.questions.partition_point(|question| *question < end);
+            let number = before(at) - ends.last().map_or(0, |end| before(*end)) + 1;
+            self.add(&format!(" ${number}"));
             return Some(at + 1);
-        }
-        if self.token(at) == Some(&Token::SemiColon) {
-            self.question_count = 0;
         }
         // The parser takes it for bytes, as X'1F' is.
         if let Some(Token::HexStringLiteral(digits)) = self.token(at)
@@ -109,7 +108,7 @@ impl TokenRewriter<'_> {
         let negated = self.is(at, "not") && self.is(at + 1, "in");
         let list = at + 1 + usize::from(negated);
         let is_value = match self.token(list) {
-            Some(Token::LBracket) => true,
+            Some(Token::LBracket | Token::Placeholder(_)) => true,
             Some(Token::Word(word)) => !word.value.eq_ignore_ascii_case("unnest"),
             _ => false,
         };

@@ -111,6 +111,7 @@ pub(crate) fn rewrite_tokens<'a>(
     let is = |token: &Token, wanted: &str| matches!(token, Token::Word(word) if word.value.eq_ignore_ascii_case(wanted));
     let samples = tokens.windows(2).any(|pair| is(pair[0].0, "using") && is(pair[1].0, "sample"));
     let semicolons = (0..tokens.len()).filter(|at| *tokens[*at].0 == Token::SemiColon).collect();
+    let questions = (0..tokens.len()).filter(|at| expr::is_question(tokens[*at].0)).collect();
     let steps_left = Cell::new(STEPS_MAX + 20 * tokens.len());
     let mut writer = TokenRewriter {
         samples,
@@ -123,7 +124,7 @@ pub(crate) fn rewrite_tokens<'a>(
         changed: false,
         closings,
         depth: 0,
-        question_count: 0,
+        questions,
     };
     writer.write(0, writer.tokens.len());
     (writer.steps_left.get() > 0).then(|| match writer.changed {
@@ -154,8 +155,8 @@ struct TokenRewriter<'a> {
     semicolons: Vec<usize>,
     /// How many more tokens searches may look at.
     steps_left: Cell<usize>,
-    /// How often `?` stood in the statement so far.
-    question_count: usize,
+    /// The positions of the `?` parameters.
+    questions: Vec<usize>,
 }
 
 impl TokenRewriter<'_> {

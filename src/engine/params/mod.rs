@@ -1,0 +1,145 @@
+//! Parameters: values that a statement names as `$day`, `$1` or `?`. They are bound as syntax nodes,
+//! never pasted into the SQL text.
+
+mod convert;
+mod literal;
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+use datafusion::common::ScalarValue;
+use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast::Expr;
+
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::sql::ast::build;
+use crate::sql::ast::visit::{flow, result, visit_expressions_mut};
+use crate::sql::binder::identifiers;
+use crate::sql::binder::references::parameter_key;
+use crate::sql::desugar::double;
+
+/// The value of one parameter.
+#[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
+pub enum Param {
+    /// NULL.
+    Null,
+    /// A boolean.
+    Boolean(bool),
+    /// An integer.
+    Integer(i64),
+    /// A decimal number as a string, which keeps every digit. Binding fails if it is not a number.
+    Number(String),
+    /// A double.
+    Double(f64),
+    /// A string. Like a string literal, it can be compared with a date.
+    Text(String),
+    /// A value of any SQL type, or a NULL of that type.
+    Value(ScalarValue),
+    /// A list. Its items are converted to a common type, as in a list literal.
+    List(Vec<Param>),
+}
+
+/// Parameters by name, without the `$`. Positional parameters have the keys `"1"`, `"2"` and so on.
+pub type Params = BTreeMap<String, Param>;
+
+impl Param {
+    /// Parses a command-line value: a number if it looks like one, a boolean, or else a string.
+    ///
+    /// `007` and `+49` are strings, because as numbers they would lose characters.
+    pub fn parse(text: &str) -> Self {
+        use crate::formats::text::parse::{number_shape, parse_integer};
+        if let Some(number) = parse_integer(text.as_bytes(), true) {
+            return Param::Integer(number);
+        }
+        match (number_shape(text.as_bytes(), b'.'), text) {
+            (Some(shape), _) if !shape.special => Param::Number(text.to_string()),
+            (_, "true") => Param::Boolean(true),
+            (_, "false") => Param::Boolean(false),
+            _ => Param::Text(text.to_string()),
+        }
+    }
+
+    /// Makes [`Params`] from the values of positional parameters, in order.
+    pub fn positional<T: Into<Param>>(values: impl IntoIterator<Item = T>) -> Params {
+        let numbered = values.into_iter().enumerate();
+        numbered.map(|(idx, value)| ((idx + 1).to_string(), value.into())).collect()
+    }
+
+    /// The expression for the value, or the reason why it is invalid.
+    fn to_expr(&self) -> std::result::Result<Expr, String> {
+        // The string becomes a token of the statement, so anything but a number could inject SQL.
+        let number = |text: &str| {
+            build::signed_number(text)
+                .ok_or_else(|| format!("Param::Number must hold a number, got {text:?}"))
+        };
+        Ok(match self {
+            Param::Null => build::null(),
+            Param::Boolean(value) => build::boolean(*value),
+            Param::Text(text) => build::text(text),
+            Param::Integer(value) => number(&value.to_string())?,
+            Param::Number(text) => number(text)?,
+            Param::Double(value) => double(&value.to_string()),
+            Param::Value(value) => literal::typed_literal(value)?,
+            Param::List(items) => {
+                let items = items.iter().map(Param::to_expr);
+                build::array(items.collect::<std::result::Result<Vec<_>, _>>()?)
+            }
+        })
+    }
+}
+
+/// Makes [`Params`]: `params! { "day" => "2024-01-01", "limit" => 10 }`.
+#[macro_export]
+macro_rules! params {
+    ($($name:expr => $value:expr),* $(,)?) => {
+        $crate::Params::from([$(($name.to_string(), $crate::Param::from($value))),*])
+    };
+}
+
+/// Makes [`Params`] for `?` or `$1`, `$2` and so on: `positional_params!["2024-01-01", 10]`.
+#[macro_export]
+macro_rules! positional_params {
+    ($($value:expr),* $(,)?) => {
+        $crate::Param::positional::<$crate::Param>([$($crate::Param::from($value)),*])
+    };
+}
+
+/// Replaces each parameter by its value. `variable` supplies those that `params` lacks.
+///
+/// # Errors
+/// When the statement names a parameter that has no value, or an invalid one.
+pub(super) fn bind(
+    statement: &mut Statement,
+    params: &Params,
+    variable: impl Fn(&str) -> Option<Expr>,
+) -> Result<()> {
+    let Some(statement) = identifiers::sql_of_mut(statement) else { return Ok(()) };
+    result(visit_expressions_mut(statement, |expr| {
+        let Some(key) = parameter_key(expr) else { return ControlFlow::Continue(()) };
+        *expr = flow(match params.get(key) {
+            Some(param) => param.to_expr().map_err(|reason| invalid(expr, param, &reason)),
+            None => variable(key).ok_or_else(|| undefined(expr, key)),
+        })?;
+        ControlFlow::Continue(())
+    }))
+}
+
+fn invalid(placeholder: &Expr, param: &Param, reason: &str) -> Error {
+    let error = Error::sql(format!("invalid value for parameter {placeholder}: {reason}"))
+        .with_code(ErrorCode::InvalidParameterValue);
+    match param {
+        Param::Number(_) => error.hint("pass a string as Param::Text"),
+        _ => error,
+    }
+}
+
+fn undefined(placeholder: &Expr, key: &str) -> Error {
+    let hint = match key.parse::<usize>() {
+        Ok(_) => format!("pass a value for each positional parameter, or use swath -P {key}=VALUE"),
+        Err(_) => format!("use SET VARIABLE {key} = ..., or swath -P {key}=VALUE"),
+    };
+    Error::sql(format!("no value for parameter {placeholder}"))
+        .with_code(ErrorCode::UndefinedParameter)
+        .hint(hint)
+}
