@@ -1,1 +1,25 @@
-//! The native module of the `swath` Python package.
+//! The native module of the `swath` Python package. It runs statements and moves Arrow data; the
+//! interface that users see is written in Python, in `python/swath`.
+
+mod convert;
+mod error;
+mod frame;
+mod params;
+mod process;
+mod session;
+mod table;
+mod values;
+mod wait;
+
+use pyo3::prelude::*;
+
+#[pymodule]
+fn _swath(module: &Bound<'_, PyModule>) -> PyResult<()> {
+    module.add("__version__", env!("CARGO_PKG_VERSION"))?;
+    module.add_class::<session::Handle>()?;
+    module.add_class::<session::Session>()?;
+    module.add_class::<session::Statement>()?;
+    module.add_class::<session::Stream>()?;
+    module.add_class::<table::Table>()?;
+    Ok(())
+}

@@ -1,0 +1,86 @@
+//! Python values as parameters and arrays, in the encoding that `swath._params` produces.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, ListArray, StructArray, new_empty_array};
+use datafusion::arrow::buffer::OffsetBuffer;
+use datafusion::arrow::datatypes::{DataType, Field};
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::type_coercion::binary::type_union_resolution;
+use pyo3::prelude::*;
+use pyo3::types::{PyBool, PyBytes, PyDict, PyFloat, PyInt, PyList, PyString};
+use swath::{Error, Param};
+
+use crate::error::{data_error, exception};
+
+pub(crate) fn to_param(value: &Bound<'_, PyAny>) -> PyResult<Param> {
+    // Plain values are bound as literals, which adapt to the type that the statement needs.
+    Ok(match to_scalar(value)? {
+        ScalarValue::Null => Param::Null,
+        ScalarValue::Int64(Some(number)) => Param::Integer(number),
+        ScalarValue::Utf8(Some(text)) => Param::Text(text),
+        scalar => Param::from(scalar),
+    })
+}
+
+/// An array of the common type of the values in a list.
+pub(crate) fn to_array(values: &Bound<'_, PyList>) -> PyResult<ArrayRef> {
+    let scalars = values.iter().map(|value| to_scalar(&value)).collect::<PyResult<Vec<_>>>()?;
+    let mut types: Vec<DataType> = Vec::new();
+    for data_type in scalars.iter().map(ScalarValue::data_type) {
+        if !data_type.is_null() && !types.contains(&data_type) {
+            types.push(data_type);
+        }
+    }
+    let common = match types.as_slice() {
+        [] if scalars.is_empty() => return Ok(new_empty_array(&DataType::Null)),
+        [] => DataType::Null,
+        [only] => only.clone(),
+        _ => type_union_resolution(&types)
+            .ok_or_else(|| exception(Error::data("the values of a list have no common type")))?,
+    };
+    let scalars: Result<Vec<_>, _> = scalars.iter().map(|scalar| scalar.cast_to(&common)).collect();
+    scalars.and_then(ScalarValue::iter_to_array).map_err(data_error)
+}
+
+fn to_scalar(value: &Bound<'_, PyAny>) -> PyResult<ScalarValue> {
+    Ok(if value.is_none() {
+        ScalarValue::Null
+    } else if value.is_instance_of::<PyBool>() {
+        ScalarValue::Boolean(Some(value.extract()?))
+    } else if value.is_instance_of::<PyInt>() {
+        ScalarValue::Int64(Some(value.extract()?))
+    } else if value.is_instance_of::<PyFloat>() {
+        ScalarValue::Float64(Some(value.extract()?))
+    } else if value.is_instance_of::<PyString>() {
+        ScalarValue::Utf8(Some(value.extract()?))
+    } else if let Ok(bytes) = value.cast::<PyBytes>() {
+        ScalarValue::Binary(Some(bytes.as_bytes().to_vec()))
+    } else if let Ok(list) = value.cast::<PyList>() {
+        let items = to_array(list)?;
+        let field = Arc::new(Field::new_list_field(items.data_type().clone(), true));
+        let offsets = OffsetBuffer::from_lengths([items.len()]);
+        let list = ListArray::try_new(field, offsets, items, None).map_err(data_error)?;
+        ScalarValue::List(Arc::new(list))
+    } else if let Ok(dict) = value.cast::<PyDict>() {
+        to_struct(dict)?
+    } else if let Ok((months, days, nanoseconds)) = value.extract::<(i32, i32, i64)>() {
+        ScalarValue::new_interval_mdn(months, days, nanoseconds)
+    } else {
+        // A pair of a value and the name of the Arrow type to cast it to.
+        let data_type =
+            value.get_item(1)?.extract::<String>()?.parse::<DataType>().map_err(data_error)?;
+        to_scalar(&value.get_item(0)?)?.cast_to(&data_type).map_err(data_error)?
+    })
+}
+
+fn to_struct(dict: &Bound<'_, PyDict>) -> PyResult<ScalarValue> {
+    let (mut fields, mut columns) = (Vec::new(), Vec::new());
+    for (name, value) in dict.iter() {
+        let column = to_scalar(&value)?.to_array().map_err(data_error)?;
+        fields.push(Field::new(name.extract::<String>()?, column.data_type().clone(), true));
+        columns.push(column);
+    }
+    let array = StructArray::try_new(fields.into(), columns, None).map_err(data_error)?;
+    Ok(ScalarValue::Struct(Arc::new(array)))
+}

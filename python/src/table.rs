@@ -1,0 +1,194 @@
+//! Record batches in memory, and their exchange through the Arrow PyCapsule interface.
+
+use std::ffi::CStr;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, RecordBatch, RecordBatchIterator, RecordBatchReader};
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::arrow::error::ArrowError;
+use datafusion::arrow::ffi_stream::{ArrowArrayStreamReader, FFI_ArrowArrayStream};
+use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
+use pyo3::exceptions::PyIndexError;
+use pyo3::prelude::*;
+use pyo3::types::{PyCapsule, PyDict, PyList};
+
+use crate::convert::{Conversions, convert};
+use crate::error::data_error;
+use crate::params::to_array;
+use crate::values::to_values;
+
+const STREAM_CAPSULE: &CStr = c"arrow_array_stream";
+
+/// Immutable record batches that share a schema.
+#[pyclass(frozen, module = "swath._swath")]
+pub(crate) struct Table {
+    pub(crate) schema: SchemaRef,
+    pub(crate) batches: Vec<RecordBatch>,
+}
+
+#[pymethods]
+impl Table {
+    /// Reads all batches of an object that has `__arrow_c_stream__`.
+    #[staticmethod]
+    fn from_arrow(source: &Bound<'_, PyAny>) -> PyResult<Self> {
+        let capsule = source.call_method0("__arrow_c_stream__")?;
+        let pointer = capsule.cast::<PyCapsule>()?.pointer_checked(Some(STREAM_CAPSULE))?;
+        // SAFETY: by the PyCapsule interface, a capsule of this name holds an `ArrowArrayStream`.
+        // `from_raw` moves it out and leaves a released stream for the capsule's destructor.
+        let stream = unsafe { FFI_ArrowArrayStream::from_raw(pointer.as_ptr().cast()) };
+        let read = || -> Result<Table, ArrowError> {
+            let reader = ArrowArrayStreamReader::try_new(stream)?;
+            let schema = reader.schema();
+            Ok(Table { schema, batches: reader.collect::<Result<_, _>>()? })
+        };
+        source.py().detach(read).map_err(data_error)
+    }
+
+    /// Builds a table from lists of encoded values, by column name.
+    #[staticmethod]
+    fn from_lists(columns: &Bound<'_, PyDict>) -> PyResult<Self> {
+        let mut arrays = Vec::new();
+        for (name, values) in columns.iter() {
+            arrays.push((name.extract::<String>()?, to_array(values.cast::<PyList>()?)?, true));
+        }
+        let batch = RecordBatch::try_from_iter_with_nullable(arrays).map_err(data_error)?;
+        Ok(Table { schema: batch.schema(), batches: vec![batch] })
+    }
+
+    fn __len__(&self) -> usize {
+        self.batches.iter().map(RecordBatch::num_rows).sum()
+    }
+
+    /// The name and the Arrow type of each column.
+    fn fields(&self) -> Vec<(String, String)> {
+        let fields = self.schema.fields().iter();
+        fields.map(|field| (field.name().clone(), field.data_type().to_string())).collect()
+    }
+
+    /// This table followed by others of the same schema.
+    fn concat(&self, others: &Bound<'_, PyList>) -> PyResult<Self> {
+        let mut batches = self.batches.clone();
+        for other in others.iter() {
+            batches.extend_from_slice(&other.cast::<Table>()?.get().batches);
+        }
+        Ok(Table { schema: Arc::clone(&self.schema), batches })
+    }
+
+    /// Up to `length` rows, starting at `offset`.
+    fn slice(&self, offset: usize, length: usize) -> Self {
+        let (mut to_skip, mut to_take, mut batches) = (offset, length, Vec::new());
+        for batch in &self.batches {
+            let skipped = to_skip.min(batch.num_rows());
+            let taken = to_take.min(batch.num_rows() - skipped);
+            if taken > 0 {
+                batches.push(batch.slice(skipped, taken));
+            }
+            (to_skip, to_take) = (to_skip - skipped, to_take - taken);
+        }
+        Table { schema: Arc::clone(&self.schema), batches }
+    }
+
+    /// The columns at these indexes.
+    fn select(&self, indexes: Vec<usize>) -> PyResult<Self> {
+        let schema = Arc::new(self.schema.project(&indexes).map_err(data_error)?);
+        let batches = self.batches.iter().map(|batch| batch.project(&indexes));
+        Ok(Table { schema, batches: batches.collect::<Result<_, _>>().map_err(data_error)? })
+    }
+
+    /// The values of a column as Python objects.
+    fn values<'py>(
+        &self,
+        index: usize,
+        decode: &Bound<'py, PyAny>,
+    ) -> PyResult<Vec<Bound<'py, PyAny>>> {
+        let mut values = Vec::new();
+        for array in self.column(index)? {
+            values.extend(to_values(array, decode)?);
+            decode.py().check_signals()?;
+        }
+        Ok(values)
+    }
+
+    /// The values of a column as text for display.
+    fn strings(&self, index: usize) -> PyResult<Vec<String>> {
+        let options = FormatOptions::new()
+            .with_null("NULL")
+            .with_timestamp_format(Some("%Y-%m-%d %H:%M:%S%.f"))
+            .with_timestamp_tz_format(Some("%Y-%m-%d %H:%M:%S%.f%:z"));
+        let mut strings = Vec::new();
+        for array in self.column(index)? {
+            let formatter =
+                ArrayFormatter::try_new(array.as_ref(), &options).map_err(data_error)?;
+            for row in 0..array.len() {
+                strings.push(formatter.value(row).try_to_string().map_err(data_error)?);
+            }
+        }
+        Ok(strings)
+    }
+
+    /// Converts the chosen kinds of columns to types that data frames support.
+    #[pyo3(signature = (*, strings = false, decimals = false, intervals = false))]
+    fn convert(
+        &self,
+        py: Python<'_>,
+        strings: bool,
+        decimals: bool,
+        intervals: bool,
+    ) -> PyResult<Self> {
+        let conversions = Conversions { strings, decimals, intervals };
+        py.detach(|| convert(self, conversions)).map_err(data_error)
+    }
+
+    /// A stream of this schema that takes its tables from an iterator as they are needed.
+    fn export_lazily<'py>(&self, tables: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyCapsule>> {
+        let iterator = tables.try_iter()?.into_any().unbind();
+        let tables_read = std::iter::from_fn(move || next_batches(&iterator).transpose());
+        let batches = tables_read.flat_map(|read| match read {
+            Ok(batches) => batches.into_iter().map(Ok).collect(),
+            Err(error) => vec![Err(error)],
+        });
+        export(tables.py(), &self.schema, batches)
+    }
+
+    #[pyo3(signature = (requested_schema = None))]
+    fn __arrow_c_stream__<'py>(
+        &self,
+        py: Python<'py>,
+        requested_schema: Option<&Bound<'py, PyAny>>,
+    ) -> PyResult<Bound<'py, PyCapsule>> {
+        // The interface lets a producer ignore the request; the consumer then casts.
+        let _ = requested_schema;
+        export(py, &self.schema, self.batches.clone().into_iter().map(Ok))
+    }
+}
+
+impl Table {
+    fn column(&self, index: usize) -> PyResult<Vec<&ArrayRef>> {
+        if index >= self.schema.fields().len() {
+            return Err(PyIndexError::new_err("column index out of range"));
+        }
+        Ok(self.batches.iter().map(|batch| batch.column(index)).collect())
+    }
+}
+
+fn export<'py>(
+    py: Python<'py>,
+    schema: &SchemaRef,
+    batches: impl Iterator<Item = Result<RecordBatch, ArrowError>> + Send + 'static,
+) -> PyResult<Bound<'py, PyCapsule>> {
+    let reader = RecordBatchIterator::new(batches, Arc::clone(schema));
+    PyCapsule::new_with_value(py, FFI_ArrowArrayStream::new(Box::new(reader)), STREAM_CAPSULE)
+}
+
+/// The batches of the next table of a Python iterator. Consumers call this from any thread.
+fn next_batches(iterator: &Py<PyAny>) -> Result<Option<Vec<RecordBatch>>, ArrowError> {
+    let next = |py: Python<'_>| -> PyResult<Option<Vec<RecordBatch>>> {
+        let Some(table) = iterator.bind(py).try_iter()?.next() else { return Ok(None) };
+        let table = table?;
+        Ok(Some(table.cast::<Table>()?.get().batches.clone()))
+    };
+    Python::try_attach(|py| next(py).map_err(|error| error.to_string()))
+        .unwrap_or_else(|| Err("Python is shutting down".to_string()))
+        // The message becomes a C string.
+        .map_err(|message| ArrowError::ExternalError(message.replace('\0', "\\0").into()))
+}

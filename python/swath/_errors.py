@@ -1,0 +1,151 @@
+"""The exceptions of DB-API 2.0, and notes as warnings."""
+
+from __future__ import annotations
+
+import builtins
+import sys
+import warnings
+from collections.abc import Sequence
+from types import FrameType
+
+from ._text import printable
+
+
+class Warning(builtins.UserWarning):
+    """The base class of the warnings of this package."""
+
+    __module__ = "swath"
+
+
+class Note(Warning):
+    """Something was inferred, skipped or converted. `kind` is a stable name, such as "widened"."""
+
+    __module__ = "swath"
+
+    def __init__(self, message: str, kind: str = "") -> None:
+        super().__init__(message)
+        self.kind = kind
+
+    def __str__(self) -> str:
+        return printable(self.args[0])
+
+
+class Error(Exception):
+    """The base class of the errors of this package.
+
+    `code` and `sqlstate` are stable; messages are not. `line` and `column` count from 1, in the
+    file `path` if there is one, and otherwise in the SQL text `sql`.
+    """
+
+    __module__ = "swath"
+
+    code: str | None = None
+    sqlstate: str | None = None
+    path: str | None = None
+    sql: str | None = None
+    line: int | None = None
+    column: int | None = None
+
+    def __init__(self, message: str, hints: Sequence[str] = ()) -> None:
+        super().__init__(message)
+        self.message = message
+        self.hints = list(hints)
+
+    def __str__(self) -> str:
+        lines = [*self.message.split("\n"), *self._position(), *(f"hint: {hint}" for hint in self.hints)]
+        return "\n".join(map(printable, lines))
+
+    def _position(self) -> list[str]:
+        parts = [str(part) for part in (self.line, self.column) if part is not None]
+        if self.path is None and not parts:
+            return []
+        lines = ["  --> " + ":".join([self.path or "statement", *parts])]
+        source = (self.sql or "").split("\n")
+        if self.path is None and self.line and self.column and self.sql and self.line <= len(source):
+            text = source[self.line - 1].replace("\t", " ").rstrip()
+            start = max(0, self.column - 60)
+            indent = len(printable(text[start : self.column - 1]))
+            lines += ["    " + text[start : start + 120], "    " + " " * indent + "^"]
+        return lines
+
+
+class InterfaceError(Error):
+    """A closed connection, cursor or result was used."""
+
+    __module__ = "swath"
+
+
+class DatabaseError(Error):
+    """The base class of the errors of statements."""
+
+    __module__ = "swath"
+
+
+class DataError(DatabaseError):
+    """A file or a value is invalid or out of range."""
+
+    __module__ = "swath"
+
+
+class OperationalError(DatabaseError):
+    """A file or server is unavailable, a limit was reached, or the statement was canceled."""
+
+    __module__ = "swath"
+
+
+class IntegrityError(DatabaseError):
+    """A constraint was violated."""
+
+    __module__ = "swath"
+
+
+class InternalError(DatabaseError):
+    """A bug in swath."""
+
+    __module__ = "swath"
+
+
+class ProgrammingError(DatabaseError):
+    """The statement or its parameters are invalid."""
+
+    __module__ = "swath"
+
+
+class NotSupportedError(DatabaseError):
+    """swath does not have the requested feature."""
+
+    __module__ = "swath"
+
+
+# By SQLSTATE, or else by its class, which is the first two characters.
+_EXCEPTIONS: dict[str, type[DatabaseError]] = {
+    "0A": NotSupportedError,
+    "21": DataError,
+    "22": DataError,
+    "22023": ProgrammingError,
+    "23": IntegrityError,
+    "42": ProgrammingError,
+    "XX": InternalError,
+}
+
+
+def from_engine(
+    message: str, code: str, sqlstate: str, hints: list[str], path: str | None, line: int | None, column: int | None
+) -> Error:
+    """Builds the exception for an error of the engine. The native module calls this."""
+    error = (_EXCEPTIONS.get(sqlstate) or _EXCEPTIONS.get(sqlstate[:2], OperationalError))(message, hints)
+    error.code, error.sqlstate, error.path, error.line, error.column = code, sqlstate, path, line, column
+    return error
+
+
+def caller() -> tuple[FrameType, int]:
+    """The nearest frame outside this package, and how many frames it is above the calling one."""
+    frame, depth = sys._getframe(1), 0
+    while frame.f_back and frame.f_globals.get("__package__") == __package__:
+        frame, depth = frame.f_back, depth + 1
+    return frame, depth
+
+
+def warn(note: Note) -> None:
+    """Issues a note as a warning that points at the user's code."""
+    warnings.warn(note, stacklevel=caller()[1] + 1)

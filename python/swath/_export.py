@@ -1,0 +1,96 @@
+"""Results as pyarrow, pandas and Polars objects. Each library is imported when it is first used."""
+
+from __future__ import annotations
+
+import importlib
+from typing import Any
+
+from . import _values
+from ._errors import DataError
+from ._swath import Table
+from ._types import sql_type
+
+_INTEGERS = ("Int8", "Int16", "Int32", "Int64", "UInt8", "UInt16", "UInt32", "UInt64")
+# pandas holds these as Python objects, so they get the same values as in `fetchall`.
+_OBJECT_TYPES = ("LIST", "STRUCT", "MAP", "TIME", "BLOB", "NULL")
+
+
+def require(package: str, method: str) -> Any:
+    """Imports an optional dependency."""
+    try:
+        return importlib.import_module(package)
+    except ModuleNotFoundError as error:
+        if error.name != package:
+            raise
+        raise ModuleNotFoundError(f"{method} needs {package}: pip install {package}", name=package) from None
+
+
+def to_arrow(table: Table) -> Any:
+    pyarrow = require("pyarrow", ".arrow()")
+    return pyarrow.RecordBatchReader.from_stream(table).read_all()
+
+
+def to_polars(table: Table) -> Any:
+    polars = require("polars", ".pl()")
+    table = table.convert(intervals=True)
+    for name, arrow_type in table.fields():
+        if arrow_type.startswith("Interval"):
+            message = f"Polars cannot hold the intervals in `{name}`, which have months or nanoseconds"
+            raise DataError(message, ["cast the column to VARCHAR"])
+    return polars.DataFrame(table)
+
+
+def to_pandas(table: Table) -> Any:
+    pandas = require("pandas", ".df()")
+    table = table.convert(strings=True, decimals=True, intervals=True)
+    try:
+        import pyarrow
+    except ImportError:
+        convert = _series_by_value
+    else:
+        convert = _series_from_arrow
+        del pyarrow
+    fields = table.fields()
+    columns = {}
+    for index, (_, arrow_type) in enumerate(fields):
+        if sql_type(arrow_type) in _OBJECT_TYPES or arrow_type.startswith(("Interval", "Decimal")):
+            columns[index] = pandas.Series(_values.column(table, index), dtype=object)
+        else:
+            columns[index] = convert(pandas, table.select([index]), arrow_type)
+    frame = pandas.DataFrame(columns, index=pandas.RangeIndex(len(table)), copy=False)
+    frame.columns = [name for name, _ in fields]
+    return frame
+
+
+def _nullable_dtype(arrow_type: str) -> str | None:
+    """The pandas type for integers or booleans with NULLs, which would otherwise become floats."""
+    return arrow_type if arrow_type in _INTEGERS else "boolean" if arrow_type == "Boolean" else None
+
+
+def _series_from_arrow(pandas: Any, table: Table, arrow_type: str) -> Any:
+    import pyarrow
+
+    column = to_arrow(table).column(0)
+    if column.null_count and (dtype := _nullable_dtype(arrow_type)):
+        return pandas.Series(pandas.api.types.pandas_dtype(dtype).__from_arrow__(column), copy=False)
+    if arrow_type == "Date32":
+        column = column.cast(pyarrow.timestamp("ms"))
+    if column.num_chunks == 1:
+        # A single chunk would be shared instead of copied, and the frame would be read-only.
+        column = pyarrow.chunked_array([column.chunk(0), column.chunk(0).slice(0, 0)])
+    return column.to_pandas()
+
+
+def _series_by_value(pandas: Any, table: Table, arrow_type: str) -> Any:
+    """Converts a column without pyarrow, which is much slower."""
+    if arrow_type.startswith("Timestamp(ns"):
+        # Python's datetime has no nanoseconds.
+        raw = table.values(0, lambda raw, *_: raw)
+        series = pandas.Series(pandas.to_datetime(pandas.array(raw, dtype="Int64"), unit="ns"))
+        zone = arrow_type.partition('"')[2][:-2]
+        return series.dt.tz_localize("UTC").dt.tz_convert(zone) if zone else series
+    values = _values.column(table, 0)
+    if dtype := _nullable_dtype(arrow_type):
+        return pandas.Series(values, dtype=dtype if None in values else arrow_type.lower().removesuffix("ean"))
+    dtypes = {"Date32": "datetime64[ms]", "Float32": "float32", "Float64": "float64"}
+    return pandas.Series(values, dtype=dtypes.get(arrow_type))

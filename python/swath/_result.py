@@ -1,0 +1,168 @@
+"""The result of a statement, in the form that the user asks for."""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from . import _display, _export, _values
+from ._errors import InterfaceError, Note, ProgrammingError
+from ._execution import Execution
+from ._swath import Table
+from ._types import sql_type
+from ._values import Row
+
+if TYPE_CHECKING:
+    import pandas
+    import polars
+    import pyarrow
+
+BATCH_ROWS = 65_536
+# Streaming keeps this many rows, so that a small result can be read again.
+KEPT_ROWS_MAX = 100_000
+
+
+class Result:
+    """The result of a statement, which ran once and is never run again.
+
+    `df`, `pl`, `arrow` and `fetchall` keep all rows in memory and can be called repeatedly.
+    Iteration, `batches` and `__arrow_c_stream__` run in bounded memory, so they use up a result of
+    more than 100,000 rows.
+    """
+
+    __module__ = "swath"
+
+    def __init__(self, execution: Execution | None, table: Table) -> None:
+        self._execution = execution
+        self._kind = execution.kind if execution else "rows"
+        # The first rows, or all of them once the statement has ended.
+        self._table = table
+        self._is_streamed = False
+        self._position = 0
+        self._lock = threading.RLock()
+
+    @property
+    def columns(self) -> list[str]:
+        """The column names."""
+        return [name for name, _ in self._table.fields()]
+
+    @property
+    def types(self) -> list[str]:
+        """The SQL types of the columns."""
+        return [sql_type(arrow_type) for _, arrow_type in self._table.fields()]
+
+    @property
+    def notes(self) -> list[Note]:
+        """What was inferred, skipped or converted. Notes are known once all rows were read."""
+        return list(self._execution.notes) if self._execution else []
+
+    def df(self) -> pandas.DataFrame:
+        """All rows as a pandas DataFrame."""
+        return _export.to_pandas(self._read_all())
+
+    def pl(self) -> polars.DataFrame:
+        """All rows as a Polars DataFrame."""
+        return _export.to_polars(self._read_all())
+
+    def arrow(self) -> pyarrow.Table:
+        """All rows as a pyarrow Table."""
+        return _export.to_arrow(self._read_all())
+
+    def fetchall(self) -> list[Row]:
+        """All rows as tuples of Python values."""
+        return _values.rows(self._read_all())
+
+    def fetchone(self) -> Row | None:
+        """The next row, or None after the last. Use iteration or a cursor for many rows."""
+        with self._lock:
+            rows = _values.rows(self._read_first(self._position + 1).slice(self._position, 1))
+            self._position += len(rows)
+        return rows[0] if rows else None
+
+    def batches(self, rows: int = BATCH_ROWS) -> Iterator[Result]:
+        """Yields results of `rows` rows each, except for the last, in bounded memory."""
+        if rows < 1:
+            raise ProgrammingError(f"a batch must have at least one row, not {rows}")
+        return (Result(None, table) for table in self._stream(rows))
+
+    def close(self) -> None:
+        """Cancels the statement if it is still running."""
+        if self._execution:
+            self._execution.close()
+
+    def __iter__(self) -> Iterator[Row]:
+        return (row for table in self._stream(8192) for row in _values.rows(table))
+
+    def __arrow_c_stream__(self, requested_schema: object = None) -> object:
+        """Exports the rows through the Arrow PyCapsule interface."""
+        self._check_readable()
+        return self._table.export_lazily(self._stream(BATCH_ROWS))
+
+    def __enter__(self) -> Result:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __repr__(self) -> str:
+        if self._is_streamed or self._kind == "done":
+            return f"<swath.Result: {'streamed' if self._is_streamed else 'no rows'}>"
+        if self._kind == "text":
+            return "\n".join(self._read_all().strings(0))
+        return _display.as_text(*self._preview())
+
+    def _repr_html_(self) -> str | None:
+        return _display.as_html(*self._preview()) if self._kind == "rows" and not self._is_streamed else None
+
+    def _preview(self) -> tuple[Table, str]:
+        table = self._read_first(10_001)
+        count = len(table)
+        footer = "1 row" if count == 1 else f"{count:,} rows"
+        if self._execution and not self._execution.is_finished:
+            footer = "more than 10,000 rows"
+        if count > _display.ROWS_SHOWN:
+            footer += f" ({_display.ROWS_SHOWN} shown)"
+        return table.slice(0, _display.ROWS_SHOWN), footer
+
+    def _check_readable(self) -> None:
+        if self._is_streamed:
+            raise InterfaceError(
+                "the result was streamed and cannot be read again",
+                ["run the statement again, or call .arrow() first to keep the rows in memory"],
+            )
+
+    def _read_all(self) -> Table:
+        return self._read_first(sys.maxsize)
+
+    def _read_first(self, count: int) -> Table:
+        """The rows that are kept, which are at least `count` unless the result has fewer."""
+        with self._lock:
+            self._check_readable()
+            if self._execution and len(self._table) < count:
+                self._table = self._table.concat([self._execution.read(count - len(self._table))])
+                self._execution.warn()
+            return self._table
+
+    def _stream(self, rows: int) -> Iterator[Table]:
+        """Yields all rows, in tables of `rows` rows."""
+        execution, offset = self._execution, 0
+        # Rows are kept until there are too many; only then does this reader take over the stream.
+        while True:
+            with self._lock:
+                pending = self._read_first(offset + rows)
+                if execution and not execution.is_finished and len(pending) > KEPT_ROWS_MAX:
+                    self._is_streamed, self._table = True, execution.header
+                    break
+            if offset >= len(pending):
+                return
+            yield pending.slice(offset, rows)
+            offset += rows
+        pending = pending.slice(offset, sys.maxsize)
+        while len(pending):
+            yield pending.slice(0, rows)
+            pending = pending.slice(rows, sys.maxsize)
+            if len(pending) < rows:
+                pending = pending.concat([execution.read(rows - len(pending))])
+                execution.warn()
