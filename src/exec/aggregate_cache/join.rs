@@ -37,6 +37,11 @@ pub(super) fn reads_files(plan: &Arc<dyn ExecutionPlan>) -> bool {
     plan.exists(|node| Ok(as_file_scan(node).is_some())).unwrap_or(true)
 }
 
+pub(super) fn memory_row_count(scan: &DataSourceExec) -> Option<usize> {
+    let source = scan.data_source().downcast_ref::<MemorySourceConfig>()?;
+    Some(source.partitions().iter().flatten().map(|batch| batch.num_rows()).sum())
+}
+
 /// A 128-bit hash of the rows of a scan in memory; `None` for any other scan.
 pub(crate) fn hash_memory_scan(scan: &DataSourceExec, is_ordered: bool) -> Option<String> {
     let source = scan.data_source().downcast_ref::<MemorySourceConfig>()?;

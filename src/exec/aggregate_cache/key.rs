@@ -28,7 +28,8 @@ use datafusion::physical_plan::projection::ProjectionExec;
 
 use super::is_exchange;
 use super::join::{
-    SMALL_INPUT_LEN_MAX_BYTES, as_file_scan, hash_memory_scan, is_row_by_row, reads_files,
+    SMALL_INPUT_LEN_MAX_BYTES, as_file_scan, hash_memory_scan, is_row_by_row, memory_row_count,
+    reads_files,
 };
 use crate::common::units::format_bytes;
 use crate::exec::expr::adaptive_filter::strip_adaptive_filters;
@@ -214,6 +215,8 @@ fn fragment_of(aggregate: &AggregateExec) -> Result<(Expressions, &FileScanConfi
     Ok((expressions, config))
 }
 
+/// A cached join tests all pairs of rows with equal keys. Beyond this, a range join is faster.
+const FILTERED_JOIN_ROWS_MAX: usize = 1000;
 const LIMITED: &str = "it has a LIMIT below its aggregate";
 
 /// Adds the operators from `node` down to a scan to `expressions`, and returns that scan.
@@ -286,8 +289,11 @@ fn follow_join<'a>(
     let kind = (join.join_type(), join.null_equality(), join.null_aware, is_left_scanned);
     let columns = (&join.projection, join.filter().map(|filter| filter.column_indices()));
     expressions.always += &format!("\njoin {kind:?} {:?} {columns:?}", all_spelled(exprs));
-    let rows =
-        follow(fixed, expressions)?.downcast_ref().and_then(|scan| hash_memory_scan(scan, false));
+    let scan = follow(fixed, expressions)?.downcast_ref();
+    if join.filter().is_some() && scan.and_then(memory_row_count) > Some(FILTERED_JOIN_ROWS_MAX) {
+        return Err("it joins a long table on more than equal keys".into());
+    }
+    let rows = scan.and_then(|scan| hash_memory_scan(scan, false));
     expressions.fix_conjuncts(|_| true);
     let rows = rows.ok_or("it joins a table whose rows cannot be compared")?;
     expressions.always += &format!("\n{:?} {rows}", fixed.schema());
