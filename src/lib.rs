@@ -24,6 +24,9 @@ pub mod cluster;
 
 #[cfg(feature = "shell")]
 #[doc(hidden)]
+pub mod allocator;
+#[cfg(feature = "shell")]
+#[doc(hidden)]
 #[forbid(unsafe_code)]
 pub mod cli;
 mod common;

@@ -1,101 +1,12 @@
-//! The `swath` binary: allocator setup (mimalloc). Everything else is in the library.
+//! The `swath` binary. Everything but the choice of allocator is in the library.
 
-use std::alloc::{GlobalAlloc, Layout};
-use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicIsize};
-
-use mimalloc::MiMalloc;
-use swath::parts::granted;
+use swath::allocator::{self, Allocator};
 
 #[global_allocator]
 static ALLOCATOR: Allocator = Allocator;
 
-/// What one statement frees the next one needs again, and the kernel would clear each page anew: statements of many
-/// groups take two thirds of the time that they took with the allocator's own second.
-const KEPT_MS: std::ffi::c_long = 10_000;
-
-/// Huge pages speed up large hash tables and buffers, but the first use of each clears 2 MB. So they
-/// are enabled only once this much is allocated in blocks of at least `COUNTED_BLOCK_BYTES`.
-const HUGE_PAGES_FROM_BYTES: isize = 40 << 20;
-const COUNTED_BLOCK_BYTES: usize = 16 << 10;
-
-static AWAITS_HUGE_PAGES: AtomicBool = AtomicBool::new(false);
-static COUNTED_BYTES: AtomicIsize = AtomicIsize::new(0);
-
 fn main() -> std::process::ExitCode {
-    keep_free_memory(KEPT_MS);
-    allow_huge_pages(false);
-    AWAITS_HUGE_PAGES.store(true, Relaxed);
-    swath::cli::main(minimize_retained_memory)
-}
-
-/// What is kept counts against a limit, and so does all of a huge page of which little is used.
-fn minimize_retained_memory() {
-    keep_free_memory(0);
-    AWAITS_HUGE_PAGES.store(false, Relaxed);
-    allow_huge_pages(false);
-}
-
-#[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
-fn allow_huge_pages(is_allowed: bool) {
-    #[cfg(target_os = "linux")]
-    #[expect(unsafe_code, reason = "a system call")]
-    // SAFETY: sets a flag of the process; all arguments are numbers.
-    unsafe {
-        libc::prctl(libc::PR_SET_THP_DISABLE, usize::from(!is_allowed), 0_usize, 0_usize, 0_usize);
-    }
-}
-
-/// Counts a change in the size of a block, until huge pages are enabled.
-#[inline]
-fn count_block(old_bytes: usize, new_bytes: usize) {
-    if old_bytes.max(new_bytes) >= COUNTED_BLOCK_BYTES && AWAITS_HUGE_PAGES.load(Relaxed) {
-        let change = new_bytes.wrapping_sub(old_bytes).cast_signed();
-        let total = COUNTED_BYTES.fetch_add(change, Relaxed).wrapping_add(change);
-        if total >= HUGE_PAGES_FROM_BYTES && AWAITS_HUGE_PAGES.swap(false, Relaxed) {
-            allow_huge_pages(true);
-        }
-    }
-}
-
-/// Has the allocator return memory when it has been free for so many milliseconds.
-fn keep_free_memory(for_ms: std::ffi::c_long) {
-    /// `mi_option_purge_delay` of mimalloc.
-    const PURGE_DELAY: libmimalloc_sys::mi_option_t = 15;
-    #[expect(unsafe_code, reason = "the allocator is a library in C")]
-    // SAFETY: sets an option by its number, which any thread may do at any time.
-    unsafe {
-        libmimalloc_sys::mi_option_set(PURGE_DELAY, for_ms);
-    }
-}
-
-/// mimalloc; a statement that asks it for more at once than it can have fails, and the process goes on.
-struct Allocator;
-
-#[expect(unsafe_code, reason = "allocators are")]
-// SAFETY: each call is handed to mimalloc as it came, and gives its result or does not return; nothing unwinds.
-unsafe impl GlobalAlloc for Allocator {
-    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        count_block(0, layout.size());
-        // SAFETY: by the promises of the caller.
-        granted(layout.size(), 0, || unsafe { MiMalloc.alloc(layout) })
-    }
-
-    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        count_block(0, layout.size());
-        // SAFETY: by the promises of the caller.
-        granted(layout.size(), 0, || unsafe { MiMalloc.alloc_zeroed(layout) })
-    }
-
-    unsafe fn realloc(&self, old: *mut u8, layout: Layout, len_bytes: usize) -> *mut u8 {
-        count_block(layout.size(), len_bytes);
-        // SAFETY: by the promises of the caller.
-        granted(len_bytes, layout.size(), || unsafe { MiMalloc.realloc(old, layout, len_bytes) })
-    }
-
-    unsafe fn dealloc(&self, old: *mut u8, layout: Layout) {
-        count_block(layout.size(), 0);
-        // SAFETY: by the promises of the caller.
-        unsafe { MiMalloc.dealloc(old, layout) }
-    }
+    allocator::configure();
+    allocator::defer_huge_pages();
+    swath::cli::main(allocator::minimize_retained_memory)
 }

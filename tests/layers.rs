@@ -16,7 +16,7 @@ const LAYERS: [&[&str]; 14] = [
     &["engine"],
     &["console"],
     &["shell"],
-    &["cli"],
+    &["cli", "allocator"],
 ];
 
 /// Crates that only one module may name.
@@ -130,7 +130,7 @@ fn unsafe_code_is_confined_to_known_files() {
         "src/formats/csv/simd",
         "src/formats/dictionary_codes.rs",
         "src/formats/parquet/decode",
-        "src/main.rs",
+        "src/allocator.rs",
     ];
     let unsafe_files: Vec<_> = sources(Path::new("src"))
         .into_iter()

@@ -278,7 +278,10 @@ impl Args {
     /// When they are wrong, or ask for help.
     pub(super) fn read() -> Result<Self, clap::Error> {
         let mut command = Args::whole_command();
-        let words = duckdb_flags::translate(&mut command, std::env::args_os().map(escaped))?;
+        let words = duckdb_flags::translate(
+            &mut command,
+            crate::common::command_line::words().into_iter().map(escaped),
+        )?;
         let matches = command.try_get_matches_from_mut(words)?;
         let mut args =
             Args::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;

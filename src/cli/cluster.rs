@@ -19,6 +19,7 @@ use crate::cluster::{
     Cluster, ExecutorOptions, JobRecord, JobState, Key, PORT_DEFAULT, Running, SchedulerOptions,
     Submission, run_executor, run_scheduler,
 };
+use crate::common::command_line;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::parse_bytes;
 use crate::dataset::listing::StorageContext;
@@ -221,7 +222,7 @@ struct Common {
 
 /// Runs a role if the arguments ask for one; the process's exit code.
 pub(super) fn main(give_back_at_once: fn()) -> Option<std::process::ExitCode> {
-    let mut words: Vec<OsString> = std::env::args_os().collect();
+    let mut words = command_line::words();
     // The address may come first, as it does before a statement.
     let address_len = match words.get(1).and_then(|word| word.to_str()) {
         Some("--cluster") => 2,
@@ -455,7 +456,7 @@ fn job(id: u64, wait: bool, cancel: bool, format: Option<String>, at: &At) -> Re
         return Ok(());
     }
     let path = crate::common::units::quote_literal(&file.path().to_string_lossy());
-    let mut shown = Command::new(std::env::current_exe().map_err(cannot)?);
+    let mut shown = command_line::new_process().map_err(cannot)?;
     shown.args(["--quiet", "--no-cache", "--command", &format!("SELECT * FROM {path}")]);
     if let Some(format) = format {
         shown.args(["--format", &format]);
@@ -503,8 +504,8 @@ impl Part {
             Error::data(format!("cannot start a cluster process: {error}"))
                 .with_code(ErrorCode::IoError)
         };
-        let program = std::env::current_exe().map_err(cannot)?;
-        let mut child = Command::new(program)
+        let mut child = command_line::new_process()
+            .map_err(cannot)?
             .args(&arguments)
             .arg("--until-stdin-ends")
             .stdin(Stdio::piped())

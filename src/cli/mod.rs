@@ -11,11 +11,13 @@ mod duckdb_flags;
 mod one_shot;
 mod subcommands;
 
+use std::ffi::OsString;
 use std::io::{IsTerminal, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use self::args::{Args, Color, NotesForm, ProgressArg};
+use crate::common::command_line;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::format_bytes;
 use crate::console::{Interrupt, ProgressForm, Report, Settings, is_dumb, terminal_width, watch};
@@ -26,6 +28,20 @@ use crate::output::{TableOptions, UPRIGHT_LINES_MAX};
 use crate::shell::Files;
 use crate::storage::disk_cache::DiskCacheStats;
 use subcommands::Task;
+
+/// Runs the command inside another program, once, and returns its exit code. `program` is the
+/// executable and the arguments that start the command in a new process.
+pub fn main_hosted(
+    program: Vec<OsString>,
+    arguments: Vec<OsString>,
+    give_back_at_once: fn(),
+) -> u8 {
+    command_line::set_hosted(program, arguments);
+    let code = main(give_back_at_once);
+    // The host does not flush our buffer. A failed write was reported where it happened.
+    let _ = std::io::stdout().flush();
+    (0..=u8::MAX).find(|number| ExitCode::from(*number) == code).unwrap_or(u8::MAX)
+}
 
 /// Runs the program with the arguments of the process and returns its exit code.
 ///
@@ -38,8 +54,11 @@ pub fn main(give_back_at_once: fn()) -> ExitCode {
     if let Some(code) = cluster::main(give_back_at_once) {
         return code;
     }
-    let words: Vec<String> =
-        std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
+    let words: Vec<String> = command_line::words()
+        .iter()
+        .skip(1)
+        .map(|word| word.to_string_lossy().into_owned())
+        .collect();
     if let Some(help) = subcommands::help_of(&words) {
         let _ = std::io::stdout().write_all(help.as_bytes());
         return ExitCode::SUCCESS;

@@ -353,7 +353,7 @@ impl Jobs {
         let cannot = |error: std::io::Error| {
             Error::data(format!("cannot run the job: {error}")).with_code(ErrorCode::IoError)
         };
-        let program = std::env::current_exe().map_err(cannot)?;
+        let program = crate::common::command_line::new_process().map_err(cannot)?;
         let Submission { sql, folder, output } = &record.submission;
         if let Some(output) = output {
             let checked = match object_store::is_url(output) {
@@ -364,7 +364,7 @@ impl Jobs {
                 return Ok(Some((error.kind().exit_code().into(), format!("error: {error}\n"))));
             }
         }
-        let mut command = tokio::process::Command::new(program);
+        let mut command = tokio::process::Command::from(program);
         command.args(["--cluster", scheduler, "--until-stdin-ends", "--no-rc"]);
         match output {
             Some(output) => command.arg("-o").arg(output),

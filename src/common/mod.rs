@@ -1,5 +1,6 @@
 //! Types that every layer uses: errors, notes, units, SQL type names and the commit gate.
 
+pub(crate) mod command_line;
 pub(crate) mod commit_gate;
 pub(crate) mod cpu;
 pub(crate) mod error;
