@@ -339,7 +339,7 @@ const WITHOUT_EXPECTED_ROWS: [(&str, Result<usize, &str>); 12] = [
     ("deltalog-state-reconstruction-without-metadata", Err("metadata")),
     ("log-replay-special-characters-b", Err("is missing")),
     ("no-delta-log-folder", Err("not a Delta Lake table")),
-    ("update-deleted-directory", Err("is missing")),
+    ("update-deleted-directory", Err("invalid")),
     ("versions-not-contiguous", Err("version 1 is missing")),
 ];
 
