@@ -61,8 +61,12 @@ pub use engine::{
     Param, Params, Session, Statement, Watch,
 };
 pub use engine::{AnswerReader, ColumnIndex, FromSql, Row, ValueRef, WriteReport};
+pub use engine::{Description, Parameter};
 pub use exec::progress::Progress;
 pub use exec::stage_graph::StageGraph;
+pub use functions::closure::aggregate::{AggregateState, AggregateUpdate};
+pub use functions::closure::scalar::ScalarFunction;
+pub use functions::closure::values::{FunctionArgument, FunctionResult};
 pub use output::OutputFormat;
 // The crates whose types appear in the API, so that programs need not match their versions.
 pub use {arrow, chrono, datafusion, object_store};

@@ -50,6 +50,8 @@ mod objects;
 mod oracle;
 /// Arithmetic and sums, compared with 256-bit arithmetic.
 mod overflow;
+/// Parameters, and the description of statements.
+mod parameters;
 /// Results do not depend on which statistics a Parquet file has.
 mod parquet_statistics;
 /// The units of timestamps and times in the Parquet files that we write.
@@ -85,6 +87,8 @@ mod store_writes;
 mod table_formats;
 /// Files that change, break or are truncated while they are read.
 mod trust;
+/// Functions that a program registers.
+mod udfs;
 mod windows;
 mod workarounds;
 /// Writes, and what is left when they fail.

@@ -105,6 +105,9 @@ pub(super) fn distribute(plan: &Arc<dyn ExecutionPlan>) -> Result<Placement> {
             }
             Ok(TreeNodeRecursion::Continue)
         })?;
+        if let Some(name) = functions::unknown_aggregate_or_window(node.as_ref()) {
+            found = Some(format!("function `{name}` is only registered locally"));
+        }
         reason = reason.take().or(found);
         Ok(TreeNodeRecursion::Continue)
     })?;

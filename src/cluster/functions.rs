@@ -5,6 +5,12 @@ use std::sync::{Arc, LazyLock};
 use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::ScalarUDF;
+use datafusion::physical_expr::window::{
+    PlainAggregateWindowExpr, SlidingAggregateWindowExpr, StandardWindowExpr, WindowExpr,
+};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::aggregates::AggregateExec;
+use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec, WindowUDFExpr};
 use datafusion::prelude::{SessionConfig, SessionContext};
 
 use crate::exec::resources::hide_local_filesystem;
@@ -27,6 +33,34 @@ pub(super) fn registry() -> Arc<BallistaFunctionRegistry> {
 pub(super) fn has(function: &ScalarUDF) -> bool {
     functions::internal_function(function.name()).is_some()
         || KNOWN.scalar_functions.get(function.name()).is_some_and(|known| **known == *function)
+}
+
+/// An aggregate or window function of an operator that is not one of them.
+pub(super) fn unknown_aggregate_or_window(node: &dyn ExecutionPlan) -> Option<&str> {
+    let mut names: Vec<&str> = Vec::new();
+    if let Some(aggregate) = node.downcast_ref::<AggregateExec>() {
+        names.extend(aggregate.aggr_expr().iter().map(|call| call.fun().name()));
+    } else if let Some(window) = node.downcast_ref::<WindowAggExec>() {
+        names.extend(window.window_expr().iter().filter_map(window_function_name));
+    } else if let Some(window) = node.downcast_ref::<BoundedWindowAggExec>() {
+        names.extend(window.window_expr().iter().filter_map(window_function_name));
+    }
+    names.into_iter().find(|name| {
+        !KNOWN.aggregate_functions.contains_key(*name)
+            && !KNOWN.window_functions.contains_key(*name)
+    })
+}
+
+fn window_function_name(call: &Arc<dyn WindowExpr>) -> Option<&str> {
+    let call = call.as_any();
+    if let Some(plain) = call.downcast_ref::<PlainAggregateWindowExpr>() {
+        return Some(plain.get_aggregate_expr().fun().name());
+    }
+    if let Some(sliding) = call.downcast_ref::<SlidingAggregateWindowExpr>() {
+        return Some(sliding.get_aggregate_expr().fun().name());
+    }
+    let function = call.downcast_ref::<StandardWindowExpr>()?.get_standard_func_expr();
+    Some(function.as_any().downcast_ref::<WindowUDFExpr>()?.fun().name())
 }
 
 /// The state of a scheduler's session.

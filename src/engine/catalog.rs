@@ -2,14 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use datafusion::arrow::array::{RecordBatch, RecordBatchReader};
 use datafusion::arrow::datatypes::Schema;
 use datafusion::arrow::error::ArrowError;
 use datafusion::catalog::{MemTable, SchemaProvider, TableProvider};
 use datafusion::common::TableReference;
-use datafusion::logical_expr::ScalarUDF;
 use datafusion::sql::sqlparser::ast::Query;
 
 use super::session::{Session, View};
@@ -128,20 +126,16 @@ impl Session {
         let _ = self.shared.context.deregister_table(TableReference::bare(name));
     }
 
-    /// Registers a scalar function.
-    pub fn register_udf(&self, function: ScalarUDF) {
-        self.shared.has_udfs.store(true, Ordering::Relaxed);
-        self.shared.context.register_udf(function);
-    }
-
     /// Adds to an error about an unknown table or function the name or the syntax that was probably
     /// meant.
     pub(super) fn with_name_hints(&self, error: Error) -> Error {
         let Some(name) = error.subjects().next().map(str::to_string) else { return error };
         let name = name.as_str();
+        let registered = self.registered_table_functions();
+        let mut all: Vec<&str> = tables::TABLE_FUNCTIONS.to_vec();
+        all.extend(registered.iter().map(String::as_str));
         if error.has_detail(&Detail::TableFunction) {
-            let all = tables::TABLE_FUNCTIONS;
-            return match nearest(name, all) {
+            return match nearest(name, all.iter().copied()) {
                 Some(nearest) => error.hint(format!("did you mean {nearest}?")),
                 None => error.hint(format!("available table functions: {}", all.join(", "))),
             };
@@ -157,7 +151,7 @@ impl Session {
                 return Error::sql(format!("`{name}` expects {arguments}"))
                     .with_code(ErrorCode::UndefinedFunction);
             }
-            if tables::TABLE_FUNCTIONS.iter().any(|known| known.eq_ignore_ascii_case(name)) {
+            if all.iter().any(|known| known.eq_ignore_ascii_case(name)) {
                 return Error::sql(format!("`{name}` is a table function"))
                     .with_code(ErrorCode::UndefinedFunction)
                     .hint(format!("use it in FROM: SELECT * FROM {name}(...)"));

@@ -15,6 +15,7 @@ use super::attempt::{
     run_watchdog,
 };
 use super::cancel::Cancellation;
+use super::description::conform;
 use super::done;
 use super::params::Params;
 use super::planner::Planned;
@@ -22,7 +23,7 @@ use super::planner::open::reads_stdin;
 use super::planning_timeout::PlanningTimer;
 use super::sampling::{fail_unless_confirmed, hold_until_confirmed};
 use super::session::Session;
-use super::statement::Statement;
+use super::statement::{Mode, Statement};
 use super::statements::copy::Target;
 use crate::common::error::{Error, ErrorKind, Place, Result};
 use crate::common::units::{format_bytes, format_counted};
@@ -88,7 +89,7 @@ impl Session {
         attempt: &mut Attempt,
     ) -> Result<AnswerStream> {
         // Planning does not yield, so the runtime moves this thread's other tasks elsewhere.
-        let planned = tokio::task::block_in_place(|| {
+        let mut planned = tokio::task::block_in_place(|| {
             // Some statements run queries while they are planned.
             let stop = attempt.stop.clone();
             let planning = async {
@@ -101,6 +102,9 @@ impl Session {
         })?;
         if !attempt.stop.gate.is_passed() {
             attempt.clock.check()?;
+            if let (Mode::Expect(schema), None) = (&statement.mode, &planned.target) {
+                planned = conform(planned, schema)?;
+            }
         }
         attempt.seen.settle();
         let Planned { kind, schema, plan, ready, target } = planned;

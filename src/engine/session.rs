@@ -22,7 +22,7 @@ use super::params::Params;
 use super::remote::Remote;
 use super::retry::ObservedMismatch;
 use super::settings::Settings;
-use super::statement::Statement;
+use super::statement::{Mode, Statement};
 use super::stored::{SessionSchema, is_definition};
 use super::watch::Watch;
 use crate::common::error::{Error, Result};
@@ -141,6 +141,7 @@ impl Session {
                     text: Arc::clone(&text),
                     parsed_in,
                     refresh: None,
+                    mode: Mode::Run,
                 })
                 .collect())
         })

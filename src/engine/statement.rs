@@ -3,9 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+use parking_lot::Mutex;
 
+use super::description::ParameterTypes;
 use crate::sql::binder::references;
 use crate::sql::parser::{ExplainView, with_stack};
 
@@ -23,6 +26,19 @@ pub struct Statement {
     pub(super) parsed_in: Duration,
     /// Set if it is the query of a materialized view.
     pub(super) refresh: Option<Arc<super::materialized_view::Refresh>>,
+    pub(super) mode: Mode,
+}
+
+/// What a statement is planned for.
+#[derive(Debug, Clone)]
+pub(super) enum Mode {
+    Run,
+    /// To run only if its result has this schema.
+    Expect(SchemaRef),
+    /// For the schema of its result. The types of its parameters are stored here.
+    Describe(Arc<Mutex<ParameterTypes>>),
+    /// For the types of the parameters that have no value, which stay in the plan.
+    KeepPlaceholders,
 }
 
 impl Statement {
@@ -35,6 +51,7 @@ impl Statement {
             source: None,
             parsed_in: Duration::ZERO,
             refresh: None,
+            mode: Mode::Run,
         }
     }
 
@@ -48,6 +65,15 @@ impl Statement {
     /// quotes. CTEs, locations and table functions are not included.
     pub fn table_names(&self) -> Vec<String> {
         with_stack(|| references::table_names(&self.parsed))
+    }
+
+    /// The same statement, which returns batches of this schema or fails before its first row with
+    /// [`crate::ErrorCode::SchemaChanged`]. A column of type `Null` accepts any type.
+    ///
+    /// The result of a statement that writes or changes something is not checked.
+    #[must_use]
+    pub fn with_expected_schema(&self, schema: SchemaRef) -> Statement {
+        Statement { mode: Mode::Expect(schema), ..self.clone() }
     }
 
     /// Whether it is a SUMMARIZE.

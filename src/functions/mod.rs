@@ -40,6 +40,7 @@ pub(crate) mod aggregate;
 pub(crate) mod annotation;
 mod array_function;
 pub(crate) mod cast;
+pub(crate) mod closure;
 pub(crate) mod conditional;
 pub(crate) mod datetime;
 mod errors;

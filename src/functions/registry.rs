@@ -172,6 +172,11 @@ fn find_entry(name: &str) -> Option<&'static Entry> {
     BY_NAME.get(name).copied()
 }
 
+/// Whether a built-in function or macro has this lower-case name or alias.
+pub(crate) fn is_built_in(name: &str) -> bool {
+    name.starts_with(INTERNAL_PREFIX) || find_entry(name).is_some()
+}
+
 /// Whether the function with this lower-case name or alias has a property.
 pub(crate) fn has_property(name: &str, property: Property) -> bool {
     let name = name.strip_prefix(window::general::PREFIX).unwrap_or(name);

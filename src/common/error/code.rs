@@ -79,6 +79,8 @@ error_codes! {
     LimitExceeded "54000" "program_limit_exceeded" "A limit other than memory or disk space was reached.",
     QueryCanceled "57014" "query_canceled" "The statement was canceled or timed out.",
     InternalError "XX000" "internal_error" "A bug in swath or one of its dependencies.",
+    SchemaChanged "55000" "schema_changed" "A result does not have the schema that the program expects.",
+    FunctionFailed "38000" "function_failed" "A function that the program registered returned an error or panicked.",
 }
 
 impl ErrorCode {

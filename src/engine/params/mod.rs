@@ -7,9 +7,12 @@ mod literal;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use datafusion::common::ScalarValue;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::{DFSchema, ScalarValue};
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::ExprSchemable;
 use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::Expr;
+use datafusion::sql::sqlparser::ast::{Expr, ExprWithAlias};
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
@@ -64,6 +67,13 @@ impl Param {
     pub fn positional<T: Into<Param>>(values: impl IntoIterator<Item = T>) -> Params {
         let numbered = values.into_iter().enumerate();
         numbered.map(|(idx, value)| ((idx + 1).to_string(), value.into())).collect()
+    }
+
+    /// The type that the value has in a statement.
+    pub(super) fn data_type(&self, state: &SessionState) -> Option<DataType> {
+        let expr = ExprWithAlias { expr: self.to_expr().ok()?, alias: None };
+        let schema = DFSchema::empty();
+        state.create_logical_expr_from_sql_expr(expr, &schema).ok()?.get_type(&schema).ok()
     }
 
     /// The expression for the value, or the reason why it is invalid.

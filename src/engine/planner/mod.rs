@@ -16,6 +16,7 @@ mod desugar;
 mod lineage;
 pub(super) mod logical;
 pub(super) mod open;
+mod parameter_types;
 pub(super) mod physical;
 mod resolve;
 mod scan_hints;

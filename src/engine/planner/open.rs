@@ -341,6 +341,8 @@ impl Session {
             let name = reference.table().to_string();
             if let Ok(table) = self.shared.context.table_provider(reference).await {
                 tables.push((name, names_of(table.as_ref())));
+            } else if let Some(columns) = self.table_function_columns(&name) {
+                tables.push((name, columns));
             }
         }
         tables
@@ -353,7 +355,7 @@ pub(in crate::engine) fn reads_stdin(sources: &[Source]) -> bool {
 }
 
 /// Whether a source is a named pipe or a device, which a second attempt could not read again.
-fn reads_pipe(sources: &[Source]) -> bool {
+pub(in crate::engine) fn reads_pipe(sources: &[Source]) -> bool {
     let is_pipe = |location: &String| {
         std::fs::metadata(location).is_ok_and(|found| !found.is_file() && !found.is_dir())
     };

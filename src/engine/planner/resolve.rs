@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::TableReference;
 use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+use datafusion::sql::sqlparser::ast::{Expr, Statement as SqlStatement, Value};
 
 use super::Request;
 use crate::common::error::{Error, ErrorCode, Result};
@@ -15,7 +15,7 @@ use crate::engine::attempt::Attempt;
 use crate::engine::params;
 use crate::engine::params::Params;
 use crate::engine::session::Session;
-use crate::engine::statement::Statement;
+use crate::engine::statement::{Mode, Statement};
 use crate::sql::binder::tables::Source;
 use crate::sql::binder::{identifiers, tables};
 use crate::sql::error_span::StatementCasts;
@@ -33,7 +33,8 @@ impl Session {
         // Macros need the order of the statement's own keys; those of views appear only later.
         identifiers::sql_of_mut(statement).into_iter().for_each(|sql| order.apply(sql));
         self.expand(statement, attempt)?;
-        self.bind_params(statement, request.params)?;
+        let keeps_placeholders = matches!(request.statement.mode, Mode::KeepPlaceholders);
+        self.bind_params(statement, request.params, keeps_placeholders)?;
         // The columns of a materialized view are known without refreshing it.
         let needs_rows = !attempt.seen.is_glance()
             && !matches!(identifiers::sql_of(statement), Some(SqlStatement::ExplainTable { .. }));
@@ -86,7 +87,7 @@ impl Session {
         params: &Params,
     ) -> Result<Vec<Source>> {
         let mut parsed = statement.parsed.clone();
-        self.bind_params(&mut parsed, params)?;
+        self.bind_params(&mut parsed, params, false)?;
         self.expand_macros(&mut parsed)?;
         self.bind(&mut parsed)
     }
@@ -107,9 +108,17 @@ impl Session {
     }
 
     /// Replaces parameters by their values. One that has none may name a variable.
-    fn bind_params(&self, parsed: &mut DfStatement, params: &Params) -> Result<()> {
+    fn bind_params(
+        &self,
+        parsed: &mut DfStatement,
+        params: &Params,
+        keeps_placeholders: bool,
+    ) -> Result<()> {
         let macros = self.shared.macros.lock();
-        params::bind(parsed, params, |name| macros::variable_value(&macros, name))
+        params::bind(parsed, params, |name| {
+            let placeholder = || Expr::Value(Value::Placeholder(format!("${name}")).into());
+            macros::variable_value(&macros, name).or_else(|| keeps_placeholders.then(placeholder))
+        })
     }
 
     /// Replaces the locations in a statement by tables, and views by their queries.

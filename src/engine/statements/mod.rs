@@ -5,6 +5,7 @@
 mod alter;
 mod append_check;
 pub(crate) mod copy;
+mod describe;
 pub(super) mod dml;
 mod explain;
 mod insert;
@@ -23,7 +24,7 @@ use super::attempt::Attempt;
 use super::params::Params;
 use super::planner::{Planned, Request};
 use super::session::Session;
-use super::statement::Statement;
+use super::statement::{Mode, Statement};
 use crate::common::error::Result;
 use crate::sql::binder::identifiers;
 use crate::sql::statement::{external_table, refresh};
@@ -45,6 +46,9 @@ impl Session {
             _ => None,
         };
         let _table_lock = self.enter_catalog(sql, attempt).await?;
+        if let Mode::Describe(types) = &statement.mode {
+            return Box::pin(self.plan_description(request, types, attempt)).await;
+        }
         if let Some(refresh) = &statement.refresh {
             return self.plan_refresh(refresh, request, attempt).await;
         }

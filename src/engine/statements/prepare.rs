@@ -24,7 +24,7 @@ impl Session {
     }
 
     /// Stores or removes a prepared statement, or returns the one to execute.
-    fn apply_prepared(&self, action: PreparedAction) -> Result<Option<DfStatement>> {
+    pub(super) fn apply_prepared(&self, action: PreparedAction) -> Result<Option<DfStatement>> {
         let mut known = self.shared.prepared.lock();
         let unknown = |name: &str| {
             Error::sql(format!("prepared statement `{name}` does not exist"))

@@ -176,7 +176,10 @@ impl Completion {
                 "generate_series" => format!("{name}("),
                 _ => format!("{name}('"),
             });
-            found.extend(matching(functions.iter().map(String::as_str), at.word));
+            let mut registered = self.session.registered_table_functions();
+            registered.iter_mut().for_each(|name| name.push('('));
+            let functions = functions.iter().chain(&registered);
+            found.extend(matching(functions.map(String::as_str), at.word));
             return Some(rank(found, at.word));
         }
         ["execute", "deallocate"]

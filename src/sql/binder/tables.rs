@@ -126,7 +126,7 @@ impl Purpose {
 }
 
 /// Whether the first argument of the table function with this lower-case name is a location.
-pub(super) fn takes_locations(function: &str) -> bool {
+pub(crate) fn takes_locations(function: &str) -> bool {
     Purpose::of_function(function).is_some_and(|purpose| purpose != Purpose::Answer)
         || ReadOptions::for_function(function).is_some()
 }

@@ -6,7 +6,7 @@
 mod delta;
 mod options;
 mod shape;
-mod writer;
+pub(super) mod writer;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

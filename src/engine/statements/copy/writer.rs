@@ -215,6 +215,14 @@ enum Part {
     End,
 }
 
+/// The columns that a COPY returns.
+pub(in crate::engine) fn result_schema(
+    returns_stats: bool,
+) -> Result<datafusion::arrow::datatypes::Schema> {
+    let result = if returns_stats { statistics(&[])? } else { counted(0)? };
+    Ok(result.schema().as_ref().clone())
+}
+
 fn counted(row_count: i64) -> Result<RecordBatch> {
     let counts: ArrayRef = Arc::new(Int64Array::from(vec![row_count]));
     answer(vec![("count", counts)])

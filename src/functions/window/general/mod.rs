@@ -57,7 +57,7 @@ const LEADING_COUNT: usize = 6;
 pub(crate) fn register(context: &SessionContext) {
     for name in context.udafs() {
         if let Ok(aggregate) = context.udaf(&name) {
-            context.register_udwf(function(&name, Kind::Aggregate(aggregate)));
+            register_aggregate(context, &name, aggregate);
         }
     }
     // These replace the aggregates of the same names.
@@ -65,6 +65,15 @@ pub(crate) fn register(context: &SessionContext) {
         context.register_udwf(function(name, Kind::Positional(positional)));
     }
     context.register_udwf(function(FILL, Kind::Fill));
+}
+
+/// Registers the general form of one aggregate.
+pub(crate) fn register_aggregate(
+    context: &SessionContext,
+    name: &str,
+    aggregate: Arc<AggregateUDF>,
+) {
+    context.register_udwf(function(name, Kind::Aggregate(aggregate)));
 }
 
 fn function(name: &str, kind: Kind) -> WindowUDF {

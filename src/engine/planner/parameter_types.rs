@@ -1,0 +1,141 @@
+//! Type inference for parameters that have no value.
+//!
+//! The query is planned with its placeholders, and each takes the type of what it is compared with,
+//! cast to or assigned to. A type stays unknown if planning fails.
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::logical_expr::{Cast, Expr as LogicalExpr, LogicalPlan, TryCast};
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::{
+    AssignmentTarget, Expr, SelectItem, SetExpr, Statement as SqlStatement, TableObject,
+};
+
+use super::{Bound, Request};
+use crate::common::error::Result;
+use crate::common::notes::Notes;
+use crate::engine::attempt::Attempt;
+use crate::engine::description::ParameterTypes;
+use crate::engine::params::Params;
+use crate::engine::session::Session;
+use crate::engine::statement::{Mode, Statement};
+use crate::sql::ast::build;
+use crate::sql::binder::identifiers;
+use crate::sql::binder::references::parameter_key;
+
+impl Session {
+    /// The types of the parameters that `params` lacks. `query` is the query within the statement.
+    pub(in crate::engine) async fn infer_parameter_types(
+        &self,
+        statement: &Statement,
+        query: Option<&DfStatement>,
+        params: &Params,
+        attempt: &Attempt,
+    ) -> ParameterTypes {
+        let open = Statement { mode: Mode::KeepPlaceholders, ..statement.clone() };
+        let request = Request { statement: &open, params };
+        let mut types = ParameterTypes::new();
+        if let Some((columns, rows)) = assignments(&statement.parsed)
+            && let Ok(plan) = self.plan_for_types(columns, request, attempt).await
+        {
+            for row in rows {
+                for (value, column) in row.into_iter().zip(plan.schema().fields().iter()) {
+                    if let Some(key) = parameter_key(value) {
+                        record(&mut types, key, column.data_type());
+                    }
+                }
+            }
+        }
+        if let Some(query) = query
+            && let Ok(plan) = self.plan_for_types(query.clone(), request, attempt).await
+        {
+            // The closures do not fail.
+            let _ = plan.apply_with_subqueries(|node| {
+                node.apply_expressions(|expr| {
+                    if matches!(node, LogicalPlan::Limit(_)) {
+                        record_placeholder(&mut types, expr, &DataType::Int64);
+                    }
+                    expr.apply(|expr| {
+                        record_types_in(&mut types, expr);
+                        Ok(TreeNodeRecursion::Continue)
+                    })
+                })
+            });
+        }
+        types
+    }
+
+    async fn plan_for_types(
+        &self,
+        mut query: DfStatement,
+        request: Request<'_>,
+        attempt: &Attempt,
+    ) -> Result<LogicalPlan> {
+        // Placeholders must not influence the types that the statement chooses for columns.
+        let mut attempt = Attempt { overrides: None, notes: Notes::default(), ..attempt.clone() };
+        self.resolve_table_case(&mut query);
+        let Bound { statement, tables: _tables, timer: _timer, .. } =
+            self.bind_statement(query, request, &mut attempt).await?;
+        super::logical::plan_with_retries(&self.shared.context.state(), statement).await
+    }
+}
+
+fn record_types_in(types: &mut ParameterTypes, expr: &LogicalExpr) {
+    match expr {
+        LogicalExpr::Cast(Cast { expr, field, .. })
+        | LogicalExpr::TryCast(TryCast { expr, field, .. }) => {
+            record_placeholder(types, expr, field.data_type());
+        }
+        LogicalExpr::Placeholder(placeholder) => {
+            if let Some(field) = &placeholder.field {
+                record_placeholder(types, expr, field.data_type());
+            }
+        }
+        _ => {}
+    }
+}
+
+fn record_placeholder(types: &mut ParameterTypes, expr: &LogicalExpr, data_type: &DataType) {
+    if let LogicalExpr::Placeholder(placeholder) = expr {
+        record(types, placeholder.id.get(1..).unwrap_or_default(), data_type);
+    }
+}
+
+/// Keeps the first type that is found for a parameter.
+fn record(types: &mut ParameterTypes, key: &str, data_type: &DataType) {
+    if !data_type.is_null() {
+        types.entry(key.to_string()).or_insert_with(|| Some(data_type.clone()));
+    }
+}
+
+/// A query for the columns that an INSERT or UPDATE assigns, and the rows of values for them.
+fn assignments(statement: &DfStatement) -> Option<(DfStatement, Vec<Vec<&Expr>>)> {
+    let mut columns = Vec::new();
+    let (table, rows) = match identifiers::sql_of(statement)? {
+        SqlStatement::Insert(insert) => {
+            let TableObject::TableName(name) = &insert.table else { return None };
+            let SetExpr::Values(values) = insert.source.as_ref()?.body.as_ref() else {
+                return None;
+            };
+            columns.extend(insert.columns.iter().map(build::column_reference));
+            let rows = values.rows.iter().map(|row| row.iter().collect::<Vec<&Expr>>());
+            (build::table(name.clone(), None, None), rows.collect::<Vec<_>>())
+        }
+        SqlStatement::Update(update) => {
+            let mut row = Vec::new();
+            for assignment in &update.assignments {
+                if let AssignmentTarget::ColumnName(name) = &assignment.target {
+                    columns.push(build::column_reference(name));
+                    row.push(&assignment.value);
+                }
+            }
+            (update.table.relation.clone(), vec![row])
+        }
+        _ => return None,
+    };
+    let query = match columns.is_empty() {
+        true => build::select_all(table),
+        false => build::select_from(columns.into_iter().map(SelectItem::UnnamedExpr), table),
+    };
+    Some((build::statement(query), rows))
+}

@@ -1,0 +1,189 @@
+//! Registration of a program's functions: scalar, aggregate, window and table functions.
+//!
+//! Rewrites and optimizer rules recognize built-in functions by name, so those names are reserved.
+
+use std::any::Any;
+use std::fmt::Display;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::catalog::TableFunctionImpl;
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::{AggregateUDF, ScalarUDF, WindowUDF};
+
+use super::session::Session;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::functions::closure::aggregate::{self, AggregateState, AggregateUpdate};
+use crate::functions::closure::scalar::{self, ScalarFunction};
+use crate::functions::closure::table::ClosureTable;
+use crate::functions::closure::values::{FunctionArgument, FunctionResult};
+use crate::functions::{registry, window};
+use crate::sql::binder::tables::{TABLE_FUNCTIONS, takes_locations};
+
+impl Session {
+    /// Registers a closure as a scalar function, replacing any function that was registered under
+    /// that name. Its result must depend only on its arguments, unless it has none.
+    ///
+    /// The result is NULL where an argument is NULL, unless the closure takes an `Option` there. If
+    /// it returns an error or panics, the statement fails with [`ErrorCode::FunctionFailed`].
+    ///
+    /// # Errors
+    /// When a built-in function has that name.
+    pub fn register_function<Types: 'static>(
+        &self,
+        name: &str,
+        function: impl ScalarFunction<Types>,
+    ) -> Result<()> {
+        self.register_udf(scalar::udf(&self.claim_name(name)?, function, false));
+        Ok(())
+    }
+
+    /// [`Session::register_function`] for a closure that must be called anew for every row.
+    ///
+    /// # Errors
+    /// When a built-in function has that name.
+    pub fn register_volatile_function<Types: 'static>(
+        &self,
+        name: &str,
+        function: impl ScalarFunction<Types>,
+    ) -> Result<()> {
+        self.register_udf(scalar::udf(&self.claim_name(name)?, function, true));
+        Ok(())
+    }
+
+    /// Registers an aggregate function of one argument. Each task starts a state for each group with
+    /// `init` and adds values with `update`. `merge` combines the states of tasks, in any order,
+    /// and `finish` gives the result. NULLs are skipped unless `update` takes an `Option`.
+    ///
+    /// # Errors
+    /// When a built-in function has that name.
+    pub fn register_aggregate<S: AggregateState, A: FunctionArgument, R: FunctionResult>(
+        &self,
+        name: &str,
+        init: impl Fn() -> S + Send + Sync + 'static,
+        update: impl AggregateUpdate<S, A>,
+        merge: impl Fn(&mut S, S) + Send + Sync + 'static,
+        finish: impl Fn(&S) -> R + Send + Sync + 'static,
+    ) -> Result<()> {
+        self.register_udaf(aggregate::udaf(&name.to_lowercase(), init, update, merge, finish))
+    }
+
+    /// Registers a table function. Each time a statement reads it, the closure gets the constant
+    /// arguments of the call and returns batches with the column types of `schema`.
+    ///
+    /// # Errors
+    /// When a built-in function has that name.
+    pub fn register_table_function<E: Display>(
+        &self,
+        name: &str,
+        schema: SchemaRef,
+        function: impl Fn(&[ScalarValue]) -> std::result::Result<Vec<RecordBatch>, E>
+        + Send
+        + Sync
+        + 'static,
+    ) -> Result<()> {
+        let table = ClosureTable::new(name, schema, move |arguments: &[ScalarValue]| {
+            function(arguments).map_err(|error| error.to_string())
+        });
+        self.register_udtf(name, Arc::new(table))
+    }
+
+    /// Registers a DataFusion scalar function.
+    pub fn register_udf(&self, function: ScalarUDF) {
+        self.shared.has_udfs.store(true, Ordering::Relaxed);
+        self.shared.context.register_udf(match lower_case_alias(function.name()) {
+            Some(alias) => function.with_aliases([alias]),
+            None => function,
+        });
+    }
+
+    /// Registers a DataFusion aggregate function.
+    ///
+    /// # Errors
+    /// When a built-in function has its name or one of its aliases.
+    pub fn register_udaf(&self, function: AggregateUDF) -> Result<()> {
+        let names = self.claim_names(function.name(), function.aliases())?;
+        let function = match lower_case_alias(function.name()) {
+            Some(alias) => function.with_aliases([alias]),
+            None => function,
+        };
+        for name in names {
+            let aggregate = Arc::new(function.clone());
+            window::general::register_aggregate(&self.shared.context, &name, aggregate);
+        }
+        self.shared.context.register_udaf(function);
+        Ok(())
+    }
+
+    /// Registers a DataFusion window function.
+    ///
+    /// # Errors
+    /// When a built-in function has its name or one of its aliases.
+    pub fn register_udwf(&self, function: WindowUDF) -> Result<()> {
+        self.claim_names(function.name(), function.aliases())?;
+        self.shared.context.register_udwf(match lower_case_alias(function.name()) {
+            Some(alias) => function.with_aliases([alias]),
+            None => function,
+        });
+        Ok(())
+    }
+
+    /// Registers a DataFusion table function.
+    ///
+    /// # Errors
+    /// When a built-in function has that name.
+    pub fn register_udtf(&self, name: &str, function: Arc<dyn TableFunctionImpl>) -> Result<()> {
+        self.shared.context.register_udtf(&self.claim_name(name)?, function);
+        Ok(())
+    }
+
+    /// Frees a name for a new function, and returns it in lower case.
+    fn claim_name(&self, name: &str) -> Result<String> {
+        let name = name.to_lowercase();
+        if is_built_in(&name) {
+            return Err(Error::usage(format!("`{name}` is the name of a built-in function"))
+                .with_code(ErrorCode::DuplicateObject)
+                .hint(format!("use another name, such as my_{name}")));
+        }
+        let context = &self.shared.context;
+        context.deregister_udf(&name);
+        context.deregister_udaf(&name);
+        context.deregister_udwf(&name);
+        context.deregister_udtf(&name);
+        self.shared.has_udfs.store(true, Ordering::Relaxed);
+        Ok(name)
+    }
+
+    fn claim_names(&self, name: &str, aliases: &[String]) -> Result<Vec<String>> {
+        let names = std::iter::once(name).chain(aliases.iter().map(String::as_str));
+        names.map(|name| self.claim_name(name)).collect()
+    }
+
+    /// The names of the table functions that the program registered, sorted.
+    pub(crate) fn registered_table_functions(&self) -> Vec<String> {
+        let state = self.shared.context.state();
+        let mut names: Vec<String> = state.table_functions().keys().cloned().collect();
+        names.retain(|name| !is_built_in(name));
+        names.sort();
+        names
+    }
+
+    /// The columns of the table function with this name, if it declares them.
+    pub(super) fn table_function_columns(&self, name: &str) -> Option<Vec<String>> {
+        let table = self.shared.context.table_function(&name.to_lowercase()).ok()?;
+        let function: &dyn Any = table.function().as_ref();
+        function.downcast_ref::<ClosureTable>().map(ClosureTable::column_names)
+    }
+}
+
+fn is_built_in(name: &str) -> bool {
+    registry::is_built_in(name) || TABLE_FUNCTIONS.contains(&name) || takes_locations(name)
+}
+
+/// Unquoted names are looked up in lower case. DataFusion accepts only static strings as aliases.
+fn lower_case_alias(name: &str) -> Option<&'static str> {
+    let lower = name.to_lowercase();
+    (lower != name).then(|| &*lower.leak())
+}
