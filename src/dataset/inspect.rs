@@ -176,7 +176,7 @@ impl Dataset {
             options,
             notes: request.notes.clone(),
             in_flight: request.in_flight.clone(),
-            cache: request.cache.cloned(),
+            cache: request.cache.filter(|_| request.uses_zone_maps).cloned(),
             column_cache: request.column_cache,
             seen: request.seen.clone(),
         };
@@ -260,7 +260,10 @@ fn load_cache_entries(
     let options = options_key(&request.options);
     let load = |idx: usize| {
         let (file, layout) = (&files[idx], layouts[idx].as_ref().ok()?);
-        request.cache?.load(file, is_worth_caching(file, layout).then_some(&options)?)
+        request
+            .cache
+            .filter(|_| request.uses_zone_maps)?
+            .load(file, is_worth_caching(file, layout).then_some(&options)?)
     };
     let thread_count = request.thread_count.min(files.len() / 64);
     in_parallel(files.len(), thread_count, load).into_iter().map(Option::flatten).collect()

@@ -133,6 +133,8 @@ pub(crate) struct OpenRequest<'a> {
     pub zone: Option<Arc<str>>,
     /// What was learned of files before.
     pub cache: Option<&'a MetadataCache>,
+    /// Whether the zone maps of CSV files are loaded from `cache` and stored there.
+    pub uses_zone_maps: bool,
     /// Columns that are in memory.
     pub column_cache: Option<ColumnCache>,
     /// How many threads may look at files.

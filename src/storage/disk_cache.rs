@@ -32,6 +32,8 @@ const PACK_ENTRIES_MIN: usize = 8;
 const WAITING_LEN_MAX_BYTES: usize = 8 * 1024 * 1024;
 /// More small packs than this become one.
 const PACKS_MAX: usize = 32;
+/// Threads that load neighboring entries alternate between a few packs.
+const OPEN_PACKS_MAX: usize = 4;
 const PACK_LEN_SMALL_BYTES: u64 = 2 * 1024 * 1024;
 const PACK_PREFIX: &str = "pack-";
 const PACK_MARK: &[u8; 8] = b"swathpk1";
@@ -64,8 +66,10 @@ struct Packs {
     listed: Option<SystemTime>,
     /// Those that are small.
     small: HashSet<PathBuf>,
-    /// The one that was read last.
-    open: Option<(PathBuf, File)>,
+    /// Those that were read last.
+    open: Vec<(PathBuf, File)>,
+    /// The files of single entries, which take precedence over packs.
+    singles: HashSet<PathBuf>,
     /// Where the newest entry of a key lies.
     places: HashMap<u128, Place>,
 }
@@ -103,8 +107,15 @@ impl DiskCache {
         if let Some(body) = self.waiting().entries.get(key) {
             return Some(body.clone());
         }
-        let bytes = std::fs::read(self.place(hash(key))).ok();
-        bytes.or_else(|| self.packs().read(hash(key))).and_then(|bytes| body(key, bytes))
+        let (hash, mut packs) = (hash(key), self.packs());
+        // Most entries of a large location are in packs, and a failed open costs more than a read.
+        if packs.places.contains_key(&hash) && !packs.singles.contains(&self.place(hash)) {
+            let bytes = packs.read(hash)?;
+            drop(packs);
+            return body(key, bytes);
+        }
+        drop(packs);
+        body(key, std::fs::read(self.place(hash)).ok()?)
     }
 
     /// Keeps a body under a key, in memory until it is written.
@@ -171,11 +182,13 @@ impl DiskCache {
         let changed = std::fs::metadata(&self.0.folder).and_then(|folder| folder.modified()).ok();
         if changed != packs.listed {
             *packs = Packs { listed: changed, ..Packs::default() };
-            let mut files = self.files();
-            files.retain(|(path, ..)| is_pack(path));
+            let paths = std::fs::read_dir(&self.0.folder).into_iter().flatten().flatten();
+            let (mut files, singles): (Vec<_>, Vec<_>) =
+                paths.map(|entry| entry.path()).partition(|path| is_pack(path));
+            packs.singles.extend(singles);
             // Their names have the order of time.
             files.sort();
-            for (path, ..) in files {
+            for path in files {
                 let _ = packs.add(path);
             }
         }
@@ -228,6 +241,8 @@ impl DiskCache {
             staged.write_all(part)?;
         }
         staged.persist(path)?;
+        // The time of the directory may not show this change.
+        self.0.packs.lock().listed = None;
         if self.0.made_count.fetch_add(1, Ordering::Relaxed).is_multiple_of(MADE_BETWEEN_LOOKS) {
             self.shrink();
         }
@@ -310,10 +325,11 @@ impl Packs {
 
     fn read(&mut self, hash: u128) -> Option<Vec<u8>> {
         let Place { pack, offset, len_bytes } = self.places.get(&hash)?.clone();
-        if self.open.as_ref().is_none_or(|(path, _)| *path != pack) {
-            self.open = Some((pack.clone(), File::open(&pack).ok()?));
+        if !self.open.iter().any(|(path, _)| *path == pack) {
+            self.open.truncate(OPEN_PACKS_MAX - 1);
+            self.open.insert(0, (pack.clone(), File::open(&pack).ok()?));
         }
-        let (_, file) = self.open.as_mut()?;
+        let (_, file) = self.open.iter_mut().find(|(path, _)| *path == pack)?;
         file.seek(SeekFrom::Start(offset)).ok()?;
         let mut bytes = vec![0; usize::try_from(len_bytes).ok()?];
         file.read_exact(&mut bytes).ok()?;

@@ -338,8 +338,18 @@ impl Notes {
         self.absorb_counts(part);
     }
 
-    /// Moves only the counts.
-    pub(crate) fn absorb_counts(&self, part: &Notes) {
+    /// Adds the counts of a nested statement, which has listed its own files.
+    pub(crate) fn absorb_statement_counts(&self, nested: &Notes) {
+        self.absorb_counts(nested);
+        let [own, nested] = [self, nested].map(Notes::counts).map(|it| {
+            [&it.files_total, &it.files_reused, &it.partitions_total, &it.partitions_read]
+        });
+        for (own, nested) in own.into_iter().zip(nested) {
+            Counts::bump(own, nested.load(Ordering::Relaxed));
+        }
+    }
+
+    fn absorb_counts(&self, part: &Notes) {
         for quantity in Quantity::ALL {
             let count = quantity.of(part.counts()).swap(0, Ordering::Relaxed);
             Counts::bump(quantity.of(self.counts()), count);

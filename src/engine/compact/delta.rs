@@ -66,6 +66,7 @@ pub(super) fn compact(
 
 fn open_reader(location: &str, version: u64, job: &Job, notes: &Notes) -> Result<TableReader> {
     let request = OpenRequest {
+        uses_zone_maps: false,
         id: 0,
         locations: &[location.to_string()],
         options: ReadOptions { as_of: Some(AsOf::Version(version)), ..ReadOptions::default() },

@@ -177,7 +177,7 @@ impl Session {
                 }
                 let notes = stream.notes().list();
                 notes.iter().for_each(|note| attempt.notes.add(note.kind, &note.message));
-                attempt.notes.absorb_counts(stream.notes());
+                attempt.notes.absorb_statement_counts(stream.notes());
                 writer.finish(findings.key.as_deref(), notes)?
             }
         };

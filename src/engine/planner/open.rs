@@ -278,6 +278,8 @@ impl Session {
             layouts: &self.shared.layouts,
             zone: zone.filter(|zone| zone != type_planner::UTC).map(Into::into),
             cache: engine.options.cache.as_ref(),
+            // A view has the states of the files already, so only a filter could use their bounds.
+            uses_zone_maps: attempt.refresh.is_none() || attempt.scan_hints.has_filter,
             column_cache: caches_columns.then(|| engine.column_cache.clone()),
             thread_count: engine.options.thread_count(),
             notes: &notes,
