@@ -1,6 +1,7 @@
 //! The native module of the `swath` Python package. It runs statements and moves Arrow data; the
 //! interface that users see is written in Python, in `python/swath`.
 
+mod command;
 mod convert;
 mod error;
 mod frame;
@@ -21,5 +22,5 @@ fn _swath(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<session::Statement>()?;
     module.add_class::<session::Stream>()?;
     module.add_class::<table::Table>()?;
-    Ok(())
+    command::register(module)
 }
