@@ -302,7 +302,7 @@ fn errors_have_codes_that_map_to_sqlstate() {
         ("CREATE VIEW v AS SELECT 2", "42710"),
         ("SELECT a, count(*) FROM v", "42803"),
         ("SELECT sum(region) FROM 'testdata/sales'", "42804"),
-        ("CREATE INDEX i ON t (a)", "0A000"),
+        ("BEGIN", "0A000"),
         ("SELECT 'abc'::INTEGER", "22P02"),
         ("SELECT 'soon'::TIMESTAMP", "22007"),
         ("SELECT 9223372036854775807 + a FROM v", "22003"),
