@@ -4,11 +4,10 @@
 //! Programs parse the first line that a server prints. Its address is the second word for
 //! `scheduler` and `executor`, and the first for `cluster up`, whose line contains "Ctrl-C".
 
-use std::ffi::OsString;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
