@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{
+use swath::arrow::array::{
     Array, ArrayRef, AsArray, LargeStringBuilder, RecordBatch, RecordBatchOptions, new_empty_array,
 };
-use datafusion::arrow::datatypes::{
+use swath::arrow::datatypes::{
     DataType, Decimal128Type, DurationMicrosecondType, Field, Float64Type, Int64Type,
     IntervalMonthDayNanoType, IntervalUnit, Schema,
 };
-use datafusion::arrow::error::ArrowError;
+use swath::arrow::error::ArrowError;
 
 use crate::table::Table;
 

@@ -1,7 +1,7 @@
 //! Conversion of engine errors to the exceptions of `swath._errors`.
 
-use datafusion::error::DataFusionError;
 use pyo3::prelude::*;
+use swath::datafusion::error::DataFusionError;
 use swath::{Error, Place};
 
 /// The Python exception for an engine error.

@@ -7,18 +7,18 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions};
-use datafusion::arrow::compute::{CastOptions, cast_with_options, concat};
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit, Schema, SchemaRef};
-use datafusion::catalog::{MemTable, Session, TableProvider};
-use datafusion::common::Result;
-use datafusion::logical_expr::{ColumnarValue, Expr, TableType, Volatility, create_udf};
-use datafusion::physical_expr::expressions::Column;
-use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
-use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::projection::ProjectionExec;
 use pyo3::prelude::*;
 use swath::Error;
+use swath::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions};
+use swath::arrow::compute::{CastOptions, cast_with_options, concat};
+use swath::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit, Schema, SchemaRef};
+use swath::datafusion::catalog::{MemTable, Session, TableProvider};
+use swath::datafusion::common::Result;
+use swath::datafusion::logical_expr::{ColumnarValue, Expr, TableType, Volatility, create_udf};
+use swath::datafusion::physical_expr::expressions::Column;
+use swath::datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
+use swath::datafusion::physical_plan::ExecutionPlan;
+use swath::datafusion::physical_plan::projection::ProjectionExec;
 
 use crate::table::Table;
 

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, ListArray, StructArray, new_empty_array};
-use datafusion::arrow::buffer::OffsetBuffer;
-use datafusion::arrow::datatypes::{DataType, Field};
-use datafusion::common::ScalarValue;
-use datafusion::logical_expr::type_coercion::binary::type_union_resolution;
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyBytes, PyDict, PyFloat, PyInt, PyList, PyString};
+use swath::arrow::array::{ArrayRef, ListArray, StructArray, new_empty_array};
+use swath::arrow::buffer::OffsetBuffer;
+use swath::arrow::datatypes::{DataType, Field};
+use swath::datafusion::common::ScalarValue;
+use swath::datafusion::logical_expr::type_coercion::binary::type_union_resolution;
 use swath::{Error, Param};
 
 use crate::error::{data_error, exception};

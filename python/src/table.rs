@@ -3,14 +3,14 @@
 use std::ffi::CStr;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, RecordBatch, RecordBatchIterator, RecordBatchReader};
-use datafusion::arrow::datatypes::SchemaRef;
-use datafusion::arrow::error::ArrowError;
-use datafusion::arrow::ffi_stream::{ArrowArrayStreamReader, FFI_ArrowArrayStream};
-use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 use pyo3::exceptions::PyIndexError;
 use pyo3::prelude::*;
 use pyo3::types::{PyCapsule, PyDict, PyList};
+use swath::arrow::array::{ArrayRef, RecordBatch, RecordBatchIterator, RecordBatchReader};
+use swath::arrow::datatypes::SchemaRef;
+use swath::arrow::error::ArrowError;
+use swath::arrow::ffi_stream::{ArrowArrayStreamReader, FFI_ArrowArrayStream};
+use swath::arrow::util::display::{ArrayFormatter, FormatOptions};
 
 use crate::convert::{Conversions, convert};
 use crate::error::data_error;

@@ -1,14 +1,14 @@
 //! Arrow arrays as Python objects. Decimals and temporal values are passed in raw form to the
 //! function `decode(raw_values, kind, units_per_second, time_zone)` of `swath._values`.
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray};
-use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{
-    DataType, Float64Type, Int64Type, IntervalMonthDayNanoType, IntervalUnit, TimeUnit, UInt64Type,
-};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyList};
+use swath::arrow::array::{Array, ArrayRef, AsArray};
+use swath::arrow::compute::cast;
+use swath::arrow::datatypes::{
+    DataType, Float64Type, Int64Type, IntervalMonthDayNanoType, IntervalUnit, TimeUnit, UInt64Type,
+};
 use swath::{Error, ErrorCode};
 
 use crate::error::{data_error, exception};

@@ -75,7 +75,8 @@ class Connection:
         with self._lock:
             self.unregister(name)
             if name.lower() in map(str.lower, session.table_names()):
-                raise ProgrammingError(f"a table or view named `{name}` already exists", ["drop it, or use another name"])
+                message = f"a table or view named `{name}` already exists"
+                raise ProgrammingError(message, ["drop it, or use another name"])
             session.register(name, *source)
             self._registered[name.lower()] = (name, source)
 
@@ -171,7 +172,12 @@ class Connection:
         scopes = [frame.f_locals, frame.f_globals]
         found = dict(filter(None, (_frames.find_variable(name, scopes) for name in names)))
         taken = {name.lower() for name in session.table_names()} if found else set()
-        return {name: _frames.to_source(name, value) for name, value in found.items() if name.lower() not in taken}
+        found = {name: value for name, value in found.items() if name.lower() not in taken}
+        if found and re.match(r"CREATE (OR REPLACE )?(TEMP\w* )?(MATERIALIZED )?VIEW ", statement.text()):
+            name = next(iter(found))
+            hint = f"call register({name!r}, {name}) first, or copy the rows with CREATE TABLE"
+            raise ProgrammingError(f"a view cannot refer to the variable `{name}`", [hint])
+        return {name: _frames.to_source(name, value) for name, value in found.items()}
 
 
 def connect(

@@ -128,11 +128,15 @@ _EXCEPTIONS: dict[str, type[DatabaseError]] = {
     "XX": InternalError,
 }
 
+# By code, where the hints of the engine are about the command line.
+_HINTS = {"undefined_parameter": ["pass a list with one value for each ?, or a dictionary for $name"]}
+
 
 def from_engine(
     message: str, code: str, sqlstate: str, hints: list[str], path: str | None, line: int | None, column: int | None
 ) -> Error:
     """Builds the exception for an error of the engine. The native module calls this."""
+    hints = _HINTS.get(code, hints)
     error = (_EXCEPTIONS.get(sqlstate) or _EXCEPTIONS.get(sqlstate[:2], OperationalError))(message, hints)
     error.code, error.sqlstate, error.path, error.line, error.column = code, sqlstate, path, line, column
     return error

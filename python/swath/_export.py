@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-import importlib
+import importlib.util
+import itertools
 from typing import Any
 
 from . import _values
@@ -27,29 +28,32 @@ def require(package: str, method: str) -> Any:
 
 def to_arrow(table: Table) -> Any:
     pyarrow = require("pyarrow", ".arrow()")
-    return pyarrow.RecordBatchReader.from_stream(table).read_all()
+    # pyarrow cannot filter, sort or join string views.
+    return pyarrow.RecordBatchReader.from_stream(table.convert(strings=True)).read_all()
 
 
 def to_polars(table: Table) -> Any:
     polars = require("polars", ".pl()")
     table = table.convert(intervals=True)
     for name, arrow_type in table.fields():
-        if arrow_type.startswith("Interval"):
-            message = f"Polars cannot hold the intervals in `{name}`, which have months or nanoseconds"
+        if "Interval(" in arrow_type:
+            message = f"Polars cannot hold the intervals in `{name}`: they are nested, or have months or nanoseconds"
             raise DataError(message, ["cast the column to VARCHAR"])
-    return polars.DataFrame(table)
+    names = [name for name, _ in table.fields()]
+    if len(set(names)) == len(names):
+        return polars.DataFrame(table)
+    columns: dict[str, Any] = {}
+    for index, name in enumerate(names):
+        numbered = (f"{name}_{number}" for number in itertools.count(1))
+        unique = next(new for new in numbered if new not in names and new not in columns) if name in columns else name
+        columns[unique] = polars.DataFrame(table.select([index])).to_series()
+    return polars.DataFrame(columns)
 
 
 def to_pandas(table: Table) -> Any:
     pandas = require("pandas", ".df()")
     table = table.convert(strings=True, decimals=True, intervals=True)
-    try:
-        import pyarrow
-    except ImportError:
-        convert = _series_by_value
-    else:
-        convert = _series_from_arrow
-        del pyarrow
+    convert = _series_from_arrow if importlib.util.find_spec("pyarrow") else _series_by_value
     fields = table.fields()
     columns = {}
     for index, (_, arrow_type) in enumerate(fields):

@@ -5,6 +5,7 @@ No data frame library is imported here: if the user has a frame, its library is 
 
 from __future__ import annotations
 
+import itertools
 import sys
 import weakref
 from collections.abc import Callable, Mapping, Sequence
@@ -13,6 +14,8 @@ from typing import Any, NamedTuple
 from ._errors import DataError, ProgrammingError
 from ._params import encode_list
 from ._swath import Table
+
+_CHUNK_ROWS_MIN = 8192
 
 # Streams that were read, and can be read only once. They would otherwise look like empty tables.
 _consumed: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
@@ -63,7 +66,7 @@ def to_source(name: str, frame: Any) -> Source:
     if _is_instance(frame, "pandas", "DataFrame"):
         source = _from_pandas(name, frame)
     elif _is_instance(frame, "polars", "DataFrame"):
-        source = _from_polars(frame.clone())
+        source = _from_polars(name, frame.clone())
     else:
         source = _from_table(_read_stream(name, frame))
     _check_unique(name, [column for column, _ in source.header.fields()])
@@ -95,28 +98,59 @@ def _read_stream(name: str, frame: Any) -> Table:
         )
     if _is_instance(frame, "pyarrow", "RecordBatchReader"):
         _consumed[id(frame)] = frame
+    return _import(frame)
+
+
+def _import(frame: Any) -> Table:
+    """Reads an Arrow stream."""
+    if _is_instance(frame, "pyarrow", "RecordBatchReader"):
+        frame = frame.read_all()
+    if _is_instance(frame, "pyarrow", "Table") or _is_instance(frame, "pyarrow", "RecordBatch"):
+        # arrow-rs applies the offset of a sliced struct twice to the structs within it.
+        pyarrow = sys.modules["pyarrow"]
+        frame = pyarrow.table(frame) if isinstance(frame, pyarrow.RecordBatch) else frame
+        for index, field in enumerate(frame.schema):
+            if str(field.type).count("struct<") > 1:
+                copies = [pyarrow.concat_arrays([chunk]) for chunk in frame.column(index).chunks]
+                frame = frame.set_column(index, field, pyarrow.chunked_array(copies, field.type))
     return Table.from_arrow(frame)
 
 
-def _from_polars(frame: Any) -> Source:
+def _from_polars(name: str, frame: Any) -> Source:
     polars = sys.modules["polars"]
 
-    def exportable(column: Any) -> Any:
+    def exportable(dtype: Any) -> Any:
+        """Replaces the types that Polars does not export as standard Arrow."""
+        if isinstance(dtype, polars.List):
+            return polars.List(exportable(dtype.inner))
+        if isinstance(dtype, polars.Array):
+            return polars.Array(exportable(dtype.inner), dtype.size)
+        if isinstance(dtype, polars.Struct):
+            return polars.Struct({field.name: exportable(field.dtype) for field in dtype.fields})
+        if str(dtype) in ("Int128", "UInt128"):
+            return polars.Decimal(38, 0)
+        return polars.String if str(dtype) in ("Null", "Object") else dtype
+
+    def convert(column: Any) -> Any:
         if column.dtype == polars.Object:
-            raise DataError(f"column `{column.name}` holds Python objects", ["convert it to strings"])
-        if column.dtype == polars.Null:
-            return column.cast(polars.String)
-        is_wide = str(column.dtype) in ("Int128", "UInt128")
-        return column.cast(polars.Decimal(38, 0)) if is_wide else column
+            raise DataError(f"cannot convert column `{column.name}` of `{name}`: it holds Python objects")
+        return column.cast(exportable(column.dtype))
 
     def load(indexes: list[int]) -> Table:
-        # A table without columns has no rows in Polars.
-        columns = [exportable(frame.to_series(index)) for index in indexes or [0]]
-        return Table.from_arrow(polars.DataFrame(columns)).select(range(len(indexes)))
+        if not indexes:
+            rows = polars.repeat(False, frame.height, eager=True).to_frame()
+            return Table.from_arrow(rows).select([])
+        selected = polars.DataFrame([convert(frame.to_series(index)) for index in indexes])
+        lengths = selected.to_series().chunk_lengths()
+        if len(lengths) * _CHUNK_ROWS_MIN > frame.height:
+            return Table.from_arrow(selected)
+        # Exporting a frame merges its chunks into a copy; exporting one chunk copies nothing.
+        chunks = zip(itertools.accumulate(lengths, initial=0), lengths)
+        first, *others = (Table.from_arrow(selected.slice(offset, length)) for offset, length in chunks)
+        return first.concat(others)
 
-    empty = frame.clear()
-    columns = [polars.Series(c.name, [], polars.String) if c.dtype == polars.Object else exportable(c) for c in empty]
-    return Source(Table.from_arrow(polars.DataFrame(columns)), load)
+    schema = {column: exportable(dtype) for column, dtype in frame.schema.items()}
+    return Source(Table.from_arrow(polars.DataFrame(schema=schema)), load)
 
 
 def _from_pandas(name: str, frame: Any) -> Source:
@@ -136,7 +170,8 @@ def _from_pandas(name: str, frame: Any) -> Source:
     def convert(index: int) -> Any:
         if index not in arrays:
             try:
-                arrays[index] = pyarrow.array(columns[index], from_pandas=True)
+                column = columns[index].astype("string") if _is_label(columns[index]) else columns[index]
+                arrays[index] = pyarrow.array(column, from_pandas=True)
             except (pyarrow.ArrowException, TypeError, ValueError, OverflowError) as error:
                 raise DataError(
                     f"cannot convert column `{names[index]}` of `{name}`: {error}",
@@ -147,6 +182,8 @@ def _from_pandas(name: str, frame: Any) -> Source:
     def arrow_type(index: int) -> Any:
         column = columns[index]
         try:
+            if _is_label(column):
+                return pyarrow.string()
             if column.dtype != object:
                 return pyarrow.array(column.iloc[:0], from_pandas=True).type
             # The type of other objects can depend on all of their values.
@@ -159,10 +196,18 @@ def _from_pandas(name: str, frame: Any) -> Source:
     def load(indexes: list[int]) -> Table:
         if not indexes:
             return Table.from_arrow(pyarrow.table([pyarrow.nulls(len(frame))], ["rows"])).select([])
-        return Table.from_arrow(pyarrow.table([convert(index) for index in indexes], [names[i] for i in indexes]))
+        return _import(pyarrow.table([convert(index) for index in indexes], [names[i] for i in indexes]))
 
     schema = pyarrow.schema([(column, arrow_type(index)) for index, column in enumerate(names)])
     return Source(Table.from_arrow(pyarrow.RecordBatchReader.from_batches(schema, [])), load)
+
+
+def _is_label(column: Any) -> bool:
+    """Whether a column holds periods or UUIDs, which Arrow would store as numbers and bytes."""
+    if column.dtype != object:
+        return _is_instance(column.dtype, "pandas", "PeriodDtype")
+    first = next((value for value in column if value is not None), None)
+    return _is_instance(first, "uuid", "UUID")
 
 
 def _convert_by_value(name: str, names: list[str], columns: list[Any]) -> Table:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from typing import Any
@@ -82,9 +82,27 @@ def encode(value: Any, depth: int = 0) -> Any:
 def encode_list(values: Iterable[Any], depth: int = 0) -> list[Any]:
     """Encodes values that must have a common type."""
     items = [encode(value, depth) for value in values]
-    if len({isinstance(item, str) for item in items if item is not None}) > 1:
+    kinds = set(_leaf_kinds(items))
+    if "string" in kinds and len(kinds) > 1:
         raise TypeError("strings are mixed with values of another type")
+    if {"naive", "aware"} <= kinds:
+        raise TypeError("naive and aware datetimes are mixed")
+    if {"float", "large integer"} <= kinds:
+        raise TypeError("floats are mixed with integers that they cannot hold")
     return items
+
+
+def _leaf_kinds(items: list[Any]) -> Iterator[str]:
+    """Classifies encoded values, to find those that would change in a cast to their common type."""
+    for item in items:
+        if isinstance(item, list):
+            yield from _leaf_kinds(item)
+        elif isinstance(item, tuple) and str(item[1]).startswith("Timestamp"):
+            yield "aware" if "," in item[1] else "naive"
+        elif isinstance(item, int) and abs(item) > 2**53:
+            yield "large integer"
+        elif item is not None:
+            yield "string" if isinstance(item, str) else "float" if isinstance(item, float) else "other"
 
 
 def _plain(value: Any) -> Any:

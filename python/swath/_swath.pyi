@@ -1,9 +1,11 @@
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, final
 
-__all__ = ["Handle", "Session", "Statement", "Stream", "Table", "__version__"]
+__all__ = ["Handle", "Session", "Statement", "Stream", "Table", "__version__", "run_command"]
 
 __version__: str
+
+def run_command(program: list[str], args: list[str]) -> int: ...
 
 @final
 class Handle:

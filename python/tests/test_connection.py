@@ -1,0 +1,156 @@
+"""DB-API, errors, notes, cancellation and processes."""
+
+import os
+import pickle
+import signal
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import pyarrow as pa
+import pytest
+
+import swath
+
+ENDLESS = "SELECT sum(x % 7) FROM range(1000000000000) t(x)"
+
+
+def test_cursor(con):
+    cursor = con.cursor()
+    assert cursor.execute("CREATE TABLE t (a INTEGER, b DECIMAL(5, 2), c VARCHAR)").description is None
+    with pytest.raises(swath.ProgrammingError):
+        cursor.fetchone()
+    assert cursor.executemany("INSERT INTO t (a) VALUES (?)", [[1], [2], [3]]).rowcount == 3
+    cursor.execute("FROM t")
+    assert [column[:2] for column in cursor.description] == [("a", "INTEGER"), ("b", "DECIMAL(5,2)"), ("c", "VARCHAR")]
+    assert [column[1] == swath.NUMBER for column in cursor.description] == [True, True, False]
+    cursor.close()
+    with pytest.raises(swath.InterfaceError):
+        cursor.fetchall()
+
+
+def test_each_row_is_fetched_once(con):
+    cursor = con.execute("FROM range(30000)")
+    rows = [cursor.fetchone(), *cursor.fetchmany(), *cursor.fetchmany(10000), next(cursor), *cursor.fetchall()]
+    assert rows == [(i,) for i in range(30000)]
+    assert (cursor.fetchone(), cursor.fetchmany(2), cursor.fetchall()) == (None, [], [])
+
+
+@pytest.mark.parametrize(
+    "write", ["DELETE FROM t", "WITH x AS (SELECT 1) INSERT INTO t FROM x", "SELECT 1 AS a INTO u", "DROP TABLE t"]
+)
+def test_rollback_does_not_pretend(con, write):
+    con.execute("CREATE TABLE t (a INTEGER)")
+    con.commit()
+    con.execute("FROM t; SELECT 'insert into'; DESCRIBE t")
+    con.rollback()
+    con.execute(write)
+    with pytest.raises(swath.NotSupportedError):
+        con.rollback()
+
+
+def test_error_has_position_and_hint(con):
+    with pytest.raises(swath.ProgrammingError) as raised:
+        con.sql("SELECT 1,\n  amont FROM 'testdata/sales'")
+    error = pickle.loads(pickle.dumps(raised.value))
+    assert (error.code, error.sqlstate, error.line, error.column) == ("undefined_column", "42703", 2, 3)
+    assert "amount" in error.hints[0]
+    assert "  --> statement:2:3\n      amont FROM 'testdata/sales'\n      ^\nhint: " in str(error)
+
+
+def test_error_in_a_file(con, tmp_path):
+    (tmp_path / "a.csv").write_text("n\n1\nx\n")
+    with pytest.raises(swath.DataError) as raised:
+        con.sql(f"FROM read_csv('{tmp_path}/a.csv', types => {{'n': 'INTEGER'}})")
+    assert (os.path.basename(raised.value.path), raised.value.line) == ("a.csv", 3)
+
+
+def test_notes_are_warnings_at_the_caller(con):
+    with pytest.warns(swath.Note) as caught:
+        result = con.sql("SELECT count(*) FROM 'testdata/regions'")
+        result.fetchall()
+    assert [warning.message for warning in caught] == result.notes
+    assert {warning.filename for warning in caught} == {__file__}
+
+
+def test_settings(tmp_path):
+    with pytest.raises(swath.ProgrammingError):
+        swath.connect(memory="plenty")
+    with swath.connect(timeout=0.1) as con, pytest.raises(swath.OperationalError, match="timed out"):
+        con.sql(ENDLESS)
+    with swath.connect(allow_dirs=[tmp_path], memory=2**30) as con, pytest.raises(swath.Error) as raised:
+        con.sql("FROM 'testdata/sales'")
+    assert raised.value.code == "insufficient_privilege"
+    with pytest.raises(swath.InterfaceError):
+        con.sql("SELECT 1")
+
+
+class Stderr:
+    """Calls a function when the first progress line is written, that is, while a statement runs."""
+
+    def __init__(self, action):
+        self.action, self.text = action, ""
+
+    def write(self, text):
+        is_first, self.text = "tasks" in text and "tasks" not in self.text, self.text + text
+        if is_first:
+            self.action()
+
+    def flush(self):
+        pass
+
+
+def test_progress_and_ctrl_c(monkeypatch):
+    monkeypatch.setattr("swath._progress.DELAY_SECONDS", 0)
+    monkeypatch.setattr("sys.stderr", Stderr(lambda: signal.raise_signal(signal.SIGINT)))
+    with swath.connect(progress=True) as con:
+        with pytest.raises(KeyboardInterrupt):
+            con.sql(ENDLESS)
+        assert sys.stderr.text.endswith(" \r")
+        assert con.sql("SELECT 1").fetchall() == [(1,)]
+
+
+def test_interrupt_from_another_thread(con):
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(con.sql, ENDLESS)
+        while not running.done():
+            con.interrupt()
+        assert running.exception().code == "query_canceled"
+
+
+def test_threads_see_their_own_variables(con):
+    def query(number):
+        frame = pa.table({"a": [number]})  # noqa: F841
+        return con.sql("FROM frame").fetchone()[0]
+
+    with ThreadPoolExecutor(4) as pool:
+        assert list(pool.map(query, range(20))) == list(range(20))
+
+
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
+def test_fork(run_python):
+    program = """
+import os, sys, warnings, swath
+warnings.simplefilter("ignore", DeprecationWarning)
+con = swath.connect()
+result = swath.sql("FROM range(200000)")
+if os.fork() == 0:
+    for use in (lambda: con.sql("SELECT 1"), result.fetchall):
+        try:
+            use()
+        except swath.OperationalError as error:
+            print("fork" in str(error))
+    print(swath.sql("SELECT 2").fetchone())
+    sys.exit()
+print(os.wait()[1], len(result.fetchall()))
+"""
+    assert run_python(program).splitlines() == ["True", "True", "(2,)", "0 200000"]
+
+
+def test_exit_while_a_frame_is_being_read(run_python):
+    program = """
+import numpy, pandas, swath
+frame = pandas.DataFrame({"a": numpy.arange(2_000_000)})
+result = swath.sql("FROM frame")
+print(result.fetchone())
+"""
+    assert run_python(program) == "(0,)"

@@ -1,0 +1,144 @@
+"""Querying data frames."""
+
+# Variables are used by the SQL text.
+# ruff: noqa: F841
+
+import uuid
+from datetime import datetime, timedelta, timezone
+from decimal import Decimal
+
+import numpy as np
+import pandas as pd
+import polars as pl
+import pyarrow as pa
+import pyarrow.dataset
+import pytest
+
+import swath
+
+COLUMNS = {
+    "i": [1, None, 3],
+    "s": ["a", None, "a string that is not inlined"],
+    "d": [Decimal("1.5"), Decimal("100.25"), None],
+    "t": [datetime(2024, 1, 1, tzinfo=timezone.utc), None, None],
+    "span": [timedelta(hours=30), None, timedelta(0)],
+    "list": [["x"], None, []],
+    "struct": [{"a": "x"}, None, {"a": None}],
+    "nothing": [None, None, None],
+    "empty_lists": [[], [None], None],
+    "nested": [{"a": {"b": number}} for number in range(3)],
+}
+MAKERS = {
+    "pandas": pd.DataFrame,
+    "polars": pl.DataFrame,
+    "lazy": pl.LazyFrame,
+    "arrow": pa.table,
+    "batch": pa.record_batch,
+    "reader": lambda columns: pa.table(columns).to_reader(),
+    "dataset": lambda columns: pyarrow.dataset.dataset(pa.table(columns)),
+}
+GLOBAL_FRAME = pa.table({"a": [1]})
+
+
+@pytest.mark.parametrize("kind", MAKERS)
+def test_types(con, kind):
+    frame = MAKERS[kind](COLUMNS)
+    assert con.sql("FROM frame").fetchall() == list(zip(*COLUMNS.values()))
+
+
+@pytest.mark.parametrize("kind", ["pandas", "polars", "arrow"])
+def test_large_frames(con, kind):
+    count = 1_100_000
+    frame = MAKERS[kind]({"i": np.arange(count), "s": pl.Series(["even", "odd"] * (count // 2)).to_arrow()})
+    assert con.sql("SELECT count(*) FROM frame").fetchall() == [(count,)]
+    grouped = con.sql("SELECT s, count(*), max(i) FROM frame GROUP BY s ORDER BY s").fetchall()
+    assert grouped == [("even", count // 2, count - 2), ("odd", count // 2, count - 1)]
+    assert np.array_equal(con.sql("SELECT i FROM frame").df()["i"], np.arange(count))
+
+
+@pytest.mark.parametrize("kind", ["polars", "arrow", "batch"])
+def test_slices(con, kind):
+    frame = MAKERS[kind](COLUMNS).slice(1)
+    assert con.sql("FROM frame").fetchall() == list(zip(*COLUMNS.values()))[1:]
+
+
+def test_polars_chunks(con):
+    parts = [pl.DataFrame({"i": np.arange(start, start + 10000), "s": f"part {start}"}) for start in (0, 10000, 20000)]
+    frame = pl.concat(parts, rechunk=False).with_columns(whole=pl.Series(np.arange(30000)))
+    assert con.sql("FROM frame").pl().equals(frame)
+
+
+def test_periods_and_uuids_are_strings(con):
+    frame = pd.DataFrame({"p": pd.PeriodIndex(["2024-01", None], freq="M"), "u": [None, uuid.UUID(int=1)]})
+    assert con.sql("FROM frame").fetchall() == [("2024-01", None), (None, str(uuid.UUID(int=1)))]
+
+
+def test_views_need_a_registered_frame(con):
+    with pytest.raises(swath.ProgrammingError, match="register"):
+        con.sql("CREATE VIEW v AS FROM GLOBAL_FRAME")
+    con.register("GLOBAL_FRAME", GLOBAL_FRAME)
+    assert con.sql("CREATE VIEW v AS FROM GLOBAL_FRAME; FROM v").fetchall() == [(1,)]
+
+
+def test_pandas_index_categories_and_labels(con):
+    frame = pd.DataFrame({0: [1.0, np.nan], "C": pd.Categorical(["b", None])}, index=pd.Index([7, 8], name="key"))
+    assert con.sql('SELECT key, "0", upper(c) FROM frame').fetchall() == [(7, 1.0, "B"), (8, None, None)]
+    twice = pd.DataFrame([[1, 2]], columns=["a", "a"])
+    with pytest.raises(swath.DataError, match="more than one column"):
+        con.sql("FROM twice")
+
+
+def test_only_used_columns_are_converted(con):
+    frame = pd.DataFrame({"a": [1, 2], "mixed": ["x", 2], "objects": [object(), object()]})
+    assert con.sql("SELECT sum(a) FROM frame").fetchall() == [(3,)]
+    for column in ("mixed", "objects"):
+        with pytest.raises(swath.DataError, match=f"column `{column}` of `frame`"):
+            con.sql(f"SELECT {column} FROM frame")
+
+
+def test_name_resolution(con):
+    myFrame = pa.table({"a": [2]})
+    assert con.sql("FROM global_frame UNION ALL FROM MYFRAME ORDER BY a").fetchall() == [(1,), (2,)]
+    assert con.sql("SHOW TABLES").fetchall() == []
+    con.sql("CREATE TABLE myframe AS SELECT 3")
+    assert con.sql("FROM myFrame").fetchall() == [(3,)]
+    with pytest.raises(swath.ProgrammingError):
+        con.sql("FROM con")
+    with swath.connect(variables=False) as other, pytest.raises(swath.ProgrammingError):
+        other.sql("FROM myFrame")
+
+
+def test_results_are_tables(con):
+    numbers = con.sql("FROM range(5) t(i)")
+    assert con.sql("SELECT count(*) FROM numbers a, numbers b").fetchall() == [(25,)]
+
+
+def test_a_stream_is_read_once(con):
+    reader = GLOBAL_FRAME.to_reader()
+    assert con.sql("FROM reader").fetchall() == [(1,)]
+    with pytest.raises(swath.ProgrammingError, match="already read"):
+        con.sql("FROM reader")
+
+
+def test_tables_do_not_share_memory_with_frames(con):
+    array = np.arange(3)
+    frame = pd.DataFrame({"a": array}, copy=False)
+    con.sql("CREATE TABLE t AS FROM frame")
+    array[0] = 9
+    assert con.sql("FROM t").fetchall() == [(0,), (1,), (2,)]
+
+
+def test_registered_frames_are_temporary_and_read_only(tmp_path):
+    with swath.connect(tmp_path / "catalog") as con:
+        con.register("f", pa.table({"a": [0]}))
+        con.register("F", GLOBAL_FRAME)
+        con.sql("CREATE TABLE stored AS FROM f")
+        for write in ("INSERT INTO f VALUES (2)", "DELETE FROM f"):
+            with pytest.raises(swath.DatabaseError):
+                con.sql(write)
+        with pytest.raises(swath.ProgrammingError, match="already exists"):
+            con.register("stored", GLOBAL_FRAME)
+    with swath.connect(catalog=tmp_path / "catalog") as con:
+        assert con.sql("FROM stored").fetchall() == [(1,)]
+        with pytest.raises(swath.ProgrammingError):
+            con.sql("FROM f")
