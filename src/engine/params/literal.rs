@@ -65,7 +65,8 @@ fn list_literal(items: &ArrayRef) -> Result<Expr> {
     if items.is_empty() {
         return cast_to(build::array([]), &list_type);
     }
-    if items.data_type().is_nested() {
+    // A list literal cannot mix BLOBs with an untyped NULL.
+    if items.data_type().is_nested() || items.data_type().is_binary() {
         let literals = (0..items.len()).map(|row| literal_at(&items, row));
         return Ok(build::array(literals.collect::<Result<Vec<_>>>()?));
     }

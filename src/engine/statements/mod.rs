@@ -38,6 +38,10 @@ impl Session {
         attempt: &mut Attempt,
     ) -> Result<Planned> {
         let request = Request { statement, params };
+        // First, because everything below may take effect or wait for a lock.
+        if let Mode::Describe(types) = &statement.mode {
+            return Box::pin(self.plan_description(request, types, attempt)).await;
+        }
         if let Some(action) = crate::sql::statement::prepare::action(&statement.parsed) {
             return self.plan_prepared(action, request, attempt).await;
         }
@@ -46,9 +50,6 @@ impl Session {
             _ => None,
         };
         let _table_lock = self.enter_catalog(sql, attempt).await?;
-        if let Mode::Describe(types) = &statement.mode {
-            return Box::pin(self.plan_description(request, types, attempt)).await;
-        }
         if let Some(refresh) = &statement.refresh {
             return self.plan_refresh(refresh, request, attempt).await;
         }
