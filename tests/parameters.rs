@@ -179,7 +179,7 @@ fn describing_has_no_effect_and_agrees_with_running() {
         "SELECT * INTO w FROM t",
         "CREATE VIEW v AS FROM t",
         "DROP TABLE u",
-        "SET TIME ZONE '+02:00'",
+        "SET datafusion.execution.time_zone = '+02:00'",
         &format!("COPY t TO '{out}/a.csv'"),
         &format!("COPY t TO '{out}/b.csv' (RETURN_STATS)"),
         &format!("CREATE TABLE '{out}/c.csv' AS FROM t"),
