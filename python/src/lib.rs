@@ -16,6 +16,7 @@ use pyo3::prelude::*;
 
 #[pymodule]
 fn _swath(module: &Bound<'_, PyModule>) -> PyResult<()> {
+    command::configure_allocator();
     module.add("__version__", env!("CARGO_PKG_VERSION"))?;
     module.add_class::<session::Handle>()?;
     module.add_class::<session::Session>()?;
