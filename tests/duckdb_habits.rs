@@ -63,8 +63,11 @@ fn database_files_are_recognized() {
     for (head, hint) in heads {
         let path = dir.path().join("sales.db").display().to_string();
         std::fs::write(&path, head).expect("written");
-        for run in [swath(&[&path]), swath(&[&path, ROW]), swath(&["head", &path])] {
-            assert!(run.code == 3 && run.stderr.contains(hint), "{}", run.stderr);
+        // In the place of a statement, the path has the exit code of invalid SQL.
+        for (run, code) in
+            [(swath(&[&path]), 1), (swath(&[&path, ROW]), 1), (swath(&["head", &path]), 3)]
+        {
+            assert!(run.code == code && run.stderr.contains(hint), "{}", run.stderr);
         }
     }
 }
