@@ -632,10 +632,9 @@ fn no_number_in_a_statement_makes_room_by_itself() {
 
 #[test]
 fn what_fuzzing_found_is_a_mistake_of_the_statement() {
-    for sql in ["SELECT true BETWEEN 0.7 AND 0.8", "VALUES (1, (SELECT 2))"] {
-        let error = engine(1).query(sql).expect_err(sql);
-        assert!(error.kind() == ErrorKind::Sql && !error.to_string().contains("report"), "{error}");
-    }
+    let error = engine(1).query("SELECT true BETWEEN 0.7 AND 0.8").expect_err("no common type");
+    assert!(error.kind() == ErrorKind::Sql && !error.to_string().contains("report"), "{error}");
+    assert_eq!(engine(1).query("VALUES (1, (SELECT 2))").expect("valid").row_count(), 1);
 }
 
 #[test]

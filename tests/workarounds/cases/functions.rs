@@ -17,6 +17,15 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "map_key_type",
+        files: &["src/optimizer/workarounds/map_key_type.rs"],
+        defect: "A map lookup fails if the literal has another type than the keys.",
+        sql: "SELECT m[1] FROM (SELECT map([x::INT], [2]) AS m FROM range(1, 2) t(x))",
+        plain: Gives(Error(&["Int32"])),
+        right: Rows("2"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "grouped_struct_min_max",
         files: &["src/functions/aggregate/min_max.rs"],
         defect: "The grouped accumulator for `min` and `max` of structs panics when it has no \
