@@ -63,7 +63,7 @@ fn database_files_are_recognized() {
     for (head, hint) in heads {
         let path = dir.path().join("sales.db").display().to_string();
         std::fs::write(&path, head).expect("written");
-        // In the place of a statement, the path has the exit code of invalid SQL.
+        // A path that is passed as the SQL argument gives the exit code of invalid SQL.
         for (run, code) in
             [(swath(&[&path]), 1), (swath(&[&path, ROW]), 1), (swath(&["head", &path]), 3)]
         {

@@ -102,7 +102,7 @@ fn database_argument(word: &str, engine: &Engine) -> Option<Error> {
     }
     let mut head = [0; 16];
     std::fs::File::open(path).and_then(|mut file| file.read_exact(&mut head)).ok()?;
-    // It is in the place of a statement, so it has the exit code of an invalid one.
+    // The argument is parsed as SQL, so the exit code is that of an invalid statement.
     let error = database_error(&head, word)?;
     let invalid = Error::sql(error.message()).with_code(error.code());
     Some(error.hints().iter().fold(invalid, |invalid, hint| invalid.hint(hint)))
