@@ -256,6 +256,7 @@ pub(crate) fn deduplicate_names(items: &mut [SelectItem]) {
     let mut seen: HashSet<String> = HashSet::new();
     // Columns by their own names: `t.x` and `x` may be the same, `t.x` and `u.x` are not.
     let (mut bare, mut qualified) = (HashSet::new(), HashSet::new());
+    let mut spellings = std::collections::HashMap::new();
     for item in items {
         if let SelectItem::UnnamedExpr(expr) = &*item {
             let (name, is_twice) = match expr {
@@ -266,7 +267,10 @@ pub(crate) fn deduplicate_names(items: &mut [SelectItem]) {
                 Expr::CompoundIdentifier(parts) => {
                     let name = parts.last();
                     let key = name.map(|name| name.value.to_lowercase()).unwrap_or_default();
-                    let is_twice = bare.contains(&key);
+                    // The same column with other quotes. Equal texts are handled below.
+                    let path: Vec<String> = parts.iter().map(|part| part.value.clone()).collect();
+                    let first = spellings.entry(path).or_insert_with(|| expr.to_string());
+                    let is_twice = bare.contains(&key) || *first != expr.to_string();
                     qualified.insert(key);
                     (name, is_twice)
                 }

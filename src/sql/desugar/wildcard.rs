@@ -257,7 +257,20 @@ impl Rewriter<'_> {
     /// if they were looked up.
     pub(crate) fn expand_wildcards(&self, select: &mut Select) -> Result<Option<Vec<String>>> {
         let is_single = factors(&select.from).nth(1).is_none();
+        // `t.id, t.*` after a join: the repeated column can be renamed only once it is spelled out.
+        let qualifiers = select.projection.iter().filter_map(|item| match item {
+            SelectItem::UnnamedExpr(Expr::CompoundIdentifier(parts)) if parts.len() == 2 => {
+                Some(format!("{}.*", parts[0].value.to_lowercase()))
+            }
+            _ => None,
+        });
+        let repeated: Vec<String> = qualifiers.filter(|_| !is_single).collect();
         let is_wanted = |item: &SelectItem| match item {
+            SelectItem::QualifiedWildcard(of, _)
+                if repeated.contains(&of.to_string().replace('"', "").to_lowercase()) =>
+            {
+                true
+            }
             // The planner takes no name that two tables have, and no notice of one that none has.
             SelectItem::Wildcard(options)
                 if is_changed(options) && (!is_single || options.opt_replace.is_some()) =>

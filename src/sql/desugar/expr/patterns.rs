@@ -24,7 +24,11 @@ pub(super) fn escape_like_pattern(
         return None;
     }
     let Some(pattern) = text_in(pattern) else {
-        return escape.is_empty().then(|| Box::new(double_backslashes(pattern)));
+        return match escape {
+            "" => Some(Box::new(double_backslashes(pattern))),
+            "\\" => None,
+            _ => Some(Box::new(replace_escapes(pattern, escape))),
+        };
     };
     if escape == "\\" || escape.is_empty() && !pattern.contains('\\') {
         return None;
@@ -47,6 +51,13 @@ fn double_backslashes(pattern: &Expr) -> Expr {
     let has_backslash = build::call("contains", [pattern.clone(), build::text("\\")]);
     let doubled = build::call("replace", [pattern.clone(), build::text("\\"), build::text("\\\\")]);
     build::case([(has_backslash, doubled)], Some(pattern.clone()))
+}
+
+/// A computed pattern with a backslash in place of each escape character, and before each backslash.
+fn replace_escapes(pattern: &Expr, escape: &str) -> Expr {
+    let escaped = format!(r"(?s){}(.)|(\\)", regex::escape(escape));
+    let arguments = [escaped.as_str(), r"\${1}${2}", "g"].map(build::text);
+    build::call("regexp_replace", [pattern.clone()].into_iter().chain(arguments))
 }
 
 /// SIMILAR TO: a regular expression of whole texts as in DuckDB, and where it has a `%` one of SQL's patterns.
@@ -127,8 +138,8 @@ fn replacement_of(text: &str) -> String {
             ('\\', Some('\\')) => {
                 rest.next();
                 written.push('\\');
-                if rest.peek().is_some_and(char::is_ascii_digit) {
-                    // No group has this name; else the digit would be one.
+                if rest.peek().is_some_and(|next| next.is_ascii_digit() || *next == '\\') {
+                    // No group has this name. Without it, the backslash would begin a reference.
                     written.push_str("${_}");
                 }
             }
