@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicIsize};
 
 use mimalloc::MiMalloc;
 
-use crate::engine::granted;
+use crate::engine::{count_allocation, granted};
 
 /// What one statement frees the next one needs again, and the kernel would clear each page anew: statements of many
 /// groups take two thirds of the time that they took with the allocator's own second.
@@ -50,11 +50,15 @@ fn allow_huge_pages(is_allowed: bool) {
     }
 }
 
-/// Counts a change in the size of a block, until huge pages are enabled.
+/// Counts a change in the size of a large block.
 #[inline]
 fn count_block(old_bytes: usize, new_bytes: usize) {
-    if old_bytes.max(new_bytes) >= COUNTED_BLOCK_BYTES && AWAITS_HUGE_PAGES.load(Relaxed) {
-        let change = new_bytes.wrapping_sub(old_bytes).cast_signed();
+    if old_bytes.max(new_bytes) < COUNTED_BLOCK_BYTES {
+        return;
+    }
+    let change = new_bytes.wrapping_sub(old_bytes).cast_signed();
+    count_allocation(change);
+    if AWAITS_HUGE_PAGES.load(Relaxed) {
         let total = COUNTED_BYTES.fetch_add(change, Relaxed).wrapping_add(change);
         if total >= HUGE_PAGES_FROM_BYTES && AWAITS_HUGE_PAGES.swap(false, Relaxed) {
             allow_huge_pages(true);

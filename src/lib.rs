@@ -22,6 +22,10 @@
 #[forbid(unsafe_code)]
 pub mod cluster;
 
+#[cfg(feature = "server")]
+#[forbid(unsafe_code)]
+pub mod server;
+
 #[cfg(feature = "shell")]
 #[doc(hidden)]
 pub mod allocator;
@@ -64,7 +68,7 @@ pub use engine::{
     Param, Params, Session, Statement, Watch,
 };
 pub use engine::{AnswerReader, ColumnIndex, FromSql, Row, ValueRef, WriteReport};
-pub use engine::{Description, Parameter};
+pub use engine::{Description, Effect, Parameter, SessionOptions};
 pub use exec::progress::Progress;
 pub use exec::stage_graph::StageGraph;
 pub use functions::closure::aggregate::{AggregateState, AggregateUpdate};

@@ -8,7 +8,7 @@
 //! | `sql` | Runs in one session and must succeed |
 //! | `text output` | Must appear in the output of the block before it, which may fail if this shows an error |
 //! | `rust` | A doctest, in `docs/library.md` |
-//! | `python` | Runs in `python/tests/test_docs.py`, in `docs/python.md` |
+//! | `python` | Runs in `python/tests/test_docs.py`, in `docs/python.md`; in `tests/server/clients`, in `docs/server.md` |
 //! | `bash`, `text` | Not run |
 
 use std::fs;

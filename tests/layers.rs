@@ -15,20 +15,21 @@ const LAYERS: [&[&str]; 14] = [
     &["cluster"],
     &["engine"],
     &["console"],
-    &["shell"],
+    &["shell", "server"],
     &["cli", "allocator"],
 ];
 
-/// Crates that only one module may name.
-const OWNED: [(&str, &str); 8] = [
-    ("ballista_core", "cluster"),
-    ("ballista_executor", "cluster"),
-    ("ballista_scheduler", "cluster"),
-    ("clap", "cli"),
-    ("delta_kernel", "storage"),
-    ("globset", "dataset"),
-    ("rustyline", "shell"),
-    ("tonic", "cluster"),
+/// Crates that only some modules may name.
+const OWNED: [(&str, &[&str]); 9] = [
+    ("ballista_core", &["cluster"]),
+    ("ballista_executor", &["cluster"]),
+    ("ballista_scheduler", &["cluster"]),
+    ("clap", &["cli"]),
+    ("delta_kernel", &["storage"]),
+    ("globset", &["dataset"]),
+    ("pgwire", &["server"]),
+    ("rustyline", &["shell"]),
+    ("tonic", &["cluster", "server"]),
 ];
 
 fn sources(directory: &Path) -> Vec<PathBuf> {
@@ -87,14 +88,28 @@ fn no_module_uses_a_higher_one() {
 }
 
 #[test]
+fn the_server_uses_only_the_public_api() {
+    for path in sources(Path::new("src/server")) {
+        let code = code(&path);
+        for module in LAYERS.concat().into_iter().filter(|module| *module != "server") {
+            assert!(
+                !code.contains(&format!("crate::{module}")),
+                "{} uses {module}",
+                path.display()
+            );
+        }
+    }
+}
+
+#[test]
 fn some_crates_are_named_in_one_module_only() {
     for path in sources(Path::new("src")) {
         let own = module(&path);
         let code = code(&path);
-        for (name, owner) in OWNED {
+        for (name, owners) in OWNED {
             let named =
                 code.contains(&format!("{name}::")) || code.contains(&format!("use {name}"));
-            assert!(!named || own == owner, "{} names {name}", path.display());
+            assert!(!named || owners.contains(&own.as_str()), "{} names {name}", path.display());
         }
     }
 }

@@ -74,6 +74,10 @@ mod reuse;
 mod roots;
 /// Our Parquet scan and hash join against plain plans.
 mod selective_scans;
+/// The server, with clients in Rust. `.ci/server-clients` runs those in other languages.
+mod server;
+/// Sessions that share an engine: restrictions, memory limits and directory tables.
+mod session_options;
 /// The shell, in a pseudo-terminal.
 mod shell;
 /// The sqllogictest files, under several settings.

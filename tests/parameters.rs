@@ -210,6 +210,7 @@ fn the_types_of_parameters_are_inferred() {
         ("INSERT INTO t (d) VALUES ($day)", "Date32"),
         ("UPDATE t SET d = ? WHERE a = ?", "Date32 Int32"),
         ("DELETE FROM t WHERE d BETWEEN ? AND ?", "Date32 Date32"),
+        ("FROM t WHERE a = ANY(?) AND d <> ALL(?)", "List(Int32) List(Date32)"),
     ] {
         let described = describe(&session, sql);
         let types = described.parameters().iter().map(|parameter| parameter.data_type.as_ref());

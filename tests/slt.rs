@@ -30,7 +30,7 @@ struct Database {
 
 /// An error as people see it.
 #[derive(Debug)]
-struct Failed(String);
+pub(crate) struct Failed(pub(crate) String);
 
 impl std::fmt::Display for Failed {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -71,12 +71,16 @@ impl DB for Database {
 
 /// The rows as text, as the CSV format shows them but with NULL spelled out.
 pub(crate) fn rows(answer: &swath::Answer) -> Vec<Vec<String>> {
+    rows_of(answer.batches())
+}
+
+pub(crate) fn rows_of(batches: &[datafusion::arrow::array::RecordBatch]) -> Vec<Vec<String>> {
     use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
     let options = FormatOptions::default()
         .with_null("NULL")
         .with_timestamp_format(Some("%Y-%m-%d %H:%M:%S%.f"));
     let mut rows = Vec::new();
-    for batch in answer.batches() {
+    for batch in batches {
         let columns: Vec<_> = batch
             .columns()
             .iter()

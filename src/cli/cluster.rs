@@ -5,7 +5,7 @@
 //! `scheduler` and `executor`, and the first for `cluster up`, whose line contains "Ctrl-C".
 
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::sync::Arc;
@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use clap::{Parser, Subcommand};
 
+use super::network::{address, say};
 use crate::cluster::{
     Cluster, ExecutorOptions, JobRecord, JobState, Key, PORT_DEFAULT, Running, SchedulerOptions,
     Submission, run_executor, run_scheduler,
@@ -268,20 +269,6 @@ fn runtime() -> Result<tokio::runtime::Runtime> {
         .enable_all()
         .build()
         .map_err(|error| Error::new(ErrorKind::Limit, format!("cannot start threads: {error}")))
-}
-
-/// The first line that a role writes, which says where it is reached.
-fn say(line: &str) {
-    let mut stdout = std::io::stdout();
-    let _ = writeln!(stdout, "{line}").and_then(|()| stdout.flush());
-}
-
-/// The address of a host and port, by whatever name. Of `localhost` the one that others take for it as well.
-fn address(text: &str) -> Result<SocketAddr, String> {
-    let found: Vec<SocketAddr> =
-        text.to_socket_addrs().map_err(|error| error.to_string())?.collect();
-    let first = found.iter().find(|address| address.is_ipv4()).or(found.first());
-    first.copied().ok_or_else(|| "host not found".to_string())
 }
 
 fn host(text: &str) -> Result<IpAddr, String> {

@@ -8,12 +8,16 @@ mod args;
 mod cluster;
 mod compact;
 mod duckdb_flags;
+#[cfg(any(feature = "cluster", feature = "server"))]
+mod network;
 mod one_shot;
+#[cfg(feature = "server")]
+mod serve;
 mod subcommands;
 
 use std::ffi::OsString;
 use std::io::{IsTerminal, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use self::args::{Args, Color, NotesForm, ProgressArg};
@@ -52,6 +56,10 @@ pub fn main(give_back_at_once: fn()) -> ExitCode {
     std::panic::set_hook(Box::new(|_| {}));
     #[cfg(feature = "cluster")]
     if let Some(code) = cluster::main(give_back_at_once) {
+        return code;
+    }
+    #[cfg(feature = "server")]
+    if let Some(code) = serve::main(give_back_at_once) {
         return code;
     }
     let words: Vec<String> = command_line::words()
@@ -193,9 +201,7 @@ fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
     if !args.allowed_dirs.is_empty() {
         builder = builder.roots(&args.allowed_dirs)?;
     }
-    let catalog =
-        args.catalog.clone().or_else(|| std::env::var_os("SWATH_CATALOG").map(Into::into));
-    if let Some(dir) = catalog.filter(|dir| !dir.as_os_str().is_empty()) {
+    if let Some(dir) = catalog_directory(args.catalog.as_deref()) {
         builder = builder.catalog(dir);
     }
     if let Some(dir) = &args.spill_dir {
@@ -234,6 +240,11 @@ fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
         builder = builder.stdin(std::io::stdin());
     }
     builder.build()
+}
+
+fn catalog_directory(flag: Option<&Path>) -> Option<PathBuf> {
+    let named = || std::env::var_os("SWATH_CATALOG").map(PathBuf::from);
+    flag.map(Path::to_path_buf).or_else(named).filter(|dir| !dir.as_os_str().is_empty())
 }
 
 fn settings(args: &Args) -> Result<Settings> {
@@ -318,5 +329,5 @@ fn own_dir(variable: &str, below_home: &str) -> Option<PathBuf> {
 }
 
 #[cfg(test)]
-#[cfg(feature = "cluster")]
+#[cfg(all(feature = "cluster", feature = "server"))]
 mod reference;

@@ -3,7 +3,7 @@
 use clap::{Arg, Command, CommandFactory};
 
 use super::args::Args;
-use super::{cluster, subcommands};
+use super::{cluster, serve, subcommands};
 use crate::common::generated_docs::{check_section, table};
 
 const PAGE: &str = "docs/cli.md";
@@ -67,5 +67,6 @@ fn the_manual_lists_every_flag() {
     let is_csv = |flag: &&Arg| flag.get_help_heading().is_some();
     check_section(PAGE, "flags", &flag_table(main.get_arguments().filter(|flag| !is_csv(flag))));
     check_section(PAGE, "csv-flags", &flag_table(main.get_arguments().filter(is_csv)));
+    check_section(PAGE, "serve-flags", &flag_table(serve::Args::command().get_arguments()));
     check_section(PAGE, "cluster-flags", &sections("swath", &cluster::Args::command()).join("\n"));
 }

@@ -131,13 +131,17 @@ pub(super) fn suggest(text: &str) -> Option<String> {
     Some(format!("did you mean swath {verb}?"))
 }
 
-/// The verbs, with those of clusters.
+/// All subcommands, including those that other modules parse.
 pub(super) fn all() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
     #[cfg(feature = "cluster")]
     let roles = super::cluster::ROLES;
     #[cfg(not(feature = "cluster"))]
     let roles = [("", "", ""); 0];
-    SUBCOMMANDS.into_iter().chain(roles)
+    #[cfg(feature = "server")]
+    let serve = Some(super::serve::SUBCOMMAND);
+    #[cfg(not(feature = "server"))]
+    let serve = None;
+    SUBCOMMANDS.into_iter().chain(serve).chain(roles)
 }
 
 /// The verbs for the help text.

@@ -117,7 +117,7 @@ fn has_terminal() -> bool {
 
 /// The signals that ask a process to stop. None is lost between two of them.
 #[cfg(unix)]
-struct Stops {
+pub(crate) struct Stops {
     interrupt: tokio::signal::unix::Signal,
     terminate: tokio::signal::unix::Signal,
 }
@@ -125,7 +125,7 @@ struct Stops {
 #[cfg(unix)]
 impl Stops {
     /// Listens from now on; within a runtime.
-    fn listen() -> std::io::Result<Self> {
+    pub(crate) fn listen() -> std::io::Result<Self> {
         use tokio::signal::unix::{SignalKind, signal};
         Ok(Stops {
             interrupt: signal(SignalKind::interrupt())?,
@@ -134,7 +134,7 @@ impl Stops {
     }
 
     /// Waits for the next one; the exit code that stands for it.
-    async fn next(&mut self) -> Option<i32> {
+    pub(crate) async fn next(&mut self) -> Option<i32> {
         tokio::select! {
             _ = self.interrupt.recv() => Some(130),
             _ = self.terminate.recv() => Some(143),
@@ -144,17 +144,17 @@ impl Stops {
 
 /// The signals that ask a process to stop.
 #[cfg(not(unix))]
-struct Stops;
+pub(crate) struct Stops;
 
 #[cfg(not(unix))]
 impl Stops {
     /// Listens from the first call of `next` on.
-    fn listen() -> std::io::Result<Self> {
+    pub(crate) fn listen() -> std::io::Result<Self> {
         Ok(Stops)
     }
 
     /// Waits for the next one; the exit code that stands for it.
-    async fn next(&mut self) -> Option<i32> {
+    pub(crate) async fn next(&mut self) -> Option<i32> {
         tokio::signal::ctrl_c().await.ok()?;
         Some(130)
     }

@@ -17,6 +17,8 @@ mod snippet;
 mod terminal_writer;
 mod watch;
 
+#[cfg(feature = "server")]
+pub(crate) use self::interrupt::Stops;
 pub(crate) use self::interrupt::{Interrupt, next_stop};
 pub(crate) use self::pager::{Screen, is_dumb, terminal_width};
 pub(crate) use self::pipe::{Pipe, external_command};

@@ -244,6 +244,12 @@ impl AnswerStream {
         self.kind
     }
 
+    /// Whether its only row is the number of rows that the statement wrote or changed. Unlike
+    /// [`Statement::gives_count`], this also covers EXECUTE.
+    pub fn gives_count(&self) -> bool {
+        self.origin.gives_count
+    }
+
     /// The notes so far. They are complete once the stream has ended.
     pub fn notes(&self) -> &Notes {
         &self.notes

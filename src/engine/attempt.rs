@@ -16,6 +16,7 @@ use super::materialized_view::{Refresh, ViewSummaries};
 use super::planner::column_use::{Inputs, InsertColumns, TypeOverrides};
 use super::planning_timeout::{self, PlanningTimer};
 use super::remote::Remote;
+use super::runtime::Lease;
 use super::stored::CatalogUse;
 use super::{EngineBuilder, Inner};
 use crate::common::error::ErrorCode;
@@ -131,20 +132,25 @@ impl Attempt {
     }
 }
 
-/// Hands batches on until the stream ends, its reader is gone, or it has to stop.
+/// Forwards batches until the stream ends, its reader is gone, or it has to stop. `running` is dropped
+/// when the work has ended.
 pub(super) async fn pump(
     first: Option<RecordBatch>,
-    mut batches: impl futures::Stream<Item = Result<RecordBatch>> + Unpin,
+    mut batches: Batches,
     sender: mpsc::Sender<Message>,
+    running: oneshot::Sender<()>,
     attempt: Attempt,
     engine: Arc<Inner>,
+    lease: Arc<Lease>,
 ) {
+    let kept_bytes = lease.allocated_bytes();
+    let send = |batch| lease.pause(kept_bytes, sender.send(Message::Batch(batch)));
     if let Some(first) = first {
-        let _ = sender.send(Message::Batch(first)).await;
+        let _ = send(first).await;
     }
     let rest = async {
         while let Some(batch) = batches.next().await {
-            if sender.send(Message::Batch(batch?)).await.is_err() {
+            if send(batch?).await.is_err() {
                 return Ok(());
             }
         }
@@ -155,6 +161,8 @@ pub(super) async fn pump(
         Ok(Err(error)) | Err(error) => Message::Failed(attempt.locate_error(error, &engine).await),
     };
     engine.flush_caches();
+    // A reader that has paused may not take the last message for a long time.
+    drop((batches, running, lease));
     let _ = sender.send(message).await;
 }
 
@@ -172,10 +180,11 @@ pub(super) async fn catch_panic<T>(work: impl Future<Output = T>) -> Result<T> {
 }
 
 /// Waits until the process holds far more memory than the limit for all of it: no operator counts what expressions build.
-pub(super) async fn memory_exceeded(engine: &Inner) -> Error {
+pub(super) async fn memory_exceeded(engine: &Inner, lease: &Lease) -> Error {
+    let is_victim = || engine.workers.choose_victim(lease);
     tokio::select! {
-        error = holds_more(&engine.options, held_max_bytes) => error,
-        error = refused(engine), if engine.options.is_whole_process => error,
+        error = holds_more(&engine.options, held_max_bytes, is_victim) => error,
+        error = refused(engine, lease), if engine.options.is_whole_process => error,
     }
 }
 
@@ -185,10 +194,10 @@ pub(super) fn held_max_bytes(limit: usize) -> usize {
 }
 
 /// Waits until a thread has asked for more than it can have.
-async fn refused(engine: &Inner) -> Error {
+async fn refused(engine: &Inner, lease: &Lease) -> Error {
     loop {
         tokio::time::sleep(LOOKED_AT_EVERY).await;
-        if let Some(asked_bytes) = engine.workers.refused_bytes() {
+        if let Some(asked_bytes) = engine.workers.refused_bytes(lease) {
             let asked = format_bytes(asked_bytes as u64);
             let message =
                 format!("out of memory: a single allocation of {asked} exceeds the limit");
@@ -199,12 +208,19 @@ async fn refused(engine: &Inner) -> Error {
 
 /// The same batches, or an error if the process comes to hold so much before the first that a frugal plan had better take
 /// over: lists and windows count too little.
-pub(super) fn fail_early_on_memory(batches: Batches, engine: &Inner) -> Batches {
+pub(super) fn fail_early_on_memory(
+    batches: Batches,
+    engine: &Arc<Inner>,
+    lease: Arc<Lease>,
+) -> Batches {
     let ((mut alarm, heard), options) = (oneshot::channel(), engine.options.clone());
+    let weak = Arc::downgrade(engine);
     drop(engine.workers.wait(async move {
+        let most_bytes = |limit: usize| limit.saturating_add(limit / 8 + (8 << 20));
+        let is_largest = || weak.upgrade().is_some_and(|engine| engine.workers.is_largest(&lease));
         tokio::select! {
             () = alarm.closed() => {}
-            error = holds_more(&options, |limit| limit.saturating_add(limit / 8 + (8 << 20))) => drop(alarm.send(error)),
+            error = holds_more(&options, most_bytes, is_largest) => drop(alarm.send(error)),
         }
     }));
     let mut batches = batches.fuse();
@@ -219,12 +235,16 @@ pub(super) fn fail_early_on_memory(batches: Batches, engine: &Inner) -> Batches 
     all.flatten_stream().boxed()
 }
 
-async fn holds_more(engine: &EngineBuilder, most_bytes: fn(usize) -> usize) -> Error {
+async fn holds_more(
+    engine: &EngineBuilder,
+    most_bytes: fn(usize) -> usize,
+    is_at_fault: impl Fn() -> bool,
+) -> Error {
     // Most statements end before that, and need not know.
     tokio::time::sleep(LOOKED_AT_EVERY).await;
     let limit = engine.process_bytes();
     while let Some((limit, held)) = limit.zip(resident_bytes()) {
-        if held > most_bytes(limit) {
+        if held > most_bytes(limit) && is_at_fault() {
             let (held, limit) = (format_bytes(held as u64), format_bytes(limit as u64));
             let message = format!("out of memory: the statement used {held} (limit: {limit})");
             return Error::new(ErrorKind::Limit, message).with_code(ErrorCode::OutOfMemory)
@@ -242,17 +262,18 @@ pub(super) async fn run_watchdog(
     stop: Cancellation,
     ended: oneshot::Receiver<()>,
     engine: Arc<Inner>,
+    lease: Arc<Lease>,
 ) {
     tokio::select! {
         biased;
         _ = ended => {}
         error = stop.ignored() => {
-            engine.workers.leave();
+            lease.abandon();
             let _ = sender.send(Message::Failed(error)).await;
         }
-        error = stop.after(memory_exceeded(&engine)) => {
+        error = stop.after(memory_exceeded(&engine, &lease)) => {
             stop.ask().await;
-            engine.workers.leave();
+            lease.abandon();
             let _ = sender.send(Message::Failed(error)).await;
         }
     }

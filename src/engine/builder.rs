@@ -12,6 +12,7 @@ use super::attempt::held_max_bytes;
 use super::remote::Remote;
 use super::runtime::Workers;
 use super::session::Session;
+use super::session_options::SessionOptions;
 use super::stored::Catalog;
 use super::{Engine, Inner};
 use crate::common::error::{Error, Result};
@@ -29,6 +30,8 @@ pub struct EngineBuilder {
     memory_bytes: Option<usize>,
     pub(super) is_whole_process: bool,
     threads: Option<usize>,
+    thread_pools: Option<usize>,
+    pub(super) table_directory: Option<PathBuf>,
     spill_dir: Option<PathBuf>,
     catalog: Option<PathBuf>,
     pub(super) batch_rows: Option<usize>,
@@ -66,6 +69,15 @@ impl EngineBuilder {
     #[must_use]
     pub fn threads(mut self, count: usize) -> Self {
         self.threads = Some(count.max(1));
+        self
+    }
+
+    /// Runs concurrent statements on up to this many thread pools, each with the number of threads
+    /// given by [`EngineBuilder::threads`]. A statement that keeps its threads busy then cannot stall
+    /// another. Pools are started when they are needed. The default is one.
+    #[must_use]
+    pub fn thread_pools(mut self, count: usize) -> Self {
+        self.thread_pools = Some(count.max(1));
         self
     }
 
@@ -257,6 +269,15 @@ impl EngineBuilder {
         self
     }
 
+    /// Makes each data file and each subdirectory with data files in this directory a table. Its name
+    /// is the file name in lower case, without the extension unless two names would then be equal.
+    /// Other tables and views of the same name hide it.
+    #[must_use]
+    pub fn table_directory(mut self, directory: impl Into<PathBuf>) -> Self {
+        self.table_directory = Some(directory.into());
+        self
+    }
+
     /// Starts the engine.
     ///
     /// # Errors
@@ -271,6 +292,7 @@ impl EngineBuilder {
             crate::exec::resources::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
         let workers = Workers::new(
             self.thread_count(),
+            self.thread_pools.unwrap_or(1),
             self.process_bytes().map_or(usize::MAX, held_max_bytes),
         )?;
         let inner = Arc::new(Inner {
@@ -282,7 +304,7 @@ impl EngineBuilder {
             catalog,
             spill_directory,
         });
-        let session = Session::new(Arc::clone(&inner));
+        let session = Session::new(Arc::clone(&inner), SessionOptions::default());
         Ok(Engine { inner, session })
     }
 

@@ -23,10 +23,19 @@ impl Session {
     pub fn table_names(&self) -> Vec<String> {
         // The next statement reports a catalog that cannot be read.
         let _ = self.refresh_catalog();
-        self.known_table_names()
+        self.listed_table_names()
     }
 
     /// [`Session::table_names`] as the running statement sees them.
+    pub(super) fn listed_table_names(&self) -> Vec<String> {
+        let mut names = self.known_table_names();
+        let files = self.directory_table_names().into_iter();
+        names.extend(files.filter(|name| self.relation_kind(name).is_none()));
+        names.sort();
+        names
+    }
+
+    /// The names of the tables and views of the session and its catalog.
     pub(super) fn known_table_names(&self) -> Vec<String> {
         let mut names = self.shared.schema.table_names();
         names.extend(self.shared.views.lock().keys().cloned());
@@ -42,7 +51,7 @@ impl Session {
 
     pub(super) fn view_definition(&self, name: &str) -> Option<View> {
         let own = self.shared.views.lock().get(name).cloned();
-        own.or_else(|| self.stored_view(name))
+        own.or_else(|| self.stored_view(name)).or_else(|| self.directory_table(name))
     }
 
     /// Names of all prepared statements, sorted.
@@ -166,9 +175,10 @@ impl Session {
                     .hint(format!("usage: {}", calls.join(" or "))),
             };
         }
-        let names = self.known_table_names();
-        let missing = (error.code() == ErrorCode::UndefinedTable).then_some(name);
-        match missing.and_then(|name| nearest(name, names.iter().map(String::as_str))) {
+        if error.code() != ErrorCode::UndefinedTable {
+            return error;
+        }
+        match nearest(name, self.listed_table_names().iter().map(String::as_str)) {
             Some(nearest) => error.hint(format!("did you mean {nearest}?")),
             None => error,
         }

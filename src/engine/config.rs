@@ -7,6 +7,7 @@ use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::prelude::{SessionConfig, SessionContext};
 
 use super::Inner;
+use super::session_options::SessionOptions;
 use super::settings::Settings;
 use crate::functions::operators;
 use crate::functions::string::slice;
@@ -21,7 +22,7 @@ const SHARED_BUILD_ROWS_MAX: usize = 4_000_000;
 /// The assumed size of such a row.
 const SHARED_BUILD_ROW_BYTES: usize = 32;
 
-pub(super) fn session_state(engine: &Inner) -> SessionState {
+pub(super) fn session_state(engine: &Inner, session: &SessionOptions) -> SessionState {
     let mut config = SessionConfig::new()
         .with_information_schema(true)
         .with_target_partitions(engine.options.thread_count());
@@ -44,7 +45,7 @@ pub(super) fn session_state(engine: &Inner) -> SessionState {
     // Files grouped by a partition key avoid the exchange at any partition count.
     options.optimizer.subset_repartition_threshold = 1;
     // The memory that a sort reserves for merging spill files must leave room to sort.
-    let share = engine.options.memory_bytes() / (16 * engine.options.thread_count());
+    let share = session.memory_within(engine) / (16 * engine.options.thread_count());
     let reserved = &mut options.execution.sort_spill_reservation_bytes;
     *reserved = share.min(*reserved);
     // Building a small hash table on one thread is faster than repartitioning both sides.
@@ -64,7 +65,7 @@ pub(super) fn session_state(engine: &Inner) -> SessionState {
     let purpose = if engine.options.plain_plans { PlanTarget::Plain } else { PlanTarget::Local };
     let mut builder = SessionStateBuilder::new()
         .with_config(config)
-        .with_runtime_env(Arc::clone(&engine.environment))
+        .with_runtime_env(session.environment(engine))
         .with_default_features()
         .with_type_planner(Arc::new(type_planner::SqlTypePlanner))
         .with_analyzer_rules(optimizer::analyzers())

@@ -78,9 +78,24 @@ impl Session {
         statement: &Statement,
         params: &Params,
     ) -> Result<Description> {
+        self.describe_with(statement, params, Handle::default()).await
+    }
+
+    /// [`Session::describe_async`] with a handle that cancels it.
+    ///
+    /// # Errors
+    /// As [`Session::describe`].
+    pub async fn describe_with(
+        &self,
+        statement: &Statement,
+        params: &Params,
+        cancel: Handle,
+    ) -> Result<Description> {
         let types = Arc::new(Mutex::new(ParameterTypes::new()));
         let described = Statement { mode: Mode::Describe(Arc::clone(&types)), ..statement.clone() };
-        let stream = self.start(described, params.clone(), Handle::default()).await?;
+        let mut stream = self.start(described, params.clone(), cancel).await?;
+        // Dropping an unfinished stream would cancel the handle.
+        stream.next_batch().await?;
         let mut types = types.lock();
         let parameter = |name: String| Parameter { data_type: types.remove(&name).flatten(), name };
         let fields = stream.schema().fields().iter();

@@ -21,6 +21,7 @@ use super::params::Params;
 use super::planner::Planned;
 use super::planner::open::reads_stdin;
 use super::planning_timeout::PlanningTimer;
+use super::runtime::Lease;
 use super::sampling::{fail_unless_confirmed, hold_until_confirmed};
 use super::session::Session;
 use super::statement::{Mode, Statement};
@@ -56,7 +57,9 @@ impl Session {
             cancel.clone(),
         );
         let stop = Cancellation::new(cancel, self.shared.engine.options.timeout);
-        let (session, bounds) = (self.clone(), (stop.clone(), clock.clone()));
+        let lease = self.lease()?;
+        let session = Session { lease: Some(Arc::clone(&lease)), ..self.clone() };
+        let bounds = (stop.clone(), clock.clone());
         let work =
             async move { session.until_first_rows(statement, &params, &bounds.0, &bounds.1).await };
         let engine = Arc::clone(&self.shared.engine);
@@ -64,21 +67,26 @@ impl Session {
         let work = async move {
             let error = tokio::select! {
                 biased;
-                done = engine.spawn(catch_panic(work)) => return done?,
+                started = done(Some(lease.spawn(catch_panic(work)))) => return started?,
                 error = stop.after(clock.given_up()) => error,
                 error = stop.ignored() => error,
-                error = stop.after(memory_exceeded(&engine)) => {
+                error = stop.after(memory_exceeded(&engine, &lease)) => {
                     stop.ask().await;
                     error
                 }
             };
-            engine.workers.leave();
+            lease.abandon();
             Err(error)
         };
         let started = done(self.shared.engine.workers.wait(work)).await?;
         started
             .and_then(|started| Ok(started?.with_origin(origin)))
             .map_err(|error| error_span::locate(self.with_name_hints(error), &text))
+    }
+
+    /// The thread pool of the running statement, or one for a new statement.
+    fn lease(&self) -> Result<Arc<Lease>> {
+        self.lease.clone().map_or_else(|| self.shared.engine.workers.lease().map(Arc::new), Ok)
     }
 
     /// Plans a statement and runs it until its first batch.
@@ -127,13 +135,13 @@ impl Session {
         let (sender, receiver) = mpsc::channel(BATCHES_WAITING_MAX);
         let engine = Arc::clone(&self.shared.engine);
         let (running, ended) = oneshot::channel();
-        let watch = run_watchdog(sender.clone(), attempt.stop.clone(), ended, Arc::clone(&engine));
+        let (lease, stop) = (self.lease()?, attempt.stop.clone());
+        let watch =
+            run_watchdog(sender.clone(), stop, ended, Arc::clone(&engine), Arc::clone(&lease));
         drop(self.shared.engine.workers.wait(watch));
-        let pump = pump(first, batches, sender, attempt.clone(), engine);
-        drop(self.shared.engine.spawn(async move {
-            pump.await;
-            drop(running);
-        }));
+        let pump =
+            pump(first, batches, sender, running, attempt.clone(), engine, Arc::clone(&lease));
+        drop(lease.spawn(pump));
         Ok(AnswerStream::new(schema, kind, receiver, attempt))
     }
 
@@ -149,7 +157,10 @@ impl Session {
             && !plan.is::<DataSinkExec>();
         let batches = execute_stream(plan, self.shared.context.task_ctx())?;
         let batches = batches.map(move |batch| relabel(&batch?, &schema)).boxed();
-        Ok(if may_retry { fail_early_on_memory(batches, &self.shared.engine) } else { batches })
+        Ok(match may_retry {
+            true => fail_early_on_memory(batches, &self.shared.engine, self.lease()?),
+            false => batches,
+        })
     }
 
     /// Writes all batches. Until the target is published, any error can still be retried.
@@ -160,6 +171,9 @@ impl Session {
         batches: Batches,
         attempt: &mut Attempt,
     ) -> Result<AnswerStream> {
+        if target.is_stdout() {
+            self.check_unrestricted("write to the standard output of the process")?;
+        }
         // Rows on stdout are the result, so no count follows them.
         let kind = if target.is_stdout() { AnswerKind::Done } else { AnswerKind::Rows };
         let mut batches = batches.peekable();

@@ -11,6 +11,7 @@ use super::builder::EngineBuilder;
 use super::params::Params;
 use super::runtime::Workers;
 use super::session::Session;
+use super::session_options::SessionOptions;
 use super::stored::Catalog;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::dataset::metadata_cache::MetadataCache;
@@ -69,7 +70,15 @@ impl Inner {
         T: Send + 'static,
         F: Future<Output = T> + Send + 'static,
     {
-        done(self.workers.spawn(future))
+        let task = self.workers.lease().map(|lease| {
+            let lease = Arc::new(lease);
+            let held = Arc::clone(&lease);
+            lease.spawn(async move {
+                let _held = held;
+                future.await
+            })
+        });
+        async move { done(Some(task?)).await }
     }
 }
 
@@ -106,7 +115,17 @@ impl Engine {
     /// A new session with its own temporary tables and views. It shares the engine's threads,
     /// limits and catalog.
     pub fn session(&self) -> Session {
-        Session::new(Arc::clone(&self.inner))
+        self.session_with(SessionOptions::default())
+    }
+
+    /// A new session with restrictions, for a user who shares the engine with others.
+    pub fn session_with(&self, options: SessionOptions) -> Session {
+        Session::new(Arc::clone(&self.inner), options)
+    }
+
+    /// The memory limit in bytes, which all sessions share.
+    pub fn memory_limit(&self) -> usize {
+        self.inner.options.memory_bytes()
     }
 
     /// The session that the engine's own methods use.

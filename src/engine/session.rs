@@ -21,6 +21,8 @@ use super::config::session_state;
 use super::params::Params;
 use super::remote::Remote;
 use super::retry::ObservedMismatch;
+use super::runtime::Lease;
+use super::session_options::SessionOptions;
 use super::settings::Settings;
 use super::statement::{Mode, Statement};
 use super::stored::{SessionSchema, is_definition};
@@ -44,6 +46,8 @@ pub struct Session {
     pub(super) reuses: bool,
     /// How many statements enclose the ones that it runs.
     pub(super) depth: usize,
+    /// The thread pool of the statement that it runs, which nested statements share.
+    pub(super) lease: Option<Arc<Lease>>,
 }
 
 pub(super) struct Shared {
@@ -52,6 +56,7 @@ pub(super) struct Shared {
     /// The default schema of `context`, with the catalog.
     pub(super) schema: Arc<SessionSchema>,
     pub(super) engine: Arc<Inner>,
+    pub(super) options: SessionOptions,
     /// Views by lower-case name: their locations are opened anew by each statement.
     pub(super) views: Mutex<BTreeMap<String, View>>,
     pub(super) macros: Mutex<Macros>,
@@ -82,8 +87,8 @@ impl std::fmt::Debug for Shared {
 }
 
 impl Session {
-    pub(super) fn new(engine: Arc<Inner>) -> Self {
-        let context = SessionContext::new_with_state(session_state(&engine));
+    pub(super) fn new(engine: Arc<Inner>, options: SessionOptions) -> Self {
+        let context = SessionContext::new_with_state(session_state(&engine, &options));
         let schema = Arc::new(SessionSchema::default());
         if let Some(catalog) = context.catalog("datafusion") {
             let _ = catalog.register_schema("public", Arc::clone(&schema) as _);
@@ -93,8 +98,10 @@ impl Session {
         let session = Session {
             reuses: false,
             depth: 0,
+            lease: None,
             shared: Arc::new(Shared {
                 engine,
+                options,
                 remote,
                 context,
                 schema,
@@ -145,6 +152,26 @@ impl Session {
                 })
                 .collect())
         })
+    }
+
+    /// Splits a script into its statements without parsing them. Each is a slice of `sql` without
+    /// the semicolon and the comments around it.
+    ///
+    /// # Errors
+    /// When a statement is too long, or a quote or comment is not closed.
+    pub fn split<'a>(&self, sql: &'a str) -> Result<Vec<&'a str>> {
+        complexity_limits::check_len(sql, self.settings().planning_limit)?;
+        let statements = crate::sql::parser::split_statements(sql);
+        if statements.is_empty() {
+            // The parser reports what the tokenizer could not read.
+            self.parse(sql)?;
+        }
+        Ok(statements)
+    }
+
+    /// Whether `SET VARIABLE` has given a value to the parameter with this key.
+    pub fn has_variable(&self, name: &str) -> bool {
+        crate::sql::macros::variable_value(&self.shared.macros.lock(), name).is_some()
     }
 
     /// Runs statements and returns the result of the last one; see [`super::Engine::query`].
@@ -301,7 +328,7 @@ impl Session {
     /// The approximate size limit of a Parquet row group, which is held in memory until it is
     /// complete.
     pub(crate) fn row_group_len_max_bytes(&self) -> usize {
-        (self.shared.engine.options.memory_bytes() / 8).max(1 << 20)
+        (self.shared.options.memory_within(&self.shared.engine) / 8).max(1 << 20)
     }
 
     pub(crate) fn thread_count(&self) -> usize {

@@ -39,6 +39,7 @@ pub(crate) mod progress;
 pub(crate) mod property_barrier;
 pub(crate) mod range_join;
 pub(crate) mod resources;
+pub(crate) mod session_pool;
 pub(crate) mod shared_subplan;
 mod spill_files;
 pub(crate) mod stage_graph;

@@ -31,7 +31,7 @@ const MEMORY_FALLBACK_BYTES: usize = 4 << 30;
 const SPILL_PREFIX: &str = "swath-spill-";
 /// Of the memory, columns that were read more than once take one part in so many at most.
 const COLUMN_CACHE_PART: usize = 4;
-const CONSUMERS_NAMED: NonZeroUsize = NonZeroUsize::new(3).expect("three is not zero");
+pub(super) const CONSUMERS_NAMED: NonZeroUsize = NonZeroUsize::new(3).expect("three is not zero");
 
 /// The default memory limit: a share of what the machine or its control group allows.
 pub(crate) fn default_memory_bytes() -> usize {

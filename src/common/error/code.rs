@@ -81,6 +81,7 @@ error_codes! {
     InternalError "XX000" "internal_error" "A bug in swath or one of its dependencies.",
     SchemaChanged "55000" "schema_changed" "A result does not have the schema that the program expects.",
     FunctionFailed "38000" "function_failed" "A function that the program registered returned an error or panicked.",
+    ReadOnlySession "25006" "read_only_sql_transaction" "A read-only session tried to write.",
 }
 
 impl ErrorCode {

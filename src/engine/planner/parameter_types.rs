@@ -3,6 +3,8 @@
 //! The query is planned with its placeholders, and each takes the type of what it is compared with,
 //! cast to or assigned to. A type stays unknown if planning fails.
 
+use std::ops::ControlFlow;
+
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::{Cast, Expr as LogicalExpr, LogicalPlan, TryCast};
@@ -20,6 +22,7 @@ use crate::engine::params::Params;
 use crate::engine::session::Session;
 use crate::engine::statement::{Mode, Statement};
 use crate::sql::ast::build;
+use crate::sql::ast::visit::visit_expressions_mut;
 use crate::sql::binder::identifiers;
 use crate::sql::binder::references::parameter_key;
 
@@ -46,8 +49,11 @@ impl Session {
                 }
             }
         }
+        let mut query = query.cloned();
+        let lists =
+            query.as_mut().map(|query| compare_with_items(query, params)).unwrap_or_default();
         if let Some(query) = query
-            && let Ok(plan) = self.plan_for_types(query.clone(), request, attempt).await
+            && let Ok(plan) = self.plan_for_types(query, request, attempt).await
         {
             // The closures do not fail.
             let _ = plan.apply_with_subqueries(|node| {
@@ -60,6 +66,12 @@ impl Session {
                         Ok(TreeNodeRecursion::Continue)
                     })
                 })
+            });
+        }
+        for (_, data_type) in types.iter_mut().filter(|(key, _)| lists.contains(key)) {
+            *data_type = data_type.take().map(|item| match item.is_list() {
+                true => item,
+                false => DataType::new_list(item, true),
             });
         }
         types
@@ -78,6 +90,25 @@ impl Session {
             self.bind_statement(query, request, &mut attempt).await?;
         super::logical::plan_with_retries(&self.shared.context.state(), statement).await
     }
+}
+
+/// Replaces `x = ANY($1)` by `x = $1`, which gives the type of the items. Returns the keys of such
+/// parameters.
+fn compare_with_items(query: &mut DfStatement, given: &Params) -> Vec<String> {
+    let mut keys = Vec::new();
+    let Some(sql) = identifiers::sql_of_mut(query) else { return keys };
+    let _ = visit_expressions_mut(sql, |expr| {
+        if let Expr::AnyOp { left, compare_op, right, .. } | Expr::AllOp { left, compare_op, right } =
+            expr
+            && let Some(key) = parameter_key(right).filter(|key| !given.contains_key(*key))
+        {
+            keys.push(key.to_string());
+            *expr =
+                build::binary(left.as_ref().clone(), compare_op.clone(), right.as_ref().clone());
+        }
+        ControlFlow::<()>::Continue(())
+    });
+    keys
 }
 
 fn record_types_in(types: &mut ParameterTypes, expr: &LogicalExpr) {

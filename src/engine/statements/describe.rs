@@ -178,7 +178,7 @@ fn query_within(statement: &DfStatement) -> Option<DfStatement> {
 }
 
 /// Whether a statement is a DESCRIBE or a SHOW.
-fn only_inspects(statement: &DfStatement) -> bool {
+pub(in crate::engine) fn only_inspects(statement: &DfStatement) -> bool {
     let DfStatement::Statement(sql) = statement else { return false };
     matches!(
         sql.as_ref(),

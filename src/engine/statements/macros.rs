@@ -49,6 +49,7 @@ impl Session {
             self.store_macro(&key, request.statement, IfExists::new(replaces, false), attempt)?;
             return Ok(Planned::done());
         }
+        self.check_room_for_definition()?;
         attempt.commit()?;
         self.shared.macros.lock().insert(key, definition);
         Ok(Planned::done())
@@ -58,7 +59,7 @@ impl Session {
         dropped_names(drop).all(|name| self.has_own_macro(&name) || self.has_stored_macro(&name))
     }
 
-    fn has_own_macro(&self, name: &str) -> bool {
+    pub(in crate::engine) fn has_own_macro(&self, name: &str) -> bool {
         self.shared.macros.lock().keys().any(|(known, _)| known == name)
     }
 
@@ -74,7 +75,7 @@ impl Session {
     }
 }
 
-fn dropped_names(drop: &DropFunction) -> impl Iterator<Item = String> {
+pub(in crate::engine) fn dropped_names(drop: &DropFunction) -> impl Iterator<Item = String> {
     drop.func_desc.iter().map(|function| function.name.to_string().trim_matches('"').to_lowercase())
 }
 

@@ -5,11 +5,11 @@
 mod alter;
 mod append_check;
 pub(crate) mod copy;
-mod describe;
+pub(super) mod describe;
 pub(super) mod dml;
 mod explain;
 mod insert;
-mod macros;
+pub(super) mod macros;
 mod merge;
 mod prepare;
 mod query;
@@ -49,7 +49,11 @@ impl Session {
             DfStatement::Statement(sql) => Some(sql.as_ref()),
             _ => None,
         };
+        // Before a table is locked, and again because the effect depends on the latest catalog.
+        self.check_read_only(statement)?;
         let _table_lock = self.enter_catalog(sql, attempt).await?;
+        self.check_read_only(statement)?;
+        self.check_directory_table(sql)?;
         if let Some(refresh) = &statement.refresh {
             return self.plan_refresh(refresh, request, attempt).await;
         }

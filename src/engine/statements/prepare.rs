@@ -25,6 +25,9 @@ impl Session {
 
     /// Stores or removes a prepared statement, or returns the one to execute.
     pub(super) fn apply_prepared(&self, action: PreparedAction) -> Result<Option<DfStatement>> {
+        if matches!(action, PreparedAction::Keep(..)) {
+            self.check_room_for_definition()?;
+        }
         let mut known = self.shared.prepared.lock();
         let unknown = |name: &str| {
             Error::sql(format!("prepared statement `{name}` does not exist"))

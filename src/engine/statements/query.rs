@@ -91,7 +91,9 @@ impl Session {
                     // A temporary table hides the stored one, which DataFusion cannot remove.
                     (create.or_replace, create.if_not_exists) = (true, false);
                 }
-                check_setting(&command)?;
+                if let Some(name) = check_setting(&command)? {
+                    self.check_setting_access(&name)?;
+                }
                 let command =
                     self.materialize_input(command, has_query, keeps_order, attempt).await?;
                 drop(timer);
@@ -153,18 +155,20 @@ fn selects_into(query: &Query) -> Option<NewTable> {
     Some(NewTable { is_temporary: into.temporary, columns: Vec::new() })
 }
 
-/// Resource limits are set by whoever starts the process, never by a statement.
-fn check_setting(plan: &LogicalPlan) -> Result<()> {
+/// Returns the lower-case name of the setting that a plan changes. Resource limits are set by whoever
+/// starts the process, never by a statement.
+fn check_setting(plan: &LogicalPlan) -> Result<Option<String>> {
     let name = match plan {
         LogicalPlan::Statement(LogicalStatement::SetVariable(set)) => {
             settings::check_size(&set.variable.to_lowercase(), &set.value)?;
             &set.variable
         }
         LogicalPlan::Statement(LogicalStatement::ResetVariable(reset)) => &reset.variable,
-        _ => return Ok(()),
+        _ => return Ok(None),
     };
-    if !name.to_lowercase().starts_with("datafusion.runtime.") {
-        return Ok(());
+    let name = name.to_lowercase();
+    if !name.starts_with("datafusion.runtime.") {
+        return Ok(Some(name));
     }
     Err(Error::sql(format!("{name} cannot be changed by a statement"))
         .with_code(ErrorCode::InsufficientPrivilege)

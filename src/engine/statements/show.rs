@@ -17,7 +17,7 @@ use datafusion::sql::sqlparser::ast::DescribeAlias;
 
 impl Session {
     pub(super) fn show_tables(&self) -> Result<Planned> {
-        let mut names = self.known_table_names();
+        let mut names = self.listed_table_names();
         // The shell's name for the last result.
         names.retain(|name| name != "_");
         Planned::from_strings([("name", names)])

@@ -66,6 +66,7 @@ impl Session {
             self.store_view(&name, &definition, request.statement, if_exists, attempt)?;
             return Ok(Planned::done());
         }
+        self.check_room_for_definition()?;
         attempt.commit()?;
         if !keeps_existing {
             self.shared
@@ -115,8 +116,13 @@ impl Session {
         let is_stored = |name: &&String| self.stored_kind(name) == Some(Kind::View);
         let stored: Vec<String> = names.iter().filter(is_stored).cloned().collect();
         self.drop_stored(&stored, false, attempt)?;
-        self.shared.views.lock().retain(|name, _| !names.contains(name));
-        names.iter().for_each(|name| self.discard_view_store(name));
+        for name in &names {
+            let own = self.shared.views.lock().remove(name);
+            // A temporary view may hide a materialized one of the catalog.
+            if own.is_some_and(|view| view.is_materialized) || stored.contains(name) {
+                self.discard_view_store(name);
+            }
+        }
         Ok(Planned::done())
     }
 

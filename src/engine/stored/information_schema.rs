@@ -64,7 +64,7 @@ impl Session {
         attempt: &Attempt,
     ) -> Result<Arc<dyn TableProvider>> {
         let public = MemorySchemaProvider::new();
-        for name in self.known_table_names() {
+        for name in self.listed_table_names() {
             let key = name.to_lowercase();
             let is_view = self.relation_kind(&key) == Some(Kind::View);
             if name == "_" || table == "views" && !is_view {

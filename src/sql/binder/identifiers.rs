@@ -127,9 +127,11 @@ pub(crate) fn written_name(name: &ObjectName) -> String {
     parts.collect::<Vec<_>>().join(".")
 }
 
-/// What a view is known by; of one in a schema, the name of the schema is a part of it.
+/// The name under which a view is stored. It includes the schema, unless that is the default one.
 pub(crate) fn view_key(name: &ObjectName) -> String {
-    written_name(name).to_lowercase()
+    let key = written_name(name).to_lowercase();
+    let qualifier = ["", "", "public.", "datafusion.public."].get(name.0.len()).unwrap_or(&"");
+    key.strip_prefix(qualifier).unwrap_or(&key).to_string()
 }
 
 /// Gives every name in the statement its spelling.

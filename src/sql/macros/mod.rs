@@ -35,6 +35,13 @@ pub(crate) struct Macro {
     definition: MacroDefinition,
 }
 
+impl Macro {
+    /// The length of its body as SQL.
+    pub(crate) fn text_len(&self) -> usize {
+        self.definition.to_string().len()
+    }
+}
+
 /// Macros by lower-case name and number of parameters.
 pub(crate) type Macros = BTreeMap<(String, usize), Macro>;
 

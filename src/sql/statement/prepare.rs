@@ -56,6 +56,11 @@ pub(crate) fn action(statement: &DfStatement) -> Option<PreparedAction> {
 }
 
 impl Prepared {
+    /// The length of the statement as SQL.
+    pub(crate) fn text_len(&self) -> usize {
+        self.statement.to_string().len()
+    }
+
     /// The statement with values for its parameters: `41` is `$1`, `foo := 41` is `$foo`.
     ///
     /// # Errors

@@ -1,0 +1,18 @@
+//! What the subcommands that listen on a port have in common.
+
+use std::io::Write;
+use std::net::{SocketAddr, ToSocketAddrs};
+
+/// Prints a line at once, because the program that started the server waits for it.
+pub(super) fn say(line: &str) {
+    let mut stdout = std::io::stdout();
+    let _ = writeln!(stdout, "{line}").and_then(|()| stdout.flush());
+}
+
+/// Resolves a host and a port. IPv4 is preferred, as most clients do for `localhost`.
+pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
+    let found: Vec<SocketAddr> =
+        text.to_socket_addrs().map_err(|error| error.to_string())?.collect();
+    let first = found.iter().find(|address| address.is_ipv4()).or(found.first());
+    first.copied().ok_or_else(|| "host not found".to_string())
+}

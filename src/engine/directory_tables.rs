@@ -1,0 +1,122 @@
+//! The entries of a directory as tables; see `EngineBuilder::table_directory`.
+//!
+//! The directory is listed whenever a name is looked up, so new files appear at once.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::path::{Path, PathBuf};
+
+use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Statement as SqlStatement};
+
+use super::session::{Session, View};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::dataset::listing::is_hidden;
+use crate::formats::InputFormat;
+use crate::formats::compression::Compression;
+use crate::sql::ast::build;
+use crate::sql::binder::identifiers::view_key;
+
+/// A subdirectory is a table if a data file is among this many of its entries, breadth first.
+const SEARCHED_ENTRIES_MAX: usize = 10_000;
+
+impl Session {
+    /// The lower-case names of the tables in the directory, including those that others hide.
+    pub(super) fn directory_table_names(&self) -> Vec<String> {
+        let entries = self.directory_entries().into_iter();
+        let is_table = |path: &Path| path.is_file() || contains_data(path);
+        entries
+            .filter(|(_, path)| self.places().roots.holds(path) && is_table(path))
+            .map(|(name, _)| name)
+            .collect()
+    }
+
+    /// The view that reads the entry with this lower-case name, unless another table hides it.
+    pub(super) fn directory_table(&self, name: &str) -> Option<View> {
+        let location = self.directory_entry(name)?.into_os_string().into_string().ok()?;
+        let location = ObjectName::from(vec![Ident::with_quote('\'', location)]);
+        let query = build::select_all(build::table(location, None, None));
+        Some(View { query, is_materialized: false })
+    }
+
+    /// Refuses to drop an entry of the directory.
+    pub(super) fn check_directory_table(&self, statement: Option<&SqlStatement>) -> Result<()> {
+        let Some(SqlStatement::Drop { names, .. }) = statement else { return Ok(()) };
+        let mut entries = names.iter().filter_map(|name| self.directory_entry(&view_key(name)));
+        let Some(path) = entries.next() else { return Ok(()) };
+        Err(Error::sql(format!("cannot drop the file or directory {}", path.display()))
+            .with_code(ErrorCode::FeatureNotSupported)
+            .hint("to replace its rows, use COPY (SELECT ...) TO 'path' (OVERWRITE)"))
+    }
+
+    fn directory_entry(&self, name: &str) -> Option<PathBuf> {
+        self.shared.engine.options.table_directory.as_ref()?;
+        self.relation_kind(name).is_none().then(|| self.directory_entries().remove(name))?
+    }
+
+    /// The data files and the subdirectories, by table name.
+    fn directory_entries(&self) -> BTreeMap<String, PathBuf> {
+        let Some(directory) = &self.shared.engine.options.table_directory else {
+            return BTreeMap::new();
+        };
+        let catalog = self.catalog_directory();
+        let is_catalog = |path: &Path| {
+            catalog.as_deref().is_some_and(|catalog| {
+                catalog.file_name() == path.file_name()
+                    && catalog.canonicalize().ok() == path.canonicalize().ok()
+            })
+        };
+        let mut by_stem: BTreeMap<String, Vec<(String, PathBuf)>> = BTreeMap::new();
+        for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
+            let Some(name) = entry.file_name().to_str().map(str::to_lowercase) else { continue };
+            // A location with these characters would be a pattern.
+            if is_hidden(&name)
+                || name.contains(['*', '?', '[', '{', '\''])
+                || is_catalog(&entry.path())
+            {
+                continue;
+            }
+            let is_directory = entry
+                .file_type()
+                .is_ok_and(|kind| kind.is_dir() || kind.is_symlink() && entry.path().is_dir());
+            let stem = if is_directory { Some(name.as_str()) } else { data_file_stem(&name) };
+            if let Some(stem) = stem.map(str::to_string) {
+                by_stem.entry(stem).or_default().push((name, entry.path()));
+            }
+        }
+        let mut by_name: BTreeMap<String, Option<PathBuf>> = BTreeMap::new();
+        for (stem, entries) in by_stem {
+            let is_unique = entries.len() == 1;
+            for (name, path) in entries {
+                // Names that differ only in case are ambiguous.
+                let entry = by_name.entry(if is_unique { stem.clone() } else { name });
+                entry.and_modify(|known| *known = None).or_insert(Some(path));
+            }
+        }
+        by_name.into_iter().filter_map(|(name, path)| Some((name, path?))).collect()
+    }
+}
+
+/// The lower-case name of a data file without its extensions.
+fn data_file_stem(name: &str) -> Option<&str> {
+    let (stem, extension) = Compression::strip_extension(name).rsplit_once('.')?;
+    InputFormat::is_known_extension(extension).then_some(stem)
+}
+
+fn contains_data(directory: &Path) -> bool {
+    let mut pending = VecDeque::from([directory.to_path_buf()]);
+    let mut remaining = SEARCHED_ENTRIES_MAX;
+    while let Some(directory) = pending.pop_front() {
+        for entry in std::fs::read_dir(directory).into_iter().flatten().flatten().take(remaining) {
+            remaining -= 1;
+            let name = entry.file_name().to_string_lossy().to_lowercase();
+            let is_directory = entry.file_type().is_ok_and(|kind| kind.is_dir());
+            match is_hidden(&name) {
+                true if name == "_delta_log" => return true,
+                true => {}
+                false if is_directory => pending.push_back(entry.path()),
+                false if data_file_stem(&name).is_some() => return true,
+                false => {}
+            }
+        }
+    }
+    false
+}

@@ -1,0 +1,120 @@
+//! Classification of statements by what they can change.
+//!
+//! Read-only sessions depend on it, so a statement that is not known to be harmless is a write.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::{
+    ObjectType, Query, Select, Statement as SqlStatement, Visitor,
+};
+
+use super::session::Session;
+use super::statement::Statement;
+use super::statements::describe::only_inspects;
+use super::statements::macros::dropped_names;
+use crate::sql::ast::visit::walk;
+use crate::sql::binder::identifiers::view_key;
+use crate::sql::macros::is_variable;
+use crate::sql::parser::with_stack;
+use crate::sql::statement::prepare::{self, PreparedAction};
+
+/// What a statement can change; see [`Session::effect`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Effect {
+    /// Nothing, apart from caches.
+    Read,
+    /// A setting, a variable or a prepared statement of the session.
+    Setting,
+    /// A temporary view or macro.
+    Temporary,
+    /// Files, tables or the catalog.
+    Write,
+}
+
+impl Session {
+    /// What a statement would change if it ran now.
+    pub fn effect(&self, statement: &Statement) -> Effect {
+        with_stack(|| self.classify(&statement.parsed))
+    }
+
+    fn classify(&self, statement: &DfStatement) -> Effect {
+        let sql = match statement {
+            DfStatement::Statement(sql) => sql.as_ref(),
+            DfStatement::Reset(_) => return Effect::Setting,
+            DfStatement::Explain(explain) => {
+                let mut explained = explain.statement.as_ref().clone();
+                // A write is explained by its query. If it has none, the statement fails.
+                return match crate::explain::unwrap_write_statement(&mut explained) {
+                    Ok(_) => self.classify(&explained),
+                    Err(_) => Effect::Read,
+                };
+            }
+            DfStatement::CopyTo(_) | DfStatement::CreateExternalTable(_) => return Effect::Write,
+        };
+        match prepare::action(statement) {
+            Some(PreparedAction::Run(name, values)) => {
+                let prepared =
+                    self.shared.prepared.lock().get(&name).map(|kept| kept.with(&values));
+                // Otherwise the statement fails.
+                return prepared
+                    .and_then(Result::ok)
+                    .map_or(Effect::Read, |run| self.classify(&run));
+            }
+            Some(_) => return Effect::Setting,
+            None => {}
+        }
+        match sql {
+            SqlStatement::Query(query) if !contains_write(query) => Effect::Read,
+            _ if only_inspects(statement) => Effect::Read,
+            SqlStatement::Set(_) => Effect::Setting,
+            SqlStatement::CreateMacro { name, .. } if is_variable(&name.to_string()) => {
+                Effect::Setting
+            }
+            SqlStatement::DropFunction(drop)
+                if dropped_names(drop).all(|name| is_variable(&name)) =>
+            {
+                Effect::Setting
+            }
+            SqlStatement::CreateMacro { temporary: true, .. } => Effect::Temporary,
+            SqlStatement::CreateFunction(function) if function.temporary => Effect::Temporary,
+            SqlStatement::CreateView(view) if view.temporary && !view.materialized => {
+                Effect::Temporary
+            }
+            SqlStatement::DropFunction(drop)
+                if dropped_names(drop).all(|name| self.has_own_macro(&name)) =>
+            {
+                Effect::Temporary
+            }
+            SqlStatement::Drop { object_type: ObjectType::View, names, if_exists, .. }
+                if names.iter().map(view_key).all(|name| {
+                    self.shared.views.lock().contains_key(&name)
+                        || *if_exists && self.relation_kind(&name).is_none()
+                }) =>
+            {
+                Effect::Temporary
+            }
+            _ => Effect::Write,
+        }
+    }
+}
+
+/// Whether a query contains SELECT INTO or a statement, as `WITH ... DELETE` does.
+fn contains_write(query: &Query) -> bool {
+    struct Writes;
+
+    impl Visitor for Writes {
+        type Break = ();
+
+        fn pre_visit_statement(&mut self, _: &SqlStatement) -> ControlFlow<()> {
+            ControlFlow::Break(())
+        }
+
+        fn pre_visit_select(&mut self, select: &Select) -> ControlFlow<()> {
+            select.into.as_ref().map_or(ControlFlow::Continue(()), |_| ControlFlow::Break(()))
+        }
+    }
+
+    walk(query, &mut Writes).is_break()
+}

@@ -1,0 +1,161 @@
+//! The state that all connections share, and a client that has logged in.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI32, Ordering};
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::error::{ClientError, Result, sqlstate};
+use super::execution::{Execution, Queue};
+use super::log::{Log, LogEntry};
+use super::tls::Tls;
+use super::{Access, Limits, ServerBuilder, Users};
+use crate::{Effect, Engine, Session, SessionOptions, Statement};
+
+/// Parsing a longer text takes enough time and memory to count as a running statement.
+const LONG_TEXT_BYTES: usize = 32 << 10;
+
+#[derive(Debug)]
+pub(super) struct Shared {
+    engine: Engine,
+    allows_writes: bool,
+    connections: Arc<Semaphore>,
+    last_id: AtomicI32,
+    pub users: Users,
+    pub tls: Option<Tls>,
+    pub limits: Limits,
+    pub log: Log,
+    pub queue: Queue,
+    /// Canceled when a shutdown begins.
+    pub draining: CancellationToken,
+    /// Canceled when running statements may no longer finish.
+    pub stopped: CancellationToken,
+    /// What a shutdown waits for.
+    pub tasks: TaskTracker,
+}
+
+impl Shared {
+    pub(super) fn new(options: ServerBuilder) -> Self {
+        let ServerBuilder { engine, users, allows_writes, tls, limits, log, .. } = options;
+        Shared {
+            engine,
+            allows_writes,
+            connections: Arc::new(Semaphore::new(limits.connections.min(Semaphore::MAX_PERMITS))),
+            last_id: AtomicI32::new(0),
+            users,
+            tls,
+            queue: Queue::new(&limits),
+            limits,
+            log,
+            draining: CancellationToken::new(),
+            stopped: CancellationToken::new(),
+            tasks: TaskTracker::new(),
+        }
+    }
+
+    pub(super) fn admit_connection(&self) -> Result<OwnedSemaphorePermit> {
+        Arc::clone(&self.connections).try_acquire_owned().map_err(|_| {
+            let message = format!("too many connections (limit: {})", self.limits.connections);
+            ClientError::new(sqlstate::TOO_MANY_CONNECTIONS, message)
+                .hint("close a connection, or restart the server with a higher --max-connections")
+        })
+    }
+
+    pub(super) fn new_session(&self, is_read_only: bool) -> Session {
+        let share = self.engine.memory_limit() / self.limits.running_statements.max(1);
+        let options = SessionOptions::default()
+            .restricted(true)
+            .read_only(is_read_only)
+            .memory_bytes(self.limits.statement_memory_bytes.unwrap_or(share));
+        self.engine.session_with(options)
+    }
+}
+
+/// Who tries to log in.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Login<'a> {
+    pub protocol: &'static str,
+    pub peer: SocketAddr,
+    pub user: &'a str,
+}
+
+#[derive(Debug)]
+pub(super) struct Client {
+    pub server: Arc<Shared>,
+    pub id: i32,
+    pub user: String,
+    pub session: Session,
+    pub may_write: bool,
+    /// The fields that begin its log lines.
+    label: Arc<str>,
+    _connection: OwnedSemaphorePermit,
+}
+
+impl Client {
+    /// Completes a login. `access` is `None` if the password was wrong.
+    pub(super) fn log_in(
+        server: &Arc<Shared>,
+        login: Login<'_>,
+        access: Option<Access>,
+    ) -> Result<Self> {
+        let Login { protocol, peer, user } = login;
+        let label = format!("protocol={protocol} peer={peer} user={user:?}");
+        let refuse = |error: ClientError| {
+            server.log.write(format_args!("{label} login=refused status={}", error.sqlstate));
+            error.fatal()
+        };
+        let access = access.ok_or_else(|| {
+            let message = format!("password authentication failed for user \"{user}\"");
+            refuse(ClientError::new(sqlstate::INVALID_PASSWORD, message))
+        })?;
+        let connection = server.admit_connection().map_err(refuse)?;
+        let may_write = server.allows_writes && access == Access::Write;
+        Ok(Client {
+            server: Arc::clone(server),
+            id: server.last_id.fetch_add(1, Ordering::Relaxed).wrapping_add(1) & i32::MAX,
+            user: user.to_string(),
+            session: server.new_session(!may_write),
+            may_write,
+            label: label.into(),
+            _connection: connection,
+        })
+    }
+
+    pub(super) fn log(&self, sql: &str) -> LogEntry {
+        LogEntry::new(self.server.log.clone(), Arc::clone(&self.label), sql)
+    }
+
+    /// Runs the parser of a text. Only a failure is logged.
+    pub(super) async fn parse<T>(&self, sql: &str, parse: impl FnOnce() -> Result<T>) -> Result<T> {
+        let mut execution =
+            (sql.len() >= LONG_TEXT_BYTES).then(|| Execution::new(&self.server, None));
+        let admitted = match &mut execution {
+            Some(execution) => execution.admit().await,
+            None => Ok(()),
+        };
+        // Even a short text can keep the parser busy for a while.
+        let parsed = admitted.and_then(|()| tokio::task::block_in_place(parse));
+        parsed.or_else(|error| self.log(sql).finish(Err(error)))
+    }
+
+    /// The effect of a statement, if the client may run it. The session enforces this too, but does
+    /// not know the reason.
+    pub(super) fn authorize(&self, statement: &Statement) -> Result<Effect> {
+        let effect = self.session.effect(statement);
+        if effect != Effect::Write || self.may_write {
+            return Ok(effect);
+        }
+        let (message, hint) = match self.server.allows_writes {
+            true => {
+                ("the user has read-only access", "give the user write access in the users file")
+            }
+            false => ("the server is read-only", "to allow writes, start it with --allow-writes"),
+        };
+        Err(ClientError::new(sqlstate::READ_ONLY, format!("cannot run this statement: {message}"))
+            .hint(hint)
+            .hint("to name a query for this connection, use CREATE TEMP VIEW"))
+    }
+}

@@ -1,0 +1,259 @@
+//! The execution of one statement: admission control, timeout and cancellation.
+//!
+//! A statement holds one of a fixed number of slots while it runs. It gives the slot up while its
+//! client is not reading, so that slow clients cannot block the queue, and waits for one again if it
+//! has much left to compute.
+
+use std::collections::HashSet;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use arrow::array::{AsArray, RecordBatch};
+use arrow::datatypes::{DataType, UInt64Type};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::Limits;
+use super::client::Shared;
+use super::error::{ClientError, Result, sqlstate};
+use crate::{
+    AnswerStream, Description, Error, ErrorKind, Handle, Note, Params, Session, Statement,
+};
+
+/// How long a statement may wait for its client in total before it loses its slot.
+const CLIENT_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// How many batches a statement may return after a pause without a slot. A few are ready by then.
+const RESUMED_BATCHES_MAX: usize = 8;
+
+#[derive(Debug)]
+pub(super) struct Queue {
+    running: Arc<Semaphore>,
+    waiting: Semaphore,
+}
+
+impl Queue {
+    pub(super) fn new(limits: &Limits) -> Self {
+        let semaphore = |count: usize| Semaphore::new(count.min(Semaphore::MAX_PERMITS));
+        Queue {
+            running: Arc::new(semaphore(limits.running_statements.max(1))),
+            waiting: semaphore(limits.queued_statements),
+        }
+    }
+}
+
+/// Cancels a statement, whether it is queued or running. Cheap to clone.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Canceller {
+    token: CancellationToken,
+    handle: Handle,
+    cause: Arc<OnceLock<ClientError>>,
+}
+
+impl Canceller {
+    pub(super) fn cancel(&self) {
+        self.stop(ClientError::new(sqlstate::QUERY_CANCELED, "statement canceled by the client"));
+    }
+
+    fn stop(&self, cause: ClientError) {
+        self.cause.get_or_init(|| cause);
+        self.token.cancel();
+        self.handle.cancel();
+    }
+
+    /// Replaces the engine's report of a cancellation by its cause.
+    fn explain(&self, error: Error) -> ClientError {
+        match self.cause.get() {
+            Some(cause) if error.kind() == ErrorKind::Interrupted => {
+                error.hints().iter().fold(cause.clone(), ClientError::hint)
+            }
+            _ => error.into(),
+        }
+    }
+}
+
+/// Dropping it cancels the statement.
+#[derive(Debug)]
+pub(super) struct Execution {
+    server: Arc<Shared>,
+    canceller: Canceller,
+    slot: Option<OwnedSemaphorePermit>,
+    stream: Option<AnswerStream>,
+    client_wait: Duration,
+    batches_without_slot: usize,
+    /// The notes of the statements that it has run before the current one.
+    earlier_notes: Vec<Note>,
+    reported_notes: HashSet<String>,
+    _timer: AbortOnDropHandle<()>,
+}
+
+impl Execution {
+    /// Starts the clock. The client's `timeout` can only shorten that of the server.
+    pub(super) fn new(server: &Arc<Shared>, timeout: Option<Duration>) -> Self {
+        let canceller = Canceller::default();
+        let limit = server.limits.statement_timeout;
+        let timeout = timeout.unwrap_or(limit).min(limit);
+        let (stopped, timed) = (server.stopped.clone(), canceller.clone());
+        let timer = tokio::spawn(async move {
+            let result = tokio::time::timeout(timeout, stopped.cancelled()).await;
+            timed.stop(
+                result.map_or_else(|_| timed_out(timeout, limit), |()| ClientError::shutdown()),
+            );
+        });
+        Execution {
+            server: Arc::clone(server),
+            canceller,
+            slot: None,
+            stream: None,
+            client_wait: Duration::ZERO,
+            batches_without_slot: 0,
+            earlier_notes: Vec::new(),
+            reported_notes: HashSet::new(),
+            _timer: AbortOnDropHandle::new(timer),
+        }
+    }
+
+    pub(super) fn canceller(&self) -> Canceller {
+        self.canceller.clone()
+    }
+
+    /// Takes a slot if one is free. Returns whether it has one.
+    fn try_admit(&mut self) -> bool {
+        let running = &self.server.queue.running;
+        self.slot = self.slot.take().or_else(|| Arc::clone(running).try_acquire_owned().ok());
+        self.slot.is_some()
+    }
+
+    /// Waits for a slot, unless it has one.
+    pub(super) async fn admit(&mut self) -> Result<()> {
+        if self.try_admit() {
+            return Ok(());
+        }
+        let server = Arc::clone(&self.server);
+        let (queue, limits) = (&server.queue, &server.limits);
+        let _waiting = queue.waiting.try_acquire().map_err(|_| {
+            let (running, queued) = (limits.running_statements, limits.queued_statements);
+            let message =
+                format!("too many statements (limit: {running} running, {queued} queued)");
+            ClientError::new(sqlstate::INSUFFICIENT_RESOURCES, message)
+                .hint("try again later, or restart the server with a higher --max-queued")
+        })?;
+        self.wait_for_slot().await
+    }
+
+    async fn wait_for_slot(&mut self) -> Result<()> {
+        let slot = Arc::clone(&self.server.queue.running).acquire_owned();
+        self.slot = self.canceller.token.run_until_cancelled(slot).await.and_then(Result::ok);
+        match (&self.slot, self.canceller.cause.get()) {
+            (None, Some(cause)) => Err(cause.clone().detail("it was waiting for other statements")),
+            _ => Ok(()),
+        }
+    }
+
+    /// Starts a statement and waits for its first batch.
+    pub(super) async fn start(
+        &mut self,
+        session: &Session,
+        statement: &Statement,
+        params: Params,
+    ) -> Result<&AnswerStream> {
+        self.admit().await?;
+        let started = session.start(statement.clone(), params, self.canceller.handle.clone()).await;
+        self.earlier_notes.extend(self.stream.iter().flat_map(|stream| stream.notes().list()));
+        Ok(self.stream.insert(started.map_err(|error| self.canceller.explain(error))?))
+    }
+
+    pub(super) async fn describe(
+        &mut self,
+        session: &Session,
+        statement: &Statement,
+        params: &Params,
+    ) -> Result<Description> {
+        self.admit().await?;
+        let described = session.describe_with(statement, params, self.canceller.handle.clone());
+        described.await.map_err(|error| self.canceller.explain(error))
+    }
+
+    /// Runs the server's own SQL as a part of this statement, and returns the rows.
+    pub(super) async fn query(&mut self, session: &Session, sql: &str) -> Result<Vec<RecordBatch>> {
+        let mut batches = Vec::new();
+        for statement in session.parse(sql)? {
+            self.start(session, &statement, Params::new()).await?;
+            while let Some(batch) = self.next_batch().await? {
+                batches.push(batch);
+            }
+        }
+        Ok(batches)
+    }
+
+    pub(super) async fn next_batch(&mut self) -> Result<Option<RecordBatch>> {
+        if self.client_wait < CLIENT_WAIT_MAX && !self.try_admit() {
+            self.batches_without_slot += 1;
+            if self.batches_without_slot > RESUMED_BATCHES_MAX {
+                self.wait_for_slot().await?;
+            }
+        }
+        let Some(stream) = &mut self.stream else { return Ok(None) };
+        stream.next_batch().await.map_err(|error| self.canceller.explain(error))
+    }
+
+    /// Reads a result to its end, and returns the count of a statement that writes.
+    pub(super) async fn finish(&mut self) -> Result<u64> {
+        let mut count = 0;
+        while let Some(batch) = self.next_batch().await? {
+            count = written_count(&batch)?.saturating_add(count);
+        }
+        Ok(count)
+    }
+
+    /// The notes that have not been taken yet.
+    pub(super) fn take_notes(&mut self) -> Vec<Note> {
+        let mut notes = std::mem::take(&mut self.earlier_notes);
+        notes.extend(self.stream.iter().flat_map(|stream| stream.notes().list()));
+        notes.retain(|note| self.reported_notes.insert(note.message.clone()));
+        notes
+    }
+
+    /// Lets another statement run while this one is paused.
+    pub(super) fn release_slot(&mut self) {
+        (self.slot, self.batches_without_slot) = (None, 0);
+    }
+
+    /// Waits for the client to take rows.
+    pub(super) async fn wait_for_client<T>(&mut self, send: impl Future<Output = T>) -> T {
+        let (mut send, started) = (std::pin::pin!(send), Instant::now());
+        let remaining = CLIENT_WAIT_MAX.saturating_sub(self.client_wait);
+        if let Ok(sent) = tokio::time::timeout(remaining, &mut send).await {
+            self.client_wait += started.elapsed();
+            return sent;
+        }
+        self.client_wait = CLIENT_WAIT_MAX;
+        self.release_slot();
+        send.await
+    }
+}
+
+impl Drop for Execution {
+    fn drop(&mut self) {
+        self.canceller.handle.cancel();
+    }
+}
+
+/// The number of rows in the result of a write, which is its first integer.
+pub(super) fn written_count(batch: &RecordBatch) -> Result<u64> {
+    let Some(column) = batch.columns().iter().find(|column| column.data_type().is_integer()) else {
+        return Ok(0);
+    };
+    let counts = arrow::compute::cast(column, &DataType::UInt64)?;
+    Ok(counts.as_primitive::<UInt64Type>().iter().flatten().fold(0, u64::saturating_add))
+}
+
+fn timed_out(timeout: Duration, limit: Duration) -> ClientError {
+    let message = format!("statement timed out after {timeout:?}");
+    ClientError::new(sqlstate::QUERY_CANCELED, message).hint(match timeout < limit {
+        true => "to use the limit of the server: RESET statement_timeout",
+        false => "the limit is set with --timeout when the server starts",
+    })
+}

@@ -1,0 +1,301 @@
+//! The sessions of Flight clients: authentication, prepared statements and running statements.
+//!
+//! A client sends its password with HTTP Basic authentication, and gets a bearer token.
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::sync::MutexGuard;
+use tokio::time::Instant;
+use tonic::{Request, Status};
+
+use super::connection::Connection;
+use super::results::OpenResult;
+use crate::server::client::{Client, Login, Shared};
+use crate::server::error::{ClientError, Result, sqlstate};
+use crate::server::execution::{Canceller, Execution};
+use crate::server::limits::{CURSORS_MAX, PREPARED_STATEMENTS_MAX};
+use crate::{AnswerKind, Params, Statement};
+
+pub(super) struct Sessions {
+    server: Arc<Shared>,
+    by_token: Mutex<HashMap<String, Weak<FlightSession>>>,
+}
+
+impl Sessions {
+    pub(super) fn new(server: Arc<Shared>) -> Self {
+        Sessions { server, by_token: Mutex::default() }
+    }
+
+    /// Attaches a [`Call`] to a request.
+    pub(super) fn authenticate(&self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        let connection = request.extensions().get::<Arc<Connection>>();
+        let connection = connection.ok_or_else(|| Status::internal("the connection is unknown"))?;
+        let header = request.metadata().get("authorization").and_then(|value| value.to_str().ok());
+        let session = match header.and_then(|header| header.split_once(' ')) {
+            Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => {
+                let session = self.by_token.lock().get(token).and_then(Weak::upgrade);
+                session.filter(|session| !session.state.lock().is_closed).ok_or_else(|| {
+                    Status::unauthenticated(
+                        "the session does not exist or has ended; connect again",
+                    )
+                })?
+            }
+            Some((scheme, credentials)) if scheme.eq_ignore_ascii_case("basic") => {
+                self.log_in(connection, credentials)?
+            }
+            _ => return Err(Status::unauthenticated("a user name and a password are required")),
+        };
+        let mut known = connection.sessions.lock();
+        if !known.iter().any(|known| Arc::ptr_eq(known, &session)) {
+            // A session counts as one connection, and so does each further socket that uses it.
+            let is_new = !session.has_socket.swap(true, Ordering::Relaxed);
+            *connection.permit.lock() =
+                if is_new { None } else { Some(self.server.admit_connection()?) };
+            known.push(Arc::clone(&session));
+        }
+        drop(known);
+        request.extensions_mut().insert(Call::new(session));
+        Ok(request)
+    }
+
+    fn log_in(&self, connection: &Connection, credentials: &str) -> Result<Arc<FlightSession>> {
+        let credentials = credentials.trim_end_matches('=');
+        let decoded =
+            BASE64.decode(credentials).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+        let (user, password) =
+            decoded.as_deref().and_then(|text| text.split_once(':')).unwrap_or_default();
+        let access = tokio::task::block_in_place(|| self.server.users.authenticate(user, password));
+        // Some clients send the password with every call.
+        let is_own = |known: &&Arc<FlightSession>| {
+            known.client.user == user && !known.state.lock().is_closed
+        };
+        if let Some(known) =
+            access.and_then(|_| connection.sessions.lock().iter().find(is_own).cloned())
+        {
+            return Ok(known);
+        }
+        let login = Login { protocol: "flight", peer: connection.peer, user };
+        let session = Arc::new(FlightSession {
+            client: Client::log_in(&self.server, login, access)?,
+            token: format!("{:032x}", rand::random::<u128>()),
+            turn: tokio::sync::Mutex::default(),
+            has_socket: AtomicBool::new(false),
+            state: Mutex::default(),
+        });
+        let mut by_token = self.by_token.lock();
+        by_token.retain(|_, session| session.strong_count() > 0);
+        by_token.insert(session.token.clone(), Arc::downgrade(&session));
+        Ok(session)
+    }
+}
+
+pub(super) struct FlightSession {
+    pub client: Client,
+    pub token: String,
+    /// Held while a statement starts, so that one client cannot fill the queue.
+    turn: tokio::sync::Mutex<()>,
+    has_socket: AtomicBool,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    prepared: HashMap<Bytes, Prepared>,
+    /// The results that have not been read yet, oldest first.
+    unread: Vec<(Bytes, OpenResult)>,
+    /// The results that are being read, by ticket.
+    streaming: HashMap<Bytes, Canceller>,
+    call_count: usize,
+    last_call: Option<Instant>,
+    is_closed: bool,
+}
+
+#[derive(Clone)]
+pub(super) struct Prepared {
+    pub sql: Arc<str>,
+    pub statement: Statement,
+    /// The keys of the parameters, in the order of the columns that bind them.
+    pub parameter_keys: Vec<String>,
+    pub params: Params,
+    /// The size of the text and of the bound values.
+    pub len_bytes: usize,
+}
+
+/// A call in progress, which keeps its session from being idle.
+#[derive(Clone)]
+pub(super) struct Call(Arc<CallGuard>);
+
+struct CallGuard(Arc<FlightSession>);
+
+impl Call {
+    fn new(session: Arc<FlightSession>) -> Self {
+        session.state.lock().call_count += 1;
+        Call(Arc::new(CallGuard(session)))
+    }
+
+    pub(super) fn of<T>(request: &Request<T>) -> Result<Call, Status> {
+        request.extensions().get().cloned().ok_or_else(|| Status::unauthenticated("no session"))
+    }
+}
+
+impl std::ops::Deref for Call {
+    type Target = FlightSession;
+
+    fn deref(&self) -> &FlightSession {
+        &self.0.0
+    }
+}
+
+impl Drop for CallGuard {
+    fn drop(&mut self) {
+        let mut state = self.0.state.lock();
+        state.call_count -= 1;
+        state.last_call = Some(Instant::now());
+    }
+}
+
+impl FlightSession {
+    /// Closes the session if it has been idle for too long. Returns whether it is still open.
+    pub(super) fn check_idle(&self, timeout: Duration) -> bool {
+        let mut state = self.state.lock();
+        state.is_closed |=
+            state.call_count == 0 && state.last_call.is_some_and(|last| last.elapsed() > timeout);
+        !state.is_closed
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        let state = self.state.lock();
+        state.call_count > 0 || state.unread.iter().any(|(_, result)| result.is_running())
+    }
+
+    pub(super) fn close(&self) {
+        self.state.lock().is_closed = true;
+    }
+
+    pub(super) async fn parse(&self, sql: &str) -> Result<Prepared> {
+        let session = &self.client.session;
+        let parse = || {
+            let statements = session.parse(sql).map_err(ClientError::from)?;
+            <[Statement; 1]>::try_from(statements).map_err(|_| {
+                ClientError::new(sqlstate::SYNTAX_ERROR, "expected exactly one statement")
+            })
+        };
+        let [statement] = self.client.parse(sql, parse).await?;
+        let mut parameter_keys = statement.parameters();
+        parameter_keys.retain(|key| !session.has_variable(key));
+        parameter_keys.sort_by_key(|key| key.parse().unwrap_or(usize::MAX));
+        Ok(Prepared {
+            sql: sql.into(),
+            statement,
+            parameter_keys,
+            params: Params::new(),
+            len_bytes: sql.len(),
+        })
+    }
+
+    /// Keeps a prepared statement under a handle, in place of any that had it.
+    pub(super) fn keep(&self, handle: Bytes, prepared: Prepared) -> Result<()> {
+        let bytes_max = self.client.server.limits.message_bytes;
+        let mut state = self.state.lock();
+        let others = state.prepared.iter().filter(|(known, _)| **known != handle);
+        let sizes: Vec<usize> = others.map(|(_, known)| known.len_bytes).collect();
+        if sizes.len() >= PREPARED_STATEMENTS_MAX
+            || sizes.iter().sum::<usize>() + prepared.len_bytes > bytes_max
+        {
+            let limit = format!("{PREPARED_STATEMENTS_MAX} statements or {bytes_max} bytes");
+            let message = format!("too many prepared statements (limit: {limit})");
+            return Err(
+                ClientError::new(sqlstate::LIMIT_EXCEEDED, message).hint("close some of them")
+            );
+        }
+        state.prepared.insert(handle, prepared);
+        Ok(())
+    }
+
+    pub(super) fn prepared(&self, handle: &Bytes) -> Result<Prepared> {
+        self.state.lock().prepared.get(handle).cloned().ok_or_else(|| {
+            ClientError::new(sqlstate::UNDEFINED_STATEMENT, "the prepared statement does not exist")
+        })
+    }
+
+    pub(super) fn forget(&self, handle: &Bytes) {
+        self.state.lock().prepared.remove(handle);
+    }
+
+    /// Begins a statement, once the one before it has started.
+    pub(super) async fn new_execution(&self) -> Result<(Execution, MutexGuard<'_, ()>)> {
+        if self.client.server.draining.is_cancelled() {
+            return Err(ClientError::shutdown());
+        }
+        let execution = Execution::new(&self.client.server, None);
+        Ok((execution, self.turn.lock().await))
+    }
+
+    /// Starts a statement. One that has no rows to stream runs to its end.
+    pub(super) async fn start(&self, prepared: &Prepared, params: Params) -> Result<OpenResult> {
+        let log = self.client.log(&prepared.sql);
+        let start = async {
+            let effect = self.client.authorize(&prepared.statement)?;
+            let (mut execution, _turn) = self.new_execution().await?;
+            let stream = execution.start(&self.client.session, &prepared.statement, params).await?;
+            let is_query = effect == crate::Effect::Read && stream.kind() != AnswerKind::Done;
+            let schema = Arc::clone(stream.schema());
+            Ok((execution, schema, is_query))
+        };
+        match start.await {
+            Ok((execution, schema, true)) => Ok(OpenResult::running(execution, &schema, log)),
+            Ok((execution, schema, false)) => OpenResult::finished(execution, &schema, log).await,
+            Err(error) => log.finish(Err(error)),
+        }
+    }
+
+    /// Keeps a result until its ticket is redeemed. Clients need not redeem it, so the oldest result
+    /// is dropped to make room.
+    pub(super) fn issue_ticket(&self, result: OpenResult) -> Bytes {
+        let ticket = new_handle();
+        let mut state = self.state.lock();
+        if state.unread.len() >= CURSORS_MAX {
+            let finished = state.unread.iter().position(|(_, result)| !result.is_running());
+            state.unread.remove(finished.unwrap_or(0));
+        }
+        state.unread.push((ticket.clone(), result));
+        ticket
+    }
+
+    pub(super) fn redeem(&self, ticket: &Bytes) -> Result<OpenResult> {
+        let mut state = self.state.lock();
+        let idx = state.unread.iter().position(|(known, _)| known == ticket).ok_or_else(|| {
+            ClientError::new(
+                sqlstate::UNDEFINED_CURSOR,
+                "the result was already read, canceled or dropped",
+            )
+            .hint(format!(
+                "run the statement again; a session keeps its last {CURSORS_MAX} unread results"
+            ))
+        })?;
+        let (ticket, result) = state.unread.remove(idx);
+        state.streaming.extend(result.canceller().map(|canceller| (ticket, canceller)));
+        Ok(result)
+    }
+
+    pub(super) fn end_stream(&self, ticket: &Bytes) {
+        self.state.lock().streaming.remove(ticket);
+    }
+
+    pub(super) fn cancel(&self, ticket: &Bytes) {
+        let mut state = self.state.lock();
+        state.unread.retain(|(known, _)| known != ticket);
+        state.streaming.get(ticket).inspect(|canceller| canceller.cancel());
+    }
+}
+
+pub(super) fn new_handle() -> Bytes {
+    Bytes::copy_from_slice(&rand::random::<[u8; 16]>())
+}

@@ -1,0 +1,56 @@
+//! The limits of a server.
+
+use std::time::Duration;
+
+/// The most prepared statements of one connection.
+pub(super) const PREPARED_STATEMENTS_MAX: usize = 1000;
+
+/// The most cursors or unread results of one connection.
+pub(super) const CURSORS_MAX: usize = 32;
+
+/// The longest name of a prepared statement, a cursor or a savepoint.
+pub(super) const NAME_BYTES_MAX: usize = 1024;
+
+/// The most connections of one protocol that have not logged in yet. Further ones wait.
+pub(super) const PENDING_LOGINS_MAX: usize = 256;
+
+/// What clients may use. No statement can raise these limits.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Limits {
+    /// The most clients that are logged in at once.
+    pub connections: usize,
+    /// The most statements that run at once.
+    pub running_statements: usize,
+    /// The most statements that wait for one of those to end.
+    pub queued_statements: usize,
+    /// How long a statement may take, from its arrival to its last row.
+    pub statement_timeout: Duration,
+    /// The memory of the statements of one connection. The default is the engine's limit divided by
+    /// [`Limits::running_statements`].
+    pub statement_memory_bytes: Option<usize>,
+    /// The size of the largest message from a client, and of all its prepared statements together.
+    pub message_bytes: usize,
+    /// How long a client may take to log in.
+    pub login_timeout: Duration,
+    /// How long a client may neither send nor read anything.
+    pub idle_timeout: Duration,
+    /// How long a shutdown waits for running statements.
+    pub drain_timeout: Duration,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Limits {
+            connections: 100,
+            running_statements: 8,
+            queued_statements: 64,
+            statement_timeout: Duration::from_secs(10 * 60),
+            statement_memory_bytes: None,
+            message_bytes: 8_000_000,
+            login_timeout: Duration::from_secs(10),
+            idle_timeout: Duration::from_secs(60 * 60),
+            drain_timeout: Duration::from_secs(20),
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! The statement log.
+//!
+//! A line never holds a parameter value. Error messages can quote one, so only SQLSTATE is logged.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::{Instant, SystemTime};
+
+use chrono::{DateTime, SecondsFormat, Utc};
+
+use super::error::Result;
+
+/// Longer statements are cut.
+const SQL_CHARS_MAX: usize = 1000;
+
+type Writer = dyn Fn(&str) + Send + Sync;
+
+#[derive(Clone, Default)]
+pub(super) struct Log(Option<Arc<Writer>>);
+
+impl fmt::Debug for Log {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Log")
+    }
+}
+
+impl Log {
+    pub(super) fn new(write: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        Log(Some(Arc::new(write)))
+    }
+
+    pub(super) fn write(&self, fields: fmt::Arguments<'_>) {
+        if let Some(write) = &self.0 {
+            let now = DateTime::<Utc>::from(SystemTime::now());
+            write(&format!("{} {fields}", now.to_rfc3339_opts(SecondsFormat::Millis, true)));
+        }
+    }
+}
+
+/// The line of one statement, which is written when this is dropped.
+#[derive(Debug)]
+pub(super) struct LogEntry {
+    log: Log,
+    client: Arc<str>,
+    sql: String,
+    started: Instant,
+    status: &'static str,
+    pub row_count: u64,
+}
+
+impl LogEntry {
+    pub(super) fn new(log: Log, client: Arc<str>, sql: &str) -> Self {
+        let sql = match sql.char_indices().nth(SQL_CHARS_MAX) {
+            Some((end, _)) => format!("{}...", &sql[..end]),
+            None => sql.to_string(),
+        };
+        LogEntry { log, client, sql, started: Instant::now(), status: "unfinished", row_count: 0 }
+    }
+
+    /// Records how the statement ended.
+    pub(super) fn finish<T>(mut self, result: Result<T>) -> Result<T> {
+        self.status = result.as_ref().map_or_else(|error| error.sqlstate, |_| "ok");
+        result
+    }
+
+    /// Drops the entry without a line.
+    pub(super) fn discard(mut self) {
+        self.log = Log::default();
+    }
+}
+
+impl Drop for LogEntry {
+    fn drop(&mut self) {
+        let LogEntry { log, client, sql, started, status, row_count } = self;
+        let ms = started.elapsed().as_secs_f64() * 1000.0;
+        log.write(format_args!("{client} status={status} rows={row_count} ms={ms:.1} sql={sql:?}"));
+    }
+}

@@ -1,0 +1,189 @@
+-- The system views and functions, with the columns of PostgreSQL 15. Each is created when a query
+-- first names it. The tables named server_ are registered by the server.
+--
+-- UINTEGER is sent as oid and BLOB as "char". OID 10 is the current user, 11 is the schema
+-- pg_catalog, and 2200 is the schema public.
+
+CREATE OR REPLACE TEMP VIEW pg_type AS
+SELECT * REPLACE (typdelim::BLOB AS typdelim) FROM server_types
+WHERE typtype IN ('b', 'm', 'p', 'r') AND oid < 10000;
+
+CREATE OR REPLACE TEMP VIEW pg_collation AS
+SELECT *, colllocale AS colliculocale FROM server_collations WHERE collname IN ('default', 'C');
+
+CREATE OR REPLACE TEMP VIEW pg_namespace AS
+SELECT oid::UINTEGER AS oid, nspname, 10::UINTEGER AS nspowner, NULL::VARCHAR[] AS nspacl
+FROM (VALUES (11, 'pg_catalog'), (2200, 'public'), (13000, 'information_schema')) t(oid, nspname);
+
+CREATE OR REPLACE TEMP VIEW pg_class AS
+SELECT oid, name AS relname, 2200::UINTEGER AS relnamespace, 0::UINTEGER AS reltype,
+    0::UINTEGER AS reloftype, 10::UINTEGER AS relowner, 0::UINTEGER AS relam,
+    0::UINTEGER AS relfilenode, 0::UINTEGER AS reltablespace, 0::INTEGER AS relpages,
+    (-1)::REAL AS reltuples, 0::INTEGER AS relallvisible, 0::UINTEGER AS reltoastrelid,
+    false AS relhasindex, false AS relisshared, 'p' AS relpersistence, kind AS relkind,
+    NULL::SMALLINT AS relnatts, 0::SMALLINT AS relchecks, false AS relhasrules,
+    false AS relhastriggers, false AS relhassubclass, false AS relrowsecurity,
+    false AS relforcerowsecurity, true AS relispopulated, 'd' AS relreplident,
+    false AS relispartition, NULL::VARCHAR[] AS relacl, NULL::VARCHAR[] AS reloptions,
+    NULL::VARCHAR AS relpartbound
+FROM server_relations;
+
+CREATE OR REPLACE TEMP VIEW pg_attribute AS
+SELECT relation AS attrelid, name AS attname, type AS atttypid, (-1)::INTEGER AS attstattarget,
+    size AS attlen, number AS attnum, 0::INTEGER AS attndims, modifier AS atttypmod,
+    'p' AS attstorage, '' AS attcompression, is_not_null AS attnotnull, false AS atthasdef,
+    false AS atthasmissing, '' AS attidentity, '' AS attgenerated, false AS attisdropped,
+    true AS attislocal, 0::INTEGER AS attinhcount, 0::UINTEGER AS attcollation,
+    NULL::VARCHAR[] AS attacl, NULL::VARCHAR[] AS attoptions, NULL::VARCHAR[] AS attfdwoptions
+FROM server_columns;
+
+CREATE OR REPLACE TEMP VIEW pg_database AS
+SELECT 5::UINTEGER AS oid, current_database() AS datname, 10::UINTEGER AS datdba,
+    6::INTEGER AS encoding, 'c' AS datlocprovider, false AS datistemplate, true AS datallowconn,
+    (-1)::INTEGER AS datconnlimit, 1663::UINTEGER AS dattablespace, 'C' AS datcollate,
+    'C' AS datctype, NULL::VARCHAR AS daticulocale, NULL::VARCHAR AS daticurules,
+    NULL::VARCHAR[] AS datacl;
+
+CREATE OR REPLACE TEMP VIEW pg_roles AS
+SELECT pg_get_userbyid(10) AS rolname, false AS rolsuper, true AS rolinherit,
+    false AS rolcreaterole, false AS rolcreatedb, true AS rolcanlogin, false AS rolreplication,
+    (-1)::INTEGER AS rolconnlimit, '********' AS rolpassword, NULL::TIMESTAMPTZ AS rolvaliduntil,
+    false AS rolbypassrls, NULL::VARCHAR[] AS rolconfig, 10::UINTEGER AS oid;
+
+CREATE OR REPLACE TEMP VIEW pg_user AS
+SELECT rolname AS usename, oid AS usesysid, rolcreatedb AS usecreatedb, rolsuper AS usesuper
+FROM pg_roles;
+
+CREATE OR REPLACE TEMP VIEW pg_settings AS
+SELECT name, setting, NULL::VARCHAR AS unit, 'string' AS vartype, 'user' AS context
+FROM server_settings;
+
+CREATE OR REPLACE TEMP VIEW pg_tables AS
+SELECT 'public' AS schemaname, name AS tablename, pg_get_userbyid(10) AS tableowner,
+    NULL::VARCHAR AS tablespace, false AS hasindexes, false AS hasrules, false AS hastriggers,
+    false AS rowsecurity
+FROM server_relations WHERE kind = 'r';
+
+CREATE OR REPLACE TEMP VIEW pg_views AS
+SELECT 'public' AS schemaname, name AS viewname, pg_get_userbyid(10) AS viewowner, definition
+FROM server_relations WHERE kind = 'v';
+
+CREATE OR REPLACE TEMP VIEW pg_matviews AS
+SELECT 'public' AS schemaname, name AS matviewname, pg_get_userbyid(10) AS matviewowner,
+    NULL::VARCHAR AS tablespace, false AS hasindexes, true AS ispopulated, definition
+FROM server_relations WHERE kind = 'm';
+
+CREATE OR REPLACE TEMP VIEW pg_indexes AS
+SELECT '' AS schemaname, '' AS tablename, '' AS indexname, '' AS tablespace, '' AS indexdef
+WHERE false;
+
+CREATE OR REPLACE TEMP VIEW pg_stat_user_tables AS
+SELECT oid AS relid, 'public' AS schemaname, name AS relname, NULL::BIGINT AS n_live_tup
+FROM server_relations WHERE kind <> 'v';
+
+CREATE OR REPLACE TEMP VIEW information_schema_schemata AS
+SELECT current_database() AS catalog_name, nspname AS schema_name,
+    pg_get_userbyid(10) AS schema_owner
+FROM pg_namespace;
+
+CREATE OR REPLACE TEMP VIEW information_schema_tables AS
+SELECT current_database() AS table_catalog, 'public' AS table_schema, name AS table_name,
+    CASE kind WHEN 'r' THEN 'BASE TABLE' ELSE 'VIEW' END AS table_type
+FROM server_relations;
+
+CREATE OR REPLACE TEMP VIEW information_schema_views AS
+SELECT current_database() AS table_catalog, 'public' AS table_schema, name AS table_name,
+    definition AS view_definition
+FROM server_relations WHERE kind <> 'r';
+
+CREATE OR REPLACE TEMP VIEW information_schema_columns AS
+SELECT current_database() AS table_catalog, 'public' AS table_schema, r.name AS table_name,
+    c.name AS column_name, c.number::INTEGER AS ordinal_position, NULL::VARCHAR AS column_default,
+    CASE WHEN c.is_not_null THEN 'NO' ELSE 'YES' END AS is_nullable,
+    CASE t.typcategory WHEN 'A' THEN 'ARRAY' ELSE format_type(c.type, NULL) END AS data_type,
+    NULL::INTEGER AS character_maximum_length,
+    CASE WHEN c.modifier > 0 THEN (c.modifier - 4) >> 16 END::INTEGER AS numeric_precision,
+    CASE WHEN c.modifier > 0 THEN (c.modifier - 4) & 65535 END::INTEGER AS numeric_scale,
+    'pg_catalog' AS udt_schema, t.typname AS udt_name, 'NO' AS is_identity,
+    'NEVER' AS is_generated
+FROM server_relations r JOIN server_columns c ON c.relation = r.oid JOIN pg_type t ON t.oid = c.type;
+
+CREATE OR REPLACE TEMP VIEW information_schema_table_constraints AS
+SELECT '' AS constraint_catalog, '' AS constraint_schema, '' AS constraint_name,
+    '' AS table_catalog, '' AS table_schema, '' AS table_name, '' AS constraint_type
+WHERE false;
+
+CREATE OR REPLACE TEMP VIEW information_schema_key_column_usage AS
+SELECT * EXCLUDE (constraint_type), '' AS column_name, 0::INTEGER AS ordinal_position
+FROM information_schema_table_constraints;
+
+CREATE OR REPLACE TEMP MACRO version() AS 'PostgreSQL ' || current_setting('server_version');
+CREATE OR REPLACE TEMP MACRO current_database() AS server_database(true);
+CREATE OR REPLACE TEMP MACRO current_schema() AS 'public';
+CREATE OR REPLACE TEMP MACRO current_schemas(with_implicit) AS
+    CASE WHEN with_implicit THEN ['pg_catalog', 'public'] ELSE ['public'] END;
+CREATE OR REPLACE TEMP MACRO current_setting(name) AS server_setting(name, false);
+CREATE OR REPLACE TEMP MACRO current_setting(name, may_be_missing) AS
+    server_setting(name, may_be_missing);
+CREATE OR REPLACE TEMP MACRO pg_get_userbyid(role) AS current_setting('session_authorization');
+CREATE OR REPLACE TEMP MACRO pg_is_in_recovery() AS false;
+CREATE OR REPLACE TEMP MACRO pg_advisory_unlock_all() AS NULL::VARCHAR;
+CREATE OR REPLACE TEMP MACRO pg_encoding_to_char(code) AS CASE WHEN code = 6 THEN 'UTF8' END;
+CREATE OR REPLACE TEMP MACRO pg_my_temp_schema() AS 0::UINTEGER;
+CREATE OR REPLACE TEMP MACRO pg_is_other_temp_schema(id) AS false;
+CREATE OR REPLACE TEMP MACRO pg_table_is_visible(id) AS true;
+CREATE OR REPLACE TEMP MACRO pg_type_is_visible(id) AS true;
+CREATE OR REPLACE TEMP MACRO pg_collation_is_visible(id) AS true;
+CREATE OR REPLACE TEMP MACRO pg_relation_is_publishable(id) AS false;
+CREATE OR REPLACE TEMP MACRO pg_tablespace_location(id) AS '';
+CREATE OR REPLACE TEMP MACRO pg_get_viewdef(id) AS server_view_definition(id::VARCHAR);
+CREATE OR REPLACE TEMP MACRO pg_get_viewdef(id, is_pretty) AS pg_get_viewdef(id);
+CREATE OR REPLACE TEMP MACRO pg_get_expr(expression, id) AS expression::VARCHAR;
+CREATE OR REPLACE TEMP MACRO pg_get_expr(expression, id, is_pretty) AS expression::VARCHAR;
+CREATE OR REPLACE TEMP MACRO pg_get_partkeydef(id) AS NULL::VARCHAR;
+CREATE OR REPLACE TEMP MACRO pg_get_serial_sequence(relation, attribute) AS NULL::VARCHAR;
+CREATE OR REPLACE TEMP MACRO pg_get_constraintdef(id) AS NULL::VARCHAR;
+CREATE OR REPLACE TEMP MACRO pg_get_constraintdef(id, is_pretty) AS NULL::VARCHAR;
+CREATE OR REPLACE TEMP MACRO obj_description(id) AS NULL::VARCHAR;
+CREATE OR REPLACE TEMP MACRO obj_description(id, catalog) AS NULL::VARCHAR;
+CREATE OR REPLACE TEMP MACRO shobj_description(id, catalog) AS NULL::VARCHAR;
+CREATE OR REPLACE TEMP MACRO col_description(id, number) AS NULL::VARCHAR;
+CREATE OR REPLACE TEMP MACRO pg_stat_get_numscans(id) AS NULL::BIGINT;
+CREATE OR REPLACE TEMP MACRO pg_table_size(id) AS NULL::BIGINT;
+CREATE OR REPLACE TEMP MACRO pg_relation_size(id) AS NULL::BIGINT;
+CREATE OR REPLACE TEMP MACRO pg_total_relation_size(id) AS NULL::BIGINT;
+CREATE OR REPLACE TEMP MACRO pg_database_size(id) AS NULL::BIGINT;
+CREATE OR REPLACE TEMP MACRO pg_size_pretty(bytes) AS bytes::VARCHAR || ' bytes';
+CREATE OR REPLACE TEMP MACRO server_has_privilege(privilege) AS
+    regexp_like(privilege, '(?i)select|usage|connect')
+    OR current_setting('default_transaction_read_only') = 'off';
+CREATE OR REPLACE TEMP MACRO has_table_privilege(object, privilege) AS server_has_privilege(privilege);
+CREATE OR REPLACE TEMP MACRO has_table_privilege(role, object, privilege) AS server_has_privilege(privilege);
+CREATE OR REPLACE TEMP MACRO has_any_column_privilege(object, privilege) AS server_has_privilege(privilege);
+CREATE OR REPLACE TEMP MACRO has_any_column_privilege(role, object, privilege) AS server_has_privilege(privilege);
+CREATE OR REPLACE TEMP MACRO has_schema_privilege(object, privilege) AS server_has_privilege(privilege);
+CREATE OR REPLACE TEMP MACRO has_schema_privilege(role, object, privilege) AS server_has_privilege(privilege);
+CREATE OR REPLACE TEMP MACRO has_database_privilege(object, privilege) AS server_has_privilege(privilege);
+CREATE OR REPLACE TEMP MACRO has_database_privilege(role, object, privilege) AS server_has_privilege(privilege);
+CREATE OR REPLACE TEMP MACRO array_upper(items, dimension) AS
+    nullif(array_length(items, dimension)::BIGINT, 0);
+CREATE OR REPLACE TEMP MACRO array_lower(items, dimension) AS sign(array_upper(items, dimension))::BIGINT;
+CREATE OR REPLACE TEMP MACRO server_json_member(key, value) AS
+    concat(to_json(key), ':', coalesce(to_json(value)::VARCHAR, 'null'));
+CREATE OR REPLACE TEMP MACRO json_build_object(a, b) AS concat('{', server_json_member(a, b), '}');
+CREATE OR REPLACE TEMP MACRO json_build_object(a, b, c, d) AS
+    concat('{', server_json_member(a, b), ',', server_json_member(c, d), '}');
+CREATE OR REPLACE TEMP MACRO server_string_to_array(string, separator) AS TABLE
+    SELECT string_to_array(string, separator) AS items;
+CREATE OR REPLACE TEMP MACRO parse_ident(name) AS
+    list_transform(regexp_extract_all(name, '"[^"]*"|[^."]+'),
+        part -> CASE WHEN part LIKE '"%' THEN replace(part, '"', '') ELSE lower(part) END);
+CREATE OR REPLACE TEMP MACRO quote_ident(name) AS
+    CASE WHEN regexp_like(name, '^[a-z_][a-z0-9_]*$') THEN name
+    ELSE '"' || replace(name, '"', '""') || '"' END;
+CREATE OR REPLACE TEMP MACRO server_namespace_oid(name) AS
+    CASE name WHEN 'pg_catalog' THEN 11 WHEN 'public' THEN 2200
+    WHEN 'information_schema' THEN 13000 END::UINTEGER;
+CREATE OR REPLACE TEMP MACRO server_namespace_name(id) AS
+    CASE id WHEN 11 THEN 'pg_catalog' WHEN 2200 THEN 'public'
+    WHEN 13000 THEN 'information_schema' END;

@@ -1,0 +1,127 @@
+//! Recognition of queries on the system catalog.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{Expr, Query, Statement, TableFactor, Visit, Visitor};
+use datafusion::sql::sqlparser::parser::Parser;
+use pgwire::api::Type;
+
+use super::definitions::{DEFINITIONS, words};
+use super::dialect::BoundedDialect;
+use super::syntax::{
+    keyword_function, last_part, parameter_key, schema_of, system_name, type_name,
+};
+use super::translate::translate;
+use crate::server::postgres::values::types;
+
+/// A longer text is not taken for a catalog query. This bounds the depth of its tree.
+const SQL_BYTES_MAX: usize = 32 << 10;
+
+/// The tables of `information_schema` that the engine has itself.
+const ENGINE_TABLES: [&str; 4] = ["columns", "schemata", "tables", "views"];
+
+#[derive(Debug)]
+pub(crate) struct CatalogQuery {
+    /// The translation.
+    pub sql: String,
+    /// The highest parameter number, which the translation may have lost.
+    pub parameter_count: usize,
+    /// The keys of the parameters that are cast, with the types of the casts.
+    pub parameter_types: Vec<(String, Type)>,
+}
+
+impl CatalogQuery {
+    /// Translates a query that uses a system table or function, and none of the user's tables.
+    pub(crate) fn recognize(sql: &str) -> Option<Self> {
+        if sql.len() > SQL_BYTES_MAX || !words(&sql.to_lowercase()).any(may_be_system_name) {
+            return None;
+        }
+        let mut statements = Parser::parse_sql(&BoundedDialect::default(), sql).ok()?;
+        let [Statement::Query(query)] = &mut statements[..] else { return None };
+        let mut usage = Usage::default();
+        if query.visit(&mut usage).is_break() || !usage.needs_catalog {
+            return None;
+        }
+        translate(query);
+        let Usage { parameter_count, parameter_types, .. } = usage;
+        Some(CatalogQuery { sql: query.to_string(), parameter_count, parameter_types })
+    }
+}
+
+fn may_be_system_name(word: &str) -> bool {
+    let prefixes = ["pg_", "current_", "has_"];
+    let names = [
+        "version",
+        "information_schema",
+        "format_type",
+        "set_config",
+        "session_user",
+        "quote_ident",
+    ];
+    let is_reg_type = word.trim_start_matches("to_").starts_with("reg")
+        && (word.ends_with("class") || word.ends_with("type"));
+    prefixes.iter().any(|prefix| word.starts_with(prefix)) || names.contains(&word) || is_reg_type
+}
+
+/// Breaks at a table that is not a part of the system catalog.
+#[derive(Default)]
+struct Usage {
+    needs_catalog: bool,
+    cte_names: Vec<String>,
+    parameter_count: usize,
+    parameter_types: Vec<(String, Type)>,
+}
+
+impl Visitor for Usage {
+    type Break = ();
+
+    fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
+        let ctes = query.with.iter().flat_map(|with| &with.cte_tables);
+        self.cte_names.extend(ctes.map(|cte| cte.alias.name.value.to_lowercase()));
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_table_factor(&mut self, factor: &TableFactor) -> ControlFlow<()> {
+        let TableFactor::Table { name, args, .. } = factor else {
+            return ControlFlow::Continue(());
+        };
+        let table = last_part(name);
+        let is_generator =
+            ["generate_series", "unnest", "string_to_array"].contains(&table.as_str());
+        match schema_of(name).as_deref() {
+            _ if name.to_string().starts_with('\'') => return ControlFlow::Break(()),
+            Some("pg_catalog") => self.needs_catalog = true,
+            Some("information_schema") if DEFINITIONS.contains_key(system_name(name).as_str()) => {
+                self.needs_catalog |= !ENGINE_TABLES.contains(&table.as_str());
+            }
+            None if self.cte_names.contains(&table) || args.is_some() && is_generator => {}
+            None if table.starts_with("pg_") && DEFINITIONS.contains_key(table.as_str()) => {
+                self.needs_catalog = true;
+            }
+            _ => return ControlFlow::Break(()),
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+        match expr {
+            Expr::Function(call) => {
+                self.needs_catalog |= schema_of(&call.name).as_deref() == Some("pg_catalog")
+                    || DEFINITIONS.contains_key(last_part(&call.name).as_str());
+            }
+            Expr::Cast { expr, data_type, .. } => {
+                let name = type_name(data_type);
+                self.needs_catalog |= name.starts_with("reg");
+                let key = parameter_key(expr).map(str::to_string);
+                self.parameter_types.extend(key.zip(types::by_name(&name)));
+            }
+            _ => {
+                let number = parameter_key(expr).and_then(|key| key.parse().ok());
+                self.parameter_count = self.parameter_count.max(number.unwrap_or(0));
+            }
+        }
+        // `user` may be a column.
+        self.needs_catalog |= keyword_function(expr).is_some_and(|name| name != "user");
+        ControlFlow::Continue(())
+    }
+}

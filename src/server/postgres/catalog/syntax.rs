@@ -1,0 +1,93 @@
+//! Helpers that read and build the nodes of a catalog query.
+
+use datafusion::sql::sqlparser::ast::{
+    CastKind, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList,
+    FunctionArguments, Ident, ObjectName, Value,
+};
+
+/// The functions that are called without parentheses.
+const KEYWORD_FUNCTIONS: [&str; 6] =
+    ["current_catalog", "current_role", "current_schema", "current_user", "session_user", "user"];
+
+/// The name that PostgreSQL gives a result column.
+pub(super) fn column_name(expr: &Expr) -> String {
+    let folded =
+        |name: &Ident| name.quote_style.map_or(name.value.to_lowercase(), |_| name.value.clone());
+    match unnested(expr) {
+        Expr::Identifier(name) => folded(name),
+        Expr::CompoundIdentifier(parts) => parts.last().map(folded).unwrap_or_default(),
+        Expr::Function(call) => last_part(&call.name),
+        Expr::Cast { expr, .. } | Expr::Collate { expr, .. } => column_name(expr),
+        _ => "?column?".to_string(),
+    }
+}
+
+pub(super) fn keyword_function(expr: &Expr) -> Option<&'static str> {
+    let name = match expr {
+        Expr::Function(call) if call.args == FunctionArguments::None => last_part(&call.name),
+        Expr::Identifier(name) if name.quote_style.is_none() => name.value.to_lowercase(),
+        _ => return None,
+    };
+    KEYWORD_FUNCTIONS.into_iter().find(|known| *known == name)
+}
+
+pub(super) fn parameter_key(expr: &Expr) -> Option<&str> {
+    let Expr::Value(literal) = unnested(expr) else { return None };
+    let Value::Placeholder(placeholder) = &literal.value else { return None };
+    placeholder.strip_prefix('$')
+}
+
+/// The name under which the session knows a system table.
+pub(super) fn system_name(name: &ObjectName) -> String {
+    match schema_of(name).as_deref() {
+        Some("information_schema") => format!("information_schema_{}", last_part(name)),
+        _ => last_part(name),
+    }
+}
+
+pub(super) fn last_part(name: &ObjectName) -> String {
+    let last = name.0.last().and_then(|part| part.as_ident());
+    last.map(|part| part.value.to_lowercase()).unwrap_or_default()
+}
+
+pub(super) fn schema_of(name: &ObjectName) -> Option<String> {
+    Some(name.0.iter().nth_back(1)?.as_ident()?.value.to_lowercase())
+}
+
+pub(super) fn type_name(data_type: &DataType) -> String {
+    data_type.to_string().to_lowercase().replace("pg_catalog.", "")
+}
+
+pub(super) fn unnested(mut expr: &Expr) -> &Expr {
+    while let Expr::Nested(inner) = expr {
+        expr = inner;
+    }
+    expr
+}
+
+pub(super) fn string(text: &str) -> Expr {
+    Expr::value(Value::SingleQuotedString(text.to_string()))
+}
+
+pub(super) fn cast(expr: Expr, data_type: DataType) -> Expr {
+    Expr::Cast { kind: CastKind::Cast, expr: Box::new(expr), data_type, array: false, format: None }
+}
+
+pub(super) fn call(name: &str, args: impl IntoIterator<Item = Expr>) -> Expr {
+    let args =
+        args.into_iter().map(|arg| FunctionArg::Unnamed(FunctionArgExpr::Expr(arg))).collect();
+    Expr::Function(Function {
+        name: Ident::new(name).into(),
+        uses_odbc_syntax: false,
+        parameters: FunctionArguments::None,
+        args: FunctionArguments::List(FunctionArgumentList {
+            duplicate_treatment: None,
+            args,
+            clauses: Vec::new(),
+        }),
+        filter: None,
+        null_treatment: None,
+        over: None,
+        within_group: Vec::new(),
+    })
+}

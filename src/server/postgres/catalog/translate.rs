@@ -1,0 +1,216 @@
+//! Translation of a catalog query from the dialect of PostgreSQL.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{
+    ArrayElemTypeDef, BinaryOperator, DataType, Expr, Ident, Query, Select, SelectItem, SetExpr,
+    TableAlias, TableAliasColumnDef, TableFactor, Value, VisitMut, VisitorMut,
+};
+
+use super::empty_tables;
+use super::syntax::{
+    call, cast, column_name, keyword_function, last_part, schema_of, string, system_name,
+    type_name, unnested,
+};
+use crate::server::postgres::values::decode::split_array;
+
+/// The columns of `pg_type` that name a function, where `-` equals the OID 0.
+const FUNCTION_COLUMNS: [&str; 4] = ["typinput", "typoutput", "typreceive", "typsend"];
+
+pub(super) fn translate(query: &mut Query) {
+    name_columns(&mut query.body);
+    let _ = query.visit(&mut Translator);
+}
+
+struct Translator;
+
+impl VisitorMut for Translator {
+    type Break = ();
+
+    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
+        empty_tables::simplify_query(query);
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
+        empty_tables::simplify_select(select);
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<()> {
+        if let TableFactor::Table { name, alias, args, .. } = factor {
+            let table = Ident::new(last_part(name));
+            if schema_of(name).as_deref() == Some("information_schema") {
+                alias.get_or_insert(TableAlias {
+                    explicit: true,
+                    name: table.clone(),
+                    columns: Vec::new(),
+                    at: None,
+                });
+            }
+            args.take_if(|_| table.value == "pg_get_keywords");
+            if schema_of(name).is_some() {
+                *name = Ident::new(system_name(name)).into();
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// In PostgreSQL, the alias of a function in FROM also names its column.
+    fn post_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<()> {
+        if let TableFactor::Table { name, alias: Some(alias), args: Some(_), .. } = factor {
+            if last_part(name) == "string_to_array" {
+                *name = Ident::new("server_string_to_array").into();
+            }
+            if alias.columns.is_empty() {
+                alias
+                    .columns
+                    .push(TableAliasColumnDef { name: alias.name.clone(), data_type: None });
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
+        // Before the operand is translated, because a chain of casts is read as a whole.
+        while let Some(translated) = translate_cast(expr) {
+            *expr = translated;
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
+        if let Some(name) = keyword_function(expr) {
+            *expr = match name {
+                "current_catalog" => call("current_database", []),
+                "current_schema" => call(name, []),
+                _ => call("current_setting", [string("session_authorization")]),
+            };
+        }
+        match expr {
+            Expr::Collate { expr: inner, .. } => *expr = inner.as_ref().clone(),
+            Expr::Function(call) if schema_of(&call.name).is_some() => {
+                call.name = Ident::new(last_part(&call.name)).into();
+            }
+            Expr::CompoundIdentifier(parts) if parts.len() == 3 => drop(parts.remove(0)),
+            Expr::Cast { data_type, .. } => translate_type(data_type),
+            Expr::BinaryOp { op: op @ BinaryOperator::PGCustomBinaryOperator(_), .. } => {
+                let name = op.to_string();
+                let symbol = name.trim_end_matches(')').rsplit(['.', '(']).next();
+                *op = BinaryOperator::Custom(symbol.unwrap_or_default().to_string());
+            }
+            Expr::BinaryOp { left, right, .. }
+                if FUNCTION_COLUMNS.contains(&column_name(left).as_str())
+                    && right.to_string() == "0" =>
+            {
+                **right = string("-");
+            }
+            Expr::AnyOp { right, .. } | Expr::AllOp { right, .. } => {
+                if let Some(list) = array_literal(right) {
+                    **right = list;
+                }
+            }
+            // The engine has no escape strings, and the printer mistakes some quotes for escapes.
+            Expr::Value(literal) => {
+                if let Value::SingleQuotedString(text) | Value::EscapedStringLiteral(text) =
+                    &literal.value
+                {
+                    literal.value = Value::Placeholder(format!("'{}'", text.replace('\'', "''")));
+                }
+            }
+            _ => {}
+        }
+        empty_tables::simplify_expr(expr);
+        ControlFlow::Continue(())
+    }
+}
+
+/// Translates casts of array literals, and casts to the types that are both a name and an OID. Such
+/// a value is represented by the OID if it was given as a name, and the other way round.
+fn translate_cast(expr: &Expr) -> Option<Expr> {
+    let Expr::Cast { expr: operand, data_type, .. } = expr else { return None };
+    let (operand, target) = (unnested(operand), type_name(data_type));
+    if target.ends_with("[]") {
+        return Some(cast(array_literal(operand)?, data_type.clone()));
+    }
+    let (value, source, wants_name) = match operand {
+        Expr::Cast { expr: value, data_type, .. } if type_name(data_type).starts_with("reg") => (
+            unnested(value),
+            type_name(data_type),
+            !["oid", "int", "integer", "bigint"].contains(&target.as_str()),
+        ),
+        _ => (operand, target, !is_string(operand)),
+    };
+    let text = || cast(value.clone(), DataType::Text);
+    let oid = match source.as_str() {
+        "regclass" | "regtype" | "regnamespace" if !is_string(value) => value.clone(),
+        "regclass" => call("server_relation_oid", [text()]),
+        "regtype" => call("to_regtype", [text()]),
+        "regnamespace" => call("server_namespace_oid", [text()]),
+        "regproc" => return Some(call("replace", [text(), string("pg_catalog."), string("")])),
+        _ => return None,
+    };
+    Some(match source.as_str() {
+        _ if !wants_name => oid,
+        "regclass" => call("server_relation_name", [oid]),
+        "regtype" => call("format_type", [oid, Expr::value(Value::Null)]),
+        _ => call("server_namespace_name", [oid]),
+    })
+}
+
+fn is_string(expr: &Expr) -> bool {
+    match unnested(expr) {
+        Expr::Value(literal) => !matches!(literal.value, Value::Number(..)),
+        Expr::Cast { data_type, .. } => {
+            ["text", "varchar", "name"].contains(&type_name(data_type).as_str())
+        }
+        Expr::BinaryOp { op, .. } => *op == BinaryOperator::StringConcat,
+        Expr::Function(call) => {
+            ["quote_ident", "format", "concat"].contains(&last_part(&call.name).as_str())
+        }
+        other => column_name(other).ends_with("name"),
+    }
+}
+
+fn translate_type(data_type: &mut DataType) {
+    if let DataType::Array(ArrayElemTypeDef::SquareBracket(element, _)) = data_type {
+        return translate_type(element);
+    }
+    let name = match type_name(data_type).as_str() {
+        "oid" => "UINTEGER".to_string(),
+        "name" | "\"char\"" | "bpchar" | "json" | "jsonb" => "VARCHAR".to_string(),
+        name => name.to_string(),
+    };
+    *data_type = DataType::Custom(Ident::new(name).into(), Vec::new());
+}
+
+/// A list for a string such as `'{r,v}'`.
+fn array_literal(expr: &Expr) -> Option<Expr> {
+    let literal = unnested(expr).to_string();
+    let items = split_array(&literal.strip_prefix('\'')?.strip_suffix('\'')?.replace("''", "'"))?;
+    let item = |item: Option<String>| item.map_or(Expr::value(Value::Null), |text| string(&text));
+    Some(call("make_array", items.into_iter().map(item)))
+}
+
+/// Gives the result columns the names that they have in PostgreSQL.
+fn name_columns(body: &mut SetExpr) {
+    match body {
+        SetExpr::Select(select) => {
+            for item in &mut select.projection {
+                if let SelectItem::UnnamedExpr(expr) = item
+                    && let name = column_name(expr)
+                    && name != "?column?"
+                    && !matches!(expr, Expr::Identifier(_) | Expr::CompoundIdentifier(_))
+                {
+                    *item = SelectItem::ExprWithAlias {
+                        expr: expr.clone(),
+                        alias: Ident::with_quote('"', name),
+                    };
+                }
+            }
+        }
+        SetExpr::Query(query) => name_columns(&mut query.body),
+        SetExpr::SetOperation { left, .. } => name_columns(left),
+        _ => {}
+    }
+}

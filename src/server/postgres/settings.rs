@@ -1,0 +1,297 @@
+//! The run-time parameters of PostgreSQL that drivers set and read.
+//!
+//! A value that the server would not honor is an error. The engine handles all other names.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use arrow::array::timezone::Tz;
+
+use crate::server::client::Client;
+use crate::server::error::{ClientError, Result, sqlstate};
+
+/// The release of PostgreSQL whose catalog is emulated.
+pub(super) const SERVER_VERSION: &str = concat!("15.0 (swath ", env!("CARGO_PKG_VERSION"), ")");
+
+pub(super) const TIME_ZONE: &str = "TimeZone";
+pub(super) const READ_ONLY: &str = "transaction_read_only";
+pub(super) const DEFAULT_READ_ONLY: &str = "default_transaction_read_only";
+const STATEMENT_TIMEOUT: &str = "statement_timeout";
+
+const VALUE_BYTES_MAX: usize = 1024;
+
+/// The parameters whose values are sent to the client whenever they change.
+pub(super) const REPORTED: [&str; 12] = [
+    "application_name",
+    "client_encoding",
+    "DateStyle",
+    DEFAULT_READ_ONLY,
+    "integer_datetimes",
+    "IntervalStyle",
+    "is_superuser",
+    "server_encoding",
+    "server_version",
+    "session_authorization",
+    "standard_conforming_strings",
+    TIME_ZONE,
+];
+
+/// Which values a parameter accepts.
+#[derive(Debug, Clone, Copy)]
+enum Accepts {
+    /// Only its current value.
+    Nothing,
+    /// Any value, because it does not affect results.
+    Anything,
+    Boolean,
+    OneOf(&'static [&'static str]),
+    /// A list that contains this word.
+    Containing(&'static str),
+    TimeZone,
+    Timeout,
+}
+
+const PARAMETERS: [(&str, &str, Accepts); 29] = [
+    ("application_name", "", Accepts::Anything),
+    ("bytea_output", "hex", Accepts::Nothing),
+    // SQL_ASCII means that the client wants no conversion.
+    ("client_encoding", "UTF8", Accepts::OneOf(&["UTF8", "UNICODE", "SQL_ASCII"])),
+    ("client_min_messages", "notice", Accepts::Anything),
+    ("DateStyle", "ISO, MDY", Accepts::Containing("iso")),
+    ("default_transaction_isolation", "read committed", Accepts::Nothing),
+    (DEFAULT_READ_ONLY, "off", Accepts::Boolean),
+    // Floating-point numbers are always sent with all their digits.
+    ("extra_float_digits", "1", Accepts::Anything),
+    ("idle_in_transaction_session_timeout", "0", Accepts::Anything),
+    ("in_hot_standby", "off", Accepts::Nothing),
+    ("integer_datetimes", "on", Accepts::Nothing),
+    ("IntervalStyle", "postgres", Accepts::Nothing),
+    ("is_superuser", "off", Accepts::Nothing),
+    ("jit", "off", Accepts::Boolean),
+    ("lc_collate", "C", Accepts::Nothing),
+    ("lock_timeout", "0", Accepts::Anything),
+    ("max_connections", "", Accepts::Nothing),
+    ("max_identifier_length", "63", Accepts::Nothing),
+    ("max_index_keys", "32", Accepts::Nothing),
+    ("search_path", "public", Accepts::Containing("public")),
+    ("server_encoding", "UTF8", Accepts::Nothing),
+    ("server_version", SERVER_VERSION, Accepts::Nothing),
+    ("server_version_num", "150000", Accepts::Nothing),
+    ("session_authorization", "", Accepts::Nothing),
+    ("standard_conforming_strings", "on", Accepts::Nothing),
+    (STATEMENT_TIMEOUT, "0", Accepts::Timeout),
+    (TIME_ZONE, "UTC", Accepts::TimeZone),
+    ("transaction_isolation", "read committed", Accepts::Nothing),
+    (READ_ONLY, "off", Accepts::Boolean),
+];
+
+/// The spelling of a parameter of the server, or `None` if there is none of this name.
+pub(super) fn canonical_name(name: &str) -> Option<&'static str> {
+    if ["time.zone", "datafusion.execution.time_zone"].contains(&name) {
+        return Some(TIME_ZONE);
+    }
+    PARAMETERS.iter().map(|(known, ..)| *known).find(|known| known.eq_ignore_ascii_case(name))
+}
+
+type Values = BTreeMap<&'static str, String>;
+
+#[derive(Debug, Clone)]
+pub(super) struct Settings {
+    /// What RESET restores.
+    defaults: Values,
+    session: Values,
+    /// The values of SET LOCAL, until the transaction ends.
+    local: Values,
+    may_write: bool,
+    timeout_max: Duration,
+}
+
+impl Settings {
+    /// The settings of a new connection with these startup parameters.
+    pub(super) fn new(client: &Client, startup: &BTreeMap<String, String>) -> Result<Self> {
+        let limits = &client.server.limits;
+        let mut defaults: Values =
+            PARAMETERS.iter().map(|(name, value, _)| (*name, value.to_string())).collect();
+        defaults.insert("session_authorization", client.user.clone());
+        defaults.insert("max_connections", limits.connections.to_string());
+        let mut settings = Settings {
+            defaults,
+            session: Values::new(),
+            local: Values::new(),
+            may_write: client.may_write,
+            timeout_max: limits.statement_timeout,
+        };
+        let options = startup.get("options").into_iter().flat_map(|text| text.split_whitespace());
+        let options = options.filter(|word| *word != "-c").map(|word| {
+            let word = word.strip_prefix("-c").or(word.strip_prefix("--")).unwrap_or(word);
+            word.split_once('=').unwrap_or((word, ""))
+        });
+        let given = startup.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let given = given.filter(|(name, _)| {
+            !["user", "database", "options"].contains(name) && !name.starts_with("_pq_.")
+        });
+        for (name, value) in options.chain(given) {
+            settings.set(canonical_name(name).ok_or_else(|| unknown(name))?, Some(value), false)?;
+        }
+        settings.defaults.append(&mut settings.session);
+        Ok(settings)
+    }
+
+    pub(super) fn get(&self, name: &str) -> &str {
+        let value = self.local.get(name).or(self.session.get(name));
+        match name {
+            READ_ONLY | DEFAULT_READ_ONLY if !self.may_write => "on",
+            READ_ONLY if value.is_none() => self.get(DEFAULT_READ_ONLY),
+            _ => value.or(self.defaults.get(name)).map_or("", String::as_str),
+        }
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        PARAMETERS.iter().map(|(name, ..)| (*name, self.get(name)))
+    }
+
+    /// Changes a parameter, or resets it if there is no value.
+    pub(super) fn set(
+        &mut self,
+        name: &'static str,
+        value: Option<&str>,
+        is_local: bool,
+    ) -> Result<()> {
+        let value = match value {
+            Some(value) => self.check(name, value)?,
+            None => self.defaults.get(name).cloned().unwrap_or_default(),
+        };
+        if is_local || name == READ_ONLY {
+            self.local.insert(name, value);
+        } else {
+            self.local.remove(name);
+            self.session.insert(name, value);
+        }
+        Ok(())
+    }
+
+    pub(super) fn reset_all(&mut self) {
+        self.session.clear();
+        self.end_transaction();
+    }
+
+    pub(super) fn end_transaction(&mut self) {
+        self.local.clear();
+    }
+
+    pub(super) fn time_zone(&self) -> Result<Tz> {
+        Ok(self.get(TIME_ZONE).parse()?)
+    }
+
+    pub(super) fn statement_timeout(&self) -> Option<Duration> {
+        parse_timeout(self.get(STATEMENT_TIMEOUT)).filter(|timeout| !timeout.is_zero())
+    }
+
+    /// Whether the client wants messages of this severity.
+    pub(super) fn shows(&self, severity: &str) -> bool {
+        match self.get("client_min_messages").to_ascii_uppercase().as_str() {
+            "ERROR" => false,
+            "WARNING" => severity == "WARNING",
+            _ => true,
+        }
+    }
+
+    /// The normal form of a valid value.
+    fn check(&self, name: &str, value: &str) -> Result<String> {
+        let (_, default, accepts) =
+            PARAMETERS.iter().find(|(known, ..)| *known == name).ok_or_else(|| unknown(name))?;
+        let invalid = |hint: &str| {
+            ClientError::new(sqlstate::INVALID_VALUE, format!("cannot set {name} to '{value}'"))
+                .hint(hint)
+        };
+        if value.len() > VALUE_BYTES_MAX || value.contains('\0') {
+            return Err(ClientError::new(
+                sqlstate::INVALID_VALUE,
+                format!("invalid value for {name}"),
+            ));
+        }
+        let lower = value.to_ascii_lowercase();
+        let only = || invalid(&format!("the only supported value is '{}'", self.get(name)));
+        match *accepts {
+            Accepts::Anything => Ok(value.to_string()),
+            Accepts::Nothing if self.get(name).eq_ignore_ascii_case(value) => {
+                Ok(self.get(name).to_string())
+            }
+            Accepts::Nothing => Err(only()),
+            Accepts::Boolean => match lower.as_str() {
+                "on" | "true" | "yes" | "1" => Ok("on".to_string()),
+                "off" | "false" | "no" | "0" => Ok("off".to_string()),
+                _ => Err(invalid("use on or off")),
+            },
+            Accepts::OneOf(choices) => {
+                // PostgreSQL ignores punctuation in the name of an encoding, as in 'utf-8'.
+                let letters = |text: &str| text.replace(|c: char| !c.is_ascii_alphanumeric(), "");
+                let is_value =
+                    |choice: &&&str| letters(choice).eq_ignore_ascii_case(&letters(value));
+                choices.iter().find(is_value).map(ToString::to_string).ok_or_else(only)
+            }
+            Accepts::Containing(word) => {
+                let mut words = lower.split(|c: char| !c.is_alphanumeric() && c != '_');
+                words.any(|given| given == word).then(|| default.to_string()).ok_or_else(only)
+            }
+            Accepts::TimeZone => parse_time_zone(value)
+                .ok_or_else(|| invalid("use a name such as 'Europe/Berlin', or 'UTC'")),
+            Accepts::Timeout => match parse_timeout(&lower) {
+                Some(timeout) if timeout > self.timeout_max => Err(ClientError::new(
+                    sqlstate::PERMISSION_DENIED,
+                    format!("{name} cannot exceed the server's limit of {:?}", self.timeout_max),
+                )
+                .hint("the limit is set with --timeout when the server starts")),
+                Some(_) => Ok(lower),
+                None => Err(invalid("use a time such as '30s' or '5min'")),
+            },
+        }
+    }
+}
+
+pub(super) fn unknown(name: &str) -> ClientError {
+    ClientError::new(sqlstate::UNDEFINED_OBJECT, format!("setting `{name}` does not exist"))
+}
+
+fn parse_timeout(text: &str) -> Option<Duration> {
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+    let units = [("", 0.001), ("ms", 0.001), ("s", 1.0), ("min", 60.0), ("h", 3600.0)];
+    let (_, seconds) = units.into_iter().find(|(name, _)| *name == unit.trim())?;
+    Duration::try_from_secs_f64(number.trim().parse::<f64>().ok()? * seconds).ok()
+}
+
+fn parse_time_zone(text: &str) -> Option<String> {
+    let upper = text.to_ascii_uppercase();
+    let zone = match upper.strip_prefix("GMT").or(upper.strip_prefix("UTC")) {
+        Some("") => "UTC".to_string(),
+        // In this POSIX form, which JDBC sends, a positive offset is west of Greenwich.
+        Some(offset) => {
+            let sign = if offset.starts_with('-') { '+' } else { '-' };
+            let offset = offset.trim_start_matches(['+', '-']);
+            let (hours, minutes) = offset.split_once(':').unwrap_or((offset, "00"));
+            format!("{sign}{hours:0>2}:{minutes}")
+        }
+        None => text.parse::<i8>().map_or(text.to_string(), |hours| format!("{hours:+03}:00")),
+    };
+    zone.parse::<Tz>().is_ok().then_some(zone)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn time_zones_are_normalized() {
+        let cases = [
+            ("utc", Some("UTC")),
+            ("Asia/Tokyo", Some("Asia/Tokyo")),
+            ("GMT-05:30", Some("+05:30")),
+            ("UTC+3", Some("-03:00")),
+            ("-7", Some("-07:00")),
+            ("Mars/Olympus", None),
+        ];
+        for (given, expected) in cases {
+            assert_eq!(parse_time_zone(given).as_deref(), expected, "{given}");
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Starting a query in the engine, in the client's session or in that of `pg_catalog`.
+
+use arrow::datatypes::SchemaRef;
+
+use super::connection::Connection;
+use super::extended::Bindings;
+use super::query::Query;
+use super::rows::Rows;
+use super::settings::TIME_ZONE;
+use crate::server::error::{ClientError, Result, sqlstate};
+use crate::server::execution::Execution;
+use crate::{AnswerKind, Effect, ErrorCode, Params, Session};
+
+/// What is known of a statement once it has started.
+pub(super) struct Started {
+    pub effect: Effect,
+    pub kind: AnswerKind,
+    pub gives_count: bool,
+    schema: SchemaRef,
+}
+
+impl Connection {
+    pub(super) fn effect(&self, query: &Query) -> Effect {
+        self.client.session.effect(&query.statement)
+    }
+
+    /// Whether a statement returns rows. The count of a write is sent in its command tag.
+    pub(super) fn may_return_rows(&self, query: &Query) -> bool {
+        // COPY with RETURN_STATS is the only write that has rows.
+        let is_copy = query.sql.get(..4).is_some_and(|verb| verb.eq_ignore_ascii_case("copy"));
+        is_copy && !query.statement.gives_count() || self.effect(query) == Effect::Read
+    }
+
+    pub(super) async fn start(
+        &mut self,
+        query: &Query,
+        params: &Bindings,
+    ) -> Result<(Execution, Started)> {
+        const TYPE_ERRORS: [ErrorCode; 3] = [
+            ErrorCode::InvalidStatement,
+            ErrorCode::DatatypeMismatch,
+            ErrorCode::UndefinedFunction,
+        ];
+        let is_type_error =
+            |error: &ClientError| TYPE_ERRORS.iter().any(|code| code.sqlstate() == error.sqlstate);
+        match self.start_with(query, params.values.clone()).await {
+            // A string literal is not converted everywhere that an untyped parameter is.
+            Err(error) if is_type_error(&error) && !params.untyped.is_empty() => {
+                let converted = self.convert_untyped(query, params).await.ok_or(error)?;
+                self.start_with(query, converted).await
+            }
+            started => started,
+        }
+    }
+
+    async fn start_with(&mut self, query: &Query, params: Params) -> Result<(Execution, Started)> {
+        let effect = self.client.authorize(&query.statement)?;
+        self.check_transaction_mode(effect)?;
+        let mut execution = self.new_execution();
+        let session = self.session_for(query, &mut execution).await?;
+        let stream = execution.start(&session, &query.statement, params);
+        let stream =
+            self.wire.while_connected(stream).await.map_err(|error| query.locate(error))?;
+        let (kind, gives_count, schema) =
+            (stream.kind(), stream.gives_count(), stream.schema().clone());
+        Ok((execution, Started { effect, kind, gives_count, schema }))
+    }
+
+    pub(super) async fn start_rows(&mut self, query: &Query, params: &Bindings) -> Result<Rows> {
+        let (execution, started) = self.start(query, params).await?;
+        self.record_effect(started.effect);
+        Ok(Rows::new(execution, query.columns(&started.schema)))
+    }
+
+    /// Starts the query of a cursor or of COPY TO STDOUT.
+    pub(super) async fn start_read(&mut self, query: &Query, params: &Bindings) -> Result<Rows> {
+        if self.effect(query) != Effect::Read {
+            return Err(ClientError::new(sqlstate::SYNTAX_ERROR, "expected a query"));
+        }
+        self.start_rows(query, params).await
+    }
+
+    /// The session that runs a query, with current settings and tables.
+    pub(super) async fn session_for(
+        &mut self,
+        query: &Query,
+        execution: &mut Execution,
+    ) -> Result<Session> {
+        let (session, applied_zone) = match &query.catalog {
+            Some(needs) => {
+                let load = self.catalog.load(needs, &self.client, execution);
+                (self.wire.while_connected(load).await?, &mut self.catalog.time_zone)
+            }
+            None => (self.client.session.clone(), &mut self.session_time_zone),
+        };
+        let zone = self.settings.lock().get(TIME_ZONE).to_string();
+        if zone != *applied_zone {
+            // A valid time zone contains no quotes.
+            let set = format!("SET TimeZone = '{zone}'");
+            self.wire.while_connected(execution.query(&session, &set)).await?;
+            *applied_zone = zone;
+        }
+        Ok(session)
+    }
+}

@@ -1,0 +1,60 @@
+//! The tables and views of a session, for the catalog listings of both protocols.
+
+use std::collections::BTreeMap;
+
+use arrow::array::{AsArray, RecordBatch};
+use arrow::datatypes::{DataType, Field};
+
+use super::error::Result;
+use super::execution::Execution;
+use crate::Session;
+
+#[derive(Debug, Default)]
+pub(super) struct Table {
+    /// The statement that creates it, if it is a view.
+    pub view_definition: Option<String>,
+    pub columns: Vec<Field>,
+}
+
+/// The tables by name. Listing their columns inspects files, so it is optional.
+pub(super) async fn list(
+    execution: &mut Execution,
+    session: &Session,
+    with_columns: bool,
+) -> Result<BTreeMap<String, Table>> {
+    let mut query = async |columns: &str, table: &str, order: &str| {
+        let filter = "table_schema = 'public'";
+        let sql =
+            format!("SELECT {columns} FROM information_schema.{table} WHERE {filter} {order}");
+        execution.query(session, &sql).await
+    };
+    let mut tables = BTreeMap::new();
+    for [name] in string_rows(&query("table_name", "tables", "").await?)? {
+        tables.insert(name, Table::default());
+    }
+    for [name, definition] in string_rows(&query("table_name, definition", "views", "").await?)? {
+        tables.entry(name).or_default().view_definition = Some(definition);
+    }
+    if with_columns {
+        let columns = "table_name, column_name, data_type, is_nullable";
+        let batches = query(columns, "columns", "ORDER BY ordinal_position").await?;
+        for [table, name, data_type, is_nullable] in string_rows(&batches)? {
+            let data_type = data_type.parse().unwrap_or(DataType::Utf8);
+            let column = Field::new(name, data_type, is_nullable != "NO");
+            tables.entry(table).or_default().columns.push(column);
+        }
+    }
+    Ok(tables)
+}
+
+fn string_rows<const N: usize>(batches: &[RecordBatch]) -> Result<Vec<[String; N]>> {
+    let mut rows = Vec::new();
+    for batch in batches {
+        let cast = |column| arrow::compute::cast(column, &DataType::Utf8);
+        let columns = batch.columns().iter().map(|column| cast(column.as_ref()));
+        let columns = columns.collect::<Result<Vec<_>, _>>()?;
+        let value = |row, idx: usize| columns[idx].as_string::<i32>().value(row).to_string();
+        rows.extend((0..batch.num_rows()).map(|row| std::array::from_fn(|idx| value(row, idx))));
+    }
+    Ok(rows)
+}
