@@ -267,7 +267,7 @@ pub(crate) fn deduplicate_names(items: &mut [SelectItem]) {
                 Expr::CompoundIdentifier(parts) => {
                     let name = parts.last();
                     let key = name.map(|name| name.value.to_lowercase()).unwrap_or_default();
-                    // The same column with other quotes. Equal texts are handled below.
+                    // The same column with different quoting. Exact duplicates are renamed below.
                     let path: Vec<String> = parts.iter().map(|part| part.value.clone()).collect();
                     let first = spellings.entry(path).or_insert_with(|| expr.to_string());
                     let is_twice = bare.contains(&key) || *first != expr.to_string();
