@@ -1,11 +1,14 @@
 //! Compatibility with released versions. These tests record promises: extend them, but do not
 //! change or remove what they assert.
+//!
+//! The files here cover release 8141e1e. Each later release has a directory for what it added.
 
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 mod api;
 mod cli;
+mod e084418;
 mod stored;
 
 /// What commit 8141e1e wrote.
@@ -13,6 +16,10 @@ const FIXTURES: &str = "testdata/release/8141e1e";
 
 /// A scratch copy of the fixtures.
 fn fixtures() -> tempfile::TempDir {
+    scratch_copy(FIXTURES)
+}
+
+fn scratch_copy(source: &str) -> tempfile::TempDir {
     fn copy(from: &Path, to: &Path) {
         std::fs::create_dir_all(to).expect("a directory");
         for entry in std::fs::read_dir(from).expect("fixtures").map(|entry| entry.expect("a file"))
@@ -26,7 +33,7 @@ fn fixtures() -> tempfile::TempDir {
         }
     }
     let dir = tempfile::tempdir().expect("a directory");
-    copy(Path::new(FIXTURES), dir.path());
+    copy(Path::new(source), dir.path());
     dir
 }
 

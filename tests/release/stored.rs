@@ -50,19 +50,25 @@ fn a_dataset_accepts_writes_into_its_partitions() {
     assert_eq!(directory_count(&dir.path().join("sales/year=2024")), 2, "no partition is doubled");
 }
 
-/// A scheduler or executor, stopped when dropped.
-struct Server(Child);
+/// A server, scheduler or executor, stopped when dropped.
+pub(super) struct Server(Child);
 
 impl Server {
     /// Returns the server and the address that it prints.
-    fn start(dir: &Path, args: &[&str]) -> (Server, String) {
+    pub(super) fn start(dir: &Path, args: &[&str]) -> (Server, String) {
+        let (server, line) = Server::spawn(dir, args);
+        let address = line.split_whitespace().nth(1).expect("an address");
+        (server, address.trim_start_matches("df://").to_string())
+    }
+
+    /// Returns the server and the first line that it prints.
+    pub(super) fn spawn(dir: &Path, args: &[&str]) -> (Server, String) {
         let mut server = Server(command(dir, args).stdout(Stdio::piped()).spawn().expect("starts"));
         let mut line = String::new();
         BufReader::new(server.0.stdout.take().expect("a pipe"))
             .read_line(&mut line)
             .expect("a line");
-        let address = line.split_whitespace().nth(1).expect("an address");
-        (server, address.trim_start_matches("df://").to_string())
+        (server, line)
     }
 }
 

@@ -1,0 +1,1 @@
+CREATE MACRO customer(wanted) AS TABLE FROM customers WHERE id = wanted;

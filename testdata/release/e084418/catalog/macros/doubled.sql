@@ -1,0 +1,1 @@
+CREATE MACRO doubled(x) AS x + x;

@@ -1,0 +1,3 @@
+CREATE TABLE "empty" (
+    "id" BIGINT
+);
