@@ -571,3 +571,23 @@ fn nan_is_one_value_whatever_its_bits() {
         }
     }
 }
+
+#[test]
+fn the_trace_names_the_rules_that_changed_a_plan_and_its_operators() {
+    let session = session(false, 2);
+    let trace = |sql: &str| {
+        let answer = session.query(sql).expect("runs");
+        let traced = answer.notes().iter().filter(|note| note.kind == swath::NoteKind::Trace);
+        traced.map(|note| note.message.as_str()).collect::<Vec<_>>().join("\n")
+    };
+    let limited = "SELECT i % 7, count(*) FROM range(100) t(i) GROUP BY 1 ORDER BY 2 LIMIT 3";
+    assert_eq!(trace(limited), "");
+    session.query("SET swath.trace = on").expect("is set");
+    let found = trace(limited);
+    for name in ["tie_break", "range_ordering", "HashAggregateExec"] {
+        assert!(found.contains(name), "{name} is not in {found}");
+    }
+    for name in ["join_reorder", "not_in", "time_zones", "top_n_filter", "HashWindowExec"] {
+        assert!(!found.contains(name), "{name} is in {found}");
+    }
+}

@@ -30,6 +30,7 @@ use crate::common::error::{Error, ErrorKind, Place, Result};
 use crate::common::units::{format_bytes, format_counted};
 use crate::exec::progress::RemoteProgress;
 use crate::explain::stages;
+use crate::optimizer::trace;
 use crate::sql::error_span;
 
 /// How many batches may wait for a slow consumer.
@@ -96,8 +97,10 @@ impl Session {
         params: &Params,
         attempt: &mut Attempt,
     ) -> Result<AnswerStream> {
-        // Planning does not yield, so the runtime moves this thread's other tasks elsewhere.
-        let mut planned = tokio::task::block_in_place(|| {
+        // A materialized view would store the trace with its other notes.
+        let is_traced = self.settings().trace && attempt.refresh.is_none();
+        let traced = is_traced.then(|| attempt.notes.clone());
+        let plan = || {
             // Some statements run queries while they are planned.
             let stop = attempt.stop.clone();
             let planning = async {
@@ -106,8 +109,13 @@ impl Session {
                     Err(error) => Err(self.reconsider_types(error, attempt).await),
                 }
             };
-            tokio::runtime::Handle::current().block_on(stop.bounded(Box::pin(planning)))
-        })?;
+            let planned: Planned =
+                tokio::runtime::Handle::current().block_on(stop.bounded(Box::pin(planning)))?;
+            planned.plan.iter().for_each(trace::record_operators);
+            Ok::<Planned, Error>(planned)
+        };
+        // Planning does not yield, so the runtime moves this thread's other tasks elsewhere.
+        let mut planned = tokio::task::block_in_place(|| trace::collect(traced, plan))?;
         if !attempt.stop.gate.is_passed() {
             attempt.clock.check()?;
             if let (Mode::Expect(schema), None) = (&statement.mode, &planned.target) {

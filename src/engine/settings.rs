@@ -26,6 +26,8 @@ pub(super) struct Settings {
     pub(super) max_scan_bytes: Option<u64>,
     /// The order of sort keys that specify none.
     pub(super) default_order: DefaultOrder,
+    /// Whether notes name the rules and the operators of each plan.
+    pub(super) trace: bool,
 }
 
 impl Default for Settings {
@@ -39,11 +41,12 @@ impl Default for Settings {
             planning_limit,
             max_scan_bytes: None,
             default_order: DefaultOrder::default(),
+            trace: false,
         }
     }
 }
 
-const NAMES: [&str; 8] = [
+const NAMES: [&str; 9] = [
     "swath.reuse",
     "swath.column_cache",
     "swath.frugal",
@@ -52,6 +55,7 @@ const NAMES: [&str; 8] = [
     "swath.max_scan_bytes",
     "swath.default_order",
     "swath.default_null_order",
+    "swath.trace",
 ];
 
 impl ConfigExtension for Settings {
@@ -74,7 +78,7 @@ impl ExtensionOptions for Settings {
     fn set(&mut self, key: &str, value: &str) -> Result<()> {
         let fail = |error: Error| Err(DataFusionError::from(error));
         match (key, value.to_lowercase().as_str()) {
-            ("reuse" | "column_cache" | "frugal" | "repeatable", text) => {
+            ("reuse" | "column_cache" | "frugal" | "repeatable" | "trace", text) => {
                 let is_on = match text {
                     "on" | "true" | "1" => true,
                     "off" | "false" | "0" => false,
@@ -90,6 +94,7 @@ impl ExtensionOptions for Settings {
                     "reuse" => self.reuse = is_on,
                     "frugal" => self.frugal = is_on,
                     "repeatable" => self.repeatable = is_on,
+                    "trace" => self.trace = is_on,
                     _ => self.column_cache = is_on,
                 }
             }
@@ -141,12 +146,13 @@ impl ExtensionOptions for Settings {
             "Maximum number of bytes that a statement may read from files",
             "Direction of a sort key without ASC or DESC",
             "Place of NULLs in a sort key without NULLS FIRST or NULLS LAST",
+            "Add notes that name the optimizer rules that changed a plan, and its operators",
         ];
         let switches = [self.reuse, self.column_cache, self.frugal, self.repeatable].map(switch);
         let direction = if self.default_order.is_descending { "desc" } else { "asc" };
         let order = [direction, self.default_order.nulls.name()].map(String::from);
         let values = switches.into_iter().chain([planning_limit, max_scan_bytes]).chain(order);
-        let entries = NAMES.into_iter().zip(values).zip(descriptions);
+        let entries = NAMES.into_iter().zip(values.chain([switch(self.trace)])).zip(descriptions);
         entries
             .map(|((key, value), description)| ConfigEntry {
                 key: key.to_string(),

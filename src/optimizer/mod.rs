@@ -51,6 +51,7 @@ pub(crate) mod cardinality;
 pub(crate) mod logical;
 pub(crate) mod physical;
 mod rule;
+pub(crate) mod trace;
 mod tree;
 pub(crate) mod workarounds;
 
@@ -206,7 +207,7 @@ pub(crate) fn apply_executor_rules(
 /// Replaces Parquet scans, hash joins and aggregates by our operators where these support them. This
 /// runs last, because no other rule knows these operators.
 pub(crate) fn use_own_operators(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let plan = physical::parquet_scan::use_selective_scans(plan)?;
+    let plan = trace::physical("parquet_scan", plan, physical::parquet_scan::use_selective_scans)?;
     let plan = tree::replace_operators(plan, hash_join::replacement)?;
     tree::replace_operators(plan, hash_aggregate::replacement)
 }

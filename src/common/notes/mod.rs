@@ -59,6 +59,8 @@ pub enum NoteKind {
     Lost,
     /// Partial aggregates are not cached: they are too large, or the query does not allow it.
     NotKept,
+    /// The rules or the operators of a plan, which `SET swath.trace = on` asks for.
+    Trace,
 }
 
 impl NoteKind {
@@ -83,6 +85,7 @@ impl NoteKind {
             NoteKind::NotWritten => "not_written",
             NoteKind::Lost => "lost",
             NoteKind::NotKept => "not_kept",
+            NoteKind::Trace => "trace",
         }
     }
 

@@ -28,7 +28,7 @@ use crate::optimizer::physical::range_join::use_range_joins;
 use crate::optimizer::physical::spill_plan::{make_spilling_plan, replace_top_n_with_sorts};
 use crate::optimizer::workarounds::window_string_view::Windows;
 use crate::optimizer::workarounds::{aggregate_dynamic_filter, window_string_view};
-use crate::optimizer::{self, cardinality};
+use crate::optimizer::{self, cardinality, trace};
 
 impl Session {
     /// The physical plan of a query, with as many partitions as its row order allows.
@@ -86,7 +86,7 @@ impl Session {
         let paused = attempt.clock.pause();
         let state = attempt.remote.planning(reconfigured(state, config)).await?;
         drop(paused);
-        let mut state = attempt.clock.watch(state);
+        let mut state = attempt.clock.watch(trace::observe(state));
         // As in PostgreSQL and DuckDB, `now()` has microseconds, which every Parquet reader accepts.
         let start = &mut state.execution_props_mut().query_execution_start_time;
         *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));
@@ -95,6 +95,9 @@ impl Session {
             logical = self.read_small_inputs(logical, attempt).await?;
         }
         let are_bounds = aggregate_dynamic_filter::are_bounds(&logical)?;
+        if !are_bounds {
+            trace::record_rule("aggregate_dynamic_filter");
+        }
         let joins_doubles = normalize_zero::joins_doubles(&logical)?;
         if !are_bounds || joins_doubles {
             let mut config = state.config().clone();
@@ -107,11 +110,17 @@ impl Session {
         if uses_own_operators && !attempt.uses_spill_plan {
             let shared = with_shared_aggregates(&state, logical).await;
             logical = move_filters_into_arguments(shared.map_err(not_decorrelated)?)?;
-            logical = eager_aggregation::aggregate_before_joins(logical)?;
+            logical = trace::logical(
+                "eager_aggregation",
+                logical,
+                eager_aggregation::aggregate_before_joins,
+            )?;
         }
         if uses_own_operators {
             let which = if attempt.uses_spill_plan { Windows::Any } else { Windows::OverAllRows };
-            logical = window_string_view::copied(logical, which)?;
+            logical = trace::logical("window_string_view", logical, |plan| {
+                window_string_view::copied(plan, which)
+            })?;
         }
         if uses_own_operators && !attempt.uses_merge_joins {
             (state, logical) = finish_joins(state, logical)?;
@@ -124,11 +133,13 @@ impl Session {
         }
         let physical = match physical.map_err(not_decorrelated)? {
             physical if uses_own_operators && !attempt.uses_spill_plan => {
-                use_hash_windows(physical)?
+                trace::physical("hash_window", physical, use_hash_windows)?
             }
             physical if !attempt.uses_spill_plan => physical,
             physical if attempt.remote.is_set() => replace_top_n_with_sorts(physical)?,
-            physical => make_spilling_plan(physical, &self.shared.engine.environment.disk_manager)?,
+            physical => trace::physical("spill_plan", physical, |plan| {
+                make_spilling_plan(plan, &self.shared.engine.environment.disk_manager)
+            })?,
         };
         let physical = match &cache {
             Some(cache) => aggregate_cache::reuse(physical, cache, &time_zone, &attempt.notes)?,
@@ -140,7 +151,9 @@ impl Session {
         if attempt.remote.is_set() || self.shared.engine.options.plain_plans {
             return Ok(physical);
         }
-        let physical = use_range_joins(physical, attempt.uses_merge_joins)?;
+        let physical = trace::physical("range_join", physical, |plan| {
+            use_range_joins(plan, attempt.uses_merge_joins)
+        })?;
         // A plan with nothing to cache runs as it would without the cache.
         if cache.is_some() && aggregate_cache::is_reused(&physical)? {
             return Ok(physical);
@@ -244,12 +257,13 @@ fn finish_joins(
     mut state: SessionState,
     logical: LogicalPlan,
 ) -> datafusion::error::Result<(SessionState, LogicalPlan)> {
-    let logical = aggregate_join_keys::move_to_filters(logical)?;
-    let logical = not_in::use_plain_anti_joins(logical)?;
+    let logical =
+        trace::logical("aggregate_join_keys", logical, aggregate_join_keys::move_to_filters)?;
+    let logical = trace::logical("not_in", logical, not_in::use_plain_anti_joins)?;
     let may_swap = &mut state.config_mut().options_mut().optimizer.join_reordering;
     let chosen = if *may_swap { build_side::choose_build_sides(&logical)? } else { None };
     *may_swap &= chosen.is_none();
-    Ok((state, chosen.unwrap_or(logical)))
+    Ok((state, trace::logical("build_side", logical, |plan| Ok(chosen.unwrap_or(plan)))?))
 }
 
 /// Moves aggregates that a plan uses more than once, or that are very wide, into shared subplans.
@@ -259,10 +273,14 @@ async fn with_shared_aggregates(
     logical: LogicalPlan,
 ) -> datafusion::error::Result<LogicalPlan> {
     let repeated = common_subplan::shared_aggregates(&logical)?;
+    if !repeated.is_empty() {
+        trace::record_rule("common_subplan");
+    }
     let logical = share(state, logical, &repeated, 1).await?;
     let (logical, finest) = grouping_sets::derive_from_finest(logical)?;
     let logical = share(state, logical, &finest, repeated.len() + 1).await?;
     if !finest.is_empty() {
+        trace::record_rule("grouping_sets");
         state.optimize(&logical)
     } else if repeated.iter().all(common_subplan::is_wide) {
         // All columns of a wide aggregate are used, so there is nothing to prune.
@@ -286,6 +304,7 @@ async fn share(
         let inner = own_state.query_planner().create_physical_plan(&inner, &own_state).await?;
         let inner = use_range_joins(use_hash_windows(inner)?, false)?;
         let inner = optimizer::use_own_operators(inner)?;
+        trace::record_operators(&inner);
         let table =
             Arc::new(SharedTable::new(first_id + idx, inner, cardinality::statistics(aggregate)));
         logical = common_subplan::replace_with_table(logical, aggregate, first_id + idx, table)?;

@@ -97,6 +97,7 @@ fn in_one_order(plan: LogicalPlan, ties: Ties) -> Result<Transformed<LogicalPlan
     };
     Ok(match further_keys(&input, written, ties).filter(|keys| !keys.is_empty()) {
         Some(keys) => {
+            crate::optimizer::trace::record_rule("tie_break");
             let expr = [written, &keys].concat();
             Transformed::yes(LogicalPlan::Sort(Sort { expr, input, fetch }))
         }

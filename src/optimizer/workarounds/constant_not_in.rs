@@ -23,6 +23,7 @@ pub(crate) fn rewrite(
     if !split_conjunction(&own.predicate).into_iter().any(is_affected) {
         return rule.rewrite(plan, config);
     }
+    crate::optimizer::trace::record_rule("constant_not_in");
     let conditions = split_conjunction_owned(own.predicate.clone()).into_iter().map(|part| {
         if is_affected(&part) { membership(part, own.input.schema()) } else { Ok(part) }
     });

@@ -16,10 +16,11 @@ pub(crate) fn rewrite(
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,
 ) -> Result<Transformed<LogicalPlan>> {
-    match must_stay_above(&plan) {
-        true => Ok(Transformed::no(plan)),
-        false => rule.rewrite(plan, config),
+    if !must_stay_above(&plan) {
+        return rule.rewrite(plan, config);
     }
+    crate::optimizer::trace::record_rule("filter_below_global_aggregate");
+    Ok(Transformed::no(plan))
 }
 
 fn must_stay_above(plan: &LogicalPlan) -> bool {

@@ -48,6 +48,7 @@ pub(crate) fn rewrite(
     if !sealed.transformed {
         return rule.rewrite(sealed.data, config);
     }
+    crate::optimizer::trace::record_rule("in_list_simplify");
     let simplified = rule.rewrite(sealed.data, config)?;
     let is_changed = simplified.transformed;
     let mut names = names.into_iter();

@@ -42,6 +42,7 @@ fn isolate_join(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     if !equates_nulls(&plan) {
         return Ok(Transformed::no(plan));
     }
+    crate::optimizer::trace::record_rule("null_equality");
     let is_inner = |plan: &LogicalPlan| matches!(plan, LogicalPlan::Join(join) if join.join_type == JoinType::Inner);
     let joined = plan.map_children(|input| {
         Ok(if is_inner(&input) {

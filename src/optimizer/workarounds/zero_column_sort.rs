@@ -21,6 +21,7 @@ pub(crate) fn rewrite(
     if !crate::optimizer::any_node(&rewritten.data, |node| Ok(is_empty(node)))? {
         return Ok(rewritten);
     }
+    crate::optimizer::trace::record_rule("zero_column_sort");
     rewritten.data.transform_up_with_subqueries(|node| match (is_empty(&node), node) {
         (true, LogicalPlan::Sort(sort)) => {
             LogicalPlanBuilder::from(sort.input).limit(0, sort.fetch)?.build().map(Transformed::yes)

@@ -62,6 +62,7 @@ impl PhysicalOptimizerRule for GuardedRule {
         config: &ConfigOptions,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         if (self.is_wrong_for)(&plan)? {
+            crate::optimizer::trace::record_rule("disabled_rules");
             Ok(plan)
         } else {
             self.rule.optimize((self.prepare)(plan)?, config)
