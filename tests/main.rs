@@ -89,6 +89,8 @@ mod store_client;
 mod store_writes;
 /// Plain reads and writes of Delta Lake, Iceberg and Hudi tables are refused.
 mod table_formats;
+/// Every kind of table is read and written in the session time zone.
+mod time_zones;
 /// Files that change, break or are truncated while they are read.
 mod trust;
 /// Functions that a program registers.

@@ -96,6 +96,18 @@ def test_only_used_columns_are_converted(con):
             con.sql(f"SELECT {column} FROM frame")
 
 
+@pytest.mark.parametrize("kind", ["pandas", "polars", "arrow"])
+@pytest.mark.parametrize(("zone", "hour"), [("UTC", 23), ("America/New_York", 18)])
+def test_zoned_columns_are_in_the_session_time_zone(con, kind, zone, hour):
+    times = pd.to_datetime(["2024-01-01 00:30"]).tz_localize("Europe/Berlin")
+    column = pa.array(times)
+    table = pa.table({"t": column, "s": pa.StructArray.from_arrays([column], ["t"])})
+    frame = {"pandas": table.to_pandas(), "polars": pl.from_arrow(table), "arrow": table}[kind]
+    con.sql(f"SET TimeZone = '{zone}'")
+    rows = con.sql("SELECT t::DATE::VARCHAR, hour(t), hour(s['t']) FROM frame").fetchall()
+    assert rows == [("2023-12-31", hour, hour)]
+
+
 def test_name_resolution(con):
     myFrame = pa.table({"a": [2]})
     assert con.sql("FROM global_frame UNION ALL FROM MYFRAME ORDER BY a").fetchall() == [(1,), (2,)]

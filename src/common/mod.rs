@@ -13,4 +13,5 @@ pub(crate) mod sql_type;
 pub(crate) mod string_store;
 pub(crate) mod string_view;
 pub(crate) mod terminal;
+pub(crate) mod time_zone;
 pub(crate) mod units;

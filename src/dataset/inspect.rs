@@ -25,6 +25,7 @@ use super::{
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::nested_types::map_scalar_types;
 use crate::common::notes::{Counts, FileNote, NoteKind, Notes};
+use crate::common::time_zone::{UTC, in_time_zone};
 use crate::common::units::show_count;
 use crate::formats::FileLayout;
 use crate::formats::csv::Depth;
@@ -229,11 +230,7 @@ fn merge_columns(
             DataType::Time32(_) | DataType::Time64(_) => DataType::Time64(TimeUnit::Nanosecond),
             other => other.clone(),
         });
-        // The same instants, displayed in the session time zone.
-        if let (DataType::Timestamp(unit, Some(_)), Some(zone)) = (&column.data_type, &request.zone)
-        {
-            column.data_type = DataType::Timestamp(*unit, Some(Arc::clone(zone)));
-        }
+        column.data_type = in_time_zone(&column.data_type, request.zone.as_deref().unwrap_or(UTC));
     }
     Ok(columns)
 }

@@ -36,6 +36,7 @@ pub(crate) mod statements;
 mod stored;
 mod udfs;
 mod watch;
+mod zoned_table;
 
 pub use self::answer::{Answer, AnswerKind, AnswerStream, Handle};
 pub use self::builder::EngineBuilder;

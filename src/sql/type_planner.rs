@@ -17,15 +17,13 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use crate::common::error::{Error, ErrorCode};
+pub(crate) use crate::common::time_zone::UTC;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::{visit_expressions, visit_expressions_mut};
 use crate::sql::parser;
 
 /// The name of a TIMESTAMPTZ whose argument is its zone; see [`bind_time_zone`].
 const ZONED: &str = "swath_timestamptz";
-
-/// The zone of times with one, where the session names no other.
-pub(crate) const UTC: &str = "+00:00";
 
 /// Plans types that DataFusion knows under one name only.
 #[derive(Debug)]

@@ -120,7 +120,10 @@ impl Column {
             decision.order = DateOrder::Given;
         }
         self.notes(notes).report_conversion(&decision, data_type);
-        ColumnSpec { guessed: false, ..self.spec_from(&decision, csv) }
+        let mut spec = ColumnSpec { guessed: false, ..self.spec_from(&decision, csv) };
+        // As in a cast, a TIMESTAMPTZ without an offset is in the session time zone.
+        spec.conversion.assumes_utc = false;
+        spec
     }
 
     /// Adds the values beyond the sample that did not fit the type in an earlier scan.
@@ -178,6 +181,8 @@ impl Column {
             }
         }
         self.report_widening(&spec, &column_notes);
+        // Set after the notes, which would otherwise say it twice.
+        spec.conversion.assumes_utc |= self.mixes_zones(&spec.data_type);
         Ok(spec)
     }
 

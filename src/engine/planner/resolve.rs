@@ -41,6 +41,12 @@ impl Session {
         attempt.sources = self.bind_tables(statement, needs_rows)?;
         self.bind_information_schema(statement, attempt).await?;
         self.type_copy_source(statement, &mut attempt.sources).await;
+        if let Some(SqlStatement::Query(query)) = identifiers::sql_of(statement)
+            && copy_from::is_source(query)
+            && let [source] = &mut attempt.sources[..]
+        {
+            copy_from::use_zoned_types(&mut source.options, &attempt.insert_columns.fields);
+        }
         if let Some(sql) = identifiers::sql_of_mut(statement) {
             order.apply(sql);
             complexity_limits::check_copies(sql, self.settings().planning_limit)?;

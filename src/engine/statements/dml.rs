@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, RecordBatch, UInt64Array};
-use datafusion::arrow::compute::{concat_batches, filter_record_batch, interleave};
+use datafusion::arrow::compute::{self, concat_batches, filter_record_batch, interleave};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt64Type};
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::{Column, TableReference};
@@ -20,6 +20,7 @@ use crate::engine::attempt::{Attempt, relabel};
 use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
 use crate::engine::stored::{NewRows, StoredTable};
+use crate::engine::zoned_table::ZonedTable;
 use crate::sql::statement::dml;
 
 /// A table whose rows a statement replaces.
@@ -28,7 +29,10 @@ pub(super) struct LoadedTable {
     /// The table in memory or, for a table of the catalog, an empty one with the same columns.
     pub(super) provider: Arc<dyn TableProvider>,
     stored: Option<Arc<StoredTable>>,
+    /// In the session time zone, like the schema of `provider`.
     pub(super) rows: Vec<RecordBatch>,
+    /// The same rows as a table in memory holds them.
+    original: Vec<RecordBatch>,
 }
 
 impl Session {
@@ -76,19 +80,26 @@ impl Session {
         if let Some(table) = self.stored_table(&reference)? {
             let provider = self.empty_copy(&table, request, attempt).await?;
             let rows = self.read_stored(&table, attempt).await?;
-            return Ok(LoadedTable { name, provider, stored: Some(table), rows });
+            return Ok(LoadedTable {
+                name,
+                provider,
+                stored: Some(table),
+                rows,
+                original: Vec::new(),
+            });
         }
         let provider = self.shared.context.table_provider(reference.clone()).await;
         let provider = provider.map_err(|_| Error::undefined_table(reference.table()))?;
-        let table = provider.downcast_ref::<MemTable>().ok_or_else(|| not_a_table(&name))?;
+        let table = as_mem_table(&provider).ok_or_else(|| not_a_table(&name))?;
         // Rows are counted through one partition. Nothing waits between taking them out and
         // putting them back.
         let mut partitions = locked(table).await;
-        let rows: Vec<RecordBatch> =
+        let original: Vec<RecordBatch> =
             partitions.iter_mut().flat_map(|batches| std::mem::take(&mut **batches)).collect();
-        **partitions.first_mut().ok_or_else(|| not_a_table(&name))? = rows.clone();
+        **partitions.first_mut().ok_or_else(|| not_a_table(&name))? = original.clone();
         drop(partitions);
-        Ok(LoadedTable { name, provider, stored: None, rows })
+        let rows = change_time_zone(original.clone(), &table.schema(), &provider.schema())?;
+        Ok(LoadedTable { name, provider, stored: None, rows, original })
     }
 
     /// Replaces the loaded rows by `replaced`, if there is a change, and appends `added`.
@@ -108,14 +119,17 @@ impl Session {
             };
             return self.write_stored(stored, rows, attempt).await.map(drop);
         }
-        let in_memory = table.provider.downcast_ref::<MemTable>();
-        let mut partitions = locked(in_memory.ok_or_else(|| not_a_table(&table.name))?).await;
+        let in_memory = as_mem_table(&table.provider).ok_or_else(|| not_a_table(&table.name))?;
+        let (seen, held) = (table.provider.schema(), in_memory.schema());
+        let replaced = replaced.map(|rows| change_time_zone(rows, &seen, &held)).transpose()?;
+        let added = change_time_zone(added, &seen, &held)?;
+        let mut partitions = locked(in_memory).await;
         // The numbers are those of the rows that were there.
         let now: Vec<&RecordBatch> = partitions.iter().flat_map(|batches| batches.iter()).collect();
         let is_same = |(old, new): (&RecordBatch, &&RecordBatch)| {
             old.columns().iter().zip(new.columns()).all(|(old, new)| Arc::ptr_eq(old, new))
         };
-        if now.len() != table.rows.len() || !table.rows.iter().zip(&now).all(is_same) {
+        if now.len() != table.original.len() || !table.original.iter().zip(&now).all(is_same) {
             let message = format!("table {} was changed by a concurrent statement", table.name);
             return Err(Error::data(message)
                 .with_code(ErrorCode::SerializationFailure)
@@ -150,7 +164,28 @@ pub(in crate::engine) fn check_not_null(field: &Field, column: &ArrayRef) -> Res
 
 /// Whether a table is one of the session's own.
 pub(crate) fn is_in_memory(table: &Arc<dyn TableSource>) -> bool {
-    source_as_provider(table).is_ok_and(|table| table.downcast_ref::<MemTable>().is_some())
+    source_as_provider(table).is_ok_and(|table| as_mem_table(&table).is_some())
+}
+
+fn as_mem_table(table: &Arc<dyn TableProvider>) -> Option<&MemTable> {
+    ZonedTable::stored(table).downcast_ref()
+}
+
+/// Converts rows between two schemas that differ at most in their time zones.
+fn change_time_zone(
+    rows: Vec<RecordBatch>,
+    from: &SchemaRef,
+    to: &SchemaRef,
+) -> Result<Vec<RecordBatch>, DataFusionError> {
+    if from == to {
+        return Ok(rows);
+    }
+    let convert = |batch: &RecordBatch| -> Result<RecordBatch, DataFusionError> {
+        let columns = batch.columns().iter().zip(to.fields().iter());
+        let columns = columns.map(|(column, field)| compute::cast(column, field.data_type()));
+        Ok(RecordBatch::try_new(Arc::clone(to), columns.collect::<Result<_, _>>()?)?)
+    };
+    rows.iter().map(convert).collect()
 }
 
 /// A plan that gives these partitions, with columns as a table has them: those of a join are `id` and `id_1`, and that

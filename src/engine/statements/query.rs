@@ -20,6 +20,7 @@ use crate::engine::planner::physical::with_partitions;
 use crate::engine::planner::{Bound, Planned, Request};
 use crate::engine::session::Session;
 use crate::engine::settings;
+use crate::engine::stored::SessionSchema;
 use crate::optimizer::logical::tie_break;
 use crate::optimizer::logical::tie_break::Ties;
 use crate::sql::binder::identifiers;
@@ -113,6 +114,7 @@ impl Session {
         attempt.stop.gate.pass()?;
         let (state, logical) =
             self.shared.context.execute_logical_plan(logical).await?.into_parts();
+        SessionSchema::replace_new_schemas(&self.shared.context)?;
         Ok(rows_or_nothing(with_partitions(state, 1).create_physical_plan(&logical).await?))
     }
 

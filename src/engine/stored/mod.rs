@@ -39,9 +39,9 @@ use crate::formats::source_file::SourceFile;
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
 use crate::sql::binder::locations::anchor_locations;
+use crate::sql::desugar;
 use crate::sql::macros::Macros;
 use crate::sql::statement::dml::written_table;
-use crate::sql::{desugar, type_planner};
 use crate::storage::catalog::{Change, Files, Kind, Lease, StagedFile, Store};
 
 /// How often a writer checks whether the one before it has finished.
@@ -143,7 +143,7 @@ impl Session {
 
     pub(super) fn use_catalog(&self, catalog: &Arc<Catalog>) {
         let definitions = Arc::clone(&catalog.latest.lock());
-        self.shared.schema.set_snapshot(catalog, definitions, self.catalog_time_zone());
+        self.shared.schema.set_snapshot(catalog, definitions, self.time_zone());
     }
 
     fn snapshot(&self) -> Option<Arc<Snapshot>> {
@@ -154,15 +154,15 @@ impl Session {
         self.snapshot().is_some()
     }
 
-    fn catalog_time_zone(&self) -> String {
-        let zone = self.shared.context.copied_config().options().execution.time_zone.clone();
-        zone.unwrap_or_else(|| type_planner::UTC.to_string())
+    /// The session time zone.
+    pub(super) fn time_zone(&self) -> String {
+        self.shared.schema.time_zone()
     }
 
     /// Reads the latest committed definitions.
     pub(super) fn refresh_catalog(&self) -> Result<Option<Lease>> {
         let Some(snapshot) = self.snapshot() else { return Ok(None) };
-        let (catalog, zone) = (&snapshot.catalog, self.catalog_time_zone());
+        let (catalog, zone) = (&snapshot.catalog, self.time_zone());
         let schema = &self.shared.schema;
         let load = |files: &Files| schema.set_snapshot(catalog, catalog.definitions(files), zone);
         catalog.store.read(load).map(Some)

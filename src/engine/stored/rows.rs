@@ -28,8 +28,9 @@ use futures::{StreamExt, TryStreamExt, stream};
 use super::Catalog;
 use super::ddl::{IfExists, not_storable, reload, stored_name};
 use super::definitions::Object;
-use super::table::{StoredTable, default_of, format_table, in_time_zone, stored_schema};
+use super::table::{StoredTable, default_of, format_table, stored_schema};
 use crate::common::error::{Error, Result};
+use crate::common::time_zone::schema_in_time_zone;
 use crate::common::units::unique_names;
 use crate::engine::attempt::{Attempt, Batches};
 use crate::engine::planner::{Bound, Planned, Request};
@@ -126,7 +127,8 @@ impl Session {
         request: Request<'_>,
         attempt: &Attempt,
     ) -> Result<Arc<dyn TableProvider>> {
-        let schema = in_time_zone(table.schema()?.as_ref(), &self.open_snapshot()?.time_zone);
+        let schema =
+            schema_in_time_zone(table.schema()?.as_ref(), &self.open_snapshot()?.time_zone);
         // The planner does not know all stored types, and does not need them for the defaults.
         let columns = table.columns.iter().filter(|column| default_of(column).is_some());
         let columns = columns.map(|column| ColumnDef {
@@ -169,7 +171,7 @@ impl Session {
             return Ok(Vec::new());
         }
         let snapshot = self.open_snapshot()?;
-        let schema = in_time_zone(table.schema()?.as_ref(), &snapshot.time_zone);
+        let schema = schema_in_time_zone(table.schema()?.as_ref(), &snapshot.time_zone);
         let source = provider_as_source(snapshot.catalog.scan(&schema, files)?);
         self.rows_in_order(&LogicalPlanBuilder::scan("rows", source, None)?.build()?, attempt).await
     }

@@ -1,4 +1,5 @@
-//! The default schema of a session: its own tables first, then those of its catalog.
+//! The default schema of a session: its own tables first, then those of its catalog. It presents
+//! each table in the session time zone.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,12 +8,15 @@ use std::sync::{Arc, Weak};
 use async_trait::async_trait;
 use datafusion::catalog::{MemorySchemaProvider, SchemaProvider, TableProvider};
 use datafusion::error::DataFusionError;
-use parking_lot::Mutex;
+use datafusion::execution::session_state::SessionState;
+use datafusion::prelude::SessionContext;
+use parking_lot::{Mutex, RwLock};
 
 use super::Catalog;
 use super::definitions::{Definitions, Entry, Object, invalid_definition};
-use super::table::in_time_zone;
 use crate::common::error::{Error, Result};
+use crate::common::time_zone::{UTC, schema_in_time_zone};
+use crate::engine::zoned_table::ZonedTable;
 
 #[derive(Debug, Default)]
 pub(in crate::engine) struct SessionSchema {
@@ -22,6 +26,8 @@ pub(in crate::engine) struct SessionSchema {
     hidden: Mutex<HashMap<String, Weak<dyn TableProvider>>>,
     hidden_count: AtomicU64,
     snapshot: Mutex<Option<Arc<Snapshot>>>,
+    /// The state that owns this schema, and has the settings.
+    state: Weak<RwLock<SessionState>>,
 }
 
 /// The catalog as the latest statement of a session found it.
@@ -53,13 +59,36 @@ impl Snapshot {
         let schema = table.schema().map_err(|cause| {
             invalid_definition(&entry.file, &entry.name, cause.message(), &self.catalog.store)
         })?;
-        let opened = self.catalog.scan(&in_time_zone(&schema, &self.time_zone), &table.files)?;
+        let opened =
+            self.catalog.scan(&schema_in_time_zone(&schema, &self.time_zone), &table.files)?;
         self.opened.lock().insert(key, Ok(Arc::clone(&opened)));
         Ok(Some(opened))
     }
 }
 
 impl SessionSchema {
+    pub(in crate::engine) fn new(context: &SessionContext) -> Self {
+        SessionSchema { state: context.state_weak_ref(), ..SessionSchema::default() }
+    }
+
+    /// Replaces the empty schemas that DataFusion's CREATE SCHEMA has added.
+    pub(in crate::engine) fn replace_new_schemas(context: &SessionContext) -> Result<()> {
+        for catalog in context.catalog_names().iter().filter_map(|name| context.catalog(name)) {
+            for name in catalog.schema_names() {
+                if catalog.schema(&name).is_some_and(|it| it.is::<MemorySchemaProvider>()) {
+                    catalog.register_schema(&name, Arc::new(SessionSchema::new(context)))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(in crate::engine) fn time_zone(&self) -> String {
+        let Some(state) = self.state.upgrade() else { return UTC.to_string() };
+        let zone = state.read().config_options().execution.time_zone.clone();
+        zone.unwrap_or_else(|| UTC.to_string())
+    }
+
     pub(super) fn snapshot(&self) -> Option<Arc<Snapshot>> {
         self.snapshot.lock().clone()
     }
@@ -107,7 +136,7 @@ impl SchemaProvider for SessionSchema {
     async fn table(&self, name: &str) -> Result<Option<Arc<dyn TableProvider>>, DataFusionError> {
         let hidden = self.hidden.lock().get(name).and_then(Weak::upgrade);
         if let Some(table) = hidden.or(self.own.table(name).await?) {
-            return Ok(Some(table));
+            return ZonedTable::wrap(name, table, &self.time_zone()).map(Some);
         }
         let Some(snapshot) = self.snapshot() else { return Ok(None) };
         Ok(snapshot.entry(name).map_or(Ok(None), |entry| snapshot.open(entry))?)

@@ -111,17 +111,6 @@ pub(super) fn format_table(name: &str, schema: &Schema, declared: &[ColumnDef]) 
     Ok(format!("CREATE TABLE {} (\n{}\n);", quote_name(name), columns.join(",\n")))
 }
 
-/// The schema with its TIMESTAMPTZ columns in the time zone of a session.
-pub(super) fn in_time_zone(schema: &Schema, zone: &str) -> SchemaRef {
-    let fields = schema.fields().iter().map(|field| match field.data_type() {
-        DataType::Timestamp(unit, Some(_)) => {
-            field.as_ref().clone().with_data_type(DataType::Timestamp(*unit, Some(zone.into())))
-        }
-        _ => field.as_ref().clone(),
-    });
-    Arc::new(Schema::new(fields.collect::<Vec<_>>()))
-}
-
 fn check_names(fields: &[Field]) -> Result<()> {
     let mut seen = HashSet::new();
     match fields.iter().find(|field| !seen.insert(field.name().to_lowercase())) {

@@ -22,9 +22,9 @@ use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
 use crate::formats::text::nested::NestedParser;
 use crate::formats::text::parse::parse_interval;
-use crate::functions::datetime::{clock_of, date_of, instant_of, time_of};
+use crate::functions::datetime::{clock_of, date_of, instant_in_zone, time_of};
 
-/// A call that casts `value`, a string or a nested value, to `target`.
+/// A call that casts `value`, a string, a timestamp or a nested value, to `target`.
 ///
 /// The second argument shows the type in printed plans; the third is a NULL that carries it.
 pub(crate) fn call(value: Expr, target: &DataType, is_try: bool) -> Result<Expr> {
@@ -81,7 +81,7 @@ impl ScalarUDFImpl for StringCast {
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let values = args.args[0].to_array(args.number_rows)?;
         let (caster, target) = (Caster { is_try: self.is_try }, args.return_type());
-        let result = match target.is_nested() {
+        let result = match target.is_nested() || matches!(target, DataType::Timestamp(..)) {
             true => caster.cast_any(&values, target),
             false => caster.cast(&values, target),
         };
@@ -108,7 +108,9 @@ impl Caster {
                 self.retry_rejected(values, target, number_text::as_decimal)
             }
             _ if target.is_floating() => self.retry_rejected(values, target, number_text::as_float),
-            DataType::Timestamp(_, Some(_)) => self.retry_rejected(values, target, instant_of),
+            DataType::Timestamp(_, Some(zone)) => {
+                self.retry_rejected(values, target, |text| instant_in_zone(text, zone))
+            }
             DataType::Timestamp(_, None) => self.normalize_all(values, target, clock_of),
             DataType::Date32 => self.normalize_all(values, target, date_of),
             DataType::Time64(_) => self.normalize_all(values, target, time_of),
@@ -140,7 +142,7 @@ impl Caster {
         self,
         values: &ArrayRef,
         target: &DataType,
-        rewrite: fn(&str) -> Option<String>,
+        rewrite: impl Fn(&str) -> Option<String>,
     ) -> Result<ArrayRef> {
         let mut result = cast(values, target)?;
         if result.null_count() == values.null_count() {
@@ -150,7 +152,7 @@ impl Caster {
         let rewritten: Vec<Option<String>> = texts
             .iter()
             .enumerate()
-            .map(|(row, text)| text.filter(|_| result.is_null(row)).and_then(rewrite))
+            .map(|(row, text)| text.filter(|_| result.is_null(row)).and_then(&rewrite))
             .collect();
         if rewritten.iter().any(Option::is_some) {
             let merged: StringViewArray =

@@ -6,13 +6,16 @@
 
 use std::sync::Arc;
 
+use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, ListArray, StringViewArray, StructArray, UInt64Array, new_null_array,
+    Array, ArrayRef, AsArray, Int64Array, ListArray, StringViewArray, StructArray, UInt64Array,
+    new_null_array,
 };
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::compute::{cast, interleave, is_null, nullif, take};
 use datafusion::arrow::datatypes::{
-    DECIMAL128_MAX_PRECISION, DataType, Field, Fields, Float32Type, Float64Type,
+    DECIMAL128_MAX_PRECISION, DataType, Field, Fields, Float32Type, Float64Type, Int64Type,
+    TimeUnit,
 };
 use datafusion::common::{DataFusionError, Result};
 
@@ -20,6 +23,7 @@ use super::from_string::Caster;
 use super::nested_to_string;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
+use crate::common::time_zone::{local_to_utc, utc_to_local};
 use crate::formats::text::nested::{build_maps, entry_types, find_field};
 
 impl Caster {
@@ -59,14 +63,38 @@ impl Caster {
                 Err(mismatch(source, target))
             }
             // Arrow would give the time in UTC instead of the local time.
-            (Timestamp(_, Some(_)), Timestamp(_, None)) => {
-                self.cast(&nested_to_string::text(values)?, target)
+            (Timestamp(unit, Some(zone)), Timestamp(_, None)) => {
+                let local = self.shift(values, *unit, zone, utc_to_local)?;
+                self.arrow_cast(&cast(&local, &Timestamp(*unit, None))?, target)
+            }
+            // Arrow would reject the local times that a daylight saving transition skips or repeats.
+            (DataType::Date32 | Timestamp(_, None), Timestamp(unit, Some(zone))) => {
+                let local = self.arrow_cast(values, &Timestamp(*unit, None))?;
+                self.arrow_cast(&self.shift(&local, *unit, zone, local_to_utc)?, target)
             }
             (DataType::Time32(_) | DataType::Time64(_), DataType::Interval(_)) => {
                 self.cast(values, target)
             }
             _ => self.cast_scalars(values, target),
         }
+    }
+
+    /// Converts timestamps from or to the local time of a zone. Returns them as integers.
+    fn shift(
+        self,
+        times: &ArrayRef,
+        unit: TimeUnit,
+        zone: &str,
+        convert: fn(i64, TimeUnit, &Tz) -> Option<i64>,
+    ) -> Result<Int64Array> {
+        let (ticks, zone) = (cast(times, &DataType::Int64)?, zone.parse::<Tz>()?);
+        let shifted: Int64Array =
+            ticks.as_primitive::<Int64Type>().unary_opt(|time| convert(time, unit, &zone));
+        if !self.is_try && shifted.null_count() > ticks.null_count() {
+            let error = Error::data("a timestamp is out of range in the session time zone");
+            return Err(error.with_code(ErrorCode::NumericOutOfRange).into());
+        }
+        Ok(shifted)
     }
 
     fn cast_scalars(self, values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {

@@ -16,7 +16,7 @@ use datafusion::arrow::datatypes::{DataType, TimeUnit};
 
 pub(crate) use arithmetic::{LATER, WITHIN_REACH, age, later, make_timestamp, within_reach};
 pub(crate) use bucket::{date_bin, date_trunc};
-pub(crate) use normalize::{clock_of, date_of, instant_of, time_of};
+pub(crate) use normalize::{clock_of, date_of, instant_in_zone, time_of};
 pub(crate) use parse::{strptime, try_strptime};
 pub(crate) use time_zone::{AT_ROW_ZONE, at_row_zone, at_time_zone};
 pub(crate) use to_char::to_char;

@@ -7,16 +7,31 @@
 use std::borrow::Cow;
 use std::sync::LazyLock;
 
-use chrono::Utc;
+use chrono::{DateTime, Utc};
+use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::compute::kernels::cast_utils::string_to_datetime;
+use datafusion::arrow::datatypes::TimeUnit;
 use regex::Regex;
 
+use crate::common::time_zone::local_to_utc;
 use crate::formats::text::parse::with_all_parts;
 
 const DATE_LEN: usize = "2024-01-01".len();
 
+/// A string that Arrow can cast to a TIMESTAMPTZ in `zone`. Arrow rejects the local times that a
+/// daylight saving transition skips or repeats, so these get an offset.
+pub(crate) fn instant_in_zone(text: &str, zone: &str) -> Option<String> {
+    let (padded, zone) = (instant_of(text)?, zone.parse::<Tz>().ok()?);
+    if string_to_datetime(&zone, &padded).is_ok() {
+        return Some(padded);
+    }
+    let local = string_to_datetime(&Utc, &padded).ok()?;
+    let seconds = local_to_utc(local.timestamp(), TimeUnit::Second, &zone)?;
+    Some(DateTime::from_timestamp(seconds, local.timestamp_subsec_nanos())?.to_rfc3339())
+}
+
 /// `2024/1/5 9:3+02` as `2024-01-05 09:03:00+02`, with its time zone if it has one.
-pub(crate) fn instant_of(text: &str) -> Option<String> {
+fn instant_of(text: &str) -> Option<String> {
     static PARTS: LazyLock<Regex> = LazyLock::new(|| {
         let date = "([0-9]{4})[-/ ]([0-9]{1,2})[-/ ]([0-9]{1,2})";
         let time = r"([0-9]{1,2}):([0-9]{1,2})(?::([0-9]{1,2})(\.[0-9]+)?)?";

@@ -6,7 +6,6 @@ use std::collections::hash_map::Entry;
 use std::str::FromStr;
 use std::sync::Arc;
 
-use chrono::{DateTime, LocalResult, Offset, TimeDelta, TimeZone};
 use datafusion::arrow::array::TimestampNanosecondArray;
 use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, TimeUnit};
@@ -18,6 +17,7 @@ use datafusion::logical_expr::{
 };
 
 use crate::common::error::{Error, ErrorCode};
+use crate::common::time_zone;
 use crate::functions::errors::{quote_value, wrong_argument_type};
 
 const ZONE_HINT: &str = "use a name or an offset, such as 'Europe/Berlin', 'UTC' or '+02:00'";
@@ -118,22 +118,14 @@ fn parse_zone(name: &str) -> Result<Tz, Error> {
     })
 }
 
+/// [`time_zone::utc_to_local`] in nanoseconds.
 pub(super) fn utc_to_local(time: i64, zone: &Tz) -> Option<i64> {
-    let offset = zone.offset_from_utc_datetime(&DateTime::from_timestamp_nanos(time).naive_utc());
-    time.checked_add(i64::from(offset.fix().local_minus_utc()) * 1_000_000_000)
+    time_zone::utc_to_local(time, TimeUnit::Nanosecond, zone)
 }
 
-/// The instant of a local time. A repeated time is the later one, and a skipped time has the offset
-/// from before the transition.
+/// [`time_zone::local_to_utc`] in nanoseconds.
 pub(super) fn local_to_utc(time: i64, zone: &Tz) -> Option<i64> {
-    let time = DateTime::from_timestamp_nanos(time).naive_utc();
-    let offset = match zone.offset_from_local_datetime(&time) {
-        LocalResult::Single(offset) | LocalResult::Ambiguous(_, offset) => offset,
-        LocalResult::None => {
-            zone.offset_from_local_datetime(&(time - TimeDelta::days(1))).earliest()?
-        }
-    };
-    (time - offset.fix()).and_utc().timestamp_nanos_opt()
+    time_zone::local_to_utc(time, TimeUnit::Nanosecond, zone)
 }
 
 #[cfg(test)]

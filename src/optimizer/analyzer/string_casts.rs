@@ -88,8 +88,8 @@ fn rewrite_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> 
     if is_time && let Some(text) = text_of(inner) {
         // The cast stays, because `clamp_timestamps` looks for it.
         let normalized = match target {
-            DataType::Timestamp(_, Some(_)) => {
-                datetime::instant_of(text).unwrap_or_else(|| text.to_string())
+            DataType::Timestamp(_, Some(zone)) => {
+                datetime::instant_in_zone(text, zone).unwrap_or_else(|| text.to_string())
             }
             DataType::Timestamp(_, None) => datetime::clock_of(text).into_owned(),
             DataType::Date32 => datetime::date_of(text).into_owned(),

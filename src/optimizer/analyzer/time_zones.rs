@@ -2,8 +2,8 @@
 //!
 //! DataFusion simplifies `CAST(x AS TIMESTAMPTZ) = literal` to `x = literal`, which loses the
 //! offset. It also casts a TIMESTAMPTZ to the wall-clock time in UTC, although it extracts the date
-//! and hour in the value's zone. This rule turns such casts into calls of
-//! [`datetime::at_time_zone`]. It runs after type coercion, which inserts most of them.
+//! and hour in the value's zone. This rule turns such casts, and those of lists, into calls of our
+//! own cast function. It runs after type coercion, which inserts most of them.
 //!
 //! A TIMESTAMPTZ is displayed in the session time zone, whichever zone it was written in, and its
 //! epoch seconds are the same in every zone. DataFusion computes them from the wall-clock time of
@@ -19,6 +19,7 @@ use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Operator, cast, lit};
 use datafusion::optimizer::AnalyzerRule;
 
+use crate::functions::cast::from_string;
 use crate::functions::datetime;
 use crate::optimizer::rule::ExprRule;
 
@@ -68,7 +69,7 @@ fn rewrite_expr(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
             (Ok(DataType::Interval(_)), _) | (_, Ok(DataType::Interval(_))) => later(expr, schema),
             _ => between(expr, schema),
         },
-        _ => called(expr, schema),
+        _ => convert_local_times(expr, schema)?,
     })
 }
 
@@ -177,19 +178,29 @@ fn between(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
     Transformed::yes(expr)
 }
 
-fn called(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
-    let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr) else {
-        return Transformed::no(expr);
+fn convert_local_times(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    let is_try = matches!(expr, Expr::TryCast(_));
+    let Some((inner, target)) = crate::optimizer::cast_parts(&mut expr) else {
+        return Ok(Transformed::no(expr));
     };
-    let DataType::Timestamp(_, wanted) = into else { return Transformed::no(expr) };
-    let zone = match (inner.get_type(schema), wanted) {
-        (Ok(DataType::Timestamp(_, None)), Some(zone)) if !is_utc(zone) => zone.to_string(),
-        (Ok(DataType::Timestamp(_, Some(zone))), None) if !is_utc(&zone) => zone.to_string(),
-        _ => return Transformed::no(expr),
-    };
-    let time = std::mem::take(inner);
-    *inner = datetime::at_time_zone().call(vec![time, lit(zone)]);
-    Transformed::yes(expr)
+    if !inner.get_type(schema).is_ok_and(|source| applies_offset(&source, target)) {
+        return Ok(Transformed::no(expr));
+    }
+    from_string::call(std::mem::take(inner), target, is_try).map(Transformed::yes)
+}
+
+/// Whether a cast is between local times and instants in a zone other than UTC.
+fn applies_offset(source: &DataType, target: &DataType) -> bool {
+    use DataType::{FixedSizeList, LargeList, List, Timestamp};
+    match (source, target) {
+        (Timestamp(_, None), Timestamp(_, Some(zone)))
+        | (Timestamp(_, Some(zone)), Timestamp(_, None)) => !is_utc(zone),
+        (
+            List(source) | LargeList(source) | FixedSizeList(source, _),
+            List(target) | LargeList(target) | FixedSizeList(target, _),
+        ) => applies_offset(source.data_type(), target.data_type()),
+        _ => false,
+    }
 }
 
 fn is_utc(zone: &str) -> bool {

@@ -8,7 +8,7 @@
 //! JSON keys are matched with columns by name, and the columns of other formats by position. Text is
 //! read with the types of the table, so that no inferred type changes a value on its way.
 
-use datafusion::arrow::datatypes::Schema;
+use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, Insert, ObjectName, Query,
@@ -121,12 +121,29 @@ fn insert(table: ObjectName, columns: Vec<ObjectName>, source: Query) -> Insert 
 pub(crate) fn target_of(statement: &Statement) -> Option<(ObjectName, Vec<String>)> {
     let Statement::Insert(insert) = statement else { return None };
     let TableObject::TableName(table) = &insert.table else { return None };
-    let SetExpr::Select(select) = insert.source.as_ref()?.body.as_ref() else { return None };
-    let TableFactor::Table { alias: Some(alias), .. } = &select.from.first()?.relation else {
-        return None;
-    };
     let columns = insert.columns.iter().map(written_name).filter(|name| name != BY_NAME);
-    (alias.name.value == SOURCE).then(|| (table.clone(), columns.collect()))
+    is_source(insert.source.as_ref()?).then(|| (table.clone(), columns.collect()))
+}
+
+/// Whether a query reads the file of a COPY FROM.
+pub(crate) fn is_source(query: &Query) -> bool {
+    let SetExpr::Select(select) = query.body.as_ref() else { return false };
+    matches!(select.from.first().map(|from| &from.relation),
+        Some(TableFactor::Table { alias: Some(alias), .. }) if alias.name.value == SOURCE)
+}
+
+/// Declares the TIMESTAMPTZ columns of a directory or a Delta table for a text file. With an
+/// inferred type, a value without an offset among others that have one would be taken as UTC.
+pub(crate) fn use_zoned_types(options: &mut ReadOptions, columns: &[Field]) {
+    if !matches!(options.format.format, Some(InputFormat::Csv | InputFormat::Json)) {
+        return;
+    }
+    for field in columns {
+        if matches!(field.data_type(), DataType::Timestamp(_, Some(_))) {
+            options.types.insert(field.name().to_lowercase(), field.data_type().clone());
+            options.allows_unused_types = true;
+        }
+    }
 }
 
 /// Makes a file be read with the types of the listed columns of a table, or of all its columns.

@@ -1,0 +1,68 @@
+//! What the session time zone means for types and values.
+//!
+//! Arrow keeps a zone in the type of a TIMESTAMPTZ column, and casts and date functions use that
+//! zone. So a statement must see every such column, of any table and at any depth, with the session
+//! time zone in its type. An assignment is then an ordinary cast to the type of the column.
+
+use std::sync::Arc;
+
+use chrono::{DateTime, LocalResult, Offset, TimeDelta, TimeZone};
+use datafusion::arrow::array::timezone::Tz;
+use datafusion::arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef, TimeUnit};
+
+use super::nested_types::map_scalar_types;
+
+/// The default session time zone.
+pub(crate) const UTC: &str = "+00:00";
+
+/// The type with each TIMESTAMPTZ in it in a time zone. A cast to it changes no instant.
+pub(crate) fn in_time_zone(data_type: &DataType, zone: &str) -> DataType {
+    map_scalar_types(data_type, &|scalar| match scalar {
+        // Most files have this other name for the default, and are read without a cast.
+        DataType::Timestamp(_, Some(own)) if zone == UTC && own.as_ref() == "UTC" => scalar.clone(),
+        DataType::Timestamp(unit, Some(_)) => DataType::Timestamp(*unit, Some(zone.into())),
+        other => other.clone(),
+    })
+}
+
+/// [`in_time_zone`] for each column.
+pub(crate) fn schema_in_time_zone(schema: &Schema, zone: &str) -> SchemaRef {
+    let convert = |field: &FieldRef| match in_time_zone(field.data_type(), zone) {
+        data_type if data_type == *field.data_type() => Arc::clone(field),
+        data_type => Arc::new(field.as_ref().clone().with_data_type(data_type)),
+    };
+    let fields: Vec<FieldRef> = schema.fields().iter().map(convert).collect();
+    Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()))
+}
+
+/// The local time at an instant. `None` if it is out of range.
+pub(crate) fn utc_to_local(time: i64, unit: TimeUnit, zone: &Tz) -> Option<i64> {
+    let per_second = ticks_per_second(unit);
+    let utc = DateTime::from_timestamp(time.div_euclid(per_second), 0)?.naive_utc();
+    let offset = zone.offset_from_utc_datetime(&utc);
+    time.checked_add(i64::from(offset.fix().local_minus_utc()) * per_second)
+}
+
+/// The instant of a local time. A repeated time is the later one, and a skipped time has the offset
+/// from before the transition. `None` if it is out of range.
+pub(crate) fn local_to_utc(time: i64, unit: TimeUnit, zone: &Tz) -> Option<i64> {
+    let per_second = ticks_per_second(unit);
+    let local = DateTime::from_timestamp(time.div_euclid(per_second), 0)?.naive_utc();
+    let offset = match zone.offset_from_local_datetime(&local) {
+        LocalResult::Single(offset) | LocalResult::Ambiguous(_, offset) => offset,
+        LocalResult::None => {
+            let before = local.checked_sub_signed(TimeDelta::days(1))?;
+            zone.offset_from_local_datetime(&before).earliest()?
+        }
+    };
+    time.checked_sub(i64::from(offset.fix().local_minus_utc()) * per_second)
+}
+
+fn ticks_per_second(unit: TimeUnit) -> i64 {
+    match unit {
+        TimeUnit::Second => 1,
+        TimeUnit::Millisecond => 1_000,
+        TimeUnit::Microsecond => 1_000_000,
+        TimeUnit::Nanosecond => 1_000_000_000,
+    }
+}

@@ -1,0 +1,166 @@
+//! Every kind of table is read and written in the session time zone.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, RecordBatch, TimestampMicrosecondArray};
+use datafusion::catalog::{MemTable, TableProvider};
+use swath::{Engine, Session};
+
+/// A session with a directory, which statements call `$`.
+struct Fixture {
+    directory: tempfile::TempDir,
+    session: Session,
+}
+
+impl Fixture {
+    fn new() -> Self {
+        let directory = tempfile::tempdir().expect("a directory");
+        Fixture { directory, session: Engine::open().expect("an engine").session() }
+    }
+
+    /// The values of the result, separated by commas.
+    fn run(&self, sql: &str) -> String {
+        let sql = sql.replace('$', &self.directory.path().to_string_lossy());
+        let answer = self.session.query(&sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
+        super::slt::rows(&answer).concat().join(", ")
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Kind {
+    Memory,
+    OtherSchema,
+    Catalog,
+    Parquet,
+    Delta,
+}
+
+const KINDS: [Kind; 5] =
+    [Kind::Memory, Kind::OtherSchema, Kind::Catalog, Kind::Parquet, Kind::Delta];
+
+/// Creates a table in Tokyo, and moves the session to New York. Returns the name of the table.
+fn create(kind: Kind, columns: &str) -> (Fixture, &'static str) {
+    let fixture = Fixture::new();
+    let (name, sql) = match kind {
+        Kind::Memory | Kind::Catalog => ("t", "CREATE TABLE t AS ROWS"),
+        Kind::OtherSchema => ("s.t", "CREATE SCHEMA s; CREATE TABLE s.t AS ROWS"),
+        Kind::Parquet => ("'$/t'", "COPY (ROWS) TO '$/t/' (FORMAT parquet)"),
+        Kind::Delta => ("'$/t'", "COPY (ROWS) TO '$/t' (FORMAT delta)"),
+    };
+    if kind == Kind::Catalog {
+        fixture.session.open_catalog(fixture.directory.path().join("c")).expect("a catalog");
+    }
+    fixture.run("SET TimeZone = 'Asia/Tokyo'");
+    fixture.run(&sql.replace("ROWS", &format!("SELECT 0 AS id, {columns}")));
+    fixture.run("SET TimeZone = 'America/New_York'");
+    (fixture, name)
+}
+
+/// 1 January in UTC and Tokyo, and 31 December in New York.
+const INSTANT: &str = "TIMESTAMPTZ '2024-01-01 02:00:00+00'";
+
+#[test]
+fn instants_are_read_in_the_session_time_zone_at_any_depth() {
+    let columns = format!(
+        "{INSTANT} AS z, [{INSTANT}] AS l, {{'a': [{{'b': {INSTANT}}}]}} AS s, MAP {{'k': {INSTANT}}} AS m"
+    );
+    for kind in KINDS {
+        let (fixture, t) = create(kind, &columns);
+        for (zone, day, hour) in
+            [("America/New_York", "2023-12-31", 21), ("+00:00", "2024-01-01", 2)]
+        {
+            fixture.run(&format!("SET TimeZone = '{zone}'"));
+            let sql = format!(
+                "SELECT z::DATE, hour(z), hour(l[1]), hour(s['a'][1]['b']), hour(map_values(m)[1])
+                 FROM {t} WHERE z = '{day} {hour:02}:00:00'"
+            );
+            let expected = format!("{day}, {hour}, {hour}, {hour}, {hour}");
+            assert_eq!(fixture.run(&sql), expected, "{kind:?} in {zone}");
+        }
+    }
+}
+
+#[test]
+fn local_times_are_assigned_in_the_session_time_zone() {
+    for kind in KINDS {
+        let (fixture, t) = create(kind, &format!("{INSTANT} AS z"));
+        let write = |name: &str, text: &str| {
+            std::fs::write(fixture.directory.path().join(name), text).expect("written");
+        };
+        write("a.csv", "id,z\n6,2024-01-01 09:00:00\n7,2024-01-01 09:00:00+00\n");
+        write("a.json", r#"{"id": 8, "z": "2024-01-01 09:00:00"}"#);
+        fixture.run(&format!(
+            "INSERT INTO {t} VALUES (1, '2024-01-01 09:00:00');
+             INSERT INTO {t} VALUES (2, TIMESTAMP '2024-01-01 09:00:00');
+             INSERT INTO {t} SELECT 3, DATE '2024-01-01';
+             INSERT INTO {t} VALUES (4, '2024-03-10 02:30:00'), (5, '2024-11-03 01:30:00');
+             COPY {t} FROM '$/a.csv';
+             COPY {t} FROM '$/a.json';
+             SET TimeZone = 'UTC'"
+        ));
+        let hours = fixture.run(&format!("SELECT hour(z) FROM {t} ORDER BY id"));
+        assert_eq!(hours, "2, 14, 14, 5, 7, 6, 14, 9, 14", "{kind:?}");
+    }
+}
+
+#[test]
+fn nested_values_and_local_columns_are_assigned_in_the_session_time_zone() {
+    let local = "TIMESTAMP '2024-01-01 09:00:00'";
+    let columns = format!(
+        "[{INSTANT}] AS l, {{'a': {INSTANT}}} AS s, {local} AS n, DATE '2000-01-01' AS d, [{local}] AS ln"
+    );
+    for kind in KINDS {
+        let (fixture, t) = create(kind, &columns);
+        fixture.run(&format!(
+            "INSERT INTO {t} SELECT 1, [{local}], {{'a': {local}}}, {INSTANT}, {INSTANT}, [{INSTANT}];
+             SET TimeZone = 'UTC'"
+        ));
+        let sql = format!("SELECT hour(l[1]), hour(s['a']), n, d, ln[1] FROM {t} WHERE id = 1");
+        let expected = "14, 14, 2023-12-31 21:00:00, 2023-12-31, 2023-12-31 21:00:00";
+        assert_eq!(fixture.run(&sql), expected, "{kind:?}");
+    }
+}
+
+#[test]
+fn update_and_merge_use_the_session_time_zone() {
+    for kind in [Kind::Memory, Kind::OtherSchema, Kind::Catalog] {
+        let (fixture, t) = create(kind, &format!("{INSTANT} AS z, DATE '2000-01-01' AS d"));
+        let rows = format!("SELECT d, hour(z AT TIME ZONE 'UTC') FROM {t} ORDER BY id");
+        fixture.run(&format!("UPDATE {t} SET z = '2024-01-01 09:00', d = z WHERE hour(z) = 21"));
+        assert_eq!(fixture.run(&rows), "2023-12-31, 14", "{kind:?}");
+        fixture.run(&format!(
+            "MERGE INTO {t} AS old USING (VALUES (TIMESTAMP '2024-01-01 09:00'), (TIMESTAMP '2024-01-01 22:00')) v(n)
+             ON old.z = v.n
+             WHEN MATCHED THEN UPDATE SET z = v.n + INTERVAL 1 HOUR
+             WHEN NOT MATCHED THEN INSERT VALUES (1, v.n, v.n::TIMESTAMPTZ)"
+        ));
+        assert_eq!(fixture.run(&rows), "2023-12-31, 15, 2024-01-01, 3", "{kind:?}");
+        fixture.run(&format!("DELETE FROM {t} WHERE z::DATE = '2024-01-01' AND hour(z) = 22"));
+        assert_eq!(fixture.run(&rows), "2023-12-31, 15", "{kind:?}");
+    }
+}
+
+#[test]
+fn a_local_time_beyond_the_range_of_nanoseconds_is_assigned() {
+    let (fixture, t) = create(Kind::Delta, &format!("{INSTANT} AS z"));
+    fixture.run(&format!("INSERT INTO {t} VALUES (1, TIMESTAMP '9999-12-31 00:00:00')"));
+    let sql = format!("SELECT z::TIMESTAMP FROM {t} WHERE id = 1");
+    assert_eq!(fixture.run(&sql), "9999-12-31 00:00:00");
+}
+
+#[test]
+fn a_registered_table_is_seen_in_the_session_time_zone_and_keeps_its_own() {
+    // 00:30 on 1 January 2024 in Berlin.
+    let times = TimestampMicrosecondArray::from(vec![1_704_065_400_000_000]);
+    let times: ArrayRef = Arc::new(times.with_timezone("Europe/Berlin"));
+    let batch = RecordBatch::try_from_iter([("z", times)]).expect("a batch");
+    let table = MemTable::try_new(batch.schema(), vec![vec![batch.clone()]]).expect("a table");
+    let (table, fixture) = (Arc::new(table), Fixture::new());
+    fixture.session.register_table("t", Arc::clone(&table) as _).expect("registered");
+    assert_eq!(fixture.run("SELECT z::DATE, hour(z) FROM t"), "2023-12-31, 23");
+    fixture.run("SET TimeZone = 'Asia/Tokyo'; INSERT INTO t VALUES ('2024-01-01 09:00:00')");
+    assert_eq!(fixture.run("SELECT hour(t.z) FROM t ORDER BY z"), "8, 9");
+    let batches = table.batches[0].try_read().expect("not locked");
+    assert_eq!(batches.len(), 2);
+    assert!(batches.iter().all(|batch| batch.schema().fields() == table.schema().fields()));
+}
