@@ -1,12 +1,13 @@
 //! Writes to local Delta tables.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
-use swath::{Engine, ErrorCode};
+use swath::{CompactOptions, Engine, ErrorCode};
 
 /// A table, which statements call `'T'`.
 struct Table {
@@ -70,6 +71,13 @@ impl Table {
     fn run(&self, sql: &str) -> String {
         let answer = self.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
         super::slt::rows(&answer).concat().join(" ")
+    }
+
+    /// Returns the numbers of removed and added files.
+    fn compact(&self) -> (u64, u64) {
+        let root = self.path("").display().to_string();
+        let report = self.engine.compact(&root, &CompactOptions::default()).expect("compacted");
+        (report.files_removed, report.files_added)
     }
 
     /// The statement must fail with a message that contains `expected`, and change no file.
@@ -266,4 +274,163 @@ fn concurrent_writers_commit_each_batch_once() {
     assert_eq!(table.run("SELECT n FROM 'T' WHERE n > 0 ORDER BY n"), expected.join(" "));
     assert_eq!(table.run("SELECT count(DISTINCT n) FROM 'T'"), (2 * confirmed.len()).to_string());
     assert_eq!(fs::read_dir(table.path("k=a")).expect("listed").count(), confirmed.len());
+}
+
+#[test]
+fn paths_escape_only_what_a_uri_does_not_allow() {
+    let table = Table::new();
+    table.run(&copy("(1, '!$&()+,;@~ é%=:#?*<|')", "FORMAT delta, PARTITION_BY (k)"));
+    let path = r#""k=!$&()+,;@~%20%C3%A9%2525%253D%253A%2523%253F%252A%3C%7C/part-"#;
+    assert!(table.commit(0).contains(path), "{}", table.commit(0));
+    assert_eq!(table.run(ROWS), "!$&()+,;@~ é%=:#?*<| 1");
+}
+
+impl Table {
+    /// Versions 1 to 3 add one file each, whose path escapes `&`.
+    fn with_needless_escapes() -> Self {
+        let table = Table::foreign(&["appendOnly"], json!({}), json!({}));
+        for n in 1..=3 {
+            table.run(&format!("INSERT INTO 'T' VALUES ({n}, 'AT&T')"));
+            table.write_commit(n, &table.commit(n).replace("k=AT&T/", "k=AT%26T/"));
+        }
+        table
+    }
+
+    fn write_commit(&self, version: u64, actions: &str) {
+        fs::write(self.commit_path(version), actions).expect("written");
+    }
+
+    /// The actions of one kind in a commit.
+    fn actions(&self, version: u64, kind: &str) -> Vec<Value> {
+        let parse = |line: &str| serde_json::from_str::<Value>(line).expect("JSON")[kind].clone();
+        self.commit(version).lines().map(parse).filter(|action| !action.is_null()).collect()
+    }
+
+    /// An action for the file that a version added, with a plain `&` in its path.
+    fn respelled(&self, version: u64, kind: &str) -> String {
+        let mut action = self.actions(version, "add").remove(0);
+        action["deletionTimestamp"] = 4_000_000_000_000_i64.into();
+        json!({kind: action}).to_string().replace("%26", "&")
+    }
+
+    /// Writes a checkpoint as a program does that compares paths as text.
+    fn write_checkpoint(&self, version: u64) {
+        let commits = self.path("_delta_log/*.json").display().to_string();
+        let checkpoint = self.directory.path().join("checkpoint.parquet");
+        self.run(&format!(
+            "COPY (SELECT protocol,
+                metaData::STRUCT(id VARCHAR, format STRUCT(provider VARCHAR), schemaString VARCHAR,
+                    partitionColumns VARCHAR[], configuration MAP(VARCHAR, VARCHAR)) AS metaData,
+                add::STRUCT(path VARCHAR, partitionValues MAP(VARCHAR, VARCHAR), size BIGINT,
+                    modificationTime BIGINT, dataChange BOOLEAN) AS add,
+                remove::STRUCT(path VARCHAR, deletionTimestamp BIGINT, dataChange BOOLEAN) AS remove
+             FROM read_json('{commits}')) TO '{}'",
+            checkpoint.display()
+        ));
+        let name = format!("_delta_log/{version:020}.checkpoint.parquet");
+        fs::rename(checkpoint, self.path(&name)).expect("renamed");
+    }
+}
+
+const NUMBERS: &str = "SELECT n FROM 'T' ORDER BY n";
+
+#[test]
+fn actions_match_whatever_the_spelling_of_their_paths() {
+    let table = Table::with_needless_escapes();
+    assert!(table.query(NUMBERS).expect("read").notes().is_empty());
+    let restore = |version: &str| {
+        let parameters = json!({"version": version});
+        json!({"commitInfo": {"operation": "RESTORE", "operationParameters": parameters}})
+            .to_string()
+    };
+    let steps = [
+        (table.respelled(1, "remove"), "2 3"),
+        (restore("3"), "1 2 3"),
+        (restore("4"), "2 3"),
+        (table.respelled(1, "add"), "1 2 3"),
+        (table.respelled(2, "add"), "1 2 3"),
+        (table.respelled(2, "remove"), "1 3"),
+    ];
+    for (version, (actions, _)) in (4..).zip(&steps) {
+        table.write_commit(version, actions);
+    }
+    for (version, (_, expected)) in (4..).zip(&steps) {
+        let sql = format!("SELECT n FROM delta_scan('T', version => {version}) ORDER BY n");
+        assert_eq!(table.run(&sql), *expected, "version {version}");
+    }
+    assert!(table.query(NUMBERS).expect("read").notes()[0].message.contains("2 data files"));
+    // The checkpoint of version 10 must need no other record of the removals.
+    table.run("INSERT INTO 'T' VALUES (4, 'b')");
+    assert_eq!(table.run(NUMBERS), "1 3 4");
+    (0..10).for_each(|version| fs::remove_file(table.commit_path(version)).expect("removed"));
+    assert_eq!(table.run(NUMBERS), "1 3 4");
+    assert!(table.query(NUMBERS).expect("read").notes().is_empty());
+}
+
+#[test]
+fn a_tombstone_in_a_checkpoint_removes_a_path_with_needless_escapes() {
+    let table = Table::with_needless_escapes();
+    table.write_commit(4, &table.respelled(1, "remove"));
+    table.write_checkpoint(4);
+    assert_eq!(table.run(NUMBERS), "2 3");
+    (0..4).for_each(|version| fs::remove_file(table.commit_path(version)).expect("removed"));
+    table.write_commit(4, "{\"commitInfo\": {}}");
+    assert_eq!(table.run(NUMBERS), "2 3");
+}
+
+#[test]
+fn removals_have_the_spelling_of_the_add_action() {
+    for sql in
+        ["COPY (FROM 'T') TO 'T' (OVERWRITE)", "COPY (FROM 'T') TO 'T' (REPLACE_PARTITIONS)", ""]
+    {
+        let table = Table::with_needless_escapes();
+        table.write_commit(4, &table.respelled(1, "remove"));
+        if sql.is_empty() {
+            table.compact();
+        } else {
+            table.run(sql);
+        }
+        let paths = |actions: Vec<Value>| -> BTreeSet<String> {
+            actions.iter().map(|action| action["path"].to_string()).collect()
+        };
+        let added = paths((1..=3).flat_map(|version| table.actions(version, "add")).collect());
+        assert_eq!(paths(table.actions(5, "remove")), added, "{sql}");
+        assert_eq!(table.run(NUMBERS), "2 3", "{sql}");
+        assert!(table.query(NUMBERS).expect("read").notes().is_empty(), "{sql}");
+    }
+}
+
+/// Rows 1 and 2 have the local time 00:00, row 3 has 05:00, and rows 4 and 5 have 00:00 in UTC.
+fn table_with_local_partitions() -> Table {
+    let table = Table::new();
+    for (version, hour) in (0..).zip([0, 0, 5, 0, 0]) {
+        let rows = format!("({}, TIMESTAMPTZ '2024-01-01 0{hour}:00:00+00')", version + 1);
+        table.run(&copy(&rows, "FORMAT delta, PARTITION_BY (k), APPEND"));
+        if version < 3 {
+            let [zoned, local] = [format!("T0{hour}:00:00Z\"}}"), format!(" 0{hour}:00:00\"}}")];
+            assert!(table.commit(version).contains(&zoned), "{}", table.commit(version));
+            table.write_commit(version, &table.commit(version).replace(&zoned, &local));
+        }
+    }
+    table
+}
+
+#[test]
+fn a_partition_without_an_offset_is_replaced_in_the_session_time_zone() {
+    for (zone, expected) in [("America/New_York", "3 4 5 11"), ("UTC", "3 11")] {
+        let table = table_with_local_partitions();
+        table.run(&format!(
+            "SET TimeZone = '{zone}';
+             COPY (SELECT n + 10 AS n, k FROM 'T' WHERE n = 1) TO 'T' (REPLACE_PARTITIONS)"
+        ));
+        assert_eq!(table.run(NUMBERS), expected, "{zone}");
+    }
+}
+
+#[test]
+fn compaction_keeps_partition_values_as_they_are_logged() {
+    let table = table_with_local_partitions();
+    assert_eq!(table.compact(), (4, 2));
+    let hours = "SET TimeZone = 'America/New_York'; SELECT hour(k) FROM 'T' ORDER BY n";
+    assert_eq!(table.run(hours), "0 0 5 19 19");
 }

@@ -6,6 +6,7 @@ Needs `deltalake` and `pyarrow`. After each write by either side, both must read
 """
 
 import datetime as dt
+import string
 import subprocess
 import sys
 import tempfile
@@ -98,7 +99,42 @@ class Table:
                     sys.exit(f"{name} = {value!r} finds {rows.num_rows} rows")
 
 
+def check_maintenance(swath: str, directory: Path) -> None:
+    """deltalake must be able to remove our files, whatever characters their partitions have."""
+    table = Table(swath, directory)
+    keys = [f"a{character}b" for character in string.punctuation + " \té東"]
+
+    def insert(number: int) -> None:
+        pq.write_table(pa.table({"n": [number] * len(keys), "k": keys}), table.scratch)
+        options = "FORMAT delta, APPEND, PARTITION_BY (k)"
+        table.run_swath(f"COPY (FROM '{table.scratch}') TO '{table.path}' ({options})")
+
+    def check(step: str, numbers: list[int]) -> None:
+        DeltaTable(table.path).vacuum(0, dry_run=False, enforce_retention_duration=False, full=True)
+        table.run_swath(f"COPY (FROM '{table.path}') TO '{table.scratch}'")
+        for result in [pq.read_table(table.scratch), table.query_deltalake("SELECT * FROM t")]:
+            rows = sorted((row["n"], row["k"]) for row in result.to_pylist())
+            if rows != sorted((number, key) for number in numbers for key in keys):
+                sys.exit(f"{table.path} after {step}: read {rows}")
+        if len(list(table.path.glob("k=*/*.parquet"))) != len(DeltaTable(table.path).file_uris()):
+            sys.exit(f"{table.path} after {step}: VACUUM left removed files")
+
+    for number in range(3):
+        insert(number)
+    DeltaTable(table.path).delete("n = 0")
+    check("delete", [1, 2])
+    DeltaTable(table.path).update({"n": "n + 10"}, predicate="n = 1")
+    check("update", [2, 11])
+    DeltaTable(table.path).optimize.compact()
+    check("optimize", [2, 11])
+    insert(3)
+    write_deltalake(table.path, pa.table({"n": [4] * len(keys), "k": keys}), mode="overwrite")
+    check("overwrite", [4])
+
+
 def main(swath: str, root: Path) -> None:
+    check_maintenance(swath, root / "maintenance")
+
     table = Table(swath, root / "checkpoints")
     for mode in ["ERROR", "OVERWRITE", *["APPEND", "INSERT"] * 5]:
         table.write_with_swath(mode)

@@ -4,7 +4,7 @@
 //! for time travel, and the commit fails if another writer has changed one of them.
 
 use std::cmp::Ordering;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
@@ -48,19 +48,29 @@ pub(super) fn compact(
         }
         return Ok(());
     }
-    let positions = partitions.concat();
-    let paths: HashSet<&str> = positions.iter().map(|idx| files[*idx].path.as_str()).collect();
-    let mut removed = table.files()?;
-    removed.retain(|file| paths.contains(file.path.as_str()));
-    if removed.len() != positions.len() {
-        let name = table.shown();
-        return Err(Error::data(format!("cannot compact {name}: its log lists a data file twice")));
+    // The writer groups rows by value, and would merge a local time with the same time in UTC. So
+    // partitions without an offset are committed separately.
+    let mut commits: BTreeMap<&[usize], Vec<usize>> = BTreeMap::new();
+    for positions in partitions {
+        commits.entry(&files[positions[0]].local_time_columns[..]).or_default().extend(positions);
     }
-    let write = DeltaWrite { table, operation: Operation::Optimize(removed), reads_table: false };
-    let written = rewrite(reader.open_subset(&positions)?, write, job, notes)?;
-    report.files_removed += positions.len() as u64;
-    report.bytes_removed += positions.iter().map(|idx| files[*idx].len_bytes).sum::<u64>();
-    written.iter().for_each(|file| report.record([], file.len_bytes));
+    let live = table.files()?.live;
+    for positions in commits.into_values() {
+        let paths: HashSet<&str> = positions.iter().map(|idx| files[*idx].path.as_str()).collect();
+        let removed: Vec<_> =
+            live.iter().filter(|file| paths.contains(file.path.as_str())).cloned().collect();
+        if removed.len() != positions.len() {
+            let name = table.shown();
+            let message = format!("cannot compact {name}: its log lists a data file twice");
+            return Err(Error::data(message));
+        }
+        let operation = Operation::Optimize(removed);
+        let write = DeltaWrite { table: table.clone(), operation, reads_table: false };
+        let written = rewrite(reader.open_subset(&positions)?, write, job, notes)?;
+        report.files_removed += positions.len() as u64;
+        report.bytes_removed += positions.iter().map(|idx| files[*idx].len_bytes).sum::<u64>();
+        written.iter().for_each(|file| report.record([], file.len_bytes));
+    }
     Ok(())
 }
 
@@ -92,10 +102,10 @@ fn open_reader(location: &str, version: u64, job: &Job, notes: &Notes) -> Result
 /// The positions of the small files of each partition that has several, or one with deleted rows.
 /// The partitions are in the order of their values, so the writer has one file open at a time.
 fn choose_files(files: &[DataFile], options: &CompactOptions) -> Vec<Vec<usize>> {
-    let values = |idx: &usize| &files[*idx].partition_values;
+    let values = |idx: &usize| (&files[*idx].local_time_columns, &files[*idx].partition_values);
     let mut small: Vec<usize> =
         (0..files.len()).filter(|idx| options.is_small(files[*idx].len_bytes)).collect();
-    small.sort_by(|a, b| values(a).partial_cmp(values(b)).unwrap_or(Ordering::Equal));
+    small.sort_by(|a, b| values(a).partial_cmp(&values(b)).unwrap_or(Ordering::Equal));
     let has_work = |group: &&[usize]| group.len() > 1 || files[group[0]].deleted_row_count > 0;
     small.chunk_by(|a, b| values(a) == values(b)).filter(has_work).map(<[_]>::to_vec).collect()
 }

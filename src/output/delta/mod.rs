@@ -208,6 +208,7 @@ impl Destination for TableDestination {
                 statistics: statistics.to_json(file.row_count, &self.indexed_columns),
             });
         }
+        self.table.keep_partition_values(&mut self.transaction)?;
         self.files.sync()?;
         let outcome = self.table.commit(&self.transaction, &self.gate)?;
         if !matches!(outcome, Outcome::Duplicate) {

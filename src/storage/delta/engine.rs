@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use datafusion::arrow::json::ReaderBuilder;
 use delta_kernel::engine::arrow_conversion::TryFromArrow;
-use delta_kernel::engine::arrow_data::{ArrowEngineData, EngineDataArrowExt};
+use delta_kernel::engine::arrow_data::EngineDataArrowExt;
 use delta_kernel::engine::arrow_expression::ArrowEvaluationHandler;
 use delta_kernel::engine::arrow_utils::{
     RowIndexBuilder, build_json_reorder_indices, fixup_json_read, fixup_parquet_read,
@@ -28,7 +28,6 @@ use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ParquetRecordBatchReader
 use url::Url;
 
 use super::io::Storage;
-use super::paths::normalize_paths;
 use crate::common::parallel::in_parallel;
 
 /// How many files of a log are requested from an object store at once.
@@ -41,17 +40,11 @@ pub(super) struct LogEngine {
     storage: Arc<Storage>,
     /// The kernel reads each file twice: for the protocol and metadata, and for the data files.
     contents: Arc<Mutex<HashMap<Url, Bytes>>>,
-    normalizes_paths: bool,
 }
 
 impl LogEngine {
     pub(super) fn new(storage: Storage) -> Self {
-        LogEngine { storage: Arc::new(storage), contents: Arc::default(), normalizes_paths: false }
-    }
-
-    /// The engine for listing the files to read. Writers must repeat paths as the log has them.
-    pub(super) fn with_normalized_paths(&self) -> Self {
-        LogEngine { normalizes_paths: true, ..self.clone() }
+        LogEngine { storage: Arc::new(storage), contents: Arc::default() }
     }
 
     fn read(&self, file: &FileMeta) -> KernelResult<Bytes> {
@@ -87,19 +80,8 @@ impl LogEngine {
         files: &[FileMeta],
         decode: impl Fn(Url, Bytes) -> KernelResult<FileDataReadResultIterator> + Send + 'static,
     ) -> FileDataReadResultIterator {
-        let normalizes_paths = self.normalizes_paths;
-        let decode_file = move |(url, bytes): (Url, Bytes)| {
-            let batches = decode(url.clone(), bytes)?;
-            if !normalizes_paths {
-                return Ok(batches);
-            }
-            Ok(Box::new(batches.map(move |data| {
-                let batch = normalize_paths(data?.try_into_record_batch()?, &url)?;
-                Ok(Box::new(ArrowEngineData::new(batch)) as Box<dyn EngineData>)
-            })) as FileDataReadResultIterator)
-        };
         Box::new(self.read_each(files).flat_map(move |read| {
-            read.and_then(&decode_file)
+            read.and_then(|(url, bytes)| decode(url, bytes))
                 .unwrap_or_else(|error| Box::new(std::iter::once(Err(error))))
         }))
     }

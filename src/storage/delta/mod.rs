@@ -4,6 +4,7 @@
 //! io        the files of a log, through the sandbox and our object stores
 //! engine    their JSON and Parquet encodings
 //! version   the columns and data files of one version
+//! paths     one data file under several spellings of its path
 //! history   the list of commits
 //! write     new commits and checkpoints
 //! ```
@@ -13,6 +14,7 @@
 mod engine;
 mod history;
 mod io;
+mod partition_values;
 mod paths;
 mod version;
 pub(crate) mod write;

@@ -13,9 +13,10 @@ use delta_kernel::schema::{DataType as DeltaType, PrimitiveType, StructField, St
 use delta_kernel::table_features::ColumnMappingMode;
 use delta_kernel::{KernelError, KernelResult, SnapshotRef};
 
-use super::{DeltaLog, FileLocation};
+use super::{DeltaLog, FileLocation, partition_values};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{NoteKind, Notes};
+use crate::common::units::format_counted;
 use crate::storage::column_mapping::{ColumnMapping, MappedField, StoredAs};
 
 /// The schema of a table at one version.
@@ -23,6 +24,8 @@ use crate::storage::column_mapping::{ColumnMapping, MappedField, StoredAs};
 pub(crate) struct TableVersion {
     log: DeltaLog,
     snapshot: SnapshotRef,
+    /// The session time zone.
+    zone: Arc<str>,
     /// In the order of the schema, partition columns included.
     pub columns: Vec<TableColumn>,
     /// The positions of the partition columns in `columns`.
@@ -48,6 +51,8 @@ pub(crate) struct DataFile {
     pub len_bytes: u64,
     /// One value for each partition column.
     pub partition_values: Vec<ScalarValue>,
+    /// The partition columns whose value has no offset, and so depends on the session time zone.
+    pub local_time_columns: Vec<usize>,
     /// The statistics as a JSON object.
     pub statistics: Option<String>,
     /// The number of rows, deleted ones included, if the log has it.
@@ -101,7 +106,8 @@ impl TableVersion {
             .collect::<Result<_>>()?;
         let mapping =
             (mode != ColumnMappingMode::None).then(|| Arc::new(map_struct(&schema, mode)));
-        Ok(TableVersion { log: log.clone(), snapshot, columns, partition_columns, mapping })
+        let (log, zone) = (log.clone(), Arc::clone(zone));
+        Ok(TableVersion { log, snapshot, zone, columns, partition_columns, mapping })
     }
 
     pub(crate) fn log(&self) -> &DeltaLog {
@@ -115,27 +121,36 @@ impl TableVersion {
     /// Replays the log. The files are in the order in which they were written.
     pub(crate) fn data_files(&self, notes: &Notes) -> Result<Vec<DataFile>> {
         let mut added = self.replay().map_err(|error| self.log.error(error))?;
+        let paths = added.iter().map(|(file, _)| file.path.as_str());
+        let superseded = self.log.find_superseded(&self.snapshot, paths)?;
+        let listed_count = added.len();
+        added.retain(|(file, _)| !superseded.contains(&file.path));
+        if added.len() < listed_count {
+            let files = format_counted((listed_count - added.len()) as u64, "data file");
+            let message = format!(
+                "skipped {files} that the log removes under another spelling of the path; other tools may read the deleted rows until the table is rewritten with OVERWRITE"
+            );
+            notes.add(NoteKind::Skipped, message);
+        }
         added.sort_by(|(a, _), (b, _)| {
             (a.modification_time, &a.path).cmp(&(b.modification_time, &b.path))
         });
-        let mut parsed = HashMap::new();
-        let files = added.into_iter().map(|(file, statistics)| {
-            let partition_values = self.partition_columns.iter().map(|&idx| {
-                let column = &self.columns[idx];
-                let text = file.partition_values.get(&column.physical_name);
+        let mut parsed: HashMap<(usize, String), (ScalarValue, bool)> = HashMap::new();
+        let files = added.into_iter().map(|(file, statistics)| -> KernelResult<DataFile> {
+            let (mut values, mut local_time_columns) = (Vec::new(), Vec::new());
+            for &idx in &self.partition_columns {
+                let text = file.partition_values.get(&self.columns[idx].physical_name);
                 let key = (idx, text.cloned().unwrap_or_default());
                 if !parsed.contains_key(&key) {
-                    parsed.insert(key.clone(), column.parse_partition_value(&key.1)?);
-                    if column.lacks_offset(&key.1) {
-                        let name = column.name.as_str();
-                        let message = format!("the log has no time zone for partition column `{name}`; it is read in the session time zone");
-                        notes.add(NoteKind::Layout, message);
-                    }
+                    parsed.insert(key.clone(), self.parse_partition_value(idx, &key.1, notes)?);
                 }
-                Ok(parsed[&key].clone())
-            });
+                let (value, lacks_offset) = &parsed[&key];
+                values.push(value.clone());
+                local_time_columns.extend(lacks_offset.then_some(idx));
+            }
             Ok(DataFile {
-                partition_values: partition_values.collect::<KernelResult<_>>()?,
+                partition_values: values,
+                local_time_columns,
                 path: file.path,
                 len_bytes: u64::try_from(file.size).unwrap_or(0),
                 statistics,
@@ -147,11 +162,33 @@ impl TableVersion {
         files.collect::<KernelResult<_>>().map_err(|error| self.log.error(error))
     }
 
+    /// A value of the column at `idx`, and whether it lacks an offset.
+    fn parse_partition_value(
+        &self,
+        idx: usize,
+        text: &str,
+        notes: &Notes,
+    ) -> KernelResult<(ScalarValue, bool)> {
+        let TableColumn { name, data_type, delta_type, .. } = &self.columns[idx];
+        let lacks_offset = partition_values::lacks_offset(delta_type, text);
+        if lacks_offset {
+            let message = format!(
+                "the log has no time zone for partition column `{name}`; it is read in the session time zone"
+            );
+            notes.add(NoteKind::Layout, message);
+        }
+        let parsed = partition_values::parse(delta_type, text, &self.zone)?.to_array(1)?;
+        let strict = CastOptions { safe: false, ..CastOptions::default() };
+        let array = cast_with_options(&parsed, data_type, &strict)?;
+        let value = ScalarValue::try_from_array(&array, 0).map_err(KernelError::generic)?;
+        Ok((value, lacks_offset))
+    }
+
     /// The files that were added and not removed, each with its statistics.
     fn replay(&self) -> KernelResult<Vec<(ScanFile, Option<String>)>> {
         let scan = Arc::clone(&self.snapshot).scan_builder().without_row_transforms().build()?;
         let mut added = Vec::new();
-        for metadata in scan.scan_metadata(&self.log.engine.with_normalized_paths())? {
+        for metadata in scan.scan_metadata(self.log.engine())? {
             let metadata = metadata?;
             let files = metadata.visit_scan_files(Vec::new(), |files, file| files.push(file))?;
             let batch = metadata.scan_files.apply_selection_vector()?.try_into_record_batch()?;
@@ -199,32 +236,6 @@ impl TableVersion {
             ))));
         }
         Ok(rows)
-    }
-}
-
-impl TableColumn {
-    /// An empty string is NULL. As in Spark, a time without an offset is in the session time zone.
-    fn parse_partition_value(&self, text: &str) -> KernelResult<ScalarValue> {
-        let DeltaType::Primitive(primitive) = &self.delta_type else {
-            return Err(KernelError::generic(format!(
-                "partition column `{}` is nested",
-                self.name
-            )));
-        };
-        let primitive =
-            if self.lacks_offset(text) { &PrimitiveType::TimestampNtz } else { primitive };
-        let parsed = primitive.parse_scalar(text)?.to_array(1)?;
-        let strict = CastOptions { safe: false, ..CastOptions::default() };
-        let array = cast_with_options(&parsed, &self.data_type, &strict)?;
-        ScalarValue::try_from_array(&array, 0).map_err(KernelError::generic)
-    }
-
-    /// Whether a partition value is an instant in the unrecorded time zone of its writer.
-    fn lacks_offset(&self, text: &str) -> bool {
-        self.delta_type == DeltaType::TIMESTAMP
-            && !text.is_empty()
-            && PrimitiveType::TimestampNtz.parse_scalar(text).is_ok()
-            && !text.contains(['T', 'Z', '+'])
     }
 }
 

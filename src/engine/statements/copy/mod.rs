@@ -110,6 +110,10 @@ impl Session {
         let mut target = Target::from_copy(copy, self.places())?;
         target.check_free(may_replace)?;
         #[cfg(feature = "delta")]
+        if let Some(Directory { kind: DirectoryKind::Delta(write), .. }) = &mut target.folder {
+            write.table.set_time_zone(self.time_zone());
+        }
+        #[cfg(feature = "delta")]
         if may_replace && !matches!(request.statement.parsed, DfStatement::CopyTo(_)) {
             target.replace_delta_table();
         }

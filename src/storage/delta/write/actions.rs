@@ -2,14 +2,10 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
 use super::{Layout, LiveFile, PartitionValues};
-
-/// What is escaped in the path of a file, which the log stores as a URI.
-const ESCAPED: &AsciiSet =
-    &NON_ALPHANUMERIC.remove(b'/').remove(b'=').remove(b'-').remove(b'_').remove(b'.');
+use crate::storage::delta::paths;
 
 /// Which files a commit removes.
 #[derive(Debug, Clone, PartialEq)]
@@ -56,14 +52,19 @@ pub(crate) struct Transaction {
 
 impl Transaction {
     /// The commit that follows `read_version`. Its random ID makes it differ from any other.
+    /// The rows of `superseded` have already left the table, so removing those changes no data.
     pub(super) fn serialize(
         &self,
         removed: &[LiveFile],
+        superseded: &[LiveFile],
         read_version: Option<u64>,
         in_commit_timestamp: Option<i64>,
     ) -> String {
         let (now, changes_data) = (now_ms(), self.operation.changes_data());
         let mut info = self.describe(removed, now);
+        if !superseded.is_empty() {
+            info["isBlindAppend"] = false.into();
+        }
         if let Some(version) = read_version {
             info["readVersion"] = version.into();
         }
@@ -73,7 +74,9 @@ impl Transaction {
         let batch = self.batch.iter().map(
             |batch| json!({"txn": {"appId": app_id(batch), "version": 0, "lastUpdated": now}}),
         );
-        let removes = removed.iter().map(|file| {
+        let removed = removed.iter().map(|file| (file, changes_data));
+        let removed = removed.chain(superseded.iter().map(|file| (file, false)));
+        let removes = removed.map(|(file, changes_data)| {
             let mut remove = json!({
                 "path": file.path,
                 "deletionTimestamp": now,
@@ -89,7 +92,7 @@ impl Transaction {
         });
         let adds = self.files.iter().map(|file| {
             json!({"add": {
-                "path": utf8_percent_encode(&file.path, ESCAPED).to_string(),
+                "path": paths::encode(&file.path),
                 "partitionValues": file.partition_values,
                 "size": file.size,
                 "modificationTime": now,

@@ -15,7 +15,7 @@ use delta_kernel::{KernelError, Snapshot};
 use url::Url;
 
 use super::actions::now_ms;
-use super::{DeltaTable, LiveFile, Operation, Transaction};
+use super::{DeltaTable, Files, LiveFile, Operation, Transaction};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 
@@ -62,13 +62,23 @@ impl DeltaTable {
                 return Ok(Outcome::Duplicate);
             }
             self.check_conflict(&latest, transaction)?;
-            let removed = latest.files_to_remove(transaction)?;
+            let version = latest.version().map_or(0, |version| version.saturating_add(1));
+            // A checkpoint would keep a superseded file for longer than the record of its removal.
+            let lists_files =
+                transaction.operation != Operation::Append || latest.is_checkpoint_due(version);
+            let Files { live, superseded } =
+                if lists_files { latest.files()? } else { Files::default() };
+            let removed = latest.files_to_remove(transaction, live)?;
             let is_empty = transaction.files.is_empty() && transaction.layout.actions.is_empty();
-            if is_empty && removed.is_empty() && transaction.batch.is_none() {
+            if is_empty
+                && removed.is_empty()
+                && superseded.is_empty()
+                && transaction.batch.is_none()
+            {
                 return Ok(Outcome::Committed { checkpoint_error: None });
             }
-            let text = transaction.serialize(&removed, latest.version(), latest.next_timestamp()?);
-            let version = latest.version().map_or(0, |version| version.saturating_add(1));
+            let timestamp = latest.next_timestamp()?;
+            let text = transaction.serialize(&removed, &superseded, latest.version(), timestamp);
             let url = self.commit_url(version)?;
             gate.pass()?;
             match self.race(&url, text.into()).inspect_err(|_| gate.come_back())? {
@@ -114,16 +124,20 @@ impl DeltaTable {
         Ok(())
     }
 
-    fn files_to_remove(&self, transaction: &Transaction) -> Result<Vec<LiveFile>> {
+    fn files_to_remove(
+        &self,
+        transaction: &Transaction,
+        live: Vec<LiveFile>,
+    ) -> Result<Vec<LiveFile>> {
         match &transaction.operation {
             Operation::Append => Ok(Vec::new()),
-            Operation::Overwrite => self.files(),
+            Operation::Overwrite => Ok(live),
             Operation::ReplacePartitions => {
                 let id = |values: &_| self.partition_id(&transaction.layout, values);
                 let replaced = transaction.files.iter().map(|file| id(&file.partition_values));
                 let replaced = replaced.collect::<Result<HashSet<_>>>()?;
                 let mut removed = Vec::new();
-                for file in self.files()? {
+                for file in live {
                     if replaced.contains(&id(&file.partition_values)?) {
                         removed.push(file);
                     }
@@ -131,7 +145,6 @@ impl DeltaTable {
                 Ok(removed)
             }
             Operation::Optimize(merged) => {
-                let live = self.files()?;
                 let vectors: HashMap<_, _> =
                     live.iter().map(|file| (&file.path, &file.deletion_vector)).collect();
                 match merged.iter().all(|one| vectors.get(&one.path) == Some(&&one.deletion_vector))
@@ -185,10 +198,14 @@ impl DeltaTable {
         }
     }
 
+    fn is_checkpoint_due(&self, version: u64) -> bool {
+        let interval = self.property("delta.checkpointInterval").and_then(|text| text.parse().ok());
+        version.is_multiple_of(interval.unwrap_or(CHECKPOINT_INTERVAL_DEFAULT))
+    }
+
     /// Writes a checkpoint of the version that follows this one, if the table asks for it.
     fn checkpoint_if_due(&self, version: u64) -> Result<()> {
-        let interval = self.property("delta.checkpointInterval").and_then(|text| text.parse().ok());
-        let is_due = version.is_multiple_of(interval.unwrap_or(CHECKPOINT_INTERVAL_DEFAULT));
+        let is_due = self.is_checkpoint_due(version);
         let Some(previous) = self.snapshot.as_ref().filter(|_| is_due) else { return Ok(()) };
         let engine = self.log.engine();
         let committed = Snapshot::builder_from(Arc::clone(previous)).at_version(version);

@@ -1,6 +1,7 @@
 //! The layout of a write: the columns as users and as data files name them, and the actions that
 //! declare them if the table is new or its schema is replaced.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
@@ -10,8 +11,9 @@ use delta_kernel::table_features::ColumnMappingMode;
 use serde_json::{Value, json};
 
 use super::actions::now_ms;
-use super::{DeltaTable, PartitionValues};
+use super::{DeltaTable, Operation, PartitionValues, Transaction};
 use crate::common::error::Result;
+use crate::storage::delta::partition_values;
 
 /// The columns of a table after a write.
 #[derive(Debug, Clone)]
@@ -112,11 +114,31 @@ impl DeltaTable {
             let name = layout.physical.field(*key).name();
             let text = values.get(name).and_then(Option::as_deref).unwrap_or_default();
             let field = layout.declared.fields().nth(*key);
-            let primitive = field.and_then(|field| field.data_type.as_primitive_opt());
-            let primitive =
-                primitive.ok_or_else(|| self.invalid("a partition column is nested"))?;
-            parsed.push(primitive.parse_scalar(text).map_err(|error| self.invalid(error))?);
+            let field = field.ok_or_else(|| self.invalid("a partition column does not exist"))?;
+            let value = partition_values::parse(&field.data_type, text, &self.zone);
+            parsed.push(value.map_err(|error| self.invalid(error))?);
         }
         Ok(format!("{parsed:?}"))
+    }
+
+    /// Gives the new files of a compaction the partition values of the merged ones as the log has
+    /// them. Another spelling could mean another value in another time zone.
+    ///
+    /// # Errors
+    /// When a partition value is invalid.
+    pub(crate) fn keep_partition_values(&self, transaction: &mut Transaction) -> Result<()> {
+        let Transaction { operation, layout, files, .. } = transaction;
+        let Operation::Optimize(merged) = &*operation else { return Ok(()) };
+        let mut logged = HashMap::new();
+        for file in merged {
+            logged
+                .insert(self.partition_id(layout, &file.partition_values)?, &file.partition_values);
+        }
+        for file in files {
+            if let Some(values) = logged.get(&self.partition_id(layout, &file.partition_values)?) {
+                file.partition_values.clone_from(values);
+            }
+        }
+        Ok(())
     }
 }

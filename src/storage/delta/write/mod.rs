@@ -33,6 +33,7 @@ pub(crate) use self::commit::Outcome;
 pub(crate) use self::layout::Layout;
 use super::DeltaLog;
 use crate::common::error::{Error, Place, Result};
+use crate::common::time_zone::UTC;
 use crate::storage::object_store::{self, Objects};
 use crate::storage::sandbox::Sandbox;
 use crate::storage::table_format::TableFormat;
@@ -46,6 +47,16 @@ pub(crate) struct DeltaTable {
     location: String,
     log: Arc<DeltaLog>,
     snapshot: Option<SnapshotRef>,
+    /// The time zone of partition values that have no offset.
+    zone: String,
+}
+
+/// The `add` actions of a version that no `remove` action with the same spelling has followed.
+#[derive(Debug, Default)]
+pub(crate) struct Files {
+    pub(crate) live: Vec<LiveFile>,
+    /// Those whose file was removed or added again under another spelling of its path.
+    superseded: Vec<LiveFile>,
 }
 
 /// A data file that is part of a table.
@@ -93,9 +104,15 @@ impl DeltaTable {
     /// When the log exists and cannot be read.
     pub(crate) fn open(location: &str, objects: &Objects, roots: &Sandbox) -> Result<Self> {
         let log = Arc::new(DeltaLog::new(location, objects, roots)?);
-        let mut table = DeltaTable { location: location.to_string(), log, snapshot: None };
+        let (location, zone) = (location.to_string(), UTC.to_string());
+        let mut table = DeltaTable { location, log, snapshot: None, zone };
         table.snapshot = table.load()?;
         Ok(table)
+    }
+
+    /// Sets the session time zone, which is UTC by default.
+    pub(crate) fn set_time_zone(&mut self, zone: String) {
+        self.zone = zone;
     }
 
     fn load(&self) -> Result<Option<SnapshotRef>> {
@@ -164,12 +181,12 @@ impl DeltaTable {
     ///
     /// # Errors
     /// When the log cannot be read.
-    pub(crate) fn files(&self) -> Result<Vec<LiveFile>> {
-        let Some(snapshot) = self.snapshot.clone() else { return Ok(Vec::new()) };
+    pub(crate) fn files(&self) -> Result<Files> {
+        let Some(snapshot) = &self.snapshot else { return Ok(Files::default()) };
         let kernel = |error| self.log.error(error);
-        let scan = snapshot.scan_builder().with_stats(StatsOptions::none()).build();
+        let scan = Arc::clone(snapshot).scan_builder().with_stats(StatsOptions::none()).build();
         let scan = scan.map_err(kernel)?;
-        let mut files = Vec::new();
+        let mut files: Vec<LiveFile> = Vec::new();
         for part in scan.scan_metadata(self.log.engine()).map_err(kernel)? {
             let rows = part.and_then(|part| part.scan_files.apply_selection_vector());
             let rows = rows.and_then(ArrowEngineData::try_from_engine_data).map_err(kernel)?;
@@ -186,7 +203,10 @@ impl DeltaTable {
                 deletion_vector: row.deletion_vector,
             }));
         }
-        Ok(files)
+        let paths = files.iter().map(|file| file.path.as_str());
+        let paths = self.log.find_superseded(snapshot, paths)?;
+        let (superseded, live) = files.into_iter().partition(|file| paths.contains(&file.path));
+        Ok(Files { live, superseded })
     }
 
     fn commit_url(&self, version: u64) -> Result<Url> {
