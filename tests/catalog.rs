@@ -290,3 +290,53 @@ fn killed_writers_lose_nothing() {
     stdout(swath(dir.path()).args(["--catalog", ".", "DROP TABLE t"]));
     assert_eq!(file_count(&dir.path().join("data")), 0);
 }
+
+#[test]
+fn writes_and_compactions_leave_a_catalog_intact() {
+    // A clone of its git repository has no `.work`.
+    for is_clone in [false, true] {
+        let dir = scratch();
+        let shop = dir.path().join("lake/k=1/shop");
+        rows(&open(&shop), "CREATE TABLE a AS SELECT 1 AS i; CREATE TABLE b AS SELECT 100 AS i");
+        if is_clone {
+            fs::remove_dir_all(shop.join(".work")).expect("removed");
+        }
+        let file = fs::read_dir(shop.join("data")).expect("listed").next().expect("a file");
+        let file = file.expect("an entry").file_name().to_string_lossy().into_owned();
+        let session = Engine::open().expect("an engine").session();
+        let in_lake = |text: &str| text.replace('$', &dir.path().join("lake").to_string_lossy());
+        let copy = |target: &str| in_lake(&format!("COPY (SELECT 7 AS i, 1 AS k) TO {target}"));
+        for sql in [
+            copy("'$' (OVERWRITE)"),
+            copy("'$' (PARTITION_BY (k), REPLACE_PARTITIONS)"),
+            copy("'$/k=1/shop' (OVERWRITE)"),
+            copy("'$/k=1/shop' (APPEND)"),
+            copy("'$/k=1/shop/data' (OVERWRITE)"),
+            copy("'$/k=1/shop/data' (APPEND)"),
+            copy("'$/k=1/shop/tables/' (OVERWRITE)"),
+            copy("'$/k=1/shop/views' (FORMAT delta)"),
+            copy("'$/k=1/shop/tables/a.sql' (FORMAT csv)"),
+            copy("'$/k=1/shop/format-version' (FORMAT csv)"),
+            copy(&format!("'$/k=1/shop/data/{file}'")),
+            in_lake("INSERT INTO '$/k=1/shop/data' VALUES (7)"),
+        ] {
+            let error = session.query(&sql).expect_err(&sql);
+            assert!(error.message().contains("the catalog"), "{sql}: {error}");
+        }
+        // Other files in the directory of a catalog are the user's.
+        for target in ["'$/k=1/shop/data/own.parquet'", "'$/k=1/shop/data/own/' (APPEND)"] {
+            check(&session, &format!("{0}; {0}", copy(target)), "1");
+        }
+        let compact = |path: &str| {
+            session.compact(&in_lake(path), &swath::CompactOptions::default(), &Handle::default())
+        };
+        for path in ["$/k=1/shop", "$/k=1/shop/data", "$/k=1/shop/tables/../data/"] {
+            let error = compact(path).expect_err(path);
+            assert!(error.message().contains("the catalog"), "{path}: {error}");
+        }
+        let report = compact("$").expect("compacts");
+        assert_eq!((report.files_removed, report.files_added), (2, 1));
+        assert!(report.notes.iter().any(|note| note.message.ends_with("part of a catalog")));
+        check(&open(&shop), "FROM a UNION ALL FROM b ORDER BY i", "1; 100");
+    }
+}

@@ -13,6 +13,7 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 use super::archive::check_outside_archive;
+use super::catalog::check_outside_catalog;
 use super::object_store::{self, Objects};
 use super::sandbox::Sandbox;
 use crate::common::error::{Error, ErrorCode, Result};
@@ -243,16 +244,19 @@ impl LocalSearch {
     }
 }
 
-/// Refuses a write to a path or URL in a table, or in an archive.
+/// Refuses a write to a path or URL in a table, an archive or a catalog.
 ///
 /// # Errors
-/// When the target is in a table or an archive, or its object store fails.
+/// When the target is in one of those, or its object store fails.
 pub(crate) fn check_outside_table(target: &Path, objects: &Objects, roots: &Sandbox) -> Result<()> {
     let name = target.to_string_lossy();
     check_outside_archive(&name, objects, roots)?;
     let table = match object_store::is_url(&name) {
         true => Table::enclosing_object(&name, objects)?,
-        false => LocalSearch::default().enclosing(target, roots),
+        false => {
+            check_outside_catalog(target, roots)?;
+            LocalSearch::default().enclosing(target, roots)
+        }
     };
     table.map_or(Ok(()), |table| Err(refusal(target, "it is part of", &table)))
 }

@@ -26,6 +26,7 @@ use crate::formats::source_file::{Identity, SourceFile};
 use crate::formats::{self, FileLayout, FormatOptions, InputFormat};
 use crate::output::commit::Replacement;
 use crate::output::{OutputFile, key_and_value};
+use crate::storage::catalog;
 use crate::storage::table_format::{check_no_table_below, check_outside_table};
 
 /// The logs in which other tools record the names of data files.
@@ -106,6 +107,10 @@ pub(super) fn compact(
     let kept = Kept::default();
     let mut datasets: BTreeMap<PathBuf, Vec<_>> = BTreeMap::new();
     for (folder, files) in find_small_files(directory, &top, files, job, &kept)? {
+        if catalog::holds_catalog_files(&folder, &places.roots) {
+            files.iter().for_each(|(file, _)| kept.add(file, "the file is part of a catalog"));
+            continue;
+        }
         datasets
             .entry(dataset_root(&folder, &top).to_path_buf())
             .or_default()

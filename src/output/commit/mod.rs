@@ -30,6 +30,7 @@ use super::partition_names::{is_code, key_and_value, legacy_name};
 use super::partitioned_writer::PartitionedWriteOptions;
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::storage::catalog::check_no_catalog_below;
 
 /// In hexadecimal digits, the longest name of a batch fits into that of a file.
 const BATCH_LEN_MAX: usize = 120;
@@ -98,6 +99,7 @@ impl Commit {
                 .hint("specify APPEND, OVERWRITE or REPLACE_PARTITIONS"));
         }
         if is_filled && if_exists == IfExists::Overwrite {
+            check_no_catalog_below(&target, &target, &options.roots)?;
             check_safe_to_overwrite(&target)?;
         }
         let (id, disk) = (new_id(), Disk(options.roots.clone()));
@@ -336,6 +338,8 @@ impl Commit {
             find_text_keys(&self.stage.path, depth, &mut text_keys)?;
             for folder in folders {
                 for same in same_partition(&self.target, folder, &text_keys)? {
+                    check_no_catalog_below(&self.target, &self.target.join(&same), &self.disk.0)
+                        .map_err(io::Error::other)?;
                     files_below(&self.target, &same, &mut remove)?;
                 }
             }

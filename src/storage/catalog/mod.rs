@@ -12,6 +12,7 @@
 //! exclusive one; neither is held while rows are read or written.
 
 mod names;
+mod protect;
 mod sweep;
 
 use std::collections::{BTreeMap, HashMap};
@@ -25,6 +26,9 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::names::{FileId, Kind, listed_data_files, with_data_files};
+pub(crate) use self::protect::{
+    check_no_catalog_below, check_outside_catalog, holds_catalog_files,
+};
 pub(crate) use self::sweep::{Lease, StagedFile};
 use super::sandbox::Sandbox;
 use crate::common::error::{Error, ErrorCode, Place, Result};
