@@ -179,6 +179,20 @@ fn edits_are_picked_up_and_never_executed() {
 }
 
 #[test]
+fn an_edit_that_keeps_the_size_and_the_time_is_picked_up() {
+    let dir = scratch();
+    let session = open(dir.path());
+    rows(&session, "CREATE VIEW v AS SELECT 0");
+    for value in ["1", "2"] {
+        let path = dir.path().join("views/v.sql");
+        fs::write(&path, format!("CREATE VIEW v AS SELECT {value};")).expect("written");
+        let file = fs::File::options().write(true).open(&path).expect("opened");
+        file.set_modified(std::time::UNIX_EPOCH).expect("a time");
+        check(&session, "FROM v", value);
+    }
+}
+
+#[test]
 fn concurrent_writers_lose_nothing() {
     let dir = scratch();
     rows(&open(dir.path()), "CREATE TABLE t AS SELECT 0 AS n");

@@ -39,7 +39,7 @@ const DATA: &str = "data";
 const WORK: &str = ".work";
 const CACHE: &str = ".cache";
 const JOURNAL: &str = "journal";
-/// A file that changed more recently could change again without getting another modification time.
+/// A file that changed more recently could change again without getting other times.
 const SETTLED: Duration = Duration::from_secs(2);
 
 /// The content of a definition file, or why it cannot be read.
@@ -47,8 +47,33 @@ pub(crate) type Text = std::result::Result<Arc<str>, String>;
 /// All definition files at one moment.
 pub(crate) type Files = BTreeMap<FileId, Text>;
 
-/// The length, modification time and content of a file that has not changed recently.
-type SettledFile = (u64, SystemTime, Arc<str>);
+/// One state of a file. Any program can set the modification time, but none the time of the change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct FileState {
+    len: u64,
+    inode: u64,
+    modified: SystemTime,
+    changed: SystemTime,
+}
+
+impl FileState {
+    /// `None` if a later state of the file might look the same.
+    #[cfg(unix)]
+    fn if_settled(metadata: &fs::Metadata) -> Option<Self> {
+        use std::os::unix::fs::MetadataExt;
+        let (seconds, nanos) = (metadata.ctime(), metadata.ctime_nsec());
+        let since_epoch = Duration::new(seconds.try_into().ok()?, nanos.try_into().ok()?);
+        let changed = SystemTime::UNIX_EPOCH.checked_add(since_epoch)?;
+        let modified = metadata.modified().ok()?;
+        let state = FileState { len: metadata.len(), inode: metadata.ino(), modified, changed };
+        (changed.max(modified).elapsed().ok()? > SETTLED).then_some(state)
+    }
+
+    #[cfg(not(unix))]
+    fn if_settled(_metadata: &fs::Metadata) -> Option<Self> {
+        None
+    }
+}
 
 /// A definition file that a commit writes or, without a text, deletes.
 #[derive(Debug, Serialize, Deserialize)]
@@ -64,7 +89,8 @@ pub(crate) struct Store {
     directory: PathBuf,
     /// If statements are confined, links in the catalog must not lead out of it.
     sandbox: Sandbox,
-    known: Mutex<HashMap<FileId, SettledFile>>,
+    /// The content of the definitions that have not changed recently.
+    known: Mutex<HashMap<FileId, (FileState, Arc<str>)>>,
 }
 
 impl Store {
@@ -226,16 +252,15 @@ impl Store {
         if !metadata.is_file() {
             return Err(io::Error::other("not a regular file"));
         }
-        let (len, modified) = (metadata.len(), metadata.modified()?);
-        if let Some((known_len, known_time, text)) = self.known.lock().get(file)
-            && (*known_len, *known_time) == (len, modified)
+        let state = FileState::if_settled(&metadata);
+        if let Some((known, text)) = self.known.lock().get(file)
+            && state == Some(*known)
         {
             return Ok(Arc::clone(text));
         }
-        let is_settled = modified.elapsed().is_ok_and(|age| age > SETTLED);
         let text: Arc<str> = self.read_text(&path)?.trim_start_matches('\u{feff}').into();
-        if is_settled {
-            self.known.lock().insert(file.clone(), (len, modified, Arc::clone(&text)));
+        if let Some(state) = state {
+            self.known.lock().insert(file.clone(), (state, Arc::clone(&text)));
         }
         Ok(text)
     }
