@@ -223,6 +223,26 @@ fn concurrent_appends_and_compactions_lose_no_rows() {
     assert_eq!(contents(&path), contents(&expected));
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn a_file_that_is_open_for_writing_is_not_replaced() {
+    use std::io::Write;
+    let dir = tree(&[("a.csv", b"i,v\n1,100\n"), ("b.csv", b"i,v\n2,200\n")]);
+    let path = dir.path().display();
+    let _reader = fs::File::open(dir.path().join("a.csv")).expect("opened");
+    let mut writer = fs::File::create(dir.path().join("c.csv")).expect("created");
+    writer.write_all(b"i,v\n3,3").expect("written");
+    let report = check_with(dir.path(), &CompactOptions::default());
+    assert_eq!((report.files_removed, report.files_added), (2, 1));
+    assert!(report.notes[0].message.ends_with("c.csv: the file is open for writing"));
+    let rewrite = swath(&[&format!("COPY (FROM '{path}') TO '{path}' (OVERWRITE)")]);
+    assert!(rewrite.stderr.contains("c.csv: it is open for writing"), "{}", rewrite.stderr);
+    writer.write_all(b"00\n4,400\n").expect("written");
+    drop(writer);
+    assert_eq!(check(dir.path()), (2, 1));
+    assert!(contents(dir.path()).contains("1,100\n2,200\n3,300\n4,400"));
+}
+
 #[test]
 fn a_failed_or_canceled_compaction_changes_nothing() {
     let dir = tempfile::tempdir().expect("dir");

@@ -24,7 +24,7 @@ use crate::formats::compression::Compression;
 use crate::formats::csv::Depth;
 use crate::formats::source_file::{Identity, SourceFile};
 use crate::formats::{self, FileLayout, FormatOptions, InputFormat};
-use crate::output::commit::Replacement;
+use crate::output::commit::{OpenFiles, Replacement};
 use crate::output::{OutputFile, key_and_value};
 use crate::storage::catalog;
 use crate::storage::table_format::{check_no_table_below, check_outside_table};
@@ -169,6 +169,7 @@ fn find_small_files(
         }
         located.push((file, canonical));
     }
+    let open = OpenFiles::scan();
     let mut folders: BTreeMap<PathBuf, Vec<Located>> = BTreeMap::new();
     for (file, path) in located {
         let is_small = job.options.is_small(file.identity.len);
@@ -176,6 +177,8 @@ fn find_small_files(
             if is_small {
                 kept.add(&file, "a symbolic link leads to the file");
             }
+        } else if is_small && path.metadata().is_ok_and(|found| open.contains(&found)) {
+            kept.add(&file, "the file is open for writing");
         } else if let Some(folder) = path.parent() {
             let files = folders.entry(folder.to_path_buf()).or_default();
             files.extend(is_small.then_some((file, path)));

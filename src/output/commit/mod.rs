@@ -10,6 +10,7 @@
 //! links point, nothing outside it is modified.
 
 mod journal;
+mod open_files;
 mod replace;
 mod stage;
 
@@ -22,6 +23,7 @@ use std::time::SystemTime;
 
 use self::journal::{Change, Journal, check_journal, done_name};
 pub(crate) use self::journal::{JOURNAL, State};
+pub(crate) use self::open_files::OpenFiles;
 pub(crate) use self::replace::Replacement;
 use self::stage::Stage;
 use super::atomic_file::OutputFile;
@@ -303,6 +305,9 @@ impl Commit {
             if self.made_from.is_some() {
                 self.stage_batches(&journal.batches()?)?;
             }
+            let mut replaced = Vec::new();
+            files_below(&self.target, Path::new(""), &mut replaced)?;
+            self.check_rewritten_closed(&replaced)?;
             self.seal_stage()?;
             self.disk.exchange(&self.stage.path, &self.target)?;
             // The old folder is deleted with the stage.
@@ -312,6 +317,24 @@ impl Commit {
         }
         let _ = split(&self.target).and_then(|(parent, _)| self.disk.sync_folder(parent));
         Ok(true)
+    }
+
+    /// Refuses to rewrite a directory from itself while a program adds to a file that is replaced.
+    fn check_rewritten_closed(&self, replaced: &[PathBuf]) -> io::Result<()> {
+        if self.made_from.is_none() {
+            return Ok(());
+        }
+        let open = OpenFiles::scan();
+        let is_open = |path: &PathBuf| path.symlink_metadata().is_ok_and(|it| open.contains(&it));
+        let Some(path) = replaced.iter().map(|path| self.target.join(path)).find(is_open) else {
+            return Ok(());
+        };
+        let message = format!(
+            "cannot replace {}: it is open for writing, and what is added to it would be lost",
+            path.display()
+        );
+        let error = Error::data(message).with_code(ErrorCode::IoError);
+        Err(io::Error::other(error.hint("run the statement again once the file is closed")))
     }
 
     /// The last steps before the stage is renamed, after all waiting for other writers.
@@ -351,7 +374,8 @@ impl Commit {
             }
         }
         journal.check_within(add.iter().chain(&remove))?;
-        let change = Change { add, remove, batch: self.batch.clone() };
+        self.check_rewritten_closed(&remove)?;
+        let mut change = Change { add, remove, batch: self.batch.clone() };
         let begin = journal.at(&format!("begin-{}", self.id));
         let committed = journal.at(&format!("commit-{}", self.id));
         let published = (|| {
@@ -364,6 +388,8 @@ impl Commit {
                 self.disk.rename(&self.staged_path(folder, name), &parent.join(name))?;
             }
             self.sync_folders(&self.target)?;
+            // Other programs take no lock, so this comes as late as it can.
+            self.check_replaced_idle()?;
             self.gate.pass().map_err(io::Error::other)?;
             self.disk.rename(&begin, &committed)
         })();
@@ -374,8 +400,10 @@ impl Commit {
         }
         // It is in: whatever fails from here on, the next writer finishes.
         let _ = self.disk.sync_folder(&journal.folder);
+        let moved = self.move_replaced_to_stage();
+        change.remove.retain(|path| !moved.contains_key(path));
         let _ = journal.finish(&committed, &change);
-        Ok(true)
+        self.keep_late_writes(&moved).map(|()| true)
     }
 }
 

@@ -2,16 +2,19 @@
 //!
 //! It is optimistic. The files are read without a lock, and the commit fails with a transient error
 //! if one of them has changed or been removed since. Files that were added meanwhile stay.
+//!
+//! A program that appends to a file takes no lock, and can write between that check and the removal.
+//! So the files are first moved out of its reach, and deleted only if they are still unchanged.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fs::{self, Metadata};
 use std::io;
 use std::path::{Path, PathBuf};
 
 use super::journal::check_journal;
-use super::{Commit, IfExists, JOURNAL, STAGE_PREFIX, State, is_same};
+use super::{Commit, IfExists, JOURNAL, OpenFiles, STAGE_PREFIX, State, is_same};
 use crate::common::commit_gate::CommitGate;
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::output::fs_ops::Disk;
 use crate::output::{OutputFile, PartitionedWriteOptions};
 use crate::storage::sandbox::Sandbox;
@@ -96,7 +99,8 @@ impl Replacement {
     /// its metadata from before it was read.
     ///
     /// # Errors
-    /// When a replaced file has changed or the disk fails. The directory is then as it was.
+    /// When a replaced file has changed or the disk fails. The directory is then as it was, unless
+    /// the error names a file that was written to after the commit point.
     pub(crate) fn publish(mut self, replaced: Vec<(PathBuf, Metadata)>) -> Result<()> {
         self.commit.replaced = replaced;
         self.commit.publish().map(drop)
@@ -104,8 +108,7 @@ impl Replacement {
 }
 
 impl Commit {
-    /// Fails unless each replaced file is still part of the dataset, and unchanged. The caller
-    /// holds the lock.
+    /// Fails unless each replaced file is still part of the dataset. The caller holds the lock.
     pub(super) fn check_replaced(&self) -> io::Result<()> {
         let parents = self.replaced.iter().flat_map(|(path, _)| path.ancestors().skip(1));
         // A writer that died in a partition leaves files that only its own journal marks as removed.
@@ -114,21 +117,80 @@ impl Commit {
             let state = State::of(&self.target.join(parent))?.unwrap_or_default();
             removed.extend(state.left_out().map(|path| parent.join(path)));
         }
-        for (path, then) in &self.replaced {
-            let is_unchanged = |now: Metadata| {
-                is_same(then, &now)
-                    && (then.len(), then.modified().ok()) == (now.len(), now.modified().ok())
-            };
-            if removed.contains(path)
-                || !fs::symlink_metadata(self.target.join(path)).is_ok_and(is_unchanged)
-            {
-                let message =
-                    format!("another writer changed {} after it was read", path.display());
-                return Err(io::Error::new(io::ErrorKind::ResourceBusy, message));
+        let is_removed =
+            |path: &&PathBuf| removed.contains(*path) || !self.target.join(path).exists();
+        let gone = self.replaced.iter().map(|(path, _)| path).find(is_removed);
+        gone.map_or(Ok(()), |path| Err(conflict(path)))
+    }
+
+    /// Fails unless each replaced file is unchanged, and not open for writing.
+    pub(super) fn check_replaced_idle(&self) -> io::Result<()> {
+        if self.replaced.is_empty() {
+            return Ok(());
+        }
+        let open = OpenFiles::scan();
+        let mut replaced = self.replaced.iter();
+        let busy = replaced.find(|(path, then)| !is_idle(&self.target.join(path), then, &open));
+        busy.map_or(Ok(()), |(path, _)| Err(conflict(path)))
+    }
+
+    /// Takes the replaced files from their names, after the commit point. Returns where each one
+    /// is that could be moved.
+    pub(super) fn move_replaced_to_stage(&self) -> HashMap<PathBuf, PathBuf> {
+        let mut moved = HashMap::new();
+        for (idx, (path, _)) in self.replaced.iter().enumerate() {
+            let staged = self.stage.path.join(format!("replaced-{idx}.tmp"));
+            if self.disk.rename(&self.target.join(path), &staged).is_ok() {
+                moved.insert(path.clone(), staged);
             }
         }
-        Ok(())
+        moved
     }
+
+    /// Saves the moved files that were written to after the last check from being deleted with the
+    /// stage. They get hidden names, because their first rows are also in the new files.
+    pub(super) fn keep_late_writes(&self, moved: &HashMap<PathBuf, PathBuf>) -> io::Result<()> {
+        if moved.is_empty() {
+            return Ok(());
+        }
+        let (open, mut hints) = (OpenFiles::scan(), Vec::new());
+        for (idx, (path, then)) in self.replaced.iter().enumerate() {
+            let Some(staged) = moved.get(path) else { continue };
+            // The stage is gone if another writer has replaced the directory.
+            if is_idle(staged, then, &open) || !staged.exists() {
+                continue;
+            }
+            let original = self.target.join(path);
+            let kept = original.with_file_name(format!(".unmerged-{}-{idx}", self.id));
+            self.disk.rename(staged, &kept)?;
+            hints.push(format!(
+                "{} is now {}; only its first {} bytes were merged",
+                original.display(),
+                kept.display(),
+                then.len()
+            ));
+        }
+        if hints.is_empty() {
+            return Ok(());
+        }
+        let message = "the files were merged, but another program wrote to them during the commit";
+        let error = Error::data(message).with_code(ErrorCode::IoError);
+        Err(io::Error::other(hints.into_iter().fold(error, Error::hint)))
+    }
+}
+
+/// Whether a file is as it was `then`, and nobody can add to it without opening it.
+fn is_idle(path: &Path, then: &Metadata, open: &OpenFiles) -> bool {
+    fs::symlink_metadata(path).is_ok_and(|now| {
+        is_same(then, &now)
+            && (then.len(), then.modified().ok()) == (now.len(), now.modified().ok())
+            && !open.contains(&now)
+    })
+}
+
+fn conflict(path: &Path) -> io::Error {
+    let message = format!("another writer changed {} after it was read", path.display());
+    io::Error::new(io::ErrorKind::ResourceBusy, message)
 }
 
 #[cfg(test)]
@@ -188,6 +250,34 @@ mod tests {
         let append = || drop(write(&target, IfExists::Append, None, &[("k=2", "d")]));
         merge(&target, append).expect("merges");
         assert_eq!(read(&target), set(&[("k=1", "a"), ("k=2", "bc"), ("k=2", "d")]));
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_file_that_is_opened_for_writing_meanwhile_fails_the_commit() {
+        let (_dir, target) = dataset();
+        let mut writer = None;
+        let open = || fs::File::options().append(true).open(target.join("k=2/part-00002.csv"));
+        let merged = merge(&target, || writer = open().ok());
+        assert!(writer.is_some() && merged.expect_err("conflicts").is_transient());
+        assert_eq!(read(&target), set(&OLD));
+    }
+
+    #[test]
+    fn a_file_that_grows_after_the_commit_point_is_kept() {
+        let (_dir, target) = dataset();
+        let replacement = Replacement::begin(&target, &Sandbox::default(), &CommitGate::default());
+        let mut commit = replacement.expect("begins").commit;
+        commit.replaced = ["k=2/part-00001.csv", "k=2/part-00002.csv"]
+            .map(|path| (path.into(), fs::metadata(target.join(path)).expect("exists")))
+            .into();
+        fs::write(target.join("k=2/part-00002.csv"), "cd").expect("written");
+        let error = commit.keep_late_writes(&commit.move_replaced_to_stage()).expect_err("late");
+        assert!(error.to_string().contains("only its first 1 bytes were merged"), "{error}");
+        drop(commit);
+        let left = fs::read_dir(target.join("k=2")).expect("lists").flatten();
+        let left: Vec<_> = left.map(|file| fs::read(file.path()).expect("reads")).collect();
+        assert_eq!(left, [b"cd"]);
     }
 
     #[test]
