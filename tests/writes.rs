@@ -506,6 +506,57 @@ fn nothing_is_lost_that_another_writer_commits_meanwhile() {
 }
 
 #[test]
+fn a_rewrite_knows_that_it_reads_its_target_however_it_does() {
+    let views = "CREATE MATERIALIZED VIEW m AS FROM '$/t'; CREATE VIEW over_m AS FROM m; \
+                 CREATE MATERIALIZED VIEW nested AS FROM over_m; \
+                 CREATE MACRO rows_of_m() AS TABLE FROM m";
+    let append = |v: u8| format!("COPY (SELECT {v} AS v) TO '$/t' (APPEND, BATCH 'b{v}')");
+    for (format, query) in [
+        ("parquet", "SELECT sum(v) AS v FROM m"),
+        ("parquet", "SELECT sum(v) AS v FROM nested"),
+        ("parquet", "SELECT (SELECT sum(v) FROM rows_of_m()) AS v"),
+        ("parquet", "SELECT sum(v) AS v FROM '$/*/*.parquet'"),
+        ("parquet", "SELECT count * 2 - 1 AS v FROM (SUMMARIZE FROM '$/t')"),
+        ("parquet", "SELECT count(*) * 2 - 1 AS v FROM read_blob('$/*/*.parquet')"),
+        ("parquet", "SELECT count(*) * 2 - 1 AS v FROM files('$/t')"),
+        ("delta", "SELECT sum(v) AS v FROM m"),
+        ("delta", "SELECT sum(v) AS v FROM nested"),
+        ("delta", "SELECT count(*) * 2 - 1 AS v FROM history('$/t')"),
+    ] {
+        let dir = tempfile::tempdir().expect("dir");
+        let (other, path) = (append(2), dir.path().to_path_buf());
+        let engine = with_meanwhile(Engine::open().expect("an engine"), move || {
+            let mut process = Command::new(env!("CARGO_BIN_EXE_swath"));
+            process.args(["--no-cache", &other.replace('$', &path.to_string_lossy())]);
+            assert!(process.output().expect("runs").status.success());
+        });
+        let script = format!(
+            "COPY (SELECT 1 AS v) TO '$/t/' (FORMAT {format}, BATCH 'b1'); {views}; \
+             COPY (SELECT meanwhile(v::BIGINT) AS v FROM ({query})) TO '$/t' (OVERWRITE); \
+             {}; {}; FROM '$/t'",
+            append(1),
+            append(2)
+        );
+        assert_eq!(outcome(&engine, &script, dir.path()), "3", "{format}: {query}");
+    }
+}
+
+#[test]
+fn batch_names_are_kept_only_by_a_rewrite_of_the_same_directory() {
+    for (source, expected) in [("t", "1"), ("t2", "1 5")] {
+        let dir = tempfile::tempdir().expect("dir");
+        let engine = Engine::open().expect("an engine");
+        let append = "COPY (SELECT 1 AS v) TO '$/t' (APPEND, BATCH 'a')";
+        outcome(&engine, &format!("{append}; COPY (SELECT 5 AS v) TO '$/t2/'"), dir.path());
+        let script = format!(
+            "CREATE MATERIALIZED VIEW m AS FROM '$/{source}'; COPY m TO '$/t' (OVERWRITE); \
+             {append}; FROM '$/t' ORDER BY v"
+        );
+        assert_eq!(outcome(&engine, &script, dir.path()), expected);
+    }
+}
+
+#[test]
 fn partitions_are_sorted_by_what_is_not_written() {
     let query = "SELECT i, i % 2 AS p FROM (SELECT i, -i AS x FROM range(6) t(i)) ORDER BY x";
     let copy = format!("COPY ({query}) TO '$' (FORMAT csv, PARTITION_BY (p))");

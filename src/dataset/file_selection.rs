@@ -182,6 +182,11 @@ impl FileSelection {
         Ok(listing)
     }
 
+    /// Makes this attempt list local directories again, instead of using the previous listings.
+    pub(crate) fn discard_listings(&self) {
+        self.0.lock().reusable_listings.clear();
+    }
+
     /// Whether the same read of an object store has used a listing before, so that there is no need
     /// to look for a table log again.
     #[cfg(feature = "delta")]

@@ -23,6 +23,7 @@ mod params;
 mod planner;
 mod planning_timeout;
 mod preserve_order;
+mod read_set;
 mod remote;
 mod retry;
 mod rows;

@@ -19,6 +19,7 @@ use super::answer::{Answer, AnswerStream, Handle};
 use super::attempt::{Attempt, catch_panic};
 use super::config::session_state;
 use super::params::Params;
+use super::read_set::ReadSet;
 use super::remote::Remote;
 use super::retry::ObservedMismatch;
 use super::runtime::Lease;
@@ -48,6 +49,8 @@ pub struct Session {
     pub(super) depth: usize,
     /// The thread pool of the statement that it runs, which nested statements share.
     pub(super) lease: Option<Arc<Lease>>,
+    /// Set while it opens the inputs of a write, also in nested statements.
+    pub(super) read_set: Option<ReadSet>,
 }
 
 pub(super) struct Shared {
@@ -99,6 +102,7 @@ impl Session {
             reuses: false,
             depth: 0,
             lease: None,
+            read_set: None,
             shared: Arc::new(Shared {
                 engine,
                 options,

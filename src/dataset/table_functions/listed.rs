@@ -71,17 +71,17 @@ impl ListedFunction {
         }
     }
 
-    /// Lists the files, and returns the table with the names that are not virtual columns of it.
-    /// It blocks.
+    /// Returns the table over the files of [`ListedFunction::list`], with the names that are not
+    /// virtual columns of it. It blocks.
     ///
     /// # Errors
-    /// When a location cannot be listed, or a footer cannot be read.
+    /// When a footer cannot be read.
     pub(crate) fn open(
         self,
+        files: Vec<Arc<SourceFile>>,
         request: &OpenRequest<'_>,
     ) -> Result<(Arc<dyn TableProvider>, Vec<String>), DataFusionError> {
         let reads_json = matches!(self.0, Kind::Content(Content::Json(_)));
-        let files = self.list(request, reads_json || matches!(self.0, Kind::Footer(_)))?;
         let in_memory = |batch: RecordBatch| MemTable::try_new(batch.schema(), vec![vec![batch]]);
         let table: Arc<dyn TableProvider> = match self.0 {
             Kind::Glob => {
@@ -103,7 +103,12 @@ impl ListedFunction {
         Ok((table, not_virtual))
     }
 
-    fn list(self, request: &OpenRequest<'_>, only_data: bool) -> Result<Vec<Arc<SourceFile>>> {
+    /// The files that the function is about. It blocks.
+    ///
+    /// # Errors
+    /// When a location cannot be listed.
+    pub(crate) fn list(self, request: &OpenRequest<'_>) -> Result<Vec<Arc<SourceFile>>> {
+        let only_data = matches!(self.0, Kind::Content(Content::Json(_)) | Kind::Footer(_));
         let list = if only_data { listing::list } else { listing::list_all };
         let Listing { files, mut skipped, notes, .. } = list(request.locations, request.places)?;
         skipped.retain(|it| !matches!(it.reason, SkipReason::NotData | SkipReason::OtherCase));

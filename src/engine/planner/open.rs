@@ -98,10 +98,6 @@ impl<'a> Registered<'a> {
     pub(in crate::engine) fn len_bytes(&self) -> u64 {
         self.tables.iter().filter_map(|table| file_bytes(table.provider.as_ref())).sum()
     }
-
-    pub(in crate::engine) fn datasets(&self) -> impl Iterator<Item = &DatasetTable> {
-        self.tables.iter().filter_map(OpenTable::as_dataset)
-    }
 }
 
 impl Drop for Registered<'_> {
@@ -285,8 +281,16 @@ impl Session {
             notes: &notes,
             in_flight: &attempt.in_flight,
         };
+        let read_set = self.read_set.as_ref();
+        if let Some(reads) = read_set {
+            reads.add_locations(&source.locations);
+        }
         if let Purpose::Listed(function) = source.purpose {
-            return Ok(function.open(&request)?);
+            let files = function.list(&request)?;
+            if let Some(reads) = read_set {
+                reads.add_files(files.iter());
+            }
+            return Ok(function.open(files, &request)?);
         }
         let thread_count = request.thread_count;
         #[cfg(feature = "delta")]
@@ -307,7 +311,7 @@ impl Session {
                 if source.purpose != Purpose::Read {
                     return Ok(dataset_table(
                         source.purpose,
-                        table.open_all_files()?,
+                        Arc::new(table.open_all_files()?),
                         thread_count,
                     )?);
                 }
@@ -315,7 +319,12 @@ impl Session {
                 return Ok((Arc::new(table), stored));
             }
         }
-        Ok(dataset_table(source.purpose, Dataset::open(request)?, thread_count)?)
+        let dataset = Arc::new(Dataset::open(request)?);
+        if let Some(reads) = read_set {
+            reads.add_files(dataset.files.iter().map(|file| &file.source));
+            reads.add_dataset(&source.locations, &dataset);
+        }
+        Ok(dataset_table(source.purpose, dataset, thread_count)?)
     }
 
     /// The columns of all tables that a statement names.
@@ -426,13 +435,13 @@ fn names_of(table: &dyn TableProvider) -> Vec<String> {
 /// of its stored columns.
 fn dataset_table(
     purpose: Purpose,
-    dataset: Dataset,
+    dataset: Arc<Dataset>,
     thread_count: usize,
 ) -> Result<(Arc<dyn TableProvider>, Vec<String>), DataFusionError> {
     let stored = dataset.columns.iter().map(|column| column.name.clone()).collect();
     let description = match purpose {
         Purpose::Read | Purpose::Answer | Purpose::MaterializedView => {
-            return Ok((Arc::new(DatasetTable::new(Arc::new(dataset))), stored));
+            return Ok((Arc::new(DatasetTable::new(dataset)), stored));
         }
         Purpose::Listed(_) => {
             return Err(Error::internal("a listing was opened as a dataset").into());

@@ -7,13 +7,11 @@ use datafusion::arrow::datatypes::Schema;
 use super::options::CopyOptions;
 use super::{Directory, DirectoryKind, Target};
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::Dataset;
-use crate::dataset::listing::{self, StorageContext};
+use crate::dataset::listing::StorageContext;
 use crate::engine::statements::append_check::{self, DirectoryColumn};
 use crate::output::commit::IfExists;
 use crate::output::delta::{DeltaWrite, storable_schema};
 use crate::output::{FileOptions, OutputFormat, PartitionedWriteOptions};
-use crate::sql::binder::tables::Source;
 use crate::storage::delta::DeltaLog;
 use crate::storage::delta::write::{DeltaTable, Operation};
 use crate::storage::object_store;
@@ -115,34 +113,6 @@ impl Target {
             write.operation = Operation::Overwrite;
             keys.clear();
         }
-    }
-
-    /// Records whether the query reads the table that it writes to. The locations count as well as
-    /// the files, because a table that is empty or whose files are all skipped is still read.
-    pub(super) fn record_delta_inputs<'a>(
-        &mut self,
-        sources: &[Source],
-        datasets: impl Iterator<Item = &'a Dataset>,
-    ) {
-        let Some(Directory { kind: DirectoryKind::Delta(write), .. }) = &mut self.folder else {
-            return;
-        };
-        let places = &self.places;
-        let Some(own) = canonical(write.table.location(), places) else { return };
-        let locations = sources.iter().flat_map(|source| &source.locations);
-        let first_files = datasets.filter_map(|dataset| dataset.files.first());
-        write.reads_table = locations
-            .chain(first_files.map(|file| &file.source.name))
-            .any(|location| canonical(location, places).is_some_and(|read| read.starts_with(&own)));
-    }
-}
-
-/// One path for all spellings of a location that exists.
-fn canonical(location: &str, places: &StorageContext) -> Option<PathBuf> {
-    match location.split_once("://") {
-        // Schemes have aliases, such as `s3a`.
-        Some((_, rest)) if object_store::is_url(location) => Some(rest.into()),
-        _ => std::fs::canonicalize(listing::resolve(location, places).ok()?).ok(),
     }
 }
 

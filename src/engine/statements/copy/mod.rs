@@ -8,7 +8,6 @@ mod options;
 mod shape;
 pub(super) mod writer;
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use datafusion::sql::parser::{CopyToStatement, Statement as DfStatement};
@@ -25,6 +24,7 @@ use crate::engine::attempt::Attempt;
 use crate::engine::planner::logical::is_query;
 use crate::engine::planner::open::reads_stdin;
 use crate::engine::planner::{Planned, Request};
+use crate::engine::read_set::ReadSet;
 use crate::engine::session::Session;
 use crate::formats::InputFormat;
 use crate::optimizer::logical::tie_break;
@@ -131,12 +131,14 @@ impl Session {
         request: Request<'_>,
         attempt: &mut Attempt,
     ) -> Result<Planned> {
-        let bound = self.bind_statement(query, request, attempt).await?;
-        let inputs = || bound.tables.datasets().map(|table| table.dataset().as_ref());
-        target.record_inputs(inputs());
-        #[cfg(feature = "delta")]
-        target.record_delta_inputs(&attempt.sources, inputs());
-        target.file.nanosecond_types = inputs().flat_map(append_check::nanosecond_types).collect();
+        if target.folder.as_ref().is_some_and(|folder| folder.options.made_from.is_some()) {
+            // A listing from before that version would hide a commit that came in between.
+            attempt.seen.discard_listings();
+        }
+        let read_set = ReadSet::default();
+        let reader = Session { read_set: Some(read_set.clone()), ..self.clone() };
+        let bound = reader.bind_statement(query, request, attempt).await?;
+        target.record_inputs(&read_set);
         let logical = self.logical(bound.statement, attempt).await?;
         if !is_query(&logical) {
             return Err(Error::sql("only the result of a query can be written to files"));
@@ -303,18 +305,19 @@ impl Target {
         Ok(Target { path, format, file, folder, returns_stats: false, may_replace: true, places })
     }
 
-    /// Keeps the check for concurrent commits only if the query reads the directory that it
-    /// replaces.
-    fn record_inputs<'a>(&mut self, datasets: impl Iterator<Item = &'a Dataset>) {
-        let (Some(folder), Ok(own)) = (&mut self.folder, self.path.canonicalize()) else { return };
-        folder.options.made_from.take_if(|_| {
-            let files = datasets.flat_map(|dataset| &dataset.files);
-            let read: BTreeSet<&Path> =
-                files.filter_map(|file| file.source.outermost().path()?.parent()).collect();
-            !read.iter().any(|read| {
-                read.join(".").canonicalize().map_or(true, |read| read.starts_with(&own))
-            })
-        });
+    /// Adapts the write to what its query reads. Another commit is a conflict only if that
+    /// includes the target.
+    fn record_inputs(&mut self, read_set: &ReadSet) {
+        let inputs = read_set.datasets();
+        let types = inputs.iter().flat_map(|input| append_check::nanosecond_types(&input.dataset));
+        self.file.nanosecond_types = types.collect();
+        let Some(folder) = &mut self.folder else { return };
+        let reads_target = || read_set.includes(&self.path, &self.places);
+        folder.options.made_from.take_if(|_| !reads_target());
+        #[cfg(feature = "delta")]
+        if let DirectoryKind::Delta(write) = &mut folder.kind {
+            write.reads_table = reads_target();
+        }
     }
 
     /// Sets the threads and the memory for encoding. The memory also bounds the size of Parquet row
