@@ -54,6 +54,7 @@ use crate::formats::csv::zone_map::ZoneMap;
 use crate::formats::parquet::InFlight;
 use crate::formats::source_file::SourceFile;
 pub(crate) use layout_cache::LayoutCache;
+pub(crate) use partition_types::infer_key_type;
 
 /// How many objects are looked at at once.
 pub(crate) const REQUESTS_MAX: usize = 32;

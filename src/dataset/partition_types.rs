@@ -75,6 +75,11 @@ pub(super) fn infer(values: &[&str]) -> Option<TypedKey> {
     Some(TypedKey { values: typed?, is_converted: true })
 }
 
+/// The type of a key that has only this value; `None` for VARCHAR.
+pub(crate) fn infer_key_type(value: &str) -> Option<DataType> {
+    Some(infer(&[value])?.values.data_type().clone())
+}
+
 /// Converts the values of a key to the type that the user gave it, or returns one that does not
 /// fit. Dates and timestamps may be in ISO 8601 or in the format of `notation`.
 pub(super) fn declared<'a>(

@@ -5,17 +5,22 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::Schema;
+use datafusion::arrow::array::{AsArray, RecordBatch};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, Schema};
 
 use super::{Dataset, DatasetFile, provider};
+use crate::common::commit_gate::CommitGate;
 use crate::common::error::Place;
 use crate::common::notes::Notes;
+use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::formats::compression::Compression;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::csv::reject::{OnError, Rejects};
 use crate::formats::source_file::SourceFile;
-use crate::formats::{FileLayout, FilePart, FormatDetails, Found, ReadRequest, Wanted};
+use crate::formats::{FORMATS, FileLayout, FilePart, FormatDetails, Found, ReadRequest, Wanted};
+use crate::storage::object_store::shown;
 
 const BATCH_ROWS: usize = 8192;
 
@@ -52,14 +57,8 @@ impl Dataset {
     ///
     /// A stream is not consumed, but nothing is found in one that has been.
     pub(crate) fn find_stray_value(&self, column: &ColumnSpec) -> Option<StrayValue> {
-        let majority = column.majority.as_deref()?.clone();
-        // Only a mismatch with an inferred type carries its value.
-        let (name, source_name) = (column.name.clone(), column.source_name.clone());
-        let majority = ColumnSpec { name, source_name, guessed: true, ..majority };
-        // Files in whose samples the value was seen come first, so that the others are not read.
-        let (sampled, others): (Vec<_>, Vec<_>) =
-            self.files.iter().partition(|file| is_sampled_as_string(file, column));
-        sampled.into_iter().chain(others).find_map(|file| {
+        let majority = majority_of(column)?;
+        self.files_to_search(column).find_map(|file| {
             let layout = file.layout.as_ref().ok()?;
             match file.source.is_stream() {
                 true => search_stream(&file.source, layout, &majority),
@@ -67,6 +66,82 @@ impl Dataset {
             }
         })
     }
+
+    /// A file, other than a stream, that has a string in a VARCHAR column. The line is known if
+    /// the string is the first stray value of that file. Blocks on I/O until `gate` is closed.
+    pub(crate) fn find_string(
+        &self,
+        column: &ColumnSpec,
+        text: &str,
+        gate: &CommitGate,
+    ) -> Option<StrayValue> {
+        let request = read_request(column, Arc::new(Rejects::counted(None)));
+        let has_text = |batch: RecordBatch| {
+            cast(batch.column(0), &DataType::Utf8View)
+                .is_ok_and(|values| values.as_string_view().iter().any(|value| value == Some(text)))
+        };
+        self.files_to_search(column).filter(|file| !file.source.is_stream()).find_map(|file| {
+            let layout = file.layout.as_ref().ok().filter(|_| gate.check().is_ok())?;
+            let reader = layout.format.reader();
+            let batches = reader.open(&file.source, layout, FilePart::default(), &request).ok()?;
+            let mut batches = batches.map_while(Result::ok).take_while(|_| gate.check().is_ok());
+            batches.any(has_text).then(|| {
+                let stray =
+                    majority_of(column).and_then(|it| search_file(&file.source, layout, &it));
+                let in_file =
+                    StrayValue { text: text.into(), place: Place::file(&file.source.name) };
+                stray.filter(|stray| stray.text == text).unwrap_or(in_file)
+            })
+        })
+    }
+
+    /// Files in whose samples a string was seen come first, so that the others are not read.
+    fn files_to_search(&self, column: &ColumnSpec) -> std::vec::IntoIter<&DatasetFile> {
+        let mut files: Vec<&DatasetFile> = self.files.iter().collect();
+        files.sort_by_cached_key(|file| !is_sampled_as_string(file, column));
+        files.into_iter()
+    }
+
+    /// A call that reads a column of these locations with a type, with more options after it.
+    pub(crate) fn format_read_call(
+        &self,
+        locations: &[String],
+        column: &str,
+        data_type: &DataType,
+        more: &str,
+    ) -> String {
+        let layout = self.files.iter().find_map(|file| file.layout.as_ref().ok());
+        let entry = FORMATS.iter().find(|entry| layout.is_some_and(|it| it.format == entry.0));
+        let function = entry.map_or("read_csv", |(_, function, _)| *function);
+        let locations: Vec<_> = locations.iter().map(|it| quote_literal(&shown(it))).collect();
+        let locations = match &locations[..] {
+            [only] => only.clone(),
+            all => format!("[{}]", all.join(", ")),
+        };
+        let (name, data_type) = (quote_literal(column), sql_type_name(data_type));
+        format!("{function}({locations}, types => {{{name}: '{data_type}'}}{more})")
+    }
+}
+
+/// How to read a column so that its stray values are mismatches.
+fn majority_of(column: &ColumnSpec) -> Option<ColumnSpec> {
+    let majority = column.majority.as_deref()?.clone();
+    // Only a mismatch with an inferred type carries its value.
+    let (name, source_name) = (column.name.clone(), column.source_name.clone());
+    Some(ColumnSpec { name, source_name, guessed: true, ..majority })
+}
+
+fn read_request(column: &ColumnSpec, rejects: Arc<Rejects>) -> Arc<ReadRequest> {
+    Arc::new(ReadRequest {
+        dataset: 0,
+        schema: Arc::new(Schema::new(provider::file_fields(std::slice::from_ref(column)))),
+        columns: vec![Wanted::Column(column.clone())],
+        batch_rows: BATCH_ROWS,
+        predicate: None,
+        checked: Vec::new(),
+        rejects,
+        notes: Notes::default(),
+    })
 }
 
 fn is_sampled_as_string(file: &DatasetFile, column: &ColumnSpec) -> bool {
@@ -106,16 +181,7 @@ fn search_file(
         csv.on_error = OnError::Reject;
     }
     let rejects = Arc::new(Rejects::listed());
-    let request = Arc::new(ReadRequest {
-        dataset: 0,
-        schema: Arc::new(Schema::new(provider::file_fields(std::slice::from_ref(majority)))),
-        columns: vec![Wanted::Column(majority.clone())],
-        batch_rows: BATCH_ROWS,
-        predicate: None,
-        checked: Vec::new(),
-        rejects: Arc::clone(&rejects),
-        notes: Notes::default(),
-    });
+    let request = read_request(majority, Arc::clone(&rejects));
     let rejected = || {
         let reject = rejects.sorted().into_iter().find(|reject| reject.column.is_some())?;
         let place = Place::File { path: reject.file, line: reject.line, column: reject.position };

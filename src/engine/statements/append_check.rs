@@ -20,7 +20,6 @@ use crate::dataset::schema_merge::widen;
 use crate::dataset::{Dataset, hive_partitions};
 use crate::engine::attempt::Attempt;
 use crate::engine::planner::column_use::decimal_comma_error;
-use crate::engine::planner::open::OpenTable;
 use crate::engine::session::Session;
 use crate::formats::compression::Compression;
 use crate::formats::csv::decode::ColumnSpec;
@@ -112,7 +111,12 @@ pub(crate) fn columns(path: &Path, dataset: &Dataset) -> (Vec<DirectoryColumn>, 
 
 /// The format of the first file with rows in a folder, by its name.
 pub(crate) fn format(folder: &Path) -> Option<OutputFormat> {
-    format_of(&first_file(folder, &|file| format_of(file).is_some())?)
+    format_of(&first_data_file(folder)?)
+}
+
+/// The first file in a folder whose name says that it has rows.
+pub(super) fn first_data_file(folder: &Path) -> Option<PathBuf> {
+    first_file(folder, &|file| format_of(file).is_some())
 }
 
 fn format_of(file: &Path) -> Option<OutputFormat> {
@@ -298,25 +302,28 @@ impl Session {
         if fractional.is_empty() {
             return Ok(());
         }
+        let Some(stored) = self.open_stored(directory, attempt).await else { return Ok(()) };
+        let conflict = stored.columns.iter().find(|column| {
+            column.notation.decimal == b','
+                && fractional.iter().any(|name| name.eq_ignore_ascii_case(&column.name))
+        });
+        conflict.map_or(Ok(()), |column| Err(decimal_comma_error(&column.name)))
+    }
+
+    /// Opens existing files of a target as a query would. `None` if they cannot be read, as in an
+    /// empty directory: then there is nothing to conflict with.
+    pub(super) async fn open_stored(&self, path: &Path, attempt: &Attempt) -> Option<Arc<Dataset>> {
         let source = Source {
             id: 0,
             table: String::new(),
-            locations: vec![directory.to_string_lossy().into_owned()],
+            locations: vec![path.to_string_lossy().into_owned()],
             options: ReadOptions::default(),
             purpose: Purpose::Read,
         };
         // The notes about these files do not concern the statement.
         let quiet = Attempt { clock: attempt.clock.clone(), ..Attempt::default() };
         let opened = self.open_source(&HashSet::new(), &source, &HashMap::new(), &quiet).await;
-        // A directory that cannot be read, such as an empty one, has no notation to conflict with.
-        let Some(table) = opened.as_ref().ok().and_then(OpenTable::as_dataset) else {
-            return Ok(());
-        };
-        let conflict = table.dataset().columns.iter().find(|column| {
-            column.notation.decimal == b','
-                && fractional.iter().any(|name| name.eq_ignore_ascii_case(&column.name))
-        });
-        conflict.map_or(Ok(()), |column| Err(decimal_comma_error(&column.name)))
+        Some(Arc::clone(opened.ok()?.as_dataset()?.dataset()))
     }
 }
 

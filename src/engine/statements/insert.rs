@@ -3,6 +3,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::sql::parser::Statement as DfStatement;
@@ -12,10 +13,9 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::copy::Target;
 use crate::common::error::{Error, Result};
-use crate::dataset::listing;
+use crate::dataset::{Dataset, listing};
 use crate::engine::attempt::Attempt;
 use crate::engine::planner::column_use::InsertColumns;
-use crate::engine::planner::open::OpenTable;
 use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
 use crate::sql::ast::build;
@@ -69,31 +69,33 @@ impl Session {
         }
         // Before the directory is opened: the log of a table may not be readable as data.
         check_outside_table(&path, &places.objects, &places.roots)?;
-        let (opened, with_decimal_commas) = self.open_target(source, attempt).await?;
-        let table = opened.as_dataset().ok_or_else(internal)?;
-        let target = Target::from_dataset(path, table.dataset(), places)?;
-        attempt.insert_columns = InsertColumns {
-            with_decimal_commas,
-            ..insert_columns(&table.dataset().schema, &columns)
-        };
+        let inferred = self.open_dataset(source, attempt).await?;
+        let (dataset, with_decimal_commas) =
+            self.open_as_written(source, &inferred, attempt).await?;
+        let target = Target::from_dataset(path, &dataset, inferred, places)?;
+        attempt.insert_columns =
+            InsertColumns { with_decimal_commas, ..insert_columns(&dataset.schema, &columns) };
         self.plan_write(query, target, &columns, request, attempt).await
+    }
+
+    async fn open_dataset(&self, source: &Source, attempt: &Attempt) -> Result<Arc<Dataset>> {
+        let opened = self.open_source(&HashSet::new(), source, &HashMap::new(), attempt).await?;
+        Ok(Arc::clone(opened.as_dataset().ok_or_else(internal)?.dataset()))
     }
 
     /// Opens the target with its converted columns as VARCHAR. Writers cannot produce notations
     /// such as `$1,200`, so strings are added as they are given. Also returns the names of the
     /// converted columns that have decimal commas.
-    async fn open_target(
+    async fn open_as_written(
         &self,
         source: &Source,
+        dataset: &Arc<Dataset>,
         attempt: &Attempt,
-    ) -> Result<(OpenTable, Vec<String>)> {
-        let (mentioned, spelling) = (HashSet::new(), HashMap::new());
-        let opened = self.open_source(&mentioned, source, &spelling, attempt).await?;
-        let dataset = opened.as_dataset().ok_or_else(internal)?.dataset();
+    ) -> Result<(Arc<Dataset>, Vec<String>)> {
         let (converted, others): (Vec<_>, Vec<_>) =
             dataset.columns.iter().partition(|column| column.is_converted);
         if converted.is_empty() {
-            return Ok((opened, Vec::new()));
+            return Ok((Arc::clone(dataset), Vec::new()));
         }
         let with_commas = converted.iter().filter(|column| column.notation.decimal == b',');
         let with_commas = with_commas.map(|column| column.name.clone()).collect();
@@ -101,7 +103,7 @@ impl Session {
         let mut source = source.clone();
         let types = converted.iter().map(|column| (column.name.to_lowercase(), DataType::Utf8View));
         source.options.types.extend(types);
-        Ok((self.open_source(&mentioned, &source, &spelling, attempt).await?, with_commas))
+        Ok((self.open_dataset(&source, attempt).await?, with_commas))
     }
 }
 

@@ -28,7 +28,7 @@ use self::definitions::{Definitions, Object};
 pub(super) use self::rows::NewRows;
 pub(super) use self::schema::SessionSchema;
 use self::schema::Snapshot;
-pub(super) use self::table::StoredTable;
+pub(super) use self::table::{StoredTable, quote_name};
 use super::attempt::Attempt;
 use super::session::{Session, View};
 use crate::common::error::{Error, Result};

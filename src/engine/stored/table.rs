@@ -183,7 +183,7 @@ fn unsupported_type(field: &Field) -> Error {
         .hint("cast it to VARCHAR, or keep the table in memory with CREATE TEMP TABLE")
 }
 
-fn quote_name(name: &str) -> String {
+pub(in crate::engine) fn quote_name(name: &str) -> String {
     let is_plain = name.starts_with(|c: char| c.is_ascii_lowercase())
         && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
         && !ALL_KEYWORDS.contains(&name.to_uppercase().as_str());

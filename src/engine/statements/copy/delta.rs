@@ -11,7 +11,7 @@ use crate::dataset::listing::StorageContext;
 use crate::engine::statements::append_check::{self, DirectoryColumn};
 use crate::output::commit::IfExists;
 use crate::output::delta::{DeltaWrite, storable_schema};
-use crate::output::{FileOptions, OutputFormat, PartitionedWriteOptions};
+use crate::output::{OutputFormat, PartitionedWriteOptions};
 use crate::storage::delta::DeltaLog;
 use crate::storage::delta::write::{DeltaTable, Operation};
 use crate::storage::object_store;
@@ -96,15 +96,7 @@ impl Target {
     }
 
     fn for_delta(path: PathBuf, folder: Directory, places: &StorageContext) -> Self {
-        Target {
-            path,
-            format: OutputFormat::Parquet,
-            file: FileOptions::default(),
-            folder: Some(folder),
-            returns_stats: false,
-            may_replace: true,
-            places: places.clone(),
-        }
+        Target::new(path, OutputFormat::Parquet, Some(folder), places)
     }
 
     /// Applies `CREATE OR REPLACE TABLE`, which has no PARTITION_BY, to a Delta table.

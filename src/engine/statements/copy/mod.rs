@@ -5,16 +5,20 @@
 #[cfg(feature = "delta")]
 mod delta;
 mod options;
+mod refused_value;
 mod shape;
+mod type_guard;
 pub(super) mod writer;
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use datafusion::sql::parser::{CopyToStatement, Statement as DfStatement};
 
 use self::options::CopyOptions;
 #[cfg(feature = "shell")]
 pub(crate) use self::options::OPTION_DOCS;
+use self::type_guard::TypeGuard;
 use super::append_check;
 use super::append_check::DirectoryColumn;
 use crate::common::error::{Error, Result};
@@ -26,6 +30,7 @@ use crate::engine::planner::open::reads_stdin;
 use crate::engine::planner::{Planned, Request};
 use crate::engine::read_set::ReadSet;
 use crate::engine::session::Session;
+use crate::engine::stored::quote_name;
 use crate::formats::InputFormat;
 use crate::optimizer::logical::tie_break;
 use crate::output::commit::{IfExists, Version};
@@ -47,6 +52,9 @@ pub(crate) struct Target {
     /// Whether one file may replace an existing one.
     may_replace: bool,
     places: StorageContext,
+    /// The existing files as an INSERT has opened them, with the options of its view.
+    stored: Option<Arc<Dataset>>,
+    guard: Option<TypeGuard>,
 }
 
 /// How rows are written into a directory.
@@ -83,6 +91,16 @@ impl DirectoryKind {
         match self {
             DirectoryKind::Store(directory) => Some(append_check::first_object(directory)?.1),
             _ => append_check::format(path),
+        }
+    }
+
+    /// The path or URL of one of the existing data files.
+    fn first_file(&self, path: &Path) -> Option<PathBuf> {
+        match self {
+            DirectoryKind::Store(directory) => {
+                Some(path.join(append_check::first_object(directory)?.0))
+            }
+            _ => append_check::first_data_file(path),
         }
     }
 
@@ -157,7 +175,18 @@ impl Session {
         let physical = self.runnable(&logical, bound.keeps_order, attempt).await?;
         // Columns that were cast for a directory already have its names.
         let headers = bound.headers.filter(|_| !target.has_columns());
-        Ok(Planned { target: Some(target), ..Planned::from_plan(physical, headers) })
+        let planned = Planned::from_plan(physical, headers);
+        target.guard = self.plan_type_guard(&target, &planned.schema, &read_set, attempt).await;
+        Ok(Planned { target: Some(target), ..planned })
+    }
+}
+
+/// The options of a COPY that replaces a directory and keeps its partition keys.
+fn format_rewrite_options(keys: &[String]) -> String {
+    let keys: Vec<String> = keys.iter().map(|key| quote_name(key)).collect();
+    match keys.is_empty() {
+        true => "OVERWRITE".to_string(),
+        false => format!("OVERWRITE, PARTITION_BY ({})", keys.join(", ")),
     }
 }
 
@@ -173,6 +202,25 @@ fn is_stdout(path: &Path) -> bool {
 }
 
 impl Target {
+    fn new(
+        path: PathBuf,
+        format: OutputFormat,
+        folder: Option<Directory>,
+        places: &StorageContext,
+    ) -> Self {
+        Target {
+            path,
+            format,
+            file: FileOptions::default(),
+            folder,
+            returns_stats: false,
+            may_replace: true,
+            places: places.clone(),
+            stored: None,
+            guard: None,
+        }
+    }
+
     /// Fails if the target exists and may not be replaced.
     fn check_free(&mut self, may_replace: bool) -> Result<()> {
         self.may_replace &= may_replace;
@@ -256,17 +304,18 @@ impl Target {
         }
         let keys = copy.partitioned_by.clone();
         let folder = kind.map(|kind| Directory { kind, options, keys, columns: None });
-        let places = places.clone();
         let mut target =
-            Target { path, format, file, folder, returns_stats, may_replace: true, places };
+            Target { file, returns_stats, ..Target::new(path, format, folder, places) };
         target.check_free(is_directory || !must_be_new)?;
         Ok(target)
     }
 
-    /// The target of an INSERT into a dataset, which must be one directory.
+    /// The target of an INSERT into a dataset, which must be one directory. Rows are cast to the
+    /// columns of `dataset`, and must keep the types that queries see, which are those of `inferred`.
     pub(super) fn from_dataset(
         path: PathBuf,
         dataset: &Dataset,
+        inferred: Arc<Dataset>,
         places: &StorageContext,
     ) -> Result<Self> {
         let kind = DirectoryKind::plain(&path, places)?;
@@ -301,8 +350,7 @@ impl Target {
             ..PartitionedWriteOptions::default()
         };
         let folder = Some(Directory { kind, options, keys, columns: Some(columns) });
-        let places = places.clone();
-        Ok(Target { path, format, file, folder, returns_stats: false, may_replace: true, places })
+        Ok(Target { file, stored: Some(inferred), ..Target::new(path, format, folder, places) })
     }
 
     /// Adapts the write to what its query reads. Another commit is a conflict only if that
@@ -345,14 +393,23 @@ impl Target {
                 && self.path.metadata().is_ok_and(|there| !there.is_file() && !there.is_dir())
     }
 
+    /// Whether the rows join plain files that exist already.
+    fn adds_to_plain_files(&self) -> bool {
+        self.folder.as_ref().is_some_and(|folder| {
+            folder.options.if_exists.adds()
+                && match &folder.kind {
+                    DirectoryKind::Local => self.path.is_dir(),
+                    DirectoryKind::Store(directory) => !directory.names().is_empty(),
+                    #[cfg(feature = "delta")]
+                    DirectoryKind::Delta(_) => false,
+                }
+        })
+    }
+
     /// Whether COPY adds CSV files to a directory whose columns it has not looked at.
     fn adds_unchecked_csv(&self) -> bool {
-        let adds = |folder: &Directory| {
-            let is_in_store = matches!(folder.kind, DirectoryKind::Store(_));
-            folder.options.if_exists.adds() && (is_in_store || self.path.is_dir())
-        };
         matches!(self.format, OutputFormat::Csv | OutputFormat::Tsv)
-            && self.folder.as_ref().is_some_and(adds)
+            && self.adds_to_plain_files()
             && !self.has_columns()
     }
 

@@ -10,6 +10,7 @@ use futures::{Stream, StreamExt, TryStreamExt};
 use tokio::sync::mpsc;
 
 use super::shape::positions;
+use super::type_guard::TypeGuard;
 use super::{Directory, DirectoryKind, Target};
 use crate::common::commit_gate::{CommitGate, interrupted};
 use crate::common::error::{Error, ErrorKind, Result};
@@ -153,7 +154,11 @@ enum Writer {
         rows: Box<dyn crate::output::RowWriter>,
         gate: CommitGate,
     },
-    Directory(Box<PartitionedWriter>),
+    Directory {
+        files: Box<PartitionedWriter>,
+        guard: Option<TypeGuard>,
+        gate: CommitGate,
+    },
 }
 
 impl Writer {
@@ -166,8 +171,14 @@ impl Writer {
     ) -> Result<Option<Self>> {
         let (format, roots) = (target.format, target.places.roots.clone());
         if let Some(folder) = &target.folder {
-            let writer = folder.begin(target, Arc::clone(schema), gate, notes)?;
-            return Ok(writer.map(|writer| Writer::Directory(Box::new(writer))));
+            let guard = target.guard.clone();
+            let schema = guard.as_ref().map_or_else(|| Arc::clone(schema), |it| it.schema(schema));
+            let files = folder.begin(target, schema, gate.clone(), notes)?;
+            return Ok(files.map(|files| Writer::Directory {
+                files: Box::new(files),
+                guard,
+                gate,
+            }));
         }
         let file = OutputFile::create(&target.path, &target.places.objects, &roots)?
             .replacing(target.may_replace);
@@ -184,7 +195,10 @@ impl Writer {
                 Some(Part::Rows(batch)) => {
                     row_count += batch.num_rows() as u64;
                     match &mut self {
-                        Writer::Directory(folder) => folder.write(&batch)?,
+                        Writer::Directory { files, guard: Some(guard), gate } => {
+                            files.write(&guard.check(&batch, gate)?)?;
+                        }
+                        Writer::Directory { files, .. } => files.write(&batch)?,
                         Writer::File { file, rows, .. } => {
                             rows.write(&batch)
                                 .map_err(|error| Error::cannot_write(file.target(), &error))?;
@@ -196,7 +210,7 @@ impl Writer {
             }
         }
         match self {
-            Writer::Directory(folder) => folder.finish(),
+            Writer::Directory { files, .. } => files.finish(),
             Writer::File { file, format, rows, gate } => {
                 rows.finish().map_err(|error| Error::cannot_write(file.target(), &error))?;
                 let len_bytes = file.check(format, row_count)?;

@@ -1,0 +1,158 @@
+//! An append never turns a stored column into strings.
+
+use std::fs;
+
+use swath::{Engine, Error};
+
+const FORMATS: [&str; 4] = ["parquet", "arrow", "csv", "jsonl"];
+
+/// A scratch directory, which statements call `$`.
+struct Scratch(tempfile::TempDir, Engine);
+
+impl Scratch {
+    fn new(files: &[(&str, &str)]) -> Self {
+        let dir = tempfile::tempdir().expect("a directory");
+        for (name, text) in files {
+            let path = dir.path().join(name);
+            fs::create_dir_all(path.parent().expect("a parent")).expect("created");
+            fs::write(path, text).expect("written");
+        }
+        Scratch(dir, Engine::open().expect("an engine"))
+    }
+
+    /// The values of the result, separated by spaces.
+    fn query(&self, sql: &str) -> Result<String, Error> {
+        let answer = self.1.query(&sql.replace('$', &self.0.path().to_string_lossy()))?;
+        Ok(super::slt::rows(&answer).concat().join(" "))
+    }
+
+    fn run(&self, sql: &str) -> String {
+        self.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"))
+    }
+
+    fn refuse(&self, sql: &str) -> Error {
+        let error = self.query(sql).expect_err(sql);
+        assert!(error.message().ends_with("into strings"), "{sql}: {error}");
+        error
+    }
+}
+
+/// What a hint says to type.
+fn suggestion(error: &Error, idx: usize) -> &str {
+    error.hints()[idx].split_once(": ").expect("a suggestion").1
+}
+
+#[test]
+fn a_typo_is_refused_with_its_line_and_the_hints_work() {
+    let filler = "2,5\n".repeat(100_000);
+    let long = format!("k,v\n{filler}2,1O\n{filler}");
+    for (format, added, line, sum) in [
+        ("parquet", "k,v\n2,5\n2,1O\n2,7\n", 3, "31"),
+        ("arrow", "k,v\n2,1O\n", 2, "19"),
+        ("csv", "k,v\n2,5\n2,1O\n2,7\n", 3, "31"),
+        ("jsonl", "k,v\n2,5\n2,1O\n2,7\n", 3, "31"),
+        ("parquet", "k,v\n2,0.5\n2,1.5\n2,2.5\n2,3.5\n2,1O\n", 6, "27"),
+        ("parquet", long.as_str(), 100_002, "1000019"),
+    ] {
+        let dir = Scratch::new(&[("a.csv", "k,v\n1,9\n1,10\n"), ("b.csv", added)]);
+        dir.run(&format!("COPY (FROM '$/a.csv') TO '$/d' (FORMAT {format}, PARTITION_BY (k))"));
+        let append = |from: &str| format!("COPY (FROM {from}) TO '$/d' (PARTITION_BY (k), APPEND)");
+        let error = dir.refuse(&append("'$/b.csv'"));
+        assert!(error.message().contains("'1O'"), "{format}: {error}");
+        assert!(error.to_string().contains(&format!("b.csv:{line}")), "{format}: {error}");
+        dir.run(&append(suggestion(&error, 0)));
+        assert_eq!(dir.run("SELECT sum(v)::BIGINT FROM '$/d'"), sum, "{format}");
+        dir.run(&suggestion(&error, 1).replace("...", "SELECT 3 AS k, 'x' AS v"));
+        assert_eq!(dir.run("SELECT v FROM '$/d/k=3'"), "x", "{format}");
+    }
+}
+
+#[test]
+fn values_of_another_kind_are_refused() {
+    for format in FORMATS {
+        for (stored, added) in [
+            ("1", "'x'"),
+            ("1", "'007'"),
+            ("1", "DATE '2024-01-01'"),
+            ("1.5::DOUBLE", "true"),
+            ("DATE '2024-01-01'", "'soon'"),
+            ("TIMESTAMP '2024-01-01 10:00:00'", "5"),
+            ("true", "'maybe'"),
+        ] {
+            let dir = Scratch::new(&[]);
+            let copy = |value: &str, mode: &str| {
+                format!(
+                    "COPY (SELECT 1 AS k, 1 AS n, {value} AS v) TO '$/d' \
+                     (FORMAT {format}, PARTITION_BY (k), {mode})"
+                )
+            };
+            dir.run(&copy(stored, "APPEND"));
+            dir.refuse(&copy(added, "APPEND"));
+            dir.refuse(&copy(added, "REPLACE_PARTITIONS"));
+            dir.run(&copy(added, "OVERWRITE"));
+        }
+    }
+}
+
+#[test]
+fn values_that_keep_or_widen_the_type_are_added() {
+    for format in FORMATS {
+        for (stored, added, expected) in [
+            ("1", "2.5::DOUBLE", "DOUBLE"),
+            ("1", "'2'", "BIGINT"),
+            ("1", "NULL::VARCHAR", "BIGINT"),
+            ("1", "NULL::DATE", "BIGINT"),
+            ("DATE '2024-01-01'", "TIMESTAMP '2024-01-01 10:00:00'", "TIMESTAMP"),
+            ("DATE '2024-01-01'", "'2024-01-02'", "DATE"),
+            ("true", "'false'", "BOOLEAN"),
+            ("'x'", "1", "VARCHAR"),
+            ("NULL", "'x'", "VARCHAR"),
+        ] {
+            let dir = Scratch::new(&[]);
+            for value in [stored, added] {
+                dir.run(&format!(
+                    "COPY (SELECT 1 AS n, {value} AS v) TO '$/d' (FORMAT {format}, APPEND)"
+                ));
+            }
+            let found = dir.run("SELECT typeof(v), count(*) FROM '$/d' GROUP BY ALL");
+            assert_eq!(found, format!("{expected} 2"), "{format}: {stored}, {added}");
+        }
+    }
+}
+
+#[test]
+fn the_type_is_that_of_the_whole_directory() {
+    let append = |value: &str| format!("COPY (SELECT 1 AS n, {value} AS v) TO '$/d' (APPEND)");
+    // The first file lacks the column, or has no value in it.
+    for first in ["COPY (SELECT 1 AS n) TO '$/d' (APPEND)".into(), append("NULL::VARCHAR")] {
+        let dir = Scratch::new(&[]);
+        dir.run(&format!("{first}; {}", append("1")));
+        let error = dir.refuse(&append("'x'"));
+        dir.run(&format!(
+            "COPY (SELECT {} AS v FROM (SELECT 'x' AS v)) TO '$/d' (APPEND)",
+            suggestion(&error, 0)
+        ));
+        assert_eq!(dir.run("SELECT sum(v), count(*) FROM '$/d'"), "1 3");
+    }
+    Scratch::new(&[]).run(&format!("{}; {}", append("NULL::INTEGER"), append("'x'")));
+    Scratch::new(&[("d/a.csv", "n,v\n1,1\n"), ("d/b.csv", "n,v\n1,x\n")]).run(&append("'y'"));
+}
+
+#[test]
+fn keys_fields_and_notations_are_guarded_too() {
+    let keyed =
+        |key: &str| format!("COPY (SELECT {key} AS k, 1 AS n) TO '$/d' (PARTITION_BY (k), APPEND)");
+    let dir = Scratch::new(&[]);
+    dir.run(&format!("{}; {}", keyed("1"), keyed("'2'")));
+    dir.refuse(&keyed("'2x'"));
+    Scratch::new(&[]).run(&format!("{}; {}", keyed("'1'"), keyed("'2x'")));
+
+    let dir = Scratch::new(&[]);
+    dir.run("COPY (SELECT {'a': [1]} AS s) TO '$/d/'; COPY (SELECT {'a': [1.5]} AS s) TO '$/d' (APPEND)");
+    dir.refuse("COPY (SELECT {'a': ['x']} AS s) TO '$/d' (APPEND)");
+
+    let dir = Scratch::new(&[("d/a.csv", "n,price\n1,\"€1,200\"\n2,€5\n")]);
+    dir.run("INSERT INTO '$/d' VALUES (3, '€7')");
+    dir.refuse("INSERT INTO '$/d' VALUES (4, 'free')");
+    assert_eq!(dir.run("SELECT sum(price)::BIGINT FROM '$/d'"), "1212");
+}
