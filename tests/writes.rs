@@ -557,6 +557,26 @@ fn batch_names_are_kept_only_by_a_rewrite_of_the_same_directory() {
 }
 
 #[test]
+fn the_rewrite_that_replaces_a_delete_keeps_the_partitions() {
+    for format in ["csv", "parquet", "delta"] {
+        let dir = tempfile::tempdir().expect("dir");
+        let engine = Engine::open().expect("an engine");
+        let script = format!(
+            "COPY (SELECT value AS v, value % 2 AS k, 'x' AS \"a b\" FROM range(3)) TO '$/t' \
+             (FORMAT {format}, PARTITION_BY (k, \"a b\")); DELETE FROM '$/t' WHERE v = 0"
+        );
+        let error = outcome(&engine, &script, dir.path());
+        let (_, rewrite) = error.split_once("rows to keep: ").expect("a hint");
+        let script = format!(
+            "{}; SELECT v FROM '$/t' WHERE filename LIKE '%/k=_/a%b=x/%.{}' ORDER BY v",
+            rewrite.replace("...", "v > 0"),
+            format.replace("delta", "parquet")
+        );
+        assert_eq!(outcome(&engine, &script, dir.path()), "1 2", "{error}");
+    }
+}
+
+#[test]
 fn partitions_are_sorted_by_what_is_not_written() {
     let query = "SELECT i, i % 2 AS p FROM (SELECT i, -i AS x FROM range(6) t(i)) ORDER BY x";
     let copy = format!("COPY ({query}) TO '$' (FORMAT csv, PARTITION_BY (p))");

@@ -187,16 +187,15 @@ impl Error {
     }
 
     /// UPDATE, DELETE or MERGE of a location, which is given as it is written between the quotes.
-    pub(crate) fn location_as_target(location: &str) -> Self {
+    /// `options` are those of a COPY that rewrites it.
+    pub(crate) fn location_as_target(location: &str, options: &str) -> Self {
         let error = Self::sql(format!("cannot modify the file or directory {location} in place"))
             .with_code(ErrorCode::FeatureNotSupported);
         let copy = format!("COPY (SELECT * FROM '{location}' WHERE ...) TO");
         if location.contains(['*', '?']) {
             return error.hint(format!("write the rows to keep: {copy} 'new.parquet'"));
         }
-        error
-            .hint(format!("rewrite it with the rows to keep: {copy} '{location}' (OVERWRITE)"))
-            .hint("to keep the partitions of a directory: (OVERWRITE, PARTITION_BY (...))")
+        error.hint(format!("rewrite it with the rows to keep: {copy} '{location}' ({options})"))
     }
 
     /// A string that is not a valid value of a SQL type.

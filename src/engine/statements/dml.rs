@@ -74,7 +74,7 @@ impl Session {
     ) -> Result<LoadedTable> {
         self.check_not_view(name)?;
         if let Some(location) = name.strip_prefix('\'').and_then(|name| name.strip_suffix('\'')) {
-            return Err(Error::location_as_target(location));
+            return Err(Error::location_as_target(location, &self.rewrite_options(location)));
         }
         let (reference, name) = (TableReference::parse_str(name), name.to_string());
         if let Some(table) = self.stored_table(&reference)? {

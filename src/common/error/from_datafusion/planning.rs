@@ -93,7 +93,7 @@ fn undefined_table(text: &str) -> Option<Error> {
 
 fn file_as_target(text: &str) -> Option<Error> {
     let file = between(text, "No table named ''", "''")?;
-    Some(Error::location_as_target(file))
+    Some(Error::location_as_target(file, "OVERWRITE"))
 }
 
 fn undefined_function(text: &str) -> Option<Error> {

@@ -140,6 +140,24 @@ impl Session {
         self.plan_write(query, target, &[], request, attempt).await
     }
 
+    /// The options of a COPY that replaces a location and keeps its partitions.
+    pub(super) fn rewrite_options(&self, location: &str) -> String {
+        let places = self.places();
+        let find_keys = || {
+            let path = PathBuf::from(match object_store::is_url(location) {
+                true => location.to_string(),
+                false => listing::resolve(location, places).ok()?,
+            });
+            places.roots.check_target(&path).ok()?;
+            // A Delta table keeps its partition columns by itself.
+            table_format::check_outside_table(&path, &places.objects, &places.roots).ok()?;
+            let first = DirectoryKind::plain(&path, places).ok()?.first_file(&path)?;
+            Some(hive_partitions::keys_in(first.strip_prefix(&path).ok()?.to_str()?))
+        };
+        let keys: Vec<String> = find_keys().into_iter().flatten().map(|(key, _)| key).collect();
+        format_rewrite_options(&keys)
+    }
+
     /// Plans a query whose rows are written to a target, into `columns` if any are named.
     pub(super) async fn plan_write(
         &self,
