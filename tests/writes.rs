@@ -577,6 +577,32 @@ fn the_rewrite_that_replaces_a_delete_keeps_the_partitions() {
 }
 
 #[test]
+fn a_column_list_creates_an_empty_directory() {
+    let create = "CREATE TABLE '$/t/' (a INT, \"B c\" DATE)";
+    let refused = "without a query";
+    for (script, expected) in [
+        (format!("{create}; SELECT count(*) FROM '$/t/'"), "0"),
+        (
+            format!(
+                "{create}; INSERT INTO '$/t/' VALUES ('1', '2024-01-02'); SELECT typeof(a), \"B c\" FROM '$/t'"
+            ),
+            "INTEGER 2024-01-02",
+        ),
+        (format!("{create}; {create}"), "already exists"),
+        ("CREATE TABLE '$/t/' (a INT NOT NULL)".into(), refused),
+        ("CREATE TABLE IF NOT EXISTS '$/t/' (a INT)".into(), refused),
+        ("CREATE TABLE '$/t' (a INT)".into(), refused),
+        ("CREATE TABLE 't.csv.gz' (a INT)".into(), refused),
+        ("CREATE TABLE 't' (a INT); INSERT INTO t VALUES (7); SELECT a * 11 FROM t".into(), "77"),
+        ("CREATE TABLE \"t/\" (a INT); INSERT INTO \"t/\" VALUES (77); FROM \"t/\"".into(), "77"),
+    ] {
+        let found = in_folder(&[], &script);
+        let is_error = expected.starts_with(char::is_lowercase);
+        assert!(found == expected || is_error && found.contains(expected), "{script}: {found}");
+    }
+}
+
+#[test]
 fn partitions_are_sorted_by_what_is_not_written() {
     let query = "SELECT i, i % 2 AS p FROM (SELECT i, -i AS x FROM range(6) t(i)) ORDER BY x";
     let copy = format!("COPY ({query}) TO '$' (FORMAT csv, PARTITION_BY (p))");

@@ -8,14 +8,16 @@ use datafusion::error::DataFusionError;
 use datafusion::sql::parser::{CopyToSource, CopyToStatement, Statement};
 use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use datafusion::sql::sqlparser::ast::{
-    CreateTable, Expr, Ident, ObjectName, ObjectNamePart, SelectItem, Statement as SqlStatement,
-    Value,
+    ColumnDef, CreateTable, Expr, Ident, ObjectName, ObjectNamePart, Query, SelectItem,
+    Statement as SqlStatement, Value,
 };
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use crate::common::error::{Error, ErrorCode};
+use crate::formats::InputFormat;
+use crate::formats::compression::Compression;
 use crate::sql::ast::build;
 use crate::sql::parser::normalize;
 
@@ -113,7 +115,8 @@ fn parse_to(
     }
 }
 
-/// `CREATE TABLE 'file.parquet' AS SELECT ...`, which is a COPY, and whether it may replace a file.
+/// `CREATE TABLE 'file.parquet' AS SELECT ...` or `CREATE TABLE 'directory/' (columns)`, which is a
+/// COPY, and whether it may replace a file.
 ///
 /// # Errors
 /// When the statement says more than a COPY can.
@@ -121,18 +124,35 @@ pub(crate) fn from_create_table(statement: &Statement) -> Result<Option<(Stateme
     let Statement::Statement(statement) = statement else { return Ok(None) };
     let SqlStatement::CreateTable(table) = statement.as_ref() else { return Ok(None) };
     let [ObjectNamePart::Identifier(name)] = &table.name.0[..] else { return Ok(None) };
-    let Some(query) = table.query.clone().filter(|_| name.quote_style == Some('\'')) else {
+    if name.quote_style != Some('\'') {
         return Ok(None);
-    };
-    let bare = CreateTableBuilder::new(table.name.clone()).or_replace(table.or_replace);
-    if (CreateTable { query: None, ..table.clone() }).to_string() != bare.build().to_string() {
-        return Err(Error::sql(
-            "CREATE TABLE for a file does not accept a column list, IF NOT EXISTS or other clauses",
-        )
-        .with_code(ErrorCode::FeatureNotSupported)
-        .hint("to name the columns: CREATE TABLE 'file.parquet' AS SELECT a AS x, ...")
-        .hint("to set options: COPY (SELECT ...) TO 'directory' (PARTITION_BY (day))"));
     }
+    let bare = CreateTableBuilder::new(table.name.clone()).or_replace(table.or_replace);
+    let bare = bare.build().to_string();
+    let query = match &table.query {
+        Some(query) if (CreateTable { query: None, ..table.clone() }).to_string() == bare => {
+            query.clone()
+        }
+        Some(_) => {
+            return Err(Error::sql(
+                "CREATE TABLE for a file does not accept a column list, IF NOT EXISTS or other clauses",
+            )
+            .with_code(ErrorCode::FeatureNotSupported)
+            .hint("to name the columns: CREATE TABLE 'file.parquet' AS SELECT a AS x, ...")
+            .hint("to set options: COPY (SELECT ...) TO 'directory' (PARTITION_BY (day))"));
+        }
+        // As in SQLite, a name may be in single quotes.
+        None if !looks_like_location(&name.value) => return Ok(None),
+        None => {
+            let has_only_columns = !table.columns.is_empty()
+                && table.columns.iter().all(|column| column.options.is_empty())
+                && (CreateTable { columns: Vec::new(), ..table.clone() }).to_string() == bare;
+            if !name.value.ends_with('/') || !has_only_columns {
+                return Err(empty_location_error(&name.value));
+            }
+            Box::new(select_no_rows(&table.columns))
+        }
+    };
     let copy = CopyToStatement {
         source: CopyToSource::Query(query),
         target: name.value.clone(),
@@ -141,6 +161,33 @@ pub(crate) fn from_create_table(statement: &Statement) -> Result<Option<(Stateme
         options: Vec::new(),
     };
     Ok(Some((Statement::CopyTo(copy), table.or_replace)))
+}
+
+fn looks_like_location(name: &str) -> bool {
+    let lower = name.to_lowercase();
+    let extension = Compression::strip_extension(&lower).rsplit_once('.');
+    name.contains('/')
+        || extension.is_some_and(|(_, extension)| InputFormat::is_known_extension(extension))
+}
+
+fn select_no_rows(columns: &[ColumnDef]) -> Query {
+    let item = |column: &ColumnDef| {
+        let null = build::cast(build::null(), column.data_type.clone());
+        build::item(null, build::name(&column.name.value))
+    };
+    let mut select = build::select(columns.iter().map(item), []);
+    select.selection = Some(build::boolean(false));
+    build::select_query(select)
+}
+
+fn empty_location_error(location: &str) -> Error {
+    Error::sql(format!(
+        "cannot create '{location}' without a query: that needs a directory that ends with /, and only column names and types"
+    ))
+    .with_code(ErrorCode::FeatureNotSupported)
+    .hint("to create an empty directory for INSERT: CREATE TABLE 'directory/' (a INTEGER, b VARCHAR)")
+    .hint("to create a directory if it is missing: COPY (SELECT ...) TO 'directory/' (APPEND)")
+    .hint(format!("to create a table of this name, use double quotes: {}", build::name(location)))
 }
 
 /// The query whose rows are copied.
