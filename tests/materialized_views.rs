@@ -165,3 +165,45 @@ fn a_catalog_keeps_large_results_and_settings_are_part_of_them() {
     run(session, "DROP MATERIALIZED VIEW large");
     assert!(session.query("REFRESH MATERIALIZED VIEW large").is_err());
 }
+
+#[test]
+fn a_volatile_call_anywhere_prevents_a_stored_result() {
+    let engine = Engine::open().expect("an engine");
+    let session = engine.default_session();
+    run(session, "CREATE MACRO yesterday() AS now() - INTERVAL 1 DAY");
+    run(session, "CREATE VIEW hours AS FROM range(yesterday(), now(), INTERVAL 1 HOUR) AS s(t)");
+    for (query, function) in [
+        ("FROM generate_series(yesterday(), now(), INTERVAL 1 HOUR)", "now"),
+        ("SELECT max(t) FROM hours", "now"),
+        ("FROM generate_series(current_date - 3, current_date, INTERVAL 1 DAY)", "current_date"),
+        ("FROM (VALUES (random()))", "random"),
+        ("FROM range(100) LIMIT second(now())", "now"),
+    ] {
+        let answer = run(session, &format!("CREATE OR REPLACE MATERIALIZED VIEW m AS {query}"));
+        let (notes, expected) = (format!("{:?}", answer.notes()), format!("calls {function}()"));
+        assert!(notes.contains(&expected), "{query}: {notes}");
+        let explained = run(session, "EXPLAIN FROM m").to_string();
+        assert!(!explained.contains("stored result is current"), "{query}: {explained}");
+    }
+}
+
+#[test]
+fn a_stored_result_follows_variables() {
+    let engine = Engine::open().expect("an engine");
+    let session = engine.default_session();
+    for query in [
+        "FROM range(length(getvariable('s')))",
+        "FROM range(10) LIMIT length(getvariable('s'))",
+        "FROM (VALUES (getvariable('s')))",
+    ] {
+        run(session, "SET VARIABLE s = ''");
+        run(session, &format!("CREATE OR REPLACE MATERIALIZED VIEW m AS {query}"));
+        // The SQL printer writes these two alike.
+        for value in ["'a''b'", "'a''''b'"] {
+            run(session, &format!("SET VARIABLE s = {value}"));
+            assert_eq!(rows(session, "FROM m").0, rows(session, query).0, "{value}: {query}");
+            let explained = run(session, "EXPLAIN FROM m").to_string();
+            assert!(explained.contains("stored result is current"), "{query}: {explained}");
+        }
+    }
+}

@@ -399,3 +399,42 @@ fn what_differs_is_kept_apart() {
         assert_eq!(rows(&reusing.session(), &sql).0, expected, "{sql}");
     }
 }
+
+/// Each query is run twice: it must give its own result, and the second time from the cache.
+#[test]
+fn every_part_of_a_fragment_is_in_its_key() {
+    let dir = tempfile::tempdir().expect("dir");
+    let (data, plain) = (dir.path().join("t"), Engine::open().expect("opens"));
+    fs::create_dir(&data).expect("made");
+    for number in 0..4 {
+        let path = data.join(format!("{number}.parquet"));
+        let values = "(1, 'a', 'b'), (50, 'b', 'a'), (1000, 'c', 'c')";
+        let query = format!("SELECT *, {number} AS n FROM (VALUES {values}) t(x, s, r)");
+        plain.query(&format!("COPY ({query}) TO '{}'", path.display())).expect("written");
+        age(&path, SystemTime::now() - Duration::from_secs(60));
+    }
+    settle();
+    let queries = [
+        "SELECT sum(x) FROM $t WHERE x > 10",
+        "SELECT sum(x) FROM $t WHERE x > 60",
+        "SELECT sum(x) FROM $t WHERE s = 'a'",
+        "SELECT sum(x) FROM $t WHERE r = 'a'",
+        "SELECT sum(x) FROM (SELECT -x AS x FROM $t) WHERE x > 0 OR x < -100",
+        "SELECT sum(CASE s WHEN 'a' THEN 1 WHEN 'b' THEN 2 WHEN 'c' THEN 3 END * x) FROM $t",
+        "SELECT sum(CASE s WHEN 'a' THEN 3 WHEN 'b' THEN 2 WHEN 'c' THEN 1 END * x) FROM $t",
+        "SELECT sum(list_sum(list_transform([x, n], y -> y + 1))) FROM $t",
+        "SELECT sum(list_sum(list_transform([x, n], y -> y + 2))) FROM $t",
+        "SELECT sum(x * 1.5) FROM $t WHERE upper(s) || r LIKE '%Bab%' OR s LIKE '%a%'",
+    ];
+    for is_pushed_down in [false, true] {
+        let reusing = engine(|builder| builder.threads(2).reuse(dir.path().join("cache")));
+        let set = format!("SET datafusion.execution.parquet.pushdown_filters = {is_pushed_down}");
+        reusing.query(&set).expect("a setting");
+        for query in queries {
+            let sql = query.replace("$t", &format!("'{}'", data.display()));
+            let expected = rows(plain.default_session(), &sql).0;
+            assert_eq!(rows(reusing.default_session(), &sql).0, expected, "{set}; {sql}");
+            assert_eq!(rows(reusing.default_session(), &sql), (expected, 4), "{set}; {sql}");
+        }
+    }
+}

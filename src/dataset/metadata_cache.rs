@@ -86,8 +86,9 @@ impl MetadataCache {
     }
 }
 
+/// Row counts and bounds depend on the layout, so they are discarded with it.
 fn key(file: &SourceFile, options: &str) -> Option<String> {
-    Some(format!("{}\n{options}", file.state_key()?))
+    Some(format!("{LAYOUTS_VERSION}\n{}\n{options}", file.state_key()?))
 }
 
 /// A location may be relative to the folder that the process works in.

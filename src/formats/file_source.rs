@@ -196,9 +196,24 @@ impl RowSource {
         RowSource { predicate, ..self.clone() }
     }
 
-    /// What the rows depend on besides the file.
+    /// What the rows depend on besides the file and what [`FileSource`] exposes: the schema, the
+    /// projection and the predicate.
     pub(crate) fn reading_key(&self) -> String {
-        format!("{:?} {:?}", self.wanted, self.on_error)
+        let RowSource {
+            wanted,
+            on_error,
+            rejects,
+            table_schema: _,
+            projection: _,
+            predicate: _,
+            dataset: _,
+            batch_rows: _,
+            metrics: _,
+            notes: _,
+            label: _,
+            columns: _,
+        } = self;
+        format!("{wanted:?} {on_error:?} {:?}", rejects.row_count_max())
     }
 
     fn request(&self) -> Result<ReadRequest> {

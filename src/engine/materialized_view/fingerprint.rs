@@ -1,43 +1,49 @@
-//! The fingerprint of a query: its text, the settings, and the version of everything that it reads.
+//! The fingerprint of a query: its plan, the settings, and the version of everything that it reads.
 //!
 //! Invariant: queries with the same fingerprint have the same result. The files in it are those
-//! that the planned query reads, and a scan fails if one of them changes.
+//! that the planned query reads, and a scan fails if one of them changes. A query over a table of
+//! an unknown kind has no fingerprint.
 
-use std::fmt::Write;
+use std::hash::{Hash, Hasher};
+use std::sync::LazyLock;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, LazyLock};
 
 use datafusion::catalog::TableProvider;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
-use datafusion::datasource::physical_plan::{FileGroup, FileScanConfig};
+use datafusion::datasource::cte_worktable::CteWorkTable;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::datasource::source_as_provider;
-use datafusion::logical_expr::{Expr, LogicalPlan, Volatility};
-use datafusion::physical_plan::ExecutionPlan;
-use regex::Regex;
+use datafusion::execution::session_state::SessionState;
+use datafusion::functions_table::generate_series::GenerateSeriesTable;
+use datafusion::logical_expr::{Expr, LogicalPlan, ScalarUDF, Volatility};
+use datafusion::physical_plan::empty::EmptyExec;
+use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast::Expr as SqlExpr;
+use regex::bytes::{Captures, Regex};
 
 use crate::common::error::Result;
+use crate::dataset::Dataset;
 #[cfg(feature = "delta")]
 use crate::dataset::delta::DeltaTable;
 use crate::dataset::provider::DatasetTable;
 use crate::engine::session::Session;
-use crate::exec::aggregate_cache::hash_memory_scan;
-use crate::formats::file_source::FilePlan;
-use crate::formats::source_file::SourceFile;
+use crate::exec::aggregate_cache::{Digest, digest, environment_key, hash_memory_scan};
 use crate::functions::registry::{Property, has_property, is_cacheable};
-use crate::storage::disk_cache;
+use crate::sql::ast::visit::has;
+use crate::sql::binder::identifiers;
+use crate::sql::binder::tables::Source;
 
 /// The names that stand for locations. Their numbers differ between statements.
 static TABLE_NAME: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new("\"__swath_[0-9]+\"").expect("a valid pattern"));
-
-/// Leaves whose rows follow from the text of the query.
-const GENERATORS: [&str; 4] =
-    ["EmptyExec", "LazyMemoryExec", "PlaceholderRowExec", "WorkTableExec"];
+    LazyLock::new(|| Regex::new("__swath_[0-9]+").expect("a valid pattern"));
 
 impl Session {
     /// Why a query may give other rows for the same inputs, if it may.
-    pub(super) fn find_volatility(&self, query: &LogicalPlan) -> Result<Option<String>> {
+    pub(super) fn find_volatility(
+        &self,
+        statement: &Statement,
+        query: &LogicalPlan,
+    ) -> Result<Option<String>> {
         // A registered function may have the name of a built-in one.
         if self.shared.has_udfs.load(Ordering::Relaxed) {
             return Ok(Some("the program has registered functions".into()));
@@ -47,89 +53,144 @@ impl Session {
             node.apply_expressions(|expr| {
                 expr.apply(|expr| {
                     if let Expr::ScalarFunction(call) = expr
-                        && (call.func.signature().volatility != Volatility::Immutable
-                            && !has_property(call.name(), Property::ScanMetadata)
-                            || !is_cacheable(call.name()))
+                        && (is_volatile(&call.func) || !is_cacheable(call.name()))
                     {
-                        found.get_or_insert_with(|| format!("it calls {}()", call.name()));
+                        found.get_or_insert_with(|| call.name().to_string());
                     }
                     Ok(TreeNodeRecursion::Continue)
                 })
             })
         })?;
-        Ok(found)
+        let found = found.or_else(|| find_volatile_call(statement, &self.shared.context.state()));
+        Ok(found.map(|name| format!("it calls {name}()")))
     }
 
-    /// `None` if a change of some input might go unnoticed. `sql` is the bound statement.
+    /// `None` if a change of some input might go unnoticed. `query` is the plan of the bound
+    /// `statement`, which reads `locations`.
     pub(super) async fn fingerprint(
         &self,
-        sql: &str,
+        statement: &Statement,
         query: &LogicalPlan,
+        locations: &[Source],
     ) -> Result<Option<String>> {
-        let mut sources = Vec::new();
+        let mut tables = Vec::new();
         query.apply_with_subqueries(|node| {
             if let LogicalPlan::TableScan(scan) = node {
-                sources.push(source_as_provider(&scan.source)?);
+                tables.push(source_as_provider(&scan.source)?);
             }
             Ok(TreeNodeRecursion::Continue)
         })?;
         let state = self.shared.context.state();
-        let mut text = TABLE_NAME.replace_all(sql, "table").into_owned();
-        for entry in state.config_options().entries() {
-            let _ = write!(text, "\n{:?}", entry.value);
-        }
-        for table in sources {
-            let version = match table_version(table.as_ref()) {
-                Some(version) => version,
-                None => plan_version(&table.scan(&state, None, &[], None).await?),
+        let mut versions = Vec::new();
+        for table in tables {
+            let Some(version) = table_version(table.as_ref(), &state).await? else {
+                return Ok(None);
             };
-            let Some(version) = version else { return Ok(None) };
-            text += &format!("\n{}", version);
+            versions.push((table.schema(), version));
         }
-        Ok(Some(format!("result {:032x}", disk_cache::hash(&text))))
+        let mut hasher = PlanHasher { digest: Digest::new(), locations };
+        // The hash of a plan lacks the types of constants, which the text has.
+        (query, statement.to_string()).hash(&mut hasher);
+        let (environment, plan) = (environment_key(state.config_options()), hasher.digest.to_hex());
+        Ok(Some(format!("result {environment} {plan} {}", digest(&versions))))
     }
 }
 
-/// The version of a table of files. The outer `None` is for other kinds of table.
-fn table_version(table: &dyn TableProvider) -> Option<Option<String>> {
+fn is_volatile(function: &ScalarUDF) -> bool {
+    function.signature().volatility != Volatility::Immutable
+        && !has_property(function.name(), Property::ScanMetadata)
+}
+
+/// The name of a volatile function that a statement calls. Its plan may lack the call, because the
+/// arguments of table functions are evaluated during planning.
+fn find_volatile_call(statement: &Statement, state: &SessionState) -> Option<String> {
+    let mut found = None;
+    has(identifiers::sql_of(statement)?, |expr| {
+        if let SqlExpr::Function(call) = expr
+            && let Some(function) =
+                state.scalar_functions().get(&call.name.to_string().to_lowercase())
+            && is_volatile(function)
+        {
+            found = Some(function.name().to_string());
+        }
+        found.is_some()
+    });
+    found
+}
+
+/// Hashes the names of tables that stand for locations by their position in the statement.
+struct PlanHasher<'a> {
+    digest: Digest,
+    locations: &'a [Source],
+}
+
+impl Hasher for PlanHasher<'_> {
+    fn write(&mut self, bytes: &[u8]) {
+        let renamed = TABLE_NAME.replace_all(bytes, |name: &Captures<'_>| {
+            match self.locations.iter().position(|source| source.table.as_bytes() == &name[0]) {
+                Some(idx) => format!("__swath_location_{idx}").into_bytes(),
+                None => name[0].to_vec(),
+            }
+        });
+        self.digest.write(&renamed);
+    }
+
+    fn finish(&self) -> u64 {
+        self.digest.finish()
+    }
+}
+
+/// What the rows of a table depend on besides its schema; `None` if that is not known.
+async fn table_version(table: &dyn TableProvider, state: &SessionState) -> Result<Option<String>> {
     #[cfg(feature = "delta")]
     if let Some(table) = table.downcast_ref::<DeltaTable>() {
         let (version, files) = (table.version(), table.files());
-        return Some(Some(format!(
-            "{} {:?} {:?} {files:?}",
-            version.log().url(),
-            table.schema(),
-            version.mapping
-        )));
+        return Ok(Some(format!("{} {:?} {files:?}", version.log().url(), version.mapping)));
     }
-    let dataset = table.downcast_ref::<DatasetTable>()?.dataset();
-    // A file that was not inspected is not read.
-    let files = dataset.files.iter().map(|file| match file.is_seen {
-        true => file_version(&file.source),
-        false => Some(format!("{:?}\n", file.source.name)),
+    if let Some(table) = table.downcast_ref::<DatasetTable>() {
+        return Ok(dataset_version(table.dataset()));
+    }
+    if let Some(series) = table.downcast_ref::<GenerateSeriesTable>() {
+        // This has the values of the arguments.
+        return Ok(Some(format!("{series:?}")));
+    }
+    if table.downcast_ref::<CteWorkTable>().is_some() {
+        // Its rows come from the plan.
+        return Ok(Some(String::new()));
+    }
+    let scan = table.scan(state, None, &[], None).await?;
+    Ok(match scan.downcast_ref::<DataSourceExec>() {
+        Some(scan) => hash_memory_scan(scan, true),
+        None => scan.is::<EmptyExec>().then(String::new),
+    })
+}
+
+fn dataset_version(dataset: &Dataset) -> Option<String> {
+    let Dataset {
+        files,
+        skipped,
+        columns,
+        options,
+        // The schema and the partition values of the files cover these.
+        schema: _,
+        partitions: _,
+        id: _,
+        notes: _,
+        in_flight: _,
+        cache: _,
+        column_cache: _,
+        seen: _,
+    } = dataset;
+    let files = files.iter().map(|file| {
+        let source = &file.source;
+        // A file that was not inspected is not read.
+        let state = match file.is_seen {
+            true => Some(source.state_key().filter(|_| source.is_settled())?),
+            false => None,
+        };
+        Some((&source.name, state, &file.partition_values))
     });
-    Some(files.collect::<Option<String>>().map(|files| format!("{:?}\n{files}", dataset.options)))
-}
-
-fn file_version(file: &SourceFile) -> Option<String> {
-    Some(format!("{:?} {}\n", file.name, file.state_key().filter(|_| file.is_settled())?))
-}
-
-/// The version of any table, from the leaves of the plan that scans all of it.
-fn plan_version(plan: &Arc<dyn ExecutionPlan>) -> Option<String> {
-    if !plan.children().is_empty() {
-        return plan.children().into_iter().map(plan_version).collect();
-    }
-    let schema = plan.schema();
-    let Some(scan) = plan.downcast_ref::<DataSourceExec>() else {
-        return GENERATORS.contains(&plan.name()).then(|| format!("{schema:?}"));
-    };
-    let rows = match scan.data_source().downcast_ref::<FileScanConfig>() {
-        Some(config) => {
-            let files = config.file_groups.iter().flat_map(FileGroup::files);
-            files.map(|file| file_version(&file.extension::<FilePlan>()?.file)).collect()
-        }
-        None => hash_memory_scan(scan, true),
-    };
-    Some(format!("{schema:?} {}", rows?))
+    let files = digest(&files.collect::<Option<Vec<_>>>()?);
+    // A stored result has notes, some of which name the skipped files.
+    Some(format!("{options:?} {columns:?} {skipped:?} {files}"))
 }

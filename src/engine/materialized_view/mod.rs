@@ -34,7 +34,7 @@ use super::statement::Statement;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
 use crate::common::units::unique_names;
-use crate::exec::aggregate_cache::AggregateCache;
+use crate::exec::aggregate_cache::{AggregateCache, is_reused};
 use crate::exec::shared_subplan::SharedTable;
 use crate::optimizer::logical::tie_break;
 use crate::sql::ast::build;
@@ -231,17 +231,21 @@ impl Session {
         self.resolve_table_case(&mut statement);
         let Bound { statement, headers, keeps_order, tables: _tables, timer: _timer } =
             self.bind_statement(statement, request, attempt).await?;
-        let sql = statement.to_string();
-        let query = tie_break::break_ties(self.logical(statement, attempt).await?, attempt.ties)?;
+        let query = self.logical(statement.clone(), attempt).await?;
+        let query = tie_break::break_ties(query, attempt.ties)?;
         // This comes first, because it settles which files are read.
         let plan = self.runnable(&query, keeps_order, attempt).await?;
         let planned = Planned::from_plan(Arc::clone(&plan), headers);
-        let volatility = self.find_volatility(&query)?;
+        let volatility = self.find_volatility(&statement, &query)?;
         let key = match volatility {
             Some(_) => None,
-            None => self.fingerprint(&sql, &query).await?,
+            None => self.fingerprint(&statement, &query, &attempt.sources).await?,
         };
         let mut findings = refresh.findings.lock();
+        if findings.obstacle.is_none() && !is_reused(&plan)? {
+            // The plan reads no files, so only a stored result can save work.
+            findings.obstacle.clone_from(&volatility);
+        }
         findings.stored = key.as_deref().and_then(|key| refresh.store.load(key));
         (findings.key, findings.volatility) = (key, volatility);
         if refresh.is_explained {

@@ -16,6 +16,7 @@
 //! be deterministic are cached. A file is not cached if it produced a note, was modified too
 //! recently, or has states that are too large to be worth storing.
 
+mod digest;
 mod join;
 mod key;
 mod multi_file;
@@ -48,6 +49,7 @@ use super::phase;
 use crate::common::notes::Notes;
 use crate::formats::file_source::{FilePlan, SkippedRanges};
 use crate::storage::disk_cache::DiskCache;
+pub(crate) use digest::{Digest, digest, environment_key};
 pub(crate) use join::{SMALL_INPUT_LEN_MAX_BYTES, hash_memory_scan, is_row_by_row};
 use key::CacheKey;
 use multi_file::{Bundle, Index};
@@ -98,22 +100,22 @@ impl AggregateCache {
     }
 }
 
-/// Rewrites a plan so that partial aggregates of single files are kept and used again, wherever that
-/// is sure to give the same answer; `settings` names what else the answer depends on.
+/// Rewrites a plan to store and reuse the partial aggregates of single files, wherever that is sure
+/// to give the same result. `environment` is the [`environment_key`] of the session.
 ///
 /// # Errors
 /// When a plan cannot be put together again.
 pub(crate) fn reuse(
     plan: Arc<dyn ExecutionPlan>,
     fragments: &AggregateCache,
-    settings: &str,
+    environment: &str,
     notes: &Notes,
 ) -> Result<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| {
         let Some(aggregate) = node.downcast_ref::<AggregateExec>() else {
             return Ok(Transformed::no(node));
         };
-        let Some(reused) = rewrite(aggregate, fragments, settings, notes)? else {
+        let Some(reused) = rewrite(aggregate, fragments, environment, notes)? else {
             return Ok(Transformed::no(node));
         };
         Ok(Transformed::yes(reused))
@@ -132,7 +134,7 @@ pub(crate) fn is_reused(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
 fn rewrite(
     aggregate: &AggregateExec,
     fragments: &AggregateCache,
-    settings: &str,
+    environment: &str,
     notes: &Notes,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     if aggregate.limit_options().is_some() {
@@ -145,7 +147,7 @@ fn rewrite(
         }
         _ => return Ok(None),
     });
-    let Ok((key, scan)) = CacheKey::new(&partial, settings) else { return Ok(None) };
+    let Ok((key, scan)) = CacheKey::new(&partial, environment) else { return Ok(None) };
     let mut tasks = whole_files(scan);
     // Fewer files than tasks would leave tasks without work.
     let file_count: usize = tasks.iter().map(Vec::len).sum();

@@ -35,7 +35,7 @@ enum Operation {
 }
 
 #[derive(Debug)]
-struct DecimalExpr {
+pub(super) struct DecimalExpr {
     /// The expression that it stands for.
     original: Expr,
     /// The operands of that, which may have fast paths themselves.

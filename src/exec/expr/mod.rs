@@ -16,6 +16,14 @@ use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use self::substring_search::SubstringSearchExpr;
 use super::Expr;
 
+/// Whether an expression always has the value of its only child, and hashes as that does.
+pub(crate) fn is_wrapper(expr: &Expr) -> bool {
+    expr.is::<conjunction::ConjunctionExpr>()
+        || expr.is::<decimal::DecimalExpr>()
+        || expr.is::<memoize::MemoizedExpr>()
+        || expr.is::<SubstringSearchExpr>()
+}
+
 /// The same expression with faster forms of its parts, for an operator of a finished plan.
 ///
 /// # Errors

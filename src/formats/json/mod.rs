@@ -199,7 +199,19 @@ impl JsonLayout {
 
     /// The options that the values depend on besides the file and the column, for cache keys.
     pub(super) fn reading_key(&self) -> String {
-        format!("{:?} {:?} {}", self.encoding, self.on_error, self.record_len_max_bytes)
+        // The other fields follow from the file and from how much of it was inspected.
+        let JsonLayout {
+            encoding,
+            on_error,
+            record_len_max_bytes,
+            all_varchar,
+            members: _,
+            is_stream: _,
+            is_sample: _,
+            checkpoints: _,
+            confirmation: _,
+        } = self;
+        format!("{encoding:?} {on_error:?} {record_len_max_bytes} {all_varchar}")
     }
 }
 
