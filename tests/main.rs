@@ -56,6 +56,8 @@ mod overflow;
 mod parameters;
 /// Results do not depend on which statistics a Parquet file has.
 mod parquet_statistics;
+/// Parquet types that are read with a note.
+mod parquet_types;
 /// The units of timestamps and times in the Parquet files that we write.
 mod parquet_units;
 /// Partition keys read back as they were written.

@@ -19,7 +19,7 @@ use datafusion::physical_expr_adapter::{
 };
 
 use crate::formats::convert::{convert_column, find_field, is_plain_cast};
-use crate::formats::parquet::uuid;
+use crate::formats::parquet::{raw_types, uuid};
 
 /// Adapts expressions to a Parquet file whose columns differ from the table's by case or type.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
                 file_fields[idx] = Arc::new(found.clone().with_name(&name));
                 spellings.insert(name.clone(), Column::new(found.name(), idx));
             }
-            if let Some(function) = conversion(found.data_type(), field.data_type()) {
+            if let Some(function) = conversion(&file.fields()[idx], field.data_type()) {
                 let result = std::mem::replace(field, Arc::clone(&file_fields[idx]));
                 conversions.insert(name, (function, result));
             }
@@ -54,17 +54,21 @@ impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
 }
 
 /// The function that converts a column, unless DataFusion's cast does.
-fn conversion(from: &DataType, to: &DataType) -> Option<Arc<ScalarUDF>> {
-    if uuid::is_read_as_text(from, to) {
-        return Some(uuid::as_text());
+fn conversion(stored: &FieldRef, to: &DataType) -> Option<Arc<ScalarUDF>> {
+    let from = stored.data_type();
+    if !raw_types::has_raw_values(stored) {
+        if uuid::is_read_as_text(from, to) {
+            return Some(uuid::as_text());
+        }
+        if is_plain_cast(from, to) {
+            return None;
+        }
     }
-    if is_plain_cast(from, to) {
-        return None;
-    }
-    let target = to.clone();
+    let (field, target) = (Arc::clone(stored), to.clone());
     let convert = move |args: &[ColumnarValue]| {
         let arrays = ColumnarValue::values_to_arrays(args)?;
-        Ok(ColumnarValue::Array(convert_column(&arrays[0], &target)?))
+        let decoded = raw_types::decode_column(&arrays[0], &field)?;
+        Ok(ColumnarValue::Array(convert_column(&decoded, &target)?))
     };
     let (arguments, volatility) = (vec![from.clone()], Volatility::Immutable);
     Some(Arc::new(create_udf(

@@ -29,7 +29,9 @@ use crate::dataset::DatasetFile;
 use crate::dataset::pruning::FilePruner;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::file_source::{FilePlan, SkippedRanges};
-use crate::formats::parquet::{ParquetReaderFactory, RowGroup, source as parquet_source};
+use crate::formats::parquet::{
+    ParquetReaderFactory, RowGroup, check_supported, source as parquet_source,
+};
 use crate::formats::{InputFormat, Wanted, canonical_nan};
 
 impl DatasetTable {
@@ -43,6 +45,11 @@ impl DatasetTable {
         task_count: usize,
         pruner: Option<&FilePruner>,
     ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+        for file in files {
+            let Ok(layout) = &file.layout else { continue };
+            let columns = projection.iter().filter_map(|idx| self.dataset.columns.get(*idx));
+            check_supported(layout, &file.source.name, columns)?;
+        }
         if self.has_derived_columns(files, projection) {
             return self.derived_scan(state, files, projection, limit, task_count).map(Some);
         }

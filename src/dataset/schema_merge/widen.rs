@@ -5,7 +5,8 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{
-    DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PRECISION, DataType, FieldRef, Fields, TimeUnit,
+    DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PRECISION, DataType, FieldRef, Fields, IntervalUnit,
+    TimeUnit,
 };
 
 use crate::formats::convert::{find_field, list_item};
@@ -24,7 +25,7 @@ pub(crate) fn widen(a: &DataType, b: &DataType) -> Option<DataType> {
 }
 
 fn widen_scalars(a: &DataType, b: &DataType) -> Option<DataType> {
-    use DataType::{Date32, Duration, Time32, Time64, Timestamp};
+    use DataType::{Date32, Duration, Interval, Time32, Time64, Timestamp};
     Some(match (a, b) {
         _ if a == b => a.clone(),
         _ if a.is_integer() && b.is_integer() => widen_integers(a, b),
@@ -43,6 +44,7 @@ fn widen_scalars(a: &DataType, b: &DataType) -> Option<DataType> {
             unit => Time64(unit),
         },
         (Duration(u1), Duration(u2)) => Duration(*u1.max(u2)),
+        (Interval(_), Interval(_)) => Interval(IntervalUnit::MonthDayNano),
         _ if a.is_binary() && b.is_binary() => DataType::BinaryView,
         _ if is_printable(a) && is_printable(b) => DataType::Utf8View,
         _ => return None,

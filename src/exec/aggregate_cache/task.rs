@@ -354,8 +354,10 @@ fn with_leaf(
             // The other input of a join.
             return Ok(Arc::new(CoalescePartitionsExec::new(Arc::clone(node))));
         };
+        // The reader of a Parquet file takes its notes from the file.
+        let files = files.iter().map(|file| file.clone().with_extension(notes.clone()));
         let mut builder = FileScanConfigBuilder::from(config.clone())
-            .with_file_groups(vec![FileGroup::new(files.to_vec())]);
+            .with_file_groups(vec![FileGroup::new(files.collect())]);
         if let Some(rows) = config.file_source().downcast_ref::<RowSource>() {
             builder = builder.with_source(Arc::new(rows.with_notes(notes.clone())));
         }

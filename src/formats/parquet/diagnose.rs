@@ -8,9 +8,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
+use parquet::arrow::arrow_reader::{
+    ArrowReaderMetadata, ArrowReaderOptions, ParquetRecordBatchReaderBuilder,
+};
 
+use super::inspect;
 use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::formats::compression::Compression;
 use crate::formats::source_file::SourceFile;
 
 /// The error for a file whose pages cannot be decoded.
@@ -30,10 +34,16 @@ pub(super) fn diagnose(file: &Arc<SourceFile>) -> Option<Error> {
     if file.is_stream() {
         return None;
     }
+    let footer = match inspect(file, Compression::None) {
+        Ok(layout) => Arc::clone(&layout.parquet()?.sanitized),
+        Err(error) => return Some(error),
+    };
     let decode = || -> Result<(), String> {
         let open = file.open().map_err(|error| error.to_string())?;
-        let reader = ParquetRecordBatchReaderBuilder::try_new(open)
-            .and_then(|builder| builder.build())
+        let reader = ArrowReaderMetadata::try_new(footer, ArrowReaderOptions::new())
+            .and_then(|footer| {
+                ParquetRecordBatchReaderBuilder::new_with_metadata(open, footer).build()
+            })
             .map_err(|error| error.to_string())?;
         for batch in reader {
             batch.map_err(|error| error.to_string())?;

@@ -1,4 +1,4 @@
-//! Parquet footer: reading it, checking its offsets and converting its schema to Arrow types.
+//! Parquet footer: reading it, checking its offsets and correcting known mistakes of writers.
 //!
 //! The rest of the reader trusts the offsets and row counts of a footer that this module returns.
 
@@ -6,22 +6,19 @@ use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, FieldRef, IntervalUnit, Schema, SchemaRef};
-use datafusion::datasource::physical_plan::parquet::Int96Coercer;
-use parking_lot::Mutex;
-use parquet::arrow::parquet_to_arrow_schema;
+use datafusion::arrow::datatypes::DataType;
 use parquet::basic::LogicalType;
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{
-    FileMetaData, KeyValue, ParquetMetaData, ParquetMetaDataBuilder, ParquetMetaDataReader,
-    RowGroupMetaData,
+    ColumnChunkMetaData, FileMetaData, ParquetMetaData, ParquetMetaDataBuilder,
+    ParquetMetaDataReader, RowGroupMetaData,
 };
-use parquet::schema::types::SchemaDescPtr;
 
 use super::sanitize::sanitize_statistics;
-use super::{INT96_UNIT, ParquetLayout, range_index, validate_metadata, viewed};
+use super::schema::FileSchema;
+use super::{ParquetLayout, describe_unsupported, range_index, validate_metadata};
 use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{FileNote, NoteKind};
+use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::formats::compression::Compression;
 use crate::formats::source_file::SourceFile;
 use crate::formats::{FileColumn, FileLayout, FormatDetails, Found, InputFormat};
@@ -46,7 +43,8 @@ pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Resul
     let (metadata, inexact) = read_footer(file)?;
     let metadata = Arc::new(metadata);
     let sanitized = catch_decoder_errors(&file.name, || sanitize_statistics(&metadata, &inexact))?;
-    let schema = catch_decoder_errors(&file.name, || arrow_schema(metadata.file_metadata()))?;
+    let types = catch_decoder_errors(name, || FileSchema::from_footer(metadata.file_metadata()))?;
+    let (schema, sanitized) = (Arc::clone(&types.arrow), types.readable_footer(sanitized));
     let file = metadata.file_metadata();
     let is_uuid = |idx: usize| {
         let column = file.schema_descr().root_schema().get_fields().get(idx);
@@ -60,11 +58,11 @@ pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Resul
         .enumerate()
         .map(|(idx, field)| {
             let data_type =
-                if is_uuid(idx) { DataType::Utf8View } else { viewed(field.data_type()) };
+                if is_uuid(idx) { DataType::Utf8View } else { types.column_type(field) };
             FileColumn { name: field.name().clone(), found: Found::Typed(data_type) }
         })
         .collect();
-    let mut notes = interval_notes(&schema, name);
+    let mut notes = type_notes(&types, name);
     let range_index = range_index::find(&schema, file.num_rows(), &mut notes);
     columns.extend(range_index.iter().map(|index| FileColumn {
         name: index.name.clone(),
@@ -79,44 +77,26 @@ pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Resul
             metadata,
             sanitized,
             schema,
+            types,
             range_index,
             view: None,
         }),
     })
 }
 
-/// The schema of a footer in Arrow types. That of the file looked at last is remembered: those of a folder have the same.
-pub(super) fn arrow_schema(file: &FileMetaData) -> Result<SchemaRef, ParquetError> {
-    type Known = (SchemaDescPtr, Option<Vec<KeyValue>>, SchemaRef);
-    static LAST: Mutex<Option<Known>> = Mutex::new(None);
-    let (described, pairs) = (file.schema_descr(), file.key_value_metadata());
-    if let Some((known, known_pairs, schema)) = &*LAST.lock()
-        && known.as_ref() == described
-        && known_pairs.as_ref() == pairs
-    {
-        return Ok(Arc::clone(schema));
-    }
-    let schema = parquet_to_arrow_schema(described, pairs)?;
-    let schema = Int96Coercer::new(described, &schema, &INT96_UNIT).coerce().unwrap_or(schema);
-    let schema = Arc::new(schema);
-    *LAST.lock() = Some((file.schema_descr_ptr(), pairs.cloned(), Arc::clone(&schema)));
-    Ok(schema)
-}
-
-/// Says which columns lose something: the decoder has days and milliseconds of an interval, or its months.
-fn interval_notes(schema: &Schema, file_name: &str) -> Vec<FileNote> {
-    let lossy = schema.fields().iter().filter_map(|field| match field.data_type() {
-        DataType::Interval(IntervalUnit::DayTime) => Some((field, "months")),
-        DataType::Interval(IntervalUnit::YearMonth) => Some((field, "days and hours")),
-        _ => None,
+fn type_notes(types: &FileSchema, file_name: &str) -> Vec<FileNote> {
+    let unsupported = types.unsupported.iter().map(|(name, type_name)| {
+        let message = describe_unsupported(name, type_name);
+        FileNote::tagged(NoteKind::Skipped, NoteTag::ReadAsString, message).about([name.as_str()])
     });
-    let note = |(field, lost): (&FieldRef, &str)| {
-        let name = field.name();
-        let message =
-            format!("{file_name}: intervals in column `{name}` are read without their {lost}");
-        FileNote::new(NoteKind::Rounded, message).about([name.as_str()])
-    };
-    lossy.map(note).collect()
+    let unusable_hint = types.has_unusable_hint.then(|| {
+        let message = format!(
+            "{file_name}: the Arrow schema in the footer cannot be used, so the columns have their \
+             Parquet types; a duration, for example, is read as BIGINT"
+        );
+        FileNote::new(NoteKind::Widened, message)
+    });
+    unsupported.chain(unusable_hint).collect()
 }
 
 /// The footer, and the leaf columns whose bounds it marks as inexact.
@@ -166,10 +146,37 @@ fn read_footer(file: &Arc<SourceFile>) -> Result<(ParquetMetaData, BTreeSet<usiz
     };
     let inexact = validate_metadata::check_footer(&footer)
         .map_err(|message| unreadable(&file.name, &message))?;
-    let metadata =
-        catch_decoder_errors(&file.name, || ParquetMetaDataReader::decode_metadata(&footer))?;
+    let metadata = catch_decoder_errors(&file.name, || {
+        fix_dictionary_offsets(ParquetMetaDataReader::decode_metadata(&footer)?)
+    })?;
     check_offsets(&metadata, len).map_err(fail)?;
     Ok((fix_row_count(metadata), inexact))
+}
+
+/// Removes the offsets at which no dictionary page can be: that of the magic bytes, which some
+/// writers use for none, and any after the first data page.
+fn fix_dictionary_offsets(metadata: ParquetMetaData) -> Result<ParquetMetaData, ParquetError> {
+    let is_misplaced = |chunk: &ColumnChunkMetaData| {
+        // A chunk without data pages has 0 as their offset.
+        let data = chunk.data_page_offset();
+        chunk
+            .dictionary_page_offset()
+            .is_some_and(|offset| offset == 0 || (1..offset).contains(&data))
+    };
+    if !metadata.row_groups().iter().flat_map(RowGroupMetaData::columns).any(is_misplaced) {
+        return Ok(metadata);
+    }
+    let mut fixed = metadata.into_builder();
+    let groups = fixed.take_row_groups().into_iter().map(|group| {
+        let mut group = group.into_builder();
+        let chunks = group.take_columns().into_iter().map(|chunk| match is_misplaced(&chunk) {
+            true => chunk.into_builder().set_dictionary_page_offset(None).build(),
+            false => Ok(chunk),
+        });
+        group.set_column_metadata(chunks.collect::<Result<_, _>>()?).build()
+    });
+    let groups = groups.collect::<Result<_, ParquetError>>()?;
+    Ok(fixed.set_row_groups(groups).build())
 }
 
 /// A footer that says how many rows its groups have; some writers leave 0 there.

@@ -4,14 +4,18 @@
 //! Invariant: the sizes that a footer or page header declares are validated before anything is
 //! decoded, and a decoder panic on malformed bytes becomes an error that names the file.
 
+mod arrow_hint;
 mod bloom_filter;
 mod buffer_pool;
 pub(crate) mod decode;
 mod diagnose;
+mod int96;
 mod metadata;
 mod range_index;
+pub(crate) mod raw_types;
 mod reader;
 mod sanitize;
+mod schema;
 mod statistics;
 mod table_view;
 mod thrift;
@@ -21,19 +25,21 @@ mod validate_metadata;
 use std::fmt;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, SchemaRef, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use parquet::basic::Type as PhysicalType;
 use parquet::file::metadata::{ParquetMetaData, RowGroupMetaData};
 
 pub(crate) use self::metadata::inspect;
+use self::schema::FileSchema;
 use super::column_cache::kept_type;
 use super::compression::Compression;
 use super::csv::Depth;
+use super::csv::decode::ColumnSpec;
 use super::source_file::SourceFile;
 use super::{
     Capabilities, Detection, FileFormat, FileLayout, FilePart, FormatOptions, ReadRequest, Rows,
 };
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Place, Result};
 pub(crate) use diagnose::InFlight;
 pub(crate) use range_index::RangeIndex;
 pub(crate) use reader::{ParquetReaderFactory, Reader, source};
@@ -116,10 +122,13 @@ impl FileFormat for ParquetFormat {
 pub struct ParquetLayout {
     /// The decoded footer.
     pub metadata: Arc<ParquetMetaData>,
-    /// The footer with statistics that are safe to prune with.
+    /// The footer for the `parquet` crate: with types that it reads, and with statistics that are
+    /// safe to prune with.
     sanitized: Arc<ParquetMetaData>,
-    /// Its schema in Arrow types.
+    /// Its schema in the Arrow types that the `parquet` crate reads.
     pub schema: SchemaRef,
+    /// What `schema` does not say about the types.
+    types: Arc<FileSchema>,
     /// A column that is stored only in the metadata, and therefore not in `schema`.
     pub(crate) range_index: Option<RangeIndex>,
     /// Set if the file belongs to a table with a log.
@@ -173,6 +182,31 @@ impl ParquetLayout {
     }
 }
 
+/// Fails if a file has one of the columns with a type that cannot be read.
+pub(crate) fn check_supported<'a>(
+    layout: &FileLayout,
+    file_name: &str,
+    columns: impl Iterator<Item = &'a ColumnSpec>,
+) -> Result<()> {
+    let Some(footer) = layout.parquet().filter(|footer| !footer.types.unsupported.is_empty())
+    else {
+        return Ok(());
+    };
+    let mut names = columns.filter_map(|column| layout.position_of_column(column));
+    let found =
+        names.find_map(|idx| footer.types.unsupported.get_key_value(&layout.columns[idx].name));
+    let Some((name, type_name)) = found else { return Ok(()) };
+    let quoted = name.replace('"', "\"\"");
+    Err(Error::data(describe_unsupported(name, type_name))
+        .with_code(ErrorCode::FeatureNotSupported)
+        .at(Place::file(file_name))
+        .hint(format!("to read the other columns: SELECT * EXCLUDE (\"{quoted}\")")))
+}
+
+fn describe_unsupported(column: &str, type_name: &str) -> String {
+    format!("cannot read column `{column}`: the Parquet type {type_name} is not supported")
+}
+
 /// Columns of a row group.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RowGroup {
@@ -218,7 +252,3 @@ pub(crate) fn viewed(data_type: &DataType) -> DataType {
         other => other.clone(),
     }
 }
-
-/// The unit of the timestamps that Spark and Hive wrote: in nanoseconds, which have 64 bits, those before
-/// 1677 and behind 2262 would wrap around.
-const INT96_UNIT: TimeUnit = TimeUnit::Microsecond;

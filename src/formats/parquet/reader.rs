@@ -31,9 +31,10 @@ use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData};
 
 use super::buffer_pool::Buffer;
 use super::decode::ByteSource;
-use super::{InFlight, validate_metadata};
+use super::schema::FileSchema;
+use super::{InFlight, int96, validate_metadata};
 use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{Counts, Notes};
+use crate::common::notes::{Counts, NoteKind, Notes};
 use crate::formats::column_cache::{ColumnCache, file_key};
 use crate::formats::file_source::{FilePlan, READ_BYTES};
 use crate::formats::source_file::{OpenFile, SourceFile};
@@ -73,7 +74,7 @@ pub(super) fn open_row_group(
     };
     let options = ArrowReaderOptions::new();
     let metadata =
-        ArrowReaderMetadata::try_new(Arc::clone(&known.metadata), options).map_err(fail)?;
+        ArrowReaderMetadata::try_new(Arc::clone(&known.sanitized), options).map_err(fail)?;
     let builder = ParquetRecordBatchReaderBuilder::new_with_metadata(file.open()?, metadata);
     let sources: Vec<Option<usize>> =
         request.columns.iter().map(|wanted| layout.source_of(wanted)).collect();
@@ -126,7 +127,8 @@ pub(crate) struct ParquetReaderFactory {
 }
 
 impl ParquetReaderFactory {
-    /// The reader of a file of a scan.
+    /// The reader of a file of a scan. If the file has [`Notes`] as an extension, its notes and
+    /// counts go there.
     ///
     /// # Errors
     /// When the file was not planned as a Parquet file.
@@ -136,6 +138,7 @@ impl ParquetReaderFactory {
         file: &PartitionedFile,
         metrics: &ExecutionPlanMetricsSet,
     ) -> Result<Reader> {
+        let notes = file.extension::<Notes>().unwrap_or(&self.notes);
         let plan = file.extension::<FilePlan>();
         let Some((file, layout)) = plan.and_then(|plan| Some((&plan.file, plan.layout.parquet()?)))
         else {
@@ -144,8 +147,8 @@ impl ParquetReaderFactory {
         self.in_flight.opened(partition, file);
         // A file is opened once for each of its ranges, and again for late materialization.
         if self.counted.lock().insert(file.name.clone()) {
-            Counts::bump(&self.notes.counts().files_read, 1);
-            Counts::bump(&self.notes.counts().rows_read, layout.row_count());
+            Counts::bump(&notes.counts().files_read, 1);
+            Counts::bump(&notes.counts().rows_read, layout.row_count());
         }
         let group_rows = layout.metadata.row_groups().iter().map(|group| group.num_rows());
         Ok(Reader {
@@ -154,8 +157,9 @@ impl ParquetReaderFactory {
             group_rows_max: group_rows.max().unwrap_or(0).unsigned_abs(),
             memory_bytes: self.memory_bytes,
             metadata: Arc::clone(&layout.sanitized),
+            types: Arc::clone(&layout.types),
             open: None,
-            notes: self.notes.clone(),
+            notes: notes.clone(),
             read: MetricBuilder::new(metrics).counter(READ_BYTES, partition),
             passed: None,
         })
@@ -178,6 +182,7 @@ impl ParquetFileReaderFactory for ParquetReaderFactory {
 pub(crate) struct Reader {
     file: Arc<SourceFile>,
     metadata: Arc<ParquetMetaData>,
+    types: Arc<FileSchema>,
     group_rows_max: u64,
     memory_bytes: Option<usize>,
     open: Option<OpenFile>,
@@ -229,6 +234,26 @@ impl Reader {
         if are_pages { Err(error.at(Place::file(&self.file.name))) } else { Ok(()) }
     }
 
+    /// Adds a note if pages that were read from `start` on have INT96 values that lose digits.
+    fn note_lost_digits(&self, pages: &bytes::Bytes, start: u64) {
+        let leaves = &self.types.truncated_leaves;
+        let groups = self.metadata.row_groups().iter();
+        let mut chunks =
+            groups.flat_map(|group| leaves.iter().map(move |leaf| group.column(*leaf)));
+        let chunk = chunks.find(|chunk| {
+            let (first, len) = chunk.byte_range();
+            (first..first + len).contains(&start)
+        });
+        let Some(chunk) = chunk.filter(|chunk| int96::has_nanoseconds(chunk, pages)) else {
+            return;
+        };
+        let message = format!(
+            "the INT96 timestamps in column `{}` have nanoseconds, and were truncated to microseconds",
+            chunk.column_path().string()
+        );
+        self.notes.add(NoteKind::Rounded, message);
+    }
+
     fn open(&mut self) -> Result<&OpenFile> {
         Ok(match &mut self.open {
             Some(open) => open,
@@ -259,7 +284,9 @@ impl Reader {
         let mut buffer = Buffer::of(len);
         self.read_at(&mut buffer.bytes[..len], range.start)?;
         self.check_pages(buffer.as_ref(), range.start)?;
-        Ok(bytes::Bytes::from_owner(buffer))
+        let bytes = bytes::Bytes::from_owner(buffer);
+        self.note_lost_digits(&bytes, range.start);
+        Ok(bytes)
     }
 
     /// Ranges of an object: those that are wanted together are asked for together.
@@ -278,10 +305,10 @@ impl Reader {
             None => object.ranges(ranges.clone()).await?,
         };
         self.count(len);
-        bytes
-            .iter()
-            .zip(ranges)
-            .try_for_each(|(bytes, range)| self.check_pages(bytes, range.start))?;
+        for (bytes, range) in bytes.iter().zip(ranges) {
+            self.check_pages(bytes, range.start)?;
+            self.note_lost_digits(bytes, range.start);
+        }
         Ok(bytes)
     }
 }

@@ -12,12 +12,12 @@ use datafusion::datasource::physical_plan::parquet::{ParquetAccessPlan, RowGroup
 use parquet::arrow::arrow_reader::RowSelection;
 use parquet::basic::Repetition;
 use parquet::errors::{ParquetError, Result as ParquetResult};
-use parquet::file::metadata::{FileMetaData, ParquetMetaData, ParquetMetaDataBuilder};
-use parquet::schema::types::{SchemaDescPtr, SchemaDescriptor, Type, TypePtr};
+use parquet::schema::types::{SchemaDescriptor, Type, TypePtr};
 use serde::{Deserialize, Serialize};
 
-use super::metadata::{arrow_schema, catch_decoder_errors};
-use super::{ParquetLayout, viewed};
+use super::ParquetLayout;
+use super::metadata::catch_decoder_errors;
+use super::schema::{FileSchema, with_schema};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::formats::{FileColumn, FileLayout, FormatDetails, Found};
 use crate::storage::column_mapping::{ColumnMapping, MappedField, StoredAs};
@@ -48,7 +48,7 @@ impl TableView {
         viewed_layout.view = Some(self);
         let columns = viewed_layout.schema.fields().iter().map(|field| FileColumn {
             name: field.name().clone(),
-            found: Found::Typed(viewed(field.data_type())),
+            found: Found::Typed(viewed_layout.types.column_type(field)),
         });
         Ok(FileLayout {
             format: layout.format,
@@ -105,31 +105,16 @@ impl ParquetLayout {
         let root = self.metadata.file_metadata().schema_descr().root_schema_ptr();
         let schema = Arc::new(SchemaDescriptor::new(rename(&root, root.name(), mapping)?));
         let is_shared = Arc::ptr_eq(&self.metadata, &self.sanitized);
-        self.metadata = with_schema(&self.metadata, &schema);
-        self.sanitized = match is_shared {
+        // The key-value metadata is dropped, because it may hold an Arrow schema with the stored names.
+        self.metadata = with_schema(&self.metadata, &schema, None);
+        self.types = FileSchema::from_footer(self.metadata.file_metadata())?;
+        self.schema = Arc::clone(&self.types.arrow);
+        self.sanitized = self.types.readable_footer(match is_shared {
             true => Arc::clone(&self.metadata),
-            false => with_schema(&self.sanitized, &schema),
-        };
-        self.schema = arrow_schema(self.metadata.file_metadata())?;
+            false => with_schema(&self.sanitized, &schema, None),
+        });
         Ok(())
     }
-}
-
-/// The key-value metadata is dropped, because it may hold an Arrow schema with the stored names.
-fn with_schema(metadata: &ParquetMetaData, schema: &SchemaDescPtr) -> Arc<ParquetMetaData> {
-    let file = metadata.file_metadata();
-    let (writer, orders) = (file.created_by().map(str::to_string), file.column_orders().cloned());
-    let renamed = FileMetaData::new(
-        file.version(),
-        file.num_rows(),
-        writer,
-        None,
-        Arc::clone(schema),
-        orders,
-    );
-    Arc::new(
-        ParquetMetaDataBuilder::new(renamed).set_row_groups(metadata.row_groups().to_vec()).build(),
-    )
 }
 
 /// A node of a Parquet schema under a new name, with the names of the table for the fields in it.
@@ -186,7 +171,7 @@ fn rename_fields(stored: &[TypePtr], fields: &[MappedField]) -> ParquetResult<Ve
 }
 
 /// A copy of a node with another name and, if it is a group, other children.
-fn rebuild(node: &Type, name: &str, children: Vec<TypePtr>) -> ParquetResult<TypePtr> {
+pub(super) fn rebuild(node: &Type, name: &str, children: Vec<TypePtr>) -> ParquetResult<TypePtr> {
     let info = node.get_basic_info();
     let logical_type = info.logical_type_ref().cloned();
     let rebuilt = match node {

@@ -1,0 +1,155 @@
+//! Types that the `parquet` crate reads as plain bytes, and that swath decodes: intervals with
+//! months, days and milliseconds, and the 128-bit integers of Polars.
+//!
+//! The leaf fields that hold them are marked in the Arrow schema of the footer that the crate gets,
+//! so the mark reaches the expression adapter of a scan with the schema of the file.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayData, ArrayRef, Decimal256Array, FixedSizeBinaryArray, IntervalMonthDayNanoArray,
+    make_array,
+};
+use datafusion::arrow::datatypes::{
+    DataType, Field, FieldRef, IntervalMonthDayNano, IntervalUnit, i256,
+};
+use datafusion::arrow::error::ArrowError;
+
+const MARK: &str = "swath:raw_type";
+/// DECIMAL(38, 0) would not hold the largest values.
+const INT128_TYPE: DataType = DataType::Decimal256(39, 0);
+const NANOS_PER_MILLI: i64 = 1_000_000;
+
+/// What the bytes of a leaf column mean. All numbers in them are little-endian.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RawType {
+    Interval,
+    Int128,
+    UInt128,
+}
+
+impl RawType {
+    fn name(self) -> &'static str {
+        match self {
+            RawType::Interval => "interval",
+            RawType::Int128 => "int128",
+            RawType::UInt128 => "uint128",
+        }
+    }
+
+    pub(super) fn len_bytes(self) -> i32 {
+        match self {
+            RawType::Interval => 12,
+            RawType::Int128 | RawType::UInt128 => 16,
+        }
+    }
+
+    fn data_type(self) -> DataType {
+        match self {
+            RawType::Interval => DataType::Interval(IntervalUnit::MonthDayNano),
+            RawType::Int128 | RawType::UInt128 => INT128_TYPE,
+        }
+    }
+
+    pub(super) fn mark(self, leaf: &Field) -> FieldRef {
+        let metadata = [(MARK.to_string(), self.name().to_string())];
+        Arc::new(leaf.clone().with_metadata(metadata.into()))
+    }
+
+    fn from_mark(field: &Field) -> Option<Self> {
+        let name = field.metadata().get(MARK)?;
+        [RawType::Interval, RawType::Int128, RawType::UInt128].into_iter().find(|raw| {
+            raw.name() == name.as_str()
+                && *field.data_type() == DataType::FixedSizeBinary(raw.len_bytes())
+        })
+    }
+
+    fn decode(self, values: &FixedSizeBinaryArray) -> ArrayData {
+        let integers = |decode: fn([u8; 16]) -> i256| {
+            let integers: Decimal256Array =
+                values.iter().map(|bytes| Some(decode(*bytes?.first_chunk()?))).collect();
+            integers.with_data_type(INT128_TYPE).into_data()
+        };
+        match self {
+            RawType::Interval => {
+                let intervals = values.iter().map(|bytes| decode_interval(bytes?));
+                intervals.collect::<IntervalMonthDayNanoArray>().into_data()
+            }
+            RawType::Int128 => integers(|bytes| i256::from_i128(i128::from_le_bytes(bytes))),
+            RawType::UInt128 => integers(|bytes| i256::from_parts(u128::from_le_bytes(bytes), 0)),
+        }
+    }
+}
+
+fn decode_interval(bytes: &[u8]) -> Option<IntervalMonthDayNano> {
+    let (months, rest) = bytes.split_first_chunk::<4>()?;
+    let (days, rest) = rest.split_first_chunk::<4>()?;
+    let millis = u32::from_le_bytes(*rest.first_chunk()?);
+    let (months, days) = (i32::from_le_bytes(*months), i32::from_le_bytes(*days));
+    Some(IntervalMonthDayNano::new(months, days, i64::from(millis) * NANOS_PER_MILLI))
+}
+
+/// Whether a column of a file has values that must go through [`decode_column`].
+pub(crate) fn has_raw_values(field: &FieldRef) -> bool {
+    RawType::from_mark(field).is_some() || children(field.data_type()).iter().any(has_raw_values)
+}
+
+/// The type of a column of a file after [`decode_column`].
+pub(super) fn decoded_type(field: &FieldRef) -> DataType {
+    let decoded = map_leaves(field, &mut |leaf| match RawType::from_mark(leaf) {
+        Some(raw) => Arc::new(Field::new(leaf.name(), raw.data_type(), leaf.is_nullable())),
+        None => Arc::clone(leaf),
+    });
+    decoded.data_type().clone()
+}
+
+/// Decodes the marked values of a column, which the file describes with `field`.
+pub(crate) fn decode_column(array: &ArrayRef, field: &FieldRef) -> Result<ArrayRef, ArrowError> {
+    match has_raw_values(field) {
+        true => decode_data(array.to_data(), field).map(make_array),
+        false => Ok(Arc::clone(array)),
+    }
+}
+
+fn decode_data(data: ArrayData, field: &FieldRef) -> Result<ArrayData, ArrowError> {
+    if let Some(raw) = RawType::from_mark(field) {
+        return Ok(raw.decode(&FixedSizeBinaryArray::from(data)));
+    }
+    if !has_raw_values(field) {
+        return Ok(data);
+    }
+    let parts = data.child_data().iter().zip(children(field.data_type()));
+    let parts = parts.map(|(part, field)| decode_data(part.clone(), field));
+    let parts = parts.collect::<Result<Vec<_>, _>>()?;
+    data.into_builder().data_type(decoded_type(field)).child_data(parts).build()
+}
+
+/// Replaces the leaves of a column, which `map` gets in the order of the file's leaf columns.
+pub(super) fn map_leaves(field: &FieldRef, map: &mut dyn FnMut(&FieldRef) -> FieldRef) -> FieldRef {
+    let data_type = match field.data_type() {
+        DataType::Struct(fields) => {
+            DataType::Struct(fields.iter().map(|field| map_leaves(field, map)).collect())
+        }
+        DataType::List(item) => DataType::List(map_leaves(item, map)),
+        DataType::LargeList(item) => DataType::LargeList(map_leaves(item, map)),
+        DataType::ListView(item) => DataType::ListView(map_leaves(item, map)),
+        DataType::LargeListView(item) => DataType::LargeListView(map_leaves(item, map)),
+        DataType::FixedSizeList(item, len) => DataType::FixedSizeList(map_leaves(item, map), *len),
+        DataType::Map(entries, is_sorted) => DataType::Map(map_leaves(entries, map), *is_sorted),
+        _ => return map(field),
+    };
+    Arc::new(field.as_ref().clone().with_data_type(data_type))
+}
+
+fn children(data_type: &DataType) -> &[FieldRef] {
+    match data_type {
+        DataType::Struct(fields) => &fields[..],
+        DataType::List(child)
+        | DataType::LargeList(child)
+        | DataType::ListView(child)
+        | DataType::LargeListView(child)
+        | DataType::FixedSizeList(child, _)
+        | DataType::Map(child, _) => std::slice::from_ref(child),
+        _ => &[],
+    }
+}

@@ -1,0 +1,215 @@
+//! The schema of a Parquet file in Arrow types.
+//!
+//! The `parquet` crate rejects a whole file for one type that it does not know, and drops the
+//! months of intervals. So it gets a footer in which such columns are plain numbers or bytes.
+//!
+//! Invariant: each of those columns is either decoded by [`super::raw_types`] or listed as
+//! unsupported, so its stored form is never taken for its value.
+
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{
+    DECIMAL256_MAX_PRECISION, DataType, FieldRef, Schema, SchemaRef,
+};
+use datafusion::datasource::physical_plan::parquet::Int96Coercer;
+use parking_lot::Mutex;
+use parquet::arrow::{ARROW_SCHEMA_META_KEY, encode_arrow_schema, parquet_to_arrow_schema};
+use parquet::basic::{ConvertedType, LogicalType, Type as PhysicalType};
+use parquet::errors::Result;
+use parquet::file::metadata::{FileMetaData, KeyValue, ParquetMetaData, ParquetMetaDataBuilder};
+use parquet::schema::types::{ColumnDescriptor, SchemaDescPtr, SchemaDescriptor, Type, TypePtr};
+
+use super::arrow_hint::{ArrowHint, HintedType};
+use super::raw_types::{RawType, decoded_type, map_leaves};
+use super::table_view::rebuild;
+use super::{int96, viewed};
+
+const DECIMAL_LEN_MAX_BYTES: i32 = 32;
+
+pub(super) struct FileSchema {
+    /// The columns as the `parquet` crate reads them.
+    pub(super) arrow: SchemaRef,
+    /// For each column that cannot be read, the name of the type in it that is not supported.
+    pub(super) unsupported: BTreeMap<String, String>,
+    /// Whether the footer has an Arrow schema that is invalid or does not match the columns.
+    pub(super) has_unusable_hint: bool,
+    /// The leaf columns that may have nanoseconds which reading drops.
+    pub(super) truncated_leaves: Vec<usize>,
+    /// The schema and the key-value metadata for the crate, unless it can use the stored ones.
+    replacement: Option<(SchemaDescPtr, Vec<KeyValue>)>,
+}
+
+impl FileSchema {
+    /// The schema of a footer. The last one is remembered, because the files of a directory
+    /// usually share it.
+    pub(super) fn from_footer(file: &FileMetaData) -> Result<Arc<Self>> {
+        type Known = (SchemaDescPtr, Option<Vec<KeyValue>>, Arc<FileSchema>);
+        static LAST: Mutex<Option<Known>> = Mutex::new(None);
+        let (described, pairs) = (file.schema_descr(), file.key_value_metadata());
+        if let Some((known, known_pairs, schema)) = &*LAST.lock()
+            && known.as_ref() == described
+            && known_pairs.as_ref() == pairs
+        {
+            return Ok(Arc::clone(schema));
+        }
+        // Arrow panics on a type that it does not know.
+        let hinted = stored_hint(file).and_then(ArrowHint::parse).and_then(|hint| {
+            catch_unwind(AssertUnwindSafe(|| Self::convert(file, Some(&hint)))).ok()?.ok()
+        });
+        let schema = Arc::new(hinted.map_or_else(|| Self::convert(file, None), Ok)?);
+        *LAST.lock() = Some((file.schema_descr_ptr(), pairs.cloned(), Arc::clone(&schema)));
+        Ok(schema)
+    }
+
+    fn convert(file: &FileMetaData, hint: Option<&ArrowHint>) -> Result<Self> {
+        let stored = file.schema_descr();
+        let hinted_type = |leaf: usize| hint?.leaves.get(leaf).copied();
+        let columns = stored.columns().iter().enumerate();
+        let raw_types: Vec<Option<RawType>> =
+            columns.map(|(leaf, column)| raw_type(column, hinted_type(leaf))).collect();
+        let is_stripped: Vec<bool> = (stored.columns().iter().zip(&raw_types))
+            .map(|(column, raw)| raw.is_some() || unsupported_type(column.self_type()).is_some())
+            .collect();
+        let described = match is_stripped.contains(&true) {
+            true => {
+                let root = strip_annotations(&stored.root_schema_ptr(), &mut is_stripped.iter())?;
+                Arc::new(SchemaDescriptor::new(root))
+            }
+            false => file.schema_descr_ptr(),
+        };
+        let mut pairs = with_hint(file, hint.map(|hint| hint.encoded.clone()));
+        let mut arrow = parquet_to_arrow_schema(&described, Some(&pairs))?;
+        if raw_types.iter().any(Option::is_some) {
+            let marked = mark_leaves(&arrow, &raw_types);
+            pairs = with_hint(file, Some(encode_arrow_schema(&Schema::new(marked.clone()))));
+            arrow = Schema::new_with_metadata(marked, arrow.metadata().clone());
+        }
+        let arrow = Int96Coercer::new(&described, &arrow, &int96::UNIT).coerce().unwrap_or(arrow);
+        let unsupported = stored
+            .root_schema()
+            .get_fields()
+            .iter()
+            .filter_map(|column| Some((column.name().to_string(), unsupported_type(column)?)));
+        let is_replaced = is_stripped.contains(&true)
+            || hint.map(|hint| hint.encoded.as_str()) != stored_hint(file);
+        Ok(FileSchema {
+            unsupported: unsupported.collect(),
+            has_unusable_hint: hint.is_none() && stored_hint(file).is_some(),
+            truncated_leaves: int96::truncated_leaves(file, &arrow),
+            replacement: is_replaced.then_some((described, pairs)),
+            arrow: Arc::new(arrow),
+        })
+    }
+
+    /// The footer from which the `parquet` crate reads the columns as [`FileSchema::arrow`].
+    pub(super) fn readable_footer(&self, footer: Arc<ParquetMetaData>) -> Arc<ParquetMetaData> {
+        match &self.replacement {
+            Some((schema, pairs)) => with_schema(&footer, schema, Some(pairs.clone())),
+            None => footer,
+        }
+    }
+
+    /// The type that a column of [`FileSchema::arrow`] has in a table. One that cannot be read is
+    /// VARCHAR, which merges with the types of other files and lets most statements be planned.
+    pub(super) fn column_type(&self, field: &FieldRef) -> DataType {
+        match self.unsupported.contains_key(field.name()) {
+            true => DataType::Utf8View,
+            false => viewed(&decoded_type(field)),
+        }
+    }
+}
+
+/// The same row groups under another schema with the same leaves.
+pub(super) fn with_schema(
+    footer: &ParquetMetaData,
+    schema: &SchemaDescPtr,
+    pairs: Option<Vec<KeyValue>>,
+) -> Arc<ParquetMetaData> {
+    let file = footer.file_metadata();
+    let (writer, orders) = (file.created_by().map(str::to_string), file.column_orders().cloned());
+    let schema = Arc::clone(schema);
+    let file = FileMetaData::new(file.version(), file.num_rows(), writer, pairs, schema, orders);
+    Arc::new(ParquetMetaDataBuilder::new(file).set_row_groups(footer.row_groups().to_vec()).build())
+}
+
+fn stored_hint(file: &FileMetaData) -> Option<&str> {
+    let pair = file.key_value_metadata()?.iter().rfind(|pair| pair.key == ARROW_SCHEMA_META_KEY)?;
+    pair.value.as_deref()
+}
+
+/// The key-value metadata of a file with another Arrow schema, or with none.
+fn with_hint(file: &FileMetaData, hint: Option<String>) -> Vec<KeyValue> {
+    let stored = file.key_value_metadata().into_iter().flatten();
+    let others = stored.filter(|pair| pair.key != ARROW_SCHEMA_META_KEY).cloned();
+    others.chain(hint.map(|hint| KeyValue::new(ARROW_SCHEMA_META_KEY.to_string(), hint))).collect()
+}
+
+fn raw_type(column: &ColumnDescriptor, hinted: Option<HintedType>) -> Option<RawType> {
+    let raw = match (column.converted_type(), hinted) {
+        // The crate reads the part that the hint names, and the rest is zero.
+        (ConvertedType::INTERVAL, Some(HintedType::PartialInterval)) => return None,
+        (ConvertedType::INTERVAL, _) => RawType::Interval,
+        (ConvertedType::NONE, Some(HintedType::Int128)) => RawType::Int128,
+        (ConvertedType::NONE, Some(HintedType::UInt128)) => RawType::UInt128,
+        _ => return None,
+    };
+    let is_bytes = column.physical_type() == PhysicalType::FIXED_LEN_BYTE_ARRAY;
+    (is_bytes && column.type_length() == raw.len_bytes()).then_some(raw)
+}
+
+/// The name of the first type within a node that cannot be read.
+fn unsupported_type(node: &Type) -> Option<String> {
+    let info = node.get_basic_info();
+    match (node, info.logical_type_ref()) {
+        (_, Some(LogicalType::Variant(_))) => Some("VARIANT".to_string()),
+        (Type::GroupType { fields, .. }, _) => {
+            fields.iter().find_map(|field| unsupported_type(field))
+        }
+        (
+            Type::PrimitiveType {
+                physical_type: physical @ (PhysicalType::INT32 | PhysicalType::INT64),
+                ..
+            },
+            Some(LogicalType::_Unknown { field_id }),
+        ) => Some(format!("{physical} with the unknown logical type {field_id}")),
+        (Type::PrimitiveType { precision, scale, type_length, .. }, _) => {
+            let is_too_wide = *precision > i32::from(DECIMAL256_MAX_PRECISION)
+                || *type_length > DECIMAL_LEN_MAX_BYTES;
+            (info.converted_type() == ConvertedType::DECIMAL && is_too_wide)
+                .then(|| format!("DECIMAL({precision},{scale})"))
+        }
+    }
+}
+
+/// A copy of a node in which some leaves have only their physical type.
+fn strip_annotations(
+    node: &TypePtr,
+    is_stripped: &mut std::slice::Iter<'_, bool>,
+) -> Result<TypePtr> {
+    match node.as_ref() {
+        Type::GroupType { fields, .. } => {
+            let fields = fields.iter().map(|field| strip_annotations(field, is_stripped));
+            rebuild(node, node.name(), fields.collect::<Result<_>>()?)
+        }
+        Type::PrimitiveType { basic_info, physical_type, type_length, .. } => {
+            if is_stripped.next() != Some(&true) {
+                return Ok(Arc::clone(node));
+            }
+            let plain = Type::primitive_type_builder(node.name(), *physical_type)
+                .with_repetition(basic_info.repetition())
+                .with_length(*type_length);
+            plain.build().map(Arc::new)
+        }
+    }
+}
+
+fn mark_leaves(schema: &Schema, raw_types: &[Option<RawType>]) -> Vec<FieldRef> {
+    let mut raw_types = raw_types.iter().copied();
+    let mut mark = |leaf: &FieldRef| match raw_types.next().flatten() {
+        Some(raw) => raw.mark(leaf),
+        None => Arc::clone(leaf),
+    };
+    schema.fields().iter().map(|field| map_leaves(field, &mut mark)).collect()
+}
