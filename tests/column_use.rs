@@ -46,8 +46,8 @@ fn numbers_in_json_strings_can_be_summed_and_sorting_them_gives_a_note() {
     let run =
         swath(&["--format", "csv", &format!("SELECT sum(p) AS s FROM {file} WHERE id <> 'x'")]);
     assert_eq!(run.stdout, "s\n20.0\n", "{}", run.stderr);
-    check(&format!("SELECT max(p) FROM {file}"), "numbers that are written as strings", true);
-    check(&format!("FROM {file}"), "numbers that are written as strings", false);
+    check(&format!("SELECT max(p) FROM {file}"), "strings that look like numbers", true);
+    check(&format!("FROM {file}"), "strings that look like numbers", false);
 }
 
 #[test]

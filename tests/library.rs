@@ -51,7 +51,8 @@ fn notes_say_what_was_guessed() {
     renamed: testdata/traps/duplicate.csv: column 2 has the duplicate name `a`; renamed it to `a_1`
     date_order: `d1` is read with the day first: no other order matches its dates
     date_order: `d2` is read with the month first: no other order matches its dates
-    date_order: `d3` contains dates whose day and month order is ambiguous and is read as VARCHAR; to set the order: dateformat => '%d/%m/%Y'
+    date_order: `d3` contains dates whose day and month order is ambiguous and is read as VARCHAR; to set the order: dateformat => '%d/%m/%Y' or dateformat => '%m/%d/%Y'
+    null_word: 'NA' is NULL only in columns that are not VARCHAR, and stays a string in `y`; to read it as NULL everywhere: nullstr => 'NA'
     null_word: treated 'NA' and similar values as NULL (1 time, first at testdata/traps/na.csv, `x`)
     widened: `stock` contains numbers but is read as VARCHAR because of 'sold out'; nullstr => 'sold out' reads it as NULL
     layout: 1 of 2 files are outside the partition directories year=; their missing keys are NULL (first: testdata/hive/mixed/root.csv)

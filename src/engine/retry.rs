@@ -234,9 +234,8 @@ fn first_cause(error: Error, misfit: Option<Error>) -> Error {
     let is_of_types = error.kind() == ErrorKind::Sql || error.has_detail(&Detail::StringOperand);
     match misfit {
         Some(misfit) if is_of_types => match misfit.place() {
-            Some(Place::File { path, .. }) if misfit.has_detail(&Detail::RejectableRow) => {
-                let hint = format!("to skip such rows: read_csv('{path}', on_error => 'reject')");
-                misfit.hint(hint)
+            Some(Place::File { .. }) if misfit.has_detail(&Detail::RejectableRow) => {
+                misfit.hint("to skip such rows, add the option on_error => 'reject'")
             }
             _ => misfit,
         },

@@ -1,39 +1,47 @@
 //! The type of one column across all files, and the notes that explain it.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 
 use super::column_notes::ColumnNotes;
-use super::{TypeMismatches, format_widening_note, shown_names, widen};
+use super::{TypeMismatches, format_widening_note, widen};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use crate::common::sql_type::sql_type_name;
-use crate::common::units::quote_literal;
 use crate::dataset::options::ReadOptions;
 use crate::formats::Found;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::text::parse::DateOrder;
+use crate::formats::csv::reject::OnError;
+use crate::formats::text::parse::{DateOrder, SpellingRule};
 use crate::formats::text::type_inference::{Decision, Evidence};
 
 /// What all files together say of one column.
 pub(super) struct Column {
     pub(super) name: String,
-    evidence: Evidence,
+    pub(super) evidence: Evidence,
     typed: Option<DataType>,
     /// Each type that some file has by itself, with the first such file.
     seen: Vec<(DataType, String)>,
     /// The same for files whose values say it.
     sniffed: Vec<(DataType, String)>,
     pub(super) file_count: usize,
+    /// Whether a scan has found values beyond the sample that changed the type.
+    pub(super) has_mismatches: bool,
 }
 
 impl Column {
     pub(super) fn new(name: String) -> Self {
-        let (seen, sniffed) = (Vec::new(), Vec::new());
-        Column { name, evidence: Evidence::default(), typed: None, seen, sniffed, file_count: 0 }
+        Column {
+            name,
+            evidence: Evidence::default(),
+            typed: None,
+            seen: Vec::new(),
+            sniffed: Vec::new(),
+            file_count: 0,
+            has_mismatches: false,
+        }
     }
 
     pub(super) fn add(&mut self, file: &str, found: &Found) -> Result<()> {
@@ -77,7 +85,7 @@ impl Column {
     }
 
     pub(super) fn decide(
-        mut self,
+        &mut self,
         options: &ReadOptions,
         misfits: &TypeMismatches,
         notes: &Notes,
@@ -89,10 +97,15 @@ impl Column {
             None => {
                 let mismatches = misfits.get(&lower).map_or(&[][..], Vec::as_slice);
                 self.observe_mismatches(mismatches, csv, notes);
-                self.infer_spec(csv, !mismatches.is_empty(), notes)?
+                match self.typed {
+                    Some(_) => self.evidence.ignore_spellings(),
+                    None => self.evidence.compare_spellings(),
+                }
+                self.infer_spec(csv, notes)?
             }
         };
         self.notes(notes).report_thousands_periods(&spec);
+        self.notes(notes).report_text_formulas(&spec);
         if csv.all_varchar && spec.data_type == DataType::Utf8View {
             // Every value is read as written, even `\N`.
             spec.null_words.get_or_insert_default();
@@ -129,12 +142,13 @@ impl Column {
     /// Adds the values beyond the sample that did not fit the type in an earlier scan.
     fn observe_mismatches(&mut self, texts: &[String], csv: &CsvOptions, notes: &Notes) {
         let Some(first) = texts.first() else { return };
+        self.has_mismatches = true;
         // The statement that met the value has already reported its position.
         if notes.tagged(&NoteTag::TypeMismatch(self.name.to_lowercase())).is_empty() {
             let note = FileNote::new(NoteKind::Widened, format_widening_note(&self.name, first));
             notes.add_file_note(&note.about([self.name.as_str()]));
         }
-        texts.iter().for_each(|text| self.evidence.observe(text, &csv.notation));
+        texts.iter().for_each(|text| self.evidence.observe_mismatch(text, &csv.notation));
         // The scan took these for values, even if they look like NULL words.
         let spec = self.evidence.decide().column_spec(&self.name, &csv.notation);
         let mut column = ColumnBuilder::new(ColumnSpec { null_words: Some([].into()), ..spec });
@@ -144,12 +158,7 @@ impl Column {
         }
     }
 
-    fn infer_spec(
-        &mut self,
-        csv: &CsvOptions,
-        has_mismatches: bool,
-        notes: &Notes,
-    ) -> Result<ColumnSpec> {
+    fn infer_spec(&mut self, csv: &CsvOptions, notes: &Notes) -> Result<ColumnSpec> {
         let decision = self.evidence.decide();
         let data_type = self.combined(&decision)?;
         let is_string = data_type == DataType::Utf8View;
@@ -163,7 +172,15 @@ impl Column {
         let mut spec = ColumnSpec { data_type, ..self.spec_from(reading, csv) };
         spec.guessed = self.typed.is_none();
         spec.is_converted |= self.mixes_zones(&spec.data_type);
+        if spec.data_type.is_floating() || spec.data_type.is_decimal() {
+            // With `on_error`, a mismatch would lose the value instead of changing the type.
+            spec.conversion.spelling = self.evidence.spelling_rule().map(|rule| SpellingRule {
+                is_enforced: rule.is_enforced && csv.on_error == OnError::Error,
+                ..rule
+            });
+        }
         let column_notes = self.notes(notes);
+        column_notes.report_spellings(&spec);
         if !is_string {
             column_notes.report_conversion(&decision, &spec.data_type);
         }
@@ -171,12 +188,12 @@ impl Column {
             column_notes.report_date_assumptions(&spec);
         }
         if is_string && spec.guessed && !csv.all_varchar {
-            column_notes.report_ambiguity(&decision);
+            column_notes.report_ambiguity(&decision, &csv.notation);
             spec.has_no_values = self.evidence.is_empty();
             spec.has_quoted_numbers = self.evidence.has_only_quoted_numbers();
             let majority = self.evidence.decide_for_majority();
             spec.majority = majority.map(|majority| Arc::new(self.spec_from(&majority, csv)));
-            if !decision.ambiguous_order && !has_mismatches {
+            if !decision.ambiguous_order && !self.has_mismatches {
                 self.report_conflicting_formats(&column_notes);
             }
         }
@@ -273,58 +290,4 @@ impl Column {
 
 fn is_date_or_timestamp(data_type: &DataType) -> bool {
     matches!(data_type, DataType::Date32 | DataType::Timestamp(..))
-}
-
-/// Says which few words keep columns of numbers from being read as numbers.
-pub(super) fn report_words(
-    columns: &[Column],
-    options: &ReadOptions,
-    misfits: &TypeMismatches,
-    notes: &Notes,
-) {
-    const WORDS_SHOWN_MAX: usize = 3;
-    let (mut names, mut words, mut has_null_words) = (Vec::new(), Vec::new(), false);
-    let mut others = BTreeSet::new();
-    for column in columns {
-        let lower = column.name.to_lowercase();
-        let is_open = column.typed.is_none() && !options.types.contains_key(&lower);
-        let among = column.evidence.words_among_others();
-        if is_open && !misfits.contains_key(&lower) && !among.is_empty() {
-            names.push(column.name.as_str());
-            others.insert(column.evidence.others());
-            has_null_words |= column.evidence.has_null_words();
-            for word in among.iter().map(String::as_str) {
-                if !words.contains(&word) {
-                    words.push(word);
-                }
-            }
-        }
-    }
-    let (Some(name), Some(word)) = (names.first(), words.first()) else { return };
-    let shown: Vec<_> =
-        words.iter().take(WORDS_SHOWN_MAX).map(|word| quote_literal(word)).collect();
-    let shown = shown.join(", ");
-    let cure = if name == word {
-        format!(
-            " (possibly a repeated header); to skip it: WHERE \"{name}\" <> {}",
-            quote_literal(word)
-        )
-    } else if words.len() > WORDS_SHOWN_MAX {
-        " and others".to_string()
-    } else if has_null_words {
-        // Those would have to be listed as well.
-        String::new()
-    } else if words.len() > 1 {
-        format!("; nullstr => [{shown}] reads them as NULL")
-    } else {
-        format!("; nullstr => {shown} reads it as NULL")
-    };
-    let (hold, are) = if names.len() == 1 { ("contains", "is") } else { ("contain", "are") };
-    let others = others.into_iter().collect::<Vec<_>>().join(" or ");
-    let message = format!(
-        "{} {hold} {others} but {are} read as VARCHAR because of {shown}{cure}",
-        shown_names(names.iter().copied())
-    );
-    let note = FileNote::tagged(NoteKind::Widened, NoteTag::ReadAsString, message);
-    notes.add_file_note(&note.about(names));
 }

@@ -7,7 +7,8 @@ use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::text::type_inference::{Ambiguity, Decision, Evidence};
+use crate::formats::text::parse::Notation;
+use crate::formats::text::type_inference::{Ambiguity, Decision, Evidence, SpellingRisk};
 
 /// Adds notes about one column.
 pub(super) struct ColumnNotes<'a> {
@@ -41,8 +42,11 @@ impl ColumnNotes<'_> {
     /// Says what had to be assumed to read dates and timestamps.
     pub(super) fn report_date_assumptions(&self, spec: &ColumnSpec) {
         if let Some(first) = spec.order.first() {
-            let message =
-                format!("is read with the {first} first: no other order matches its dates");
+            let reason = match self.evidence.date_separator() {
+                Some('.') => ", as is usual for dates with periods",
+                _ => ": no other order matches its dates",
+            };
+            let message = format!("is read with the {first} first{reason}");
             self.add(NoteKind::DateOrder, Some(NoteTag::Routine), &message);
         }
         if spec.order.is_short() {
@@ -74,13 +78,59 @@ impl ColumnNotes<'_> {
         }
     }
 
-    /// Names the cause and the option where the values of the column have two readings.
-    pub(super) fn report_ambiguity(&self, decision: &Decision) {
-        if decision.ambiguous_order {
-            let year = if self.evidence.has_short_years() { 'y' } else { 'Y' };
+    /// Says what reading quoted values as numbers loses, or would lose.
+    pub(super) fn report_spellings(&self, spec: &ColumnSpec) {
+        let cause = match self.evidence.spelling_risk() {
+            None => return,
+            Some(SpellingRisk::LostSpelling(example)) => {
+                let message = format!(
+                    "has quoted values such as {} and is read as {}, which does not keep their \
+                     spelling; if they are codes: {}",
+                    quote_literal(example),
+                    sql_type_name(&spec.data_type),
+                    self.types_option("VARCHAR")
+                );
+                return self.add(NoteKind::Dialect, Some(NoteTag::Routine), &message);
+            }
+            Some(SpellingRisk::Collision(first, second)) => {
+                format!("{} and {} are", quote_literal(first), quote_literal(second))
+            }
+            Some(SpellingRisk::LikelyCollision(example)) => {
+                format!("the quoted value {} and another one may be", quote_literal(example))
+            }
+        };
+        let message = format!(
+            "is read as VARCHAR because {cause} different as strings but equal as numbers; to \
+             read it as numbers: {}",
+            self.types_option("DOUBLE")
+        );
+        self.add(NoteKind::Dialect, Some(NoteTag::ReadAsString), &message);
+    }
+
+    /// Says that values such as `="007"` keep their equals sign and their quotes.
+    pub(super) fn report_text_formulas(&self, spec: &ColumnSpec) {
+        if let Some(example) = self.evidence.text_formula().filter(|_| spec.data_type.is_string()) {
             let message = format!(
-                "contains dates whose day and month order is ambiguous and is read as VARCHAR; to \
-                 set the order: dateformat => '%d/%m/%{year}'"
+                "has spreadsheet formulas such as {}, which are read as written; to get the \
+                 strings in them: regexp_replace(\"{}\", '^=\"(.*)\"$', '\\1')",
+                quote_literal(example),
+                self.name.replace('"', "\"\"")
+            );
+            self.add(NoteKind::Dialect, None, &message);
+        }
+    }
+
+    /// Names the cause and the option where the values of the column have two readings.
+    pub(super) fn report_ambiguity(&self, decision: &Decision, notation: &Notation) {
+        if decision.ambiguous_order {
+            let parts = match self.evidence.may_start_with_year() {
+                true => "day, month and year",
+                false => "day and month",
+            };
+            let message = format!(
+                "contains dates whose {parts} order is ambiguous and is read as VARCHAR; to set \
+                 the order: {}",
+                self.evidence.date_format_options().join(" or ")
             );
             return self.add(NoteKind::DateOrder, Some(NoteTag::ReadAsString), &message);
         }
@@ -94,13 +144,27 @@ impl ColumnNotes<'_> {
                  it is the other way round: decimal => ','"
                     .to_string(),
             ),
+            Some(Ambiguity::Percent) if self.evidence.has_plain_numbers() => (
+                "numbers with and without percent signs".to_string(),
+                format!(
+                    "if '5' and '5%' both mean 5: {}",
+                    units_option(notation, &["%".to_string()])
+                ),
+            ),
             Some(Ambiguity::Percent) => (
                 "percent signs".to_string(),
-                "to read '5%' as 5, not 0.05: units => ['%']".to_string(),
+                format!(
+                    "to read '5%' as 5, not 0.05: {}",
+                    units_option(notation, &["%".to_string()])
+                ),
             ),
-            Some(Ambiguity::Currencies(first, second)) => (
-                format!("different units, such as {first} and {second},"),
-                format!("to drop the units without converting: units => ['{first}', '{second}']"),
+            Some(Ambiguity::Currencies(units)) => (
+                format!("different units, such as {},", units[..2].join(" and ")),
+                format!("to drop the units without converting: {}", units_option(notation, &units)),
+            ),
+            Some(Ambiguity::CodeOrAmount) => (
+                format!("values such as {shown}, which may be codes or amounts,"),
+                format!("to read them as numbers: {}", self.types_option("DOUBLE")),
             ),
             Some(Ambiguity::Lookalike) => (
                 format!("values such as {shown}, which may be codes, lists or footnotes,"),
@@ -110,4 +174,11 @@ impl ColumnNotes<'_> {
         let message = format!("has {cause} and is read as VARCHAR; {cure}");
         self.add(NoteKind::Dialect, Some(NoteTag::ReadAsString), &message);
     }
+}
+
+/// The option that strips these units as well as those that the user has listed.
+fn units_option(notation: &Notation, units: &[String]) -> String {
+    let all: Vec<String> =
+        notation.units.iter().chain(units).map(|unit| quote_literal(unit)).collect();
+    format!("units => [{}]", all.join(", "))
 }

@@ -11,14 +11,16 @@ mod column;
 mod column_notes;
 mod names;
 mod nested_json;
+mod null_words;
 mod widen;
 
 use std::collections::{BTreeMap, HashMap};
 
 use datafusion::arrow::datatypes::{DataType, Field};
 
-use self::column::{Column, report_words};
+use self::column::Column;
 use self::names::{MatchedColumn, match_columns};
+use self::null_words::NullWordNotes;
 pub(crate) use self::widen::widen;
 use super::options::ReadOptions;
 use crate::common::error::Result;
@@ -63,11 +65,14 @@ pub(crate) fn merge_schemas(
     let in_files: Vec<&Column> =
         columns.iter().filter(|column| !is_partition(&column.name)).collect();
     report_missing(&in_files, files.len(), notes);
-    report_words(&columns, options, misfits, notes);
     let mut specs: Vec<ColumnSpec> = columns
-        .into_iter()
+        .iter_mut()
         .map(|column| column.decide(options, misfits, notes))
         .collect::<Result<_>>()?;
+    let null_words =
+        NullWordNotes { columns: columns.iter().zip(&specs).collect(), options, notes };
+    null_words.report_stray_words();
+    null_words.report_kept_words();
     let is_json_stream =
         files.iter().any(|(_, layout)| layout.json().is_some_and(|json| json.is_stream));
     for ((spec, matched), has_json_shape) in specs.iter_mut().zip(matched).zip(has_json_shape) {

@@ -122,7 +122,7 @@ fn notes_of(layout: Result<&FileLayout, &crate::common::error::Error>) -> String
                 let Found::Sniffed(evidence) = &column.found else { continue };
                 if evidence.decide().ambiguous_order {
                     let name = &column.name;
-                    notes.push(format!("`{name}`: dates whose day and month order is ambiguous"));
+                    notes.push(format!("`{name}`: dates whose order is ambiguous"));
                 }
                 if let [word, ..] = evidence.words_among_others() {
                     let (name, others) = (&column.name, evidence.others());

@@ -17,6 +17,7 @@ use super::simd::fields::{ColumnFields, Lanes, STRIDE, Span};
 use super::simd::numbers;
 use super::simd::strings::TextBuilder;
 use super::tokenizer::Field;
+use crate::common::units::quote_literal;
 use crate::formats::text::parse::{self, Conversion, DUMP_NULL, DateOrder, Notation};
 
 /// How one column of a dataset is read from text.
@@ -45,7 +46,7 @@ pub struct ColumnSpec {
     pub majority: Option<Arc<ColumnSpec>>,
     /// The column is VARCHAR only because no value was found in it.
     pub has_no_values: bool,
-    /// The column is VARCHAR because its numbers are written as strings, as `"9.5"` is in JSON.
+    /// The column is VARCHAR because its numbers may be strings, as `"9.5"` in JSON and `CAD 101`.
     pub has_quoted_numbers: bool,
 }
 
@@ -66,6 +67,24 @@ impl ColumnSpec {
             has_no_values: false,
             has_quoted_numbers: false,
         }
+    }
+
+    /// The calls of a table function that read a value which does not fit the type.
+    pub(crate) fn mismatch_hints(
+        &self,
+        function: &str,
+        file: &str,
+        text: &str,
+    ) -> impl Iterator<Item = String> {
+        let (file, name) = (quote_literal(file), quote_literal(&self.name));
+        let has_dates = matches!(self.data_type, DataType::Date32 | DataType::Timestamp(..));
+        let formats = parse::format_options(text).filter(|_| has_dates && !self.guessed);
+        let formats = formats.map(|options| {
+            format!("if all values are written like this, specify the format: {options}")
+        });
+        let as_string =
+            format!("to read it as VARCHAR: {function}({file}, types => {{{name}: 'VARCHAR'}})");
+        formats.into_iter().chain([as_string])
     }
 
     /// The name under which zone maps store the column. Each way of reading it has its own.
@@ -101,6 +120,9 @@ pub(crate) struct ColumnBuilder {
     pub(crate) null_words_seen: Option<(u64, String)>,
     /// DOUBLE and REAL values that lost digits since the last look.
     pub(crate) rounded_count: u64,
+    /// Quoted numbers that were spelled unlike the sample since the last look: the count and the
+    /// first of them.
+    pub(crate) respelled_seen: Option<(u64, String)>,
     /// Whether values need more than being read as their type.
     has_rules: bool,
 }
@@ -157,7 +179,14 @@ impl ColumnBuilder {
         );
         let has_null_words = spec.null_words.as_ref().is_some_and(|words| !words.is_empty());
         let has_rules = has_null_words || spec.notation.adorns_numbers() || is_narrow;
-        ColumnBuilder { spec, values, null_words_seen: None, rounded_count: 0, has_rules }
+        ColumnBuilder {
+            spec,
+            values,
+            null_words_seen: None,
+            rounded_count: 0,
+            respelled_seen: None,
+            has_rules,
+        }
     }
 
     pub(crate) fn spec(&self) -> &ColumnSpec {
@@ -310,6 +339,16 @@ impl ColumnBuilder {
         if text == DUMP_NULL.as_bytes() && !quoted && self.spec.null_words.is_none() {
             self.push_null_word(DUMP_NULL);
             return Ok(());
+        }
+        if quoted
+            && let Some(rule) = self.spec.conversion.spelling
+            && !rule.allows(trim_blanks(text))
+        {
+            if rule.is_enforced {
+                return Err(Misread::NotOfType);
+            }
+            let first = || (0, String::from_utf8_lossy(text).into_owned());
+            self.respelled_seen.get_or_insert_with(first).0 += 1;
         }
         if self.push_value(text) {
             return Ok(());

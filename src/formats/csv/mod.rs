@@ -35,6 +35,7 @@ use self::split::Splits;
 use super::compression::Compression;
 use super::source_file::SourceFile;
 use super::text::encoding::Utf8Reader;
+use super::text::type_inference::Evidence;
 use super::{
     Capabilities, Detection, FileColumn, FileFormat, FileLayout, FilePart, FormatDetails,
     FormatOptions, Found, InputFormat, ReadRequest, Rows, rows_of,
@@ -183,6 +184,7 @@ pub fn inspect(
     } else if is_plain && cut && depth == Depth::Deep {
         deepen(file, &mut sniffed, options)?;
     }
+    Evidence::finish_file(&mut sniffed.evidence, !all_seen);
     let columns = sniffed
         .names
         .into_iter()

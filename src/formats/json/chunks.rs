@@ -59,7 +59,7 @@ pub(super) fn inspect(
             }
             merge_members(&mut findings.members, &members);
             if findings.members.len() > COLUMNS_MAX {
-                return Err(too_many_keys(Place::file(&file.name)));
+                return Err(too_many_keys(&file.name, Place::file(&file.name)));
             }
             position = end;
         }
@@ -122,7 +122,8 @@ struct Boundary {
 /// The boundary between the first two records, if there are two.
 fn find_boundary(file: &Arc<SourceFile>, options: &CsvOptions) -> Result<Option<Boundary>> {
     let mut records = open(file, options, Position::default(), u64::MAX)?;
-    if matches!(records.advance()?, Next::End) {
+    // Only a reader that starts at the beginning knows that the records are not objects.
+    if matches!(records.advance()?, Next::End) || records.holds_values() {
         return Ok(None);
     }
     let start = records.offset() - 1;

@@ -254,7 +254,7 @@ pub(super) struct ObjectDecoder {
     /// The target of each key in `keys`.
     targets: Vec<Target>,
     late_key_count: usize,
-    /// For each decoder, the position of its value on the tape; 0 if the object has none.
+    /// For each decoder, the position after that of its value on the tape; 0 if it has none.
     slots: Vec<usize>,
 }
 
@@ -345,7 +345,7 @@ impl ObjectDecoder {
                 Target::Late(path) if value.kind() != Kind::Null => count(Event::LateKey, path),
                 Target::Late(_) => {}
                 Target::Decode(idx) | Target::DecodeRespelled(idx) => {
-                    if std::mem::replace(&mut self.slots[*idx], value.index()) != 0 {
+                    if std::mem::replace(&mut self.slots[*idx], value.index() + 1) != 0 {
                         count(Event::DuplicateKey, &self.decoders[*idx].path);
                     } else if matches!(target, Target::DecodeRespelled(_)) {
                         count(Event::RespelledKey, &self.decoders[*idx].path);
@@ -356,6 +356,13 @@ impl ObjectDecoder {
         context.unescaper.has_replaced = false;
     }
 
+    /// Takes a whole record for the value of the only expected key.
+    pub(super) fn locate_value(&mut self, value: Value<'_>) {
+        if let Some(Target::Decode(idx)) = self.targets.first() {
+            self.slots[*idx] = value.index() + 1;
+        }
+    }
+
     /// Each decoder with the value that [`ObjectDecoder::locate`] found for it in the object.
     #[inline]
     pub(super) fn members<'a>(
@@ -363,7 +370,7 @@ impl ObjectDecoder {
         object: Value<'a>,
     ) -> impl Iterator<Item = (&mut Decoder, Option<Value<'a>>)> {
         self.decoders.iter_mut().zip(&mut self.slots).map(move |(decoder, slot)| {
-            (decoder, Some(std::mem::take(slot)).filter(|idx| *idx != 0).map(|idx| object.at(idx)))
+            (decoder, std::mem::take(slot).checked_sub(1).map(|idx| object.at(idx)))
         })
     }
 

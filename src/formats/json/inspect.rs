@@ -14,7 +14,7 @@ use super::records::{Next, Position, Records};
 use super::shape::{Member, Shape};
 use super::{JsonLayout, chunks, open_text, record_options, with_read_ahead};
 use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::units::show_count;
+use crate::common::units::{quote_literal, show_count};
 use crate::formats::compression::Compression;
 use crate::formats::csv::Depth;
 use crate::formats::csv::dialect::CsvOptions;
@@ -48,7 +48,7 @@ pub(super) struct Findings {
 /// Finds the columns of a JSON file.
 ///
 /// # Errors
-/// When the file cannot be read or contains something other than objects.
+/// When the file cannot be read or is not valid JSON.
 pub(super) fn inspect(
     file: &Arc<SourceFile>,
     compression: Compression,
@@ -195,8 +195,10 @@ pub(super) fn observe_records(
     loop {
         match records.advance()? {
             Next::Record => {
-                if !observer.observe(records.record()) {
-                    return Err(too_many_keys(records.place_in_record(0)));
+                if records.holds_values() {
+                    observer.observe_value(records.record());
+                } else if !observer.observe(records.record()) {
+                    return Err(too_many_keys(records.file_name(), records.place_in_record(0)));
                 }
                 count += 1;
             }
@@ -209,13 +211,14 @@ pub(super) fn observe_records(
     }
 }
 
-pub(super) fn too_many_keys(place: Place) -> Error {
+pub(super) fn too_many_keys(file: &str, place: Place) -> Error {
     let count = show_count(COLUMNS_MAX as u64);
     Error::data(format!("the objects have more than {count} distinct keys"))
         .with_code(ErrorCode::LimitExceeded)
         .at(place)
-        .hint(
-            "each key becomes a column; to read each line as a string: \
-             read_csv('..', delim => '\\t', quote => '', header => false)",
-        )
+        .hint(format!(
+            "each key becomes a column; to read each line as a string: read_csv({}, delim => \
+             '\\x01', quote => '', header => false)",
+            quote_literal(file)
+        ))
 }

@@ -1,4 +1,5 @@
-//! JSON: a sequence of objects, such as NDJSON, or an array of objects.
+//! JSON: a sequence of objects, such as NDJSON, or an array of objects. Other values at the top
+//! level are read as one column.
 //!
 //! ```text
 //! tokenizer, records (bytes to validated objects)

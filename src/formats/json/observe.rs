@@ -20,6 +20,8 @@ use crate::formats::text::type_inference::Evidence;
 const NESTING_MAX: usize = 64;
 /// A file with more distinct top-level keys is refused, because each key is a column.
 pub(super) const COLUMNS_MAX: usize = 20_000;
+/// The only column of a file whose records are not objects, named as in DuckDB.
+const VALUE_COLUMN: &[u8] = b"json";
 /// After each run of this many values, inference decides which values it can skip.
 const REVIEW_INTERVAL: u64 = 256;
 
@@ -53,6 +55,14 @@ impl Observer {
     /// Adds an object; returns false if there are more than [`COLUMNS_MAX`] keys.
     pub(super) fn observe(&mut self, record: Value<'_>) -> bool {
         self.columns.observe(record, NESTING_MAX, COLUMNS_MAX, &mut self.context)
+    }
+
+    /// Adds a record that is the value of the only column.
+    pub(super) fn observe_value(&mut self, record: Value<'_>) {
+        if self.columns.members.is_empty() {
+            self.columns.add_member(VALUE_COLUMN);
+        }
+        self.columns.members[0].values.observe(record, NESTING_MAX, &mut self.context);
     }
 
     pub(super) fn finish(self) -> Vec<Member> {

@@ -22,6 +22,7 @@ use super::{JsonLayout, open_text, with_read_ahead};
 use crate::common::error::{Detail, Error, ErrorCode, Place, Result, TypeMismatch};
 use crate::common::notes::{Counts, NoteKind};
 use crate::common::sql_type::sql_type_name;
+use crate::common::units::quote_literal;
 use crate::formats::compression::Compression;
 use crate::formats::csv::Piece;
 use crate::formats::csv::decode::ColumnSpec;
@@ -184,7 +185,10 @@ impl JsonReader {
     fn decode_record(&mut self) -> Result<bool> {
         let (records, context) = (&self.records, &mut self.context);
         let (record, mut is_kept) = (records.record(), true);
-        self.columns.locate(record, records, context);
+        match records.holds_values() {
+            true => self.columns.locate_value(record),
+            false => self.columns.locate(record, records, context),
+        }
         for (idx, (decoder, value)) in self.columns.members(record).enumerate() {
             let Some(value) = value else {
                 decoder.push_null();
@@ -275,19 +279,19 @@ impl ErrorPolicy {
         records: &Records,
     ) -> Error {
         let (path, found, file) = (&mismatch.path, excerpt(value.json()), records.file_name());
-        let hint = if spec.guessed && self.is_sample {
-            format!("to infer types from all objects: read_json('{file}', sample_size => -1)")
-        } else if mismatch.expected.is_temporal() && !spec.guessed {
-            format!("to specify the format: read_json('{file}', dateformat => '%d/%m/%Y')")
-        } else {
-            let name = &spec.name;
-            format!("to read it as a string: read_json('{file}', types => {{'{name}': 'VARCHAR'}})")
-        };
-        Error::data(format!("cannot read `{path}` as {expected}: found {found}"))
+        let error = Error::data(format!("cannot read `{path}` as {expected}: found {found}"))
             .with_code(ErrorCode::InvalidTextRepresentation)
             .with_detail(Detail::RejectableRow)
-            .at(records.place_in_record(value.offset()))
-            .hint(hint)
+            .at(records.place_in_record(value.offset()));
+        if spec.guessed && self.is_sample {
+            let file = quote_literal(file);
+            return error.hint(format!(
+                "to infer types from all objects: read_json({file}, sample_size => -1)"
+            ));
+        }
+        let part = ColumnSpec { data_type: mismatch.expected.clone(), ..spec.clone() };
+        let text = String::from_utf8_lossy(value.text().bytes);
+        part.mismatch_hints("read_json", file, &text).fold(error, Error::hint)
     }
 
     /// Lets the statement run again with a type that fits the value, if the type was inferred.

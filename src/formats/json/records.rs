@@ -1,9 +1,11 @@
 //! JSON record reading: buffers the input and tokenizes one top-level object at a time.
 //!
-//! A file is a sequence of objects or an array of objects, and an object may span lines. Line
-//! numbers are computed on demand from the newlines in the buffer.
+//! A file is a sequence of objects or an array of objects, and an object may span lines. The
+//! records of a file that has other values at the top level are those values. Line numbers are
+//! computed on demand from the newlines in the buffer.
 
 mod errors;
+mod values;
 
 use std::io::Read;
 
@@ -60,7 +62,7 @@ pub(super) struct RecordOptions {
 
 /// The outcome of [`Records::advance`].
 pub(super) enum Next {
-    /// An object, which [`Records::record`] returns.
+    /// A valid record, which [`Records::record`] returns.
     Record,
     /// A record that was skipped, with the start of its text.
     Invalid {
@@ -89,6 +91,10 @@ pub(super) struct Records {
     /// The offset of the line in which the buffer begins, if this reader has seen its start.
     line_offset: Option<u64>,
     state: State,
+    /// Whether the records are any values instead of objects; `None` before the first is read.
+    holds_values: Option<bool>,
+    /// Whether the file is known to have a valid record.
+    has_valid_record: bool,
     /// Where the current record begins in the buffer.
     record_start: usize,
     tape: Tape,
@@ -116,6 +122,8 @@ impl Records {
             lines_before: from.lines_before,
             line_offset: (from.offset == 0).then_some(0),
             state: from.state,
+            holds_values: (from.offset > 0).then_some(false),
+            has_valid_record: from.offset > 0,
             record_start: 0,
             tape: Tape::default(),
         }
@@ -128,6 +136,12 @@ impl Records {
     /// Whether the buffer holds the end of the input.
     pub(super) fn is_exhausted(&self) -> bool {
         self.is_exhausted
+    }
+
+    /// Whether each record is the value of a single column.
+    #[inline]
+    pub(super) fn holds_values(&self) -> bool {
+        self.holds_values == Some(true)
     }
 
     /// The current record, after [`Next::Record`].
@@ -187,6 +201,9 @@ impl Records {
     /// # Errors
     /// When the file cannot be read, or a record is invalid and may not or cannot be skipped.
     pub(super) fn advance(&mut self) -> Result<Next> {
+        if self.holds_values.is_none() {
+            self.holds_values = Some(self.detect_values()?);
+        }
         let has_record = self.skip_separators()?;
         self.record_start = self.start;
         if !has_record && self.state.is_in_array() {
@@ -200,7 +217,11 @@ impl Records {
         if is_element {
             self.state = State::AfterElement;
         }
-        if !is_element && self.unread()[0] != b'{' {
+        let holds_values = self.holds_values();
+        if holds_values && self.state == State::Outside {
+            return Err(self.text_after_array_error());
+        }
+        if !is_element && !holds_values && self.unread()[0] != b'{' {
             self.look_ahead()?;
             return self.skip_invalid(self.not_an_object_error(), 0, true);
         }
@@ -211,7 +232,7 @@ impl Records {
         if len > self.options.len_max_bytes {
             return self.skip_invalid(self.too_long_error(), len, false);
         }
-        if self.tape.root(self.unread()).kind() != Kind::Object {
+        if !holds_values && self.tape.root(self.unread()).kind() != Kind::Object {
             return self.skip_invalid(self.not_an_object_error(), len, false);
         }
         if !is_element && let Some(at) = self.find_trailing_text(len) {
@@ -222,6 +243,7 @@ impl Records {
             self.state = State::Sequence;
         }
         self.start += len;
+        self.has_valid_record = true;
         Ok(Next::Record)
     }
 
@@ -248,7 +270,7 @@ impl Records {
                         (text, _) if text.starts_with(BYTE_ORDER_MARK) => {
                             self.start += BYTE_ORDER_MARK.len() - 1;
                         }
-                        (text, State::Outside) if opens_array(text) => {
+                        (text, State::Outside) if opens_array(text) && !self.holds_values() => {
                             self.state = State::BeforeElement;
                         }
                         _ => return Ok(true),
@@ -264,6 +286,9 @@ impl Records {
     #[inline]
     fn tokenize(&mut self) -> Result<Result<usize, SyntaxError>> {
         loop {
+            if self.is_exhausted && self.holds_values() && self.state == State::Sequence {
+                self.end_last_line();
+            }
             let text = &self.buffer[self.start..self.filled];
             let parsed = self.tape.parse(text);
             let end = parsed.unwrap_or_else(|error| error.at);

@@ -26,7 +26,8 @@ impl InferredColumn {
         format!("`{}` was read as VARCHAR because of {cause}", self.name())
     }
 
-    /// A call that reads the column with this type, with more options after it.
+    /// A call that reads the column with this type, with more options after it. If the statement
+    /// has options of its own, which a new call would lack, it says what to add to them.
     fn read_call(&self, data_type: &DataType, more: &str) -> String {
         let layout = self.dataset.files.iter().find_map(|file| file.layout.as_ref().ok());
         let entry = FORMATS.iter().find(|entry| layout.is_some_and(|it| it.format == entry.0));
@@ -37,7 +38,11 @@ impl InferredColumn {
             all => format!("[{}]", all.join(", ")),
         };
         let (name, data_type) = (quote_literal(self.name()), sql_type_name(data_type));
-        format!("{function}({locations}, types => {{{name}: '{data_type}'}}{more})")
+        let options = format!("types => {{{name}: '{data_type}'}}{more}");
+        match self.has_options {
+            true => format!("add {options} to the options of {function}"),
+            false => format!("{function}({locations}, {options})"),
+        }
     }
 
     fn hint_stray_values(&self, majority: &DataType) -> String {
@@ -92,7 +97,7 @@ pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
             format!("{}; {}", column.describe_cause(), column.hint_stray_values(majority))
         }
         Inference::QuotedNumbers if has(Use::Ordered) => format!(
-            "`{}` holds numbers that are written as strings; to read them as numbers: {}",
+            "`{}` holds strings that look like numbers; to read them as numbers: {}",
             column.name(),
             column.read_call(&DataType::Float64, "")
         ),

@@ -30,9 +30,12 @@ use super::lineage::{Origin, Usage, Use};
 use super::open::Registered;
 use crate::common::error::{Error, Result};
 use crate::dataset::Dataset;
+use crate::dataset::options::ReadOptions;
 use crate::dataset::stray_value::StrayValue;
 use crate::engine::attempt::Attempt;
 use crate::formats::csv::decode::ColumnSpec;
+use crate::formats::csv::dialect::CsvOptions;
+use crate::formats::excel::ExcelOptions;
 use crate::formats::text::parse::DateOrder;
 
 /// The open tables of one attempt, and those of their columns whose use matters.
@@ -56,6 +59,8 @@ struct InferredColumn {
     /// The position of its source in the statement.
     source: usize,
     locations: Vec<String>,
+    /// Whether the source has options that decide which rows and values it has.
+    has_options: bool,
     dataset: Arc<Dataset>,
     origin: Origin,
     inference: Inference,
@@ -220,6 +225,7 @@ impl Inputs {
                     inference: inference_of(dataset, column, known)?,
                     source,
                     locations: attempt.sources.get(source)?.locations.clone(),
+                    has_options: has_options(&attempt.sources.get(source)?.options),
                     dataset: Arc::clone(dataset),
                     origin: Origin { dataset: dataset.id, column },
                     stray_value: OnceLock::new(),
@@ -303,6 +309,13 @@ impl Inputs {
             false => self.overrides.set(column.source, column.name(), column.as_written()),
         }
     }
+}
+
+fn has_options(options: &ReadOptions) -> bool {
+    options.format.csv != CsvOptions::default()
+        || options.format.excel != ExcelOptions::default()
+        || !options.types.is_empty()
+        || !options.types_in_order.is_empty()
 }
 
 fn inference_of(dataset: &Dataset, column: usize, known: Option<Override>) -> Option<Inference> {

@@ -47,17 +47,12 @@ impl CsvReader {
                 .hint("if the rest of the file is UTF-8, skip such rows: on_error => 'reject'");
         }
         let wanted = sql_type_name(&spec.data_type);
-        let hint = if spec.data_type.is_temporal() && !spec.guessed {
-            format!("to specify the format: read_csv('{file}', dateformat => '%d/%m/%Y')")
-        } else {
-            format!("to read it as VARCHAR: read_csv('{file}', types => {{'{name}': 'VARCHAR'}})")
-        };
         let error =
             Error::data(format!("cannot read `{name}` as {wanted}: found {:?}", shorten(text)))
                 .with_code(ErrorCode::InvalidTextRepresentation)
                 .with_detail(Detail::RejectableRow)
-                .at(place)
-                .hint(hint);
+                .at(place);
+        let error = spec.mismatch_hints("read_csv", file, text).fold(error, Error::hint);
         if spec.guessed {
             error.misfit(TypeMismatch {
                 dataset: self.request.dataset,

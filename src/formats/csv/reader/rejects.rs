@@ -9,6 +9,7 @@ use super::{Column, CsvReader};
 use crate::common::error::{Error, Result};
 use crate::common::notes::NoteKind;
 use crate::common::sql_type::sql_type_name;
+use crate::common::units::quote_literal;
 use crate::formats::csv::decode::Misread;
 use crate::formats::csv::dialect::Ragged;
 use crate::formats::csv::reject::{OnError, Reject};
@@ -144,7 +145,9 @@ impl CsvReader {
             let Column::Field { builder, .. } = column else { continue };
             let name = builder.spec().name.clone();
             let type_name = sql_type_name(&builder.spec().data_type);
-            let has_note = builder.null_words_seen.is_some() || builder.rounded_count > 0;
+            let has_note = builder.null_words_seen.is_some()
+                || builder.rounded_count > 0
+                || builder.respelled_seen.is_some();
             if let (true, Some(ranges)) = (has_note, &mut self.ranges) {
                 ranges.forget(column_idx);
             }
@@ -152,6 +155,16 @@ impl CsvReader {
                 let subject = format!("treated '{word}' and similar values as NULL");
                 self.request.notes.tally(NoteKind::NullWord, &subject, count, || {
                     format!("{}, `{name}`", self.input.name)
+                });
+            }
+            if let Some((count, first)) = builder.respelled_seen.take() {
+                let subject = format!(
+                    "read quoted values in `{name}` as {type_name}, which does not keep their \
+                     spelling; if they are codes: types => {{{}: 'VARCHAR'}}",
+                    quote_literal(&name)
+                );
+                self.request.notes.tally(NoteKind::Dialect, &subject, count, || {
+                    format!("{}, {}", self.input.name, quote_literal(&first))
                 });
             }
             let rounded = std::mem::take(&mut builder.rounded_count);

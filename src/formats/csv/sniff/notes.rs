@@ -137,8 +137,10 @@ pub(super) fn report_short_years(
     file_name: &str,
     notes: &mut Vec<FileNote>,
 ) {
-    const DATES: [&str; 7] =
-        ["%m/%d/%y", "%d/%m/%y", "%d.%m.%y", "%m-%d-%y", "%d-%m-%y", "%y-%m-%d", "%d-%b-%y"];
+    const DATES: [&str; 9] = [
+        "%m/%d/%y", "%d/%m/%y", "%y/%m/%d", "%d.%m.%y", "%y.%m.%d", "%m-%d-%y", "%d-%m-%y",
+        "%y-%m-%d", "%d-%b-%y",
+    ];
     const TIMES: [&str; 5] = ["", " %H:%M", " %H:%M:%S", " %I:%M %p", " %I:%M:%S %p"];
     let fits = |value: &str, format: &str| match format.contains(' ') {
         true => chrono::NaiveDateTime::parse_from_str(value, format).is_ok(),

@@ -10,7 +10,7 @@ use crate::formats::csv::dialect::{CsvOptions, Dialect};
 use crate::formats::csv::shape::row_filter::RowFilter;
 use crate::formats::csv::tokenizer::{Field, Malformed, Tokenizer, is_blank_line};
 use crate::formats::text::parse::Notation;
-use crate::formats::text::type_inference::{Evidence, ValueKind};
+use crate::formats::text::type_inference::{Evidence, Quoting, ValueKind};
 
 /// Evidence from a piece in the middle or at the end of a file.
 ///
@@ -76,7 +76,9 @@ fn sample_piece(
             return;
         }
         for (column, field) in piece.evidence.iter_mut().zip(fields) {
-            observe(column, &String::from_utf8_lossy(&tokenizer.value(bytes, *field)), options);
+            let value = tokenizer.value(bytes, *field);
+            let quoting = if field.quoted { Quoting::Quoted } else { Quoting::Unquoted };
+            observe(column, &String::from_utf8_lossy(&value), quoting, options);
         }
     });
     piece
@@ -84,6 +86,8 @@ fn sample_piece(
 
 pub(crate) struct Record<'a> {
     pub(crate) values: Vec<Cow<'a, str>>,
+    /// The positions of the values that are in quotes, in ascending order.
+    pub(crate) quoted: Vec<usize>,
     /// The offset of the record in the sample.
     pub(crate) start: usize,
     /// The offset after the record.
@@ -123,7 +127,8 @@ pub(crate) fn read_records<'a>(
             Some(value) if !field.escaped => Cow::Borrowed(value),
             _ => Cow::Owned(String::from_utf8_lossy(&tokenizer.value(bytes, field)).into_owned()),
         };
-        records.push(Record { values: fields.iter().map(value).collect(), start, end });
+        let quoted = (0..fields.len()).filter(|idx| fields[*idx].quoted).collect();
+        records.push(Record { values: fields.iter().map(value).collect(), quoted, start, end });
     });
     records
 }
@@ -165,21 +170,9 @@ pub(super) fn walk_records(
     None
 }
 
-/// Whether a text only looks like a number with an exponent: programs write 1.2E+05 and 1e20, but `12E4` is
-/// the code of something.
-fn is_code(text: &str) -> bool {
-    let len = text.bytes().take_while(u8::is_ascii_digit).count();
-    let [b'E', exponent @ ..] = &text.as_bytes()[len..] else { return false };
-    len > 0 && !exponent.is_empty() && exponent.iter().all(u8::is_ascii_digit)
-}
-
-fn observe(column: &mut Evidence, value: &str, options: &CsvOptions) {
-    let is_null =
-        options.null_words.as_ref().is_some_and(|words| words.iter().any(|word| word == value));
-    if is_code(value) {
-        column.force_text();
-    } else if !is_null {
-        column.observe(value, &options.notation);
+fn observe(column: &mut Evidence, value: &str, quoting: Quoting, options: &CsvOptions) {
+    if !options.null_words.iter().flatten().any(|word| word == value) {
+        column.observe_field(value, quoting, &options.notation);
     }
 }
 
@@ -189,9 +182,13 @@ pub(super) fn gather_evidence(
     options: &CsvOptions,
 ) -> Vec<Evidence> {
     let mut evidence: Vec<Evidence> = (0..width).map(|_| Evidence::default()).collect();
+    let has_quotes = records.iter().any(|record| !record.quoted.is_empty());
+    let unquoted = if has_quotes { Quoting::Unquoted } else { Quoting::Unused };
     for record in records {
-        for (column, value) in evidence.iter_mut().zip(&record.values) {
-            observe(column, value, options);
+        let mut quoted = record.quoted.iter().peekable();
+        for (idx, (column, value)) in evidence.iter_mut().zip(&record.values).enumerate() {
+            let quoting = quoted.next_if(|at| **at == idx).map_or(unquoted, |_| Quoting::Quoted);
+            observe(column, value, quoting, options);
         }
     }
     if options.all_varchar {

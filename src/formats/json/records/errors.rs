@@ -4,7 +4,7 @@
 
 use super::Records;
 use crate::common::error::{Error, ErrorCode, ErrorKind};
-use crate::common::units::{format_bytes, show_count};
+use crate::common::units::{format_bytes, quote_literal, show_count};
 use crate::formats::json::tokenizer::{DEPTH_MAX, Problem, SyntaxError};
 
 const EXCERPT_CHARS_MAX: usize = 60;
@@ -58,8 +58,8 @@ impl Records {
             }
             Problem::InvalidUtf8 => {
                 self.error_at(at, format!("invalid UTF-8 at '{}'", found())).hint(format!(
-                    "to specify the encoding: read_json('{}', encoding => 'windows-1252')",
-                    self.name
+                    "to specify the encoding: read_json({}, encoding => 'windows-1252')",
+                    quote_literal(&self.name)
                 ))
             }
         }
@@ -68,17 +68,21 @@ impl Records {
     pub(super) fn not_an_object_error(&self) -> Error {
         let found = excerpt(self.unread());
         let error = self.error_at(0, format!("expected a JSON object, found '{found}'"));
-        match self.line(self.start) {
-            1 => error.hint(format!(
-                "to read it as delimited text regardless of its name: read_csv('{}')",
-                self.name
+        match self.has_other_records() {
+            true => error,
+            false => error.hint(format!(
+                "to read it as delimited text regardless of its name: read_csv({})",
+                quote_literal(&self.name)
             )),
-            _ => error,
         }
     }
 
     pub(super) fn trailing_text_error(&self, offset: usize) -> Error {
         self.unexpected(offset, "the end of the line after an object")
+    }
+
+    pub(super) fn text_after_array_error(&self) -> Error {
+        self.unexpected(0, "the end of the file after the array")
     }
 
     pub(super) fn missing_comma_error(&self) -> Error {
@@ -95,14 +99,26 @@ impl Records {
         Error::new(ErrorKind::Limit, format!("a JSON object is larger than {len_max}"))
             .at(self.place_in_record(0))
             .hint(format!(
-                "to allow larger objects: read_json('{}', max_line_size => 1000000000)",
-                self.name
+                "to allow larger objects: read_json({}, max_line_size => 1000000000)",
+                quote_literal(&self.name)
             ))
     }
 
     pub(super) fn with_skip_hint(&self, error: Error) -> Error {
-        let name = &self.name;
-        error.hint(format!("to skip invalid records: read_json('{name}', on_error => 'reject')"))
+        if !self.has_other_records() {
+            return error;
+        }
+        let name = quote_literal(&self.name);
+        error.hint(format!("to skip invalid records: read_json({name}, on_error => 'reject')"))
+    }
+
+    /// Whether skipping the current record is likely to leave any, as far as the buffer shows.
+    fn has_other_records(&self) -> bool {
+        let text = self.unread();
+        let is_start = |line: &[u8]| matches!(line, [b'{', ..] | [b'[', b'{', ..] | b"[");
+        self.has_valid_record
+            || self.state.is_in_array() && text.iter().skip(1).any(|byte| *byte == b'{')
+            || text.split(|byte| *byte == b'\n').skip(1).any(|line| is_start(line.trim_ascii_end()))
     }
 }
 

@@ -113,6 +113,16 @@ fn any_date_prefix(text: &[u8], order: DateOrder) -> Option<(i32, &[u8])> {
     Some((days_of(full_year(year)?, month.0, day.0)?, rest))
 }
 
+/// Whether a value starts with a date such as `24/12/31`.
+pub(crate) fn fits_short_year_first(text: &[u8]) -> bool {
+    match three_numbers(text) {
+        Some(((year, 2), _, (month, _), (day, ..=2), _)) => {
+            days_of(2000 + year, month, day).is_some()
+        }
+        _ => false,
+    }
+}
+
 /// A year of four digits, or of two if its century is clear enough.
 pub(super) fn full_year(year: Counted) -> Option<u32> {
     match year {
@@ -304,7 +314,7 @@ pub(super) fn parse_offset(text: &[u8]) -> Option<i32> {
 
 /// A date in the user's format, as days since 1970-01-01.
 pub(super) fn formatted_date(text: &[u8], format: &str) -> Option<i32> {
-    let parts = parts_by(std::str::from_utf8(text).ok()?, format)?;
+    let parts = parts_with_full_year(std::str::from_utf8(text).ok()?, format)?;
     // A time of day would be lost.
     let time = [
         parts.hour_div_12(),
@@ -328,6 +338,14 @@ pub(crate) fn parts_by(text: &str, format: &str) -> Option<Parsed> {
     Some(parts)
 }
 
+/// Like [`parts_by`], but `%Y` does not read `24` as a year of the first century.
+fn parts_with_full_year(text: &str, format: &str) -> Option<Parsed> {
+    parts_by(text, format).filter(|parts| match parts.year() {
+        Some(year @ 0..1000) => text.contains(&format!("{year:04}")),
+        _ => true,
+    })
+}
+
 /// Whether times in a format have an offset from UTC.
 pub(crate) fn names_offset(format: &str) -> bool {
     ["%z", "%:z", "%::z", "%#z", "%+"].iter().any(|code| format.contains(code))
@@ -337,7 +355,7 @@ pub(crate) fn names_offset(format: &str) -> bool {
 pub(super) fn formatted_moment(text: &[u8], format: &str) -> Option<Moment> {
     let text = std::str::from_utf8(text).ok()?;
     let zoned = names_offset(format);
-    let parts = parts_by(text, format)?;
+    let parts = parts_with_full_year(text, format)?;
     let moment = if zoned {
         parts.to_datetime().ok()?.to_utc()
     } else {

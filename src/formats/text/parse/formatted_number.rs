@@ -45,16 +45,23 @@ impl Features {
     pub(crate) const PLUS: Self = Self(1 << 9);
     pub(crate) const PARENTHESES: Self = Self(1 << 10);
     pub(crate) const TRAILING_MINUS: Self = Self(1 << 11);
-    /// Parentheses or a trailing minus on what is clearly an amount: `(2.25)`, `$5-`.
+    /// Parentheses or a trailing minus on more than a bare integer: `(2.25)`, `$5-`.
     pub(crate) const NEGATIVE_AMOUNT: Self = Self(1 << 12);
     /// The same on a bare integer: `(25)`, `12-`.
     pub(crate) const NEGATIVE_INTEGER: Self = Self(1 << 13);
-    /// The same on what is more likely a footnote or a year: `(1)`, `2010-`.
+    /// The same on what is more likely a footnote, a grade or a year: `(1)`, `2-`, `2010-`.
     pub(crate) const FOOTNOTE: Self = Self(1 << 14);
     /// A currency sign or another unit.
     pub(crate) const UNIT: Self = Self(1 << 15);
     /// A currency whose amounts are not written with a decimal comma.
     pub(crate) const POINT_CURRENCY: Self = Self(1 << 16);
+    /// Exactly two digits after the decimal separator.
+    pub(crate) const CENTS: Self = Self(1 << 17);
+    /// A currency of letters before the digits, which is also how codes look: `CAD 101`.
+    pub(crate) const LETTER_PREFIX: Self = Self(1 << 18);
+    /// Thousands separators of any kind.
+    pub(crate) const GROUPS: Self =
+        Self(Self::LONE_GROUP.0 | Self::CLEAR_GROUPS.0 | Self::SPACED_GROUPS.0);
 
     pub(crate) fn has_any(self, others: Self) -> bool {
         self.0 & others.0 != 0
@@ -148,7 +155,10 @@ impl<'a> FormattedNumber<'a> {
                 if is_code {
                     return None;
                 }
-                features |= Features::POINT_CURRENCY.when(uses_decimal_point(unit));
+                let is_letters =
+                    unit.bytes().all(|byte| byte.is_ascii_alphabetic() || byte == b'.');
+                features |= Features::POINT_CURRENCY.when(uses_decimal_point(unit))
+                    | Features::LETTER_PREFIX.when(is_letters);
                 Some(unit)
             }
             _ => return None,
@@ -263,6 +273,7 @@ fn classify(features: Features, integer: &[u8], digit_count: usize, fraction: &[
         && (digit_count.is_multiple_of(3) || features.has_any(Features::ADDRESS));
     let is_list = is_bare && !is_grouped && is_pair(integer, fraction);
     let found = Features::QUANTITY.when(!is_code)
+        | Features::CENTS.when(fraction.len() == 2)
         | Features::CLEAR_FRACTION.when(!fraction.is_empty() && !is_list);
     if !features.has_any(Features::PARENTHESES | Features::TRAILING_MINUS) {
         return found;
@@ -270,7 +281,7 @@ fn classify(features: Features, integer: &[u8], digit_count: usize, fraction: &[
     let is_year = matches!(integer, [b'1', b'8' | b'9', _, _] | [b'2', b'0', _, _]);
     if is_grouped || features.has_any(Features::FRACTION | Features::UNIT) {
         found | Features::NEGATIVE_AMOUNT
-    } else if is_year || digit_count == 1 && features.has_any(Features::PARENTHESES) {
+    } else if is_year || digit_count == 1 {
         found | Features::FOOTNOTE
     } else {
         found | Features::NEGATIVE_INTEGER

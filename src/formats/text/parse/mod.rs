@@ -7,12 +7,14 @@
 //! [`super::type_inference`] apply to any change here.
 
 mod currency;
+mod date_formats;
 mod datetime;
 mod formatted_number;
 mod interval;
 mod month_names;
 mod null_words;
 mod number;
+mod spelling;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -20,8 +22,10 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::DataType;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::date_formats::{format_option, format_options};
 pub(crate) use self::datetime::{
-    DateOrder, Moment, names_offset, parse_date, parse_time, parts_by, with_all_parts,
+    DateOrder, Moment, fits_short_year_first, names_offset, parse_date, parse_time, parts_by,
+    with_all_parts,
 };
 use self::datetime::{formatted_date, formatted_moment, parse_timestamp};
 pub(crate) use self::formatted_number::{Features, FormattedNumber, NumberFormat};
@@ -33,6 +37,7 @@ pub(crate) use self::number::{
     DecimalShape, decimal_within, double_within, loses_digits, number_shape, parse_decimal,
     parse_double, parse_integer,
 };
+pub(crate) use self::spelling::{Spelling, SpellingRule};
 
 /// What type inference found out about how one column is written, beyond the user's [`Notation`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +48,8 @@ pub struct Conversion {
     pub(crate) boolean_letters: bool,
     /// Timestamps without a zone, among others that have one, are in UTC.
     pub(crate) assumes_utc: bool,
+    /// How the quoted numbers of the sample are spelled.
+    pub(crate) spelling: Option<SpellingRule>,
 }
 
 /// How numbers, dates and timestamps are written in a file; what is `None` is found or not used.

@@ -3,7 +3,7 @@
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use serde::{Deserialize, Serialize};
 
-use crate::formats::text::parse::{DateOrder, Moment, NamedDate, Notation};
+use crate::formats::text::parse::{self, DateOrder, Moment, NamedDate, Notation};
 
 /// What the dates and timestamps of a column look like.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,6 +14,9 @@ pub(super) struct DateEvidence {
     order_counts: [u64; DateOrder::ALL.len()],
     /// Values that fit with the day first and with the month first.
     ambiguous_count: u64,
+    /// Values such as `24/03/11`, which also fit with the year first. That order is never inferred,
+    /// but it makes the others ambiguous.
+    year_first_count: u64,
     /// The separators of dates that do not start with the year, as a set of bits. A column that
     /// mixes `31.12.2024` and `01/02/2024` may mix their orders as well.
     separators: u8,
@@ -23,6 +26,8 @@ pub(super) struct DateEvidence {
     fraction_digits_max: u32,
     /// The first value with a month name.
     pub(super) example: Option<String>,
+    /// The longest date and the longest timestamp that start with the day or the month.
+    numeric_examples: [String; 2],
 }
 
 /// The reading that fits the most values.
@@ -62,8 +67,16 @@ impl DateEvidence {
         let orders = DateOrder::ALL.into_iter().filter(|order| order.first().is_some());
         let count = orders.filter(|order| self.observe_in_order(text, *order, notation)).count();
         self.ambiguous_count += u64::from(count > 1);
-        self.separators |= u8::from(count > 0) << separator;
-        count > 0
+        if count == 0 {
+            return false;
+        }
+        self.year_first_count += u64::from(parse::fits_short_year_first(text));
+        self.separators |= 1 << separator;
+        let example = &mut self.numeric_examples[usize::from(text.contains(&b':'))];
+        if example.len() < text.len() {
+            *example = String::from_utf8_lossy(text).into_owned();
+        }
+        true
     }
 
     fn observe_in_order(&mut self, text: &[u8], order: DateOrder, notation: &Notation) -> bool {
@@ -100,7 +113,13 @@ impl DateEvidence {
             *count += more;
         }
         self.ambiguous_count += other.ambiguous_count;
+        self.year_first_count += other.year_first_count;
         self.separators |= other.separators;
+        for (example, other) in self.numeric_examples.iter_mut().zip(&other.numeric_examples) {
+            if example.len() < other.len() {
+                example.clone_from(other);
+            }
+        }
         self.has_time |= other.has_time;
         self.has_zoned |= other.has_zoned;
         self.has_unzoned |= other.has_unzoned;
@@ -111,6 +130,33 @@ impl DateEvidence {
     pub(super) fn separator(&self) -> Option<char> {
         let idx = self.separators.trailing_zeros() as usize;
         "./-".chars().nth(idx).filter(|_| self.separators.count_ones() == 1)
+    }
+
+    /// Whether as many values fit with the year first as in any other order.
+    pub(super) fn fits_year_first(&self) -> bool {
+        self.order_counts.iter().all(|count| *count <= self.year_first_count)
+    }
+
+    /// For each order that fits the most values, the options that select it.
+    pub(super) fn format_options(&self) -> Vec<String> {
+        let count = self.order_counts.into_iter().max().unwrap_or(0);
+        let separator = self.separator().unwrap_or('/').to_string();
+        let formats = [
+            ("%d/%m/%Y", self.count_in(DateOrder::DayFirst)),
+            ("%m/%d/%Y", self.count_in(DateOrder::MonthFirst)),
+            ("%d/%m/%y", self.count_in(DateOrder::DayFirstShort)),
+            ("%m/%d/%y", self.count_in(DateOrder::MonthFirstShort)),
+            ("%y/%m/%d", self.year_first_count),
+        ];
+        let options_for = |format: &str| {
+            let format = format.replace('/', &separator);
+            let examples = self.numeric_examples.iter();
+            let options = examples.filter_map(|example| parse::format_option(&format, example));
+            options.collect::<Vec<_>>().join(", ")
+        };
+        let fitting = formats.into_iter().filter(|(_, fitting_count)| *fitting_count >= count);
+        let options = fitting.map(|(format, _)| options_for(format));
+        options.filter(|options| !options.is_empty()).collect()
     }
 
     /// How many values fit an order.
@@ -130,7 +176,7 @@ impl DateEvidence {
                 return None;
             }
             let mut fitting = DateOrder::ALL.into_iter().filter(fits);
-            order = fitting.next().filter(|_| fitting.next().is_none());
+            order = fitting.next().filter(|_| fitting.next().is_none() && !self.fits_year_first());
         }
         let unit = match self.fraction_digits_max {
             0..=6 => TimeUnit::Microsecond,

@@ -2,9 +2,9 @@
 
 use datafusion::arrow::datatypes::DataType;
 
-use super::{Ambiguity, Decision, Evidence, VALUES_PER_EXCEPTION};
+use super::{Ambiguity, Decision, Evidence, SpellingRisk, VALUES_PER_EXCEPTION};
 use crate::common::units::{format_counted, quote_literal};
-use crate::formats::text::parse::{DateOrder, Features};
+use crate::formats::text::parse::Features;
 
 impl Evidence {
     /// Why the column is VARCHAR although all but a few of its values look like numbers.
@@ -32,10 +32,24 @@ impl Evidence {
         self.dates.separator()
     }
 
-    /// Whether some dates have two-digit years and no month name.
-    pub(crate) fn has_short_years(&self) -> bool {
-        let orders = [DateOrder::DayFirstShort, DateOrder::MonthFirstShort];
-        orders.into_iter().any(|order| self.dates.count_in(order) > 0)
+    /// Whether dates with two-digit years may also start with the year.
+    pub(crate) fn may_start_with_year(&self) -> bool {
+        self.dates.fits_year_first()
+    }
+
+    /// For dates in an ambiguous order: the options that select each order that fits.
+    pub(crate) fn date_format_options(&self) -> Vec<String> {
+        self.dates.format_options()
+    }
+
+    /// The first value such as `="007"`, which makes a spreadsheet keep a string.
+    pub(crate) fn text_formula(&self) -> Option<&str> {
+        self.text_formula.as_deref()
+    }
+
+    /// Whether some numbers have neither a unit nor another special notation.
+    pub(crate) fn has_plain_numbers(&self) -> bool {
+        self.numbers.has_plain_numbers()
     }
 
     /// The few words that make a column of numbers or dates VARCHAR.
@@ -107,7 +121,18 @@ impl Evidence {
             return "has no values".to_string();
         }
         if decision.ambiguous_order {
-            return "has dates that could be day-first or month-first".to_string();
+            return match self.may_start_with_year() {
+                true => "has dates that could start or end with the year".to_string(),
+                false => "has dates that could be day-first or month-first".to_string(),
+            };
+        }
+        if let Some(SpellingRisk::Collision(example, _) | SpellingRisk::LikelyCollision(example)) =
+            self.spelling_risk()
+        {
+            return format!(
+                "has quoted values such as {}, which may be codes",
+                quote_literal(example)
+            );
         }
         if decision.data_type != DataType::Utf8View {
             let first = decision.order.first().map(|first| format!("the {first} first"));

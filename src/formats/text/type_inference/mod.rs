@@ -15,8 +15,11 @@
 mod dates;
 mod explain;
 mod numbers;
+mod spellings;
 #[cfg(test)]
 mod tests;
+
+use std::collections::BTreeSet;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use serde::{Deserialize, Serialize};
@@ -24,7 +27,9 @@ use serde::{Deserialize, Serialize};
 use self::dates::{DateEvidence, DateReading};
 pub(crate) use self::numbers::{Ambiguity, NumberHints};
 use self::numbers::{NumberEvidence, NumberReading, Tally};
-use super::parse::{self, Conversion, DateOrder, Notation};
+use self::spellings::SpellingEvidence;
+pub(crate) use self::spellings::{Quoting, SpellingRisk};
+use super::parse::{self, Conversion, DateOrder, Features, Notation, SpellingRule};
 use crate::common::units::NULL_WORDS;
 use crate::formats::csv::decode::ColumnSpec;
 
@@ -32,6 +37,8 @@ use crate::formats::csv::decode::ColumnSpec;
 pub(crate) const DOUBLE_DIGITS_MAX: u32 = 17;
 /// At most this many distinct words are kept to explain why a column is VARCHAR.
 const WORDS_MAX: usize = 3;
+/// At most this many distinct NULL words are kept to list them in a hint.
+const NULL_WORDS_MAX: usize = 32;
 /// Exceptions are few if there are this many other values for each of them.
 const VALUES_PER_EXCEPTION: u64 = 9;
 /// In a short file, this many exceptions are few if they are at most a third of the values.
@@ -52,13 +59,18 @@ pub struct Evidence {
     true_count: u64,
     false_count: u64,
     has_boolean_letters: bool,
-    has_null_words: bool,
+    /// The NULL words, as they are written.
+    null_words: BTreeSet<String>,
     /// Some NULL words are error cells or have padding.
     has_unusual_null_words: bool,
     /// Some values were quoted by their format, as JSON strings are.
     has_quoted_values: bool,
     numbers: Box<NumberEvidence>,
     dates: Box<DateEvidence>,
+    /// Set if the values come from a file with quotes.
+    spellings: Option<Box<SpellingEvidence>>,
+    /// The first value such as `="007"`.
+    text_formula: Option<String>,
     /// The distinct values that are neither numbers nor dates, unless `has_prose` is set.
     words: Vec<String>,
     /// There are too many such values to keep, or some have digits.
@@ -137,7 +149,80 @@ impl ValueKind {
 }
 
 impl Evidence {
-    /// Observes a value that may be of any type, as a CSV field is.
+    /// Observes a CSV field.
+    pub(crate) fn observe_field(&mut self, text: &str, quoting: Quoting, notation: &Notation) {
+        let count_before = self.value_count;
+        match is_exponent_code(text) {
+            true => self.force_text(),
+            false => self.observe(text, notation),
+        }
+        if self.text_formula.is_none() && text.starts_with("=\"") && text.ends_with('"') {
+            self.text_formula = Some(text.to_string());
+        }
+        if quoting != Quoting::Unused && self.value_count > count_before {
+            self.spellings.get_or_insert_default().observe(text, quoting == Quoting::Quoted);
+        }
+    }
+
+    /// Ends the inspection of a CSV file, given all its columns.
+    pub(crate) fn finish_file(columns: &mut [Evidence], is_sample: bool) {
+        let has_unquoted = columns.iter().any(|column| {
+            column.spellings.as_ref().is_some_and(|seen| seen.quoted_count < column.value_count)
+        });
+        for column in columns {
+            column.spellings.take_if(|seen| seen.quoted_count == 0);
+            if let Some(spellings) = &mut column.spellings {
+                spellings.finish_file(column.value_count, has_unquoted, is_sample);
+            }
+        }
+    }
+
+    /// Observes a value beyond the sample that a scan could not read.
+    pub(crate) fn observe_mismatch(&mut self, text: &str, notation: &Notation) {
+        let quoting = if self.spellings.is_some() { Quoting::Quoted } else { Quoting::Unused };
+        self.observe_field(text, quoting, notation);
+    }
+
+    /// Compares the quoted numbers of the files that were merged.
+    pub(crate) fn compare_spellings(&mut self) {
+        if let Some(spellings) = &mut self.spellings {
+            spellings.compare(self.value_count);
+        }
+    }
+
+    /// Treats quoted numbers like any others, because some file declares the type of the column.
+    pub(crate) fn ignore_spellings(&mut self) {
+        self.spellings = None;
+    }
+
+    /// What reading the column as numbers loses, if all its values are numbers.
+    pub(crate) fn spelling_risk(&self) -> Option<SpellingRisk<'_>> {
+        let risk = self.spellings.as_ref()?.risk(self.value_count)?;
+        self.has_point_numbers().then_some(risk)
+    }
+
+    /// The rule that keeps quoted numbers beyond the sample from colliding.
+    pub(crate) fn spelling_rule(&self) -> Option<SpellingRule> {
+        self.spellings.as_ref()?.rule().filter(|_| self.has_point_numbers())
+    }
+
+    /// Whether all values are numbers in which a period is a decimal point.
+    fn has_point_numbers(&self) -> bool {
+        !self.numbers.is_given_decimal_comma()
+            && self.reading_of_all_numbers().is_some_and(|reading| {
+                reading.ambiguity.is_none()
+                    && reading.format.is_none_or(|format| format.decimal == b'.')
+            })
+    }
+
+    fn may_merge_values(&self) -> bool {
+        matches!(
+            self.spelling_risk(),
+            Some(SpellingRisk::Collision(..) | SpellingRisk::LikelyCollision(_))
+        )
+    }
+
+    /// Observes a value that may be of any type.
     pub fn observe(&mut self, text: &str, notation: &Notation) {
         if text.is_empty() {
             return;
@@ -148,7 +233,7 @@ impl Evidence {
             return;
         }
         if parse::is_null_word(text) {
-            self.has_null_words = true;
+            self.add_null_word(text);
             self.has_unusual_null_words |= !NULL_WORDS.contains(&text);
             return;
         }
@@ -222,6 +307,12 @@ impl Evidence {
         is_time
     }
 
+    fn add_null_word(&mut self, word: &str) {
+        if self.null_words.len() < NULL_WORDS_MAX && !self.null_words.contains(word) {
+            self.null_words.insert(word.to_string());
+        }
+    }
+
     fn observe_word(&mut self, word: &str) {
         if self.has_prose || self.words.iter().any(|known| known == word) {
             return;
@@ -243,11 +334,17 @@ impl Evidence {
         self.true_count += other.true_count;
         self.false_count += other.false_count;
         self.has_boolean_letters |= other.has_boolean_letters;
-        self.has_null_words |= other.has_null_words;
+        other.null_words.iter().for_each(|word| self.add_null_word(word));
         self.has_unusual_null_words |= other.has_unusual_null_words;
         self.has_quoted_values |= other.has_quoted_values;
         self.numbers.merge(&other.numbers);
         self.dates.merge(&other.dates);
+        match (&mut self.spellings, &other.spellings) {
+            (Some(own), Some(more)) => own.merge(more),
+            (own @ None, more) => own.clone_from(more),
+            (Some(_), None) => {}
+        }
+        self.text_formula = self.text_formula.take().or_else(|| other.text_formula.clone());
         self.has_prose |= other.has_prose;
         if self.has_prose {
             self.words.clear();
@@ -274,7 +371,7 @@ impl Evidence {
 
     fn decide_for_all(&self) -> Option<Decision> {
         let all = self.value_count;
-        if all == 0 || self.string_count > 0 {
+        if all == 0 || self.string_count > 0 || self.may_merge_values() {
             return None;
         }
         if self.true_count + self.false_count == all {
@@ -328,7 +425,7 @@ impl Evidence {
     /// For a column that a few exceptions make VARCHAR: how all its other values are read.
     pub(crate) fn decide_for_majority(&self) -> Option<Decision> {
         self.decide_for_at_least(self.majority_count())
-            .filter(|decision| decision.data_type != DataType::Utf8View)
+            .filter(|decision| decision.data_type != DataType::Utf8View && !self.may_merge_values())
     }
 
     /// How many values remain without a few exceptions.
@@ -371,9 +468,13 @@ impl Evidence {
         self.value_count == 0
     }
 
-    /// Whether all values are strings that spell numbers.
+    /// Whether all values are strings that spell numbers, and so can be read as numbers if a
+    /// statement needs that.
     pub(crate) fn has_only_quoted_numbers(&self) -> bool {
+        let ambiguity = self.reading_of_all_numbers().and_then(|reading| reading.ambiguity);
         !self.is_empty() && self.quoted_number_count == self.value_count
+            || self.may_merge_values()
+            || ambiguity == Some(Ambiguity::CodeOrAmount)
     }
 
     /// Whether the values are plain strings: not of another type, and not numbers or dates with two
@@ -383,16 +484,29 @@ impl Evidence {
             return true;
         }
         let decision = self.decide();
-        let ambiguity = self.reading_of_all_numbers().and_then(|reading| reading.ambiguity);
-        decision.data_type == DataType::Utf8View
-            && !decision.ambiguous_order
-            && matches!(ambiguity, None | Some(Ambiguity::Lookalike | Ambiguity::Identifier))
+        let may_be_numbers =
+            self.reading_of_all_numbers().is_some_and(|reading| match reading.ambiguity {
+                None | Some(Ambiguity::Identifier) => false,
+                Some(Ambiguity::Lookalike) => {
+                    reading.tally.features.has_any(Features::NEGATIVE_AMOUNT)
+                }
+                Some(_) => true,
+            });
+        decision.data_type == DataType::Utf8View && !decision.ambiguous_order && !may_be_numbers
     }
 
-    /// Whether some values are `NA` or the like.
-    pub fn has_null_words(&self) -> bool {
-        self.has_null_words
+    /// The values that are `NA` or the like.
+    pub(crate) fn null_words(&self) -> impl Iterator<Item = &str> {
+        self.null_words.iter().map(String::as_str)
     }
+}
+
+/// Whether a value only looks like a number with an exponent. Programs write `1.2E+05` and `1e20`,
+/// but `12E4` is a code.
+fn is_exponent_code(text: &str) -> bool {
+    let len = text.bytes().take_while(u8::is_ascii_digit).count();
+    let [b'E', exponent @ ..] = &text.as_bytes()[len..] else { return false };
+    len > 0 && !exponent.is_empty() && exponent.iter().all(u8::is_ascii_digit)
 }
 
 fn number_decision(reading: NumberReading) -> Decision {

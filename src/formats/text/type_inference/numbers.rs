@@ -13,6 +13,8 @@ use crate::formats::text::parse::{self, Features, FormattedNumber, Notation, Num
 
 const DECIMAL_DIGITS_MAX: u32 = 38;
 const EXACT_IN_DOUBLE: u64 = 1 << 53;
+/// At most this many units are kept to name them in a hint.
+const UNITS_MAX: usize = 64;
 
 /// Why values that look like numbers are not read as numbers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,10 +23,12 @@ pub(crate) enum Ambiguity {
     Separator,
     /// `5%` may mean 5 or 0.05.
     Percent,
-    /// Amounts in different currencies cannot be compared; these are two of them.
-    Currencies(String, String),
-    /// `1,2`, `555 123 456` or `(1)` may be a list, an identifier or a footnote.
+    /// Amounts in these currencies cannot be compared.
+    Currencies(Vec<String>),
+    /// `1,2`, `555 123 456`, `(1)` or `2-` may be a list, an identifier, a footnote or a grade.
     Lookalike,
+    /// `CAD 101` may be a course or an amount.
+    CodeOrAmount,
     /// `+49151` or `192.168.100.200` is almost certainly an identifier.
     Identifier,
 }
@@ -39,8 +43,8 @@ pub(crate) struct NumberHints {
     pub(crate) decimal_comma: bool,
     /// Some column has values such as `1,234`.
     pub(crate) ambiguous_commas: bool,
-    /// Some column has amounts in parentheses or with a trailing minus.
-    pub(crate) accounting_signs: bool,
+    /// Whether other columns have amounts in parentheses, or with a trailing minus.
+    pub(crate) accounting_signs: Features,
     pub(crate) comma_delimited: bool,
     /// Spreadsheets write semicolons where the comma is the decimal separator.
     pub(crate) semicolon_delimited: bool,
@@ -118,6 +122,12 @@ impl Tally {
         })
     }
 
+    /// The bit for the length of the longest integer part.
+    #[inline]
+    fn magnitude(&self) -> u32 {
+        1 << self.integer_digits_max.min(u32::BITS - 1)
+    }
+
     fn merge(&mut self, other: &Tally) {
         self.count += other.count;
         self.features |= other.features;
@@ -169,8 +179,10 @@ pub(super) struct NumberEvidence {
     with_comma: Tally,
     /// The decimal separator that follows from the user's options.
     given_decimal: Option<u8>,
-    /// The first two units in sort order.
+    /// The first units in sort order.
     units: Vec<String>,
+    /// The lengths of the integer parts, as a set of bits.
+    magnitudes: u32,
     pub(super) hints: NumberHints,
     /// The first value that is not plain.
     formatted_example: Option<String>,
@@ -212,6 +224,7 @@ impl NumberEvidence {
                 && let Some(tally) = Tally::of(&plain, decimal)
             {
                 total.merge(&Tally { features, ..tally });
+                self.magnitudes |= tally.magnitude();
                 fits = true;
             }
         }
@@ -245,7 +258,9 @@ impl NumberEvidence {
             !is_negative && !tally.has_non_integer && tally.integer_digits_max.is_multiple_of(3);
         tally.features = Features::QUANTITY.when(!is_code)
             | Features::LEADING_MINUS.when(is_negative)
-            | Features::UNSIGNED.when(!is_negative);
+            | Features::UNSIGNED.when(!is_negative)
+            | Features::CENTS.when(tally.scale_max == 2);
+        self.magnitudes |= tally.magnitude();
         self.given_decimal = notation.given_decimal();
         let has_point = tally.has_non_integer && unsigned.contains(&b'.');
         if has_point
@@ -267,7 +282,7 @@ impl NumberEvidence {
         if !self.units.iter().any(|known| known == unit) {
             self.units.push(unit.to_string());
             self.units.sort();
-            self.units.truncate(2);
+            self.units.truncate(UNITS_MAX);
         }
     }
 
@@ -280,6 +295,7 @@ impl NumberEvidence {
         self.with_comma.merge(&other.with_comma);
         self.given_decimal = self.given_decimal.or(other.given_decimal);
         other.units.iter().for_each(|unit| self.add_unit(unit));
+        self.magnitudes |= other.magnitudes;
         self.hints.merge(other.hints);
         self.formatted_example =
             self.formatted_example.take().or_else(|| other.formatted_example.clone());
@@ -310,12 +326,14 @@ impl NumberEvidence {
         };
         let is_clear = matches!(reading.ambiguity, None | Some(Ambiguity::Percent));
         let fits = |decimal| self.tally_with(decimal).count == value_count;
+        let has = |features| is_clear && reading.tally.features.has_any(features);
+        let sign = |sign: Features| sign.when(has(sign) && has(Features::NEGATIVE_AMOUNT));
         NumberHints {
             decimal_point: is_clear && !fits(b','),
             decimal_comma: is_clear && !fits(b'.'),
             ambiguous_commas: reading.ambiguity == Some(Ambiguity::Separator)
                 && self.with_point.features.has_any(Features::LONE_GROUP),
-            accounting_signs: is_clear && reading.tally.features.has_any(Features::NEGATIVE_AMOUNT),
+            accounting_signs: sign(Features::PARENTHESES) | sign(Features::TRAILING_MINUS),
             ..NumberHints::default()
         }
     }
@@ -396,6 +414,14 @@ impl NumberEvidence {
         is_point.then_some(b'.')
     }
 
+    pub(super) fn is_given_decimal_comma(&self) -> bool {
+        self.given_decimal == Some(b',')
+    }
+
+    pub(super) fn has_plain_numbers(&self) -> bool {
+        self.formatted_count < self.count()
+    }
+
     /// How many values are numbers in some reading.
     pub(super) fn count(&self) -> u64 {
         self.plain.count + self.three_decimals.count + self.formatted_count
@@ -422,7 +448,7 @@ impl NumberEvidence {
             _ => self.with_comma.count == 0 && self.three_decimals.count == 0,
         };
         let ambiguity = match &self.units[..] {
-            [first, second] => Some(Ambiguity::Currencies(first.clone(), second.clone())),
+            [_, _, ..] => Some(Ambiguity::Currencies(self.units.clone())),
             [unit] if unit == "%" => Some(Ambiguity::Percent),
             _ if chosen.is_none() => Some(Ambiguity::Separator),
             _ if is_plain => None,
@@ -461,13 +487,46 @@ impl NumberEvidence {
             && has(Features::FRACTION)
             && !has(Features::CLEAR_FRACTION)
             && !expects_commas;
-        let is_negative = has(Features::NEGATIVE_AMOUNT)
-            || self.hints.accounting_signs
-            || has(Features::NEGATIVE_INTEGER)
-                && has(Features::UNSIGNED)
-                && !has(Features::LEADING_MINUS);
-        let is_footnote = has(Features::NEGATIVE_INTEGER | Features::FOOTNOTE) && !is_negative;
-        (is_code || is_list || is_footnote).then_some(Ambiguity::Lookalike)
+        let has_signs = has(Features::PARENTHESES | Features::TRAILING_MINUS);
+        if is_code || is_list || has_signs && !self.are_signs_negative(tally.features) {
+            return Some(Ambiguity::Lookalike);
+        }
+        let is_amount = has(Features::CENTS | Features::GROUPS)
+            || has(Features::LEADING_MINUS) && has(Features::UNSIGNED)
+            || self.magnitude_spread() >= 2;
+        (has(Features::LETTER_PREFIX) && !is_amount).then_some(Ambiguity::CodeOrAmount)
+    }
+
+    /// Whether parentheses and trailing minus signs make numbers negative, in a column with these
+    /// features. They also mark footnotes, standard errors, grades and open ranges.
+    fn are_signs_negative(&self, features: Features) -> bool {
+        let has = |wanted| features.has_any(wanted);
+        if has(Features::UNIT) {
+            return true;
+        }
+        // `-2.25` and `(2.25)` would become one value.
+        if has(Features::LEADING_MINUS) {
+            return false;
+        }
+        if has(self.hints.accounting_signs) {
+            return true;
+        }
+        let has_amounts = has(Features::CENTS | Features::GROUPS);
+        if has(Features::NEGATIVE_AMOUNT) {
+            return has(Features::UNSIGNED | Features::GROUPS)
+                || has_amounts && has(Features::TRAILING_MINUS);
+        }
+        let has_large_values = self.magnitudes >= 1 << 3 && self.magnitude_spread() > 0;
+        has(Features::UNSIGNED)
+            && match has(Features::NEGATIVE_INTEGER) {
+                true => has_amounts || has_large_values,
+                false => has_amounts && has(Features::TRAILING_MINUS),
+            }
+    }
+
+    /// How many more digits the longest integer part has than the shortest. Codes vary little.
+    fn magnitude_spread(&self) -> u32 {
+        self.magnitudes.checked_ilog2().map_or(0, |top| top - self.magnitudes.trailing_zeros())
     }
 }
 
@@ -475,7 +534,10 @@ impl NumberEvidence {
 fn rejected_forms(seen: Features) -> Features {
     let groups = Features::LONE_GROUP | Features::CLEAR_GROUPS;
     let signs = Features::PARENTHESES | Features::TRAILING_MINUS;
+    let has_only_minus =
+        seen.has_any(Features::LEADING_MINUS) && !seen.has_any(signs | Features::UNIT);
     Features::LONE_GROUP.when(!seen.has_any(groups))
+        | signs.when(has_only_minus)
         | (Features::NEGATIVE_INTEGER | Features::FOOTNOTE).when(!seen.has_any(signs))
         | Features::PLUS.when(!seen.has_any(Features::PLUS))
 }

@@ -47,7 +47,13 @@ fn notations_with_one_reading() {
     check_converted(&["1 250", "850"], Int64, "1250|850");
     check_converted(&["$1,200", "$5", " $-  "], Int64, "1200|5|0");
     check_converted(&["10.5", "(2.25)", "(1)"], Float64, "10.5|-2.25|-1.0");
-    check_converted(&["10", "25-"], Int64, "10|-25");
+    check_converted(&["1200", "25-"], Int64, "1200|-25");
+    check_converted(&["1200", "(350)"], Int64, "1200|-350");
+    check_converted(&["10.50", "5-"], Float64, "10.5|-5.0");
+    check_converted(&["2.25-"], Float64, "-2.25");
+    check_converted(&["CAD 101.50", "CAD 204"], Float64, "101.5|204.0");
+    check_converted(&["USD 5", "USD 120"], Int64, "5|120");
+    check_converted(&["101 CAD", "204 CAD"], Int64, "101|204");
     check_converted(&["+3", "−2"], Int64, "3|-2");
     check_converted(&["1.5", "#DIV/0!"], Float64, "1.5|");
     check_converted(&["t", "f"], Boolean, "true|false");
@@ -61,7 +67,14 @@ fn notations_with_two_readings() {
     check_ambiguous(&["5%", "unknown", "7%"], Ambiguity::Percent);
     check_ambiguous(&["$3.459"], Ambiguity::Separator);
     check_ambiguous(&["5%", "12.5%"], Ambiguity::Percent);
-    check_ambiguous(&["€5", "$5"], Ambiguity::Currencies("$".into(), "€".into()));
+    check_ambiguous(&["€5", "$5"], Ambiguity::Currencies(vec!["$".into(), "€".into()]));
+    for values in [["CAD 101", "CAD 99"], ["PHP 7.4", "PHP 8"], ["CAD - 101", "CAD - 204"]] {
+        check_ambiguous(&values, Ambiguity::CodeOrAmount);
+    }
+    let signs = [["2-", "1"], ["2-", "1.5"], ["10", "25-"], ["101-", "102"], ["(1.1)", "(1.2)"]];
+    for values in signs.into_iter().chain([["-0.52", "(0.03)"], ["12", "(25)"]]) {
+        check_ambiguous(&values, Ambiguity::Lookalike);
+    }
     for values in [&["1,2", "3"][..], &["555 123 456"], &["12.5", "(1)"], &["12-", "13-"]] {
         check_ambiguous(values, Ambiguity::Lookalike);
     }
@@ -132,6 +145,10 @@ fn narrowest_exact_type() {
     check(&["9:30", "24:30"], DataType::Utf8View);
     check(&["31/12/2023"], DataType::Date32);
     check(&["01/02/2023"], DataType::Utf8View);
+    check(&["24/03/11", "24/03/15"], DataType::Utf8View);
+    check(&["24/03/11", "31/12/99"], DataType::Date32);
+    check(&["24/03/11", "5/3/11"], DataType::Date32);
+    check(&["03/24/11"], DataType::Date32);
     check(&["13/02/2024", "02/13/2024"], DataType::Utf8View);
     check(&["31.12.2024", "01/02/2024"], DataType::Utf8View);
     check(&["1:23.456", "1:22.998"], DataType::Utf8View);
