@@ -38,7 +38,9 @@ fn totals_are_skipped() {
     check(&[
         ("k,n/a,15/b,22/c,40/Total,77/", rows, "skipped line 5 ('Total,77')"),
         ("k;n/a;15/b;22/c;40/;/合計;77/", rows, "skip_footer => 0"),
-        ("k,n/a,15/b,22/c,40/,77/", rows, "skipped line 5"),
+        ("k,n/a,15/b,22/c,40/Total,77/Average,25.7/", rows, "and 1 more line"),
+        ("k,n/Subtotal,37/a,15/b,22/Subtotal,101/c,40/d,61/", "k,n/a,15/b,22/c,40/d,61", "line 2"),
+        ("k,n/a,1.4/b,2.4/c,40.4/Total,44.3/", "k,n/a,1.4/b,2.4/c,40.4", "skipped line 5"),
         ("k,n/Grand Total,77/a,15/b,22/c,40/", rows, "skipped line 2"),
         ("k,n/a,15/b,22/Subtotal,37/c,40/Subtotal,40/Total,77/", rows, "skipped subtotal rows"),
         ("r,k,n/E,a,1/E,b,2/E Total,,3/W,c,4/W Total,,4/", "r,k,n/E,a,1/E,b,2/W,c,4", "line 4"),
@@ -54,6 +56,20 @@ fn rows_that_may_be_data_are_kept() {
         ("y,sex,n/1,M,10/1,F,12/1,Total,22/2,M,11/2,F,13/2,Total,24", "line 4"),
         ("k,n/a,1/b,2/,3", "line 4"),
         ("k,n/a,1/b,5/zoe,", ""),
+        ("k,n/a,15/b,22/c,40/,77", "to skip it: skip_footer => 1"),
+        ("k,n/a,1/b,2/Total,3/c,5", "WHERE \"k\" IS DISTINCT FROM 'Total'"),
+        ("id,k,n/1,a,15/2,b,22/Total,,99", "skip_footer => 1"),
+        ("id,name,team,n/1,Ana,red,10/2,Bo,blue,20/3,Cy,red,15/4,Suma,,12", "line 5"),
+        ("id,name,team,n/1,Ana,red,1/2,Bo,blue,2/3,Suma,,3", "line 4"),
+        ("d,to,n,memo/2024-01-02,A,100,x/2024-01-03,B,400,x/2024-01-04,C,500,", ""),
+        ("k,c,n/mug,white,4/bag,blue,7/Printed shirt,red,", ""),
+        ("k,c,n/mug,white,4/bag,blue,7/Source: shop,,", "skip_footer => 1"),
+        ("k,c,n/mug,red,4/Source: shop,,/Total Care soap,red,3/Total Care gel,red,2", ""),
+        ("size,n/M,/38,4/40,5", "header => false"),
+        ("size,n/XL,few/38,4/40,5", "line 2"),
+        ("a,b/--,/1,2/3,4", "line 2"),
+        ("a,b/x,y/,/z,w", "WHERE \"a\" IS NOT NULL"),
+        ("town,2023,2024/Ash,1620,1710/Elm,940,1010/Oak,2480,2530", ""),
         ("a,b/1,/,x/,/2,y", "line 4 (',') has only empty fields"),
         ("full name/Ann Lee/Bob Ray", ""),
         ("product name/iPhone 12/Pixel 7", ""),
@@ -91,6 +107,62 @@ fn rows_above_and_below_the_data() {
         ("#fields\tid\tn/#types\tint\tint/1\t5/2\t7/#close\tnow/", rows, "line 1"),
         ("at 8:00 up/at 9:00 down again/", "column1/at 8:00 up/at 9:00 down again", ""),
     ]);
+}
+
+#[test]
+fn first_lines_and_comments() {
+    check(&[
+        ("# a/k,n/#A0,1/# b/#0A,2/c,3/", "k,n/\"#A0\",1/\"#0A\",2/c,3", "skipped comment lines"),
+        ("#A0,1/#0A,2/c,3/", "column1,column2/\"#A0\",1/\"#0A\",2/c,3", ""),
+        ("\"n\" \"k\"/\"1\" 5 \"a\"/\"2\" 6 \"b\"/", "column1,n,k/1,5,a/2,6,b", "no name"),
+        ("Ash,1620/Elm,940/Oak,80/", "column1,column2/Ash,1620/Elm,940/Oak,80", ""),
+        ("k,2020/a,940/b,80/", "k,2020/a,940/b,80", "header => false"),
+        ("a,2019,2020/b,2001,2005/", "column1,column2,column3/a,2019,2020/b,2001,2005", "true"),
+    ]);
+}
+
+/// The rows of a text that is read with some options.
+fn read_with(text: &str, options: &str) -> Run {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = write(dir.path(), "t.csv", text.replace('/', "\n").as_bytes());
+    swath(&["--format", "csv", &format!("SELECT count(*) AS n FROM read_csv('{path}'{options})")])
+}
+
+#[test]
+fn options_win() {
+    for (text, options, count) in [
+        ("Ana,,/Bo,blue,north/Cy,red,south/", "header => false", 3),
+        ("Ana/Bo,blue,1/Cy,red,2/", "header => false, ragged => 'pad'", 3),
+        ("Sales 2024//1,2,3/4,5,7/", "header => false", 2),
+        ("Sales,,/,,/a,b,c/1,2,3/", "skip => 0, skip_footer => 0", 3),
+        ("k,n/a,15/b,22/Total,37/Source: shop/", "skip_footer => 1", 3),
+        ("# a/k,n/#A0,1/c,3/", "comment => '#'", 1),
+    ] {
+        let run = read_with(text, &format!(", {options}"));
+        assert_eq!(run.stdout, format!("n\n{count}\n"), "{text}: {}", run.stderr);
+    }
+}
+
+#[test]
+fn hints_give_the_right_rows() {
+    let bank =
+        "Account:,12-345/Balance,1250//Transactions/Day,Text,Out,In/1,a,16,/,card/2,b,,9/,x/";
+    for (text, given, hint, count) in [
+        (bank, "", "skip => 4", None),
+        (bank, ", skip => 4", "ragged => 'pad'", Some(4)),
+        ("k,n/#A0,1/# remark/c,3/", "", "ragged => 'reject'", Some(2)),
+        ("k,n/a,1/# remark/c,3/", "", "comment => '#'", Some(2)),
+        ("k,n/a,1/b,2/that is all/", "", "skip_footer => 1", Some(2)),
+        ("k,n/a,15/b,22/,37/", "", "skip_footer => 1", Some(2)),
+        ("k,n/,m/1,2/3,4/", "", "skip => 2, header => false, names => ['k', 'n']", Some(2)),
+    ] {
+        let run = read_with(text, given);
+        assert!(run.stderr.contains(hint), "{text}: {}", run.stderr);
+        if let Some(count) = count {
+            let run = read_with(text, &format!("{given}, {hint}"));
+            assert_eq!(run.stdout, format!("n\n{count}\n"), "{text}: {}", run.stderr);
+        }
+    }
 }
 
 #[test]
@@ -161,6 +233,56 @@ fn the_end_of_a_long_file_is_found_wherever_the_file_is() {
         let run = query(&format!("SELECT max(id) AS m FROM read_csv('{path}', skip_footer => 3)"));
         assert_eq!(run.stdout, "m\n19998\n");
     }
+}
+
+#[test]
+fn each_total_of_a_long_file_is_checked() {
+    let dir = tempfile::tempdir().expect("dir");
+    let rows = "S,y,3\n".repeat(20_000);
+    for (text, expected) in [
+        (format!("A,x,10\nB,x,20\nx Total,,30\n{rows}Total Wine,,44\nS,y,1\n"), "20004,60075"),
+        (format!("A,x,10\nB,x,20\nx Total,,30\n{rows}y Total,,60000\nS,z,1\n"), "20003,60031"),
+        (format!("{rows}Total,,60000\n"), "20000,60000"),
+        (format!("{rows}Total,,90000\n"), "20001,150000"),
+        (format!("Total,,60000\n{rows}"), "20000,60000"),
+        (format!("Total,,90000\n{rows}"), "20001,150000"),
+        (format!("# a\n{rows}# b\n#A0,y,5\n"), "20001,60005"),
+    ] {
+        let first = if text.starts_with('#') { "# palette\n" } else { "" };
+        let text = format!("{first}shop,city,n\n{text}");
+        let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        encoder.write_all(text.as_bytes()).expect("compressed");
+        let plain = write(dir.path(), "t.csv", text.as_bytes());
+        let compressed = write(dir.path(), "t.csv.gz", &encoder.finish().expect("compressed"));
+        let select = "SELECT count(*) AS c, sum(n) AS s FROM";
+        for run in [
+            query(&format!("{select} '{plain}'")),
+            query(&format!("{select} '{compressed}'")),
+            swath_with_input(&["--format", "csv", &format!("{select} stdin")], Some(&text)),
+        ] {
+            assert_eq!(run.stdout, format!("c,s\n{expected}\n"), "{}: {}", &text[..50], run.stderr);
+        }
+    }
+}
+
+#[test]
+fn a_long_result_that_ends_like_a_report_reads_back() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("t.csv").display().to_string();
+    for last in ["'Total', 40000", "NULL, NULL", "'Source: shop', NULL"] {
+        let rows = "SELECT range::VARCHAR AS k, 2 AS n, range AS i FROM range(20000)";
+        let all = format!("SELECT k, n FROM ({rows} UNION ALL SELECT {last}, 20000) ORDER BY i");
+        query(&format!("COPY ({all}) TO '{path}'"));
+        assert_eq!(query(&format!("SELECT count(*) AS c FROM '{path}'")).stdout, "c\n20001\n");
+    }
+}
+
+#[test]
+fn numbers_as_names_read_back() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("t.csv").display().to_string();
+    query(&format!("COPY (SELECT 'a' AS k, 5 AS \"1\", 6 AS \"2\") TO '{path}'"));
+    assert_eq!(query(&format!("FROM '{path}'")).stdout, "k,1,2\na,5,6\n");
 }
 
 #[test]

@@ -22,6 +22,8 @@ mod column_use;
 mod compact;
 /// COPY FROM loads files into tables.
 mod copy_from;
+/// Random CSV tables keep every row.
+mod csv_rows;
 mod csv_shape;
 /// Reading Delta Lake tables.
 mod delta_read;

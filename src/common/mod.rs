@@ -12,6 +12,7 @@ pub(crate) mod parallel;
 pub(crate) mod sql_type;
 pub(crate) mod string_store;
 pub(crate) mod string_view;
+pub(crate) mod table_words;
 pub(crate) mod terminal;
 pub(crate) mod time_zone;
 pub(crate) mod units;

@@ -292,6 +292,17 @@ impl SourceFile {
         Ok(stream.copy.get().filter(|copy| passes(copy)).cloned())
     }
 
+    /// Copies a stream that has not been read yet, so that it can be read more than once.
+    ///
+    /// # Errors
+    /// When the stream cannot be copied.
+    pub(crate) fn make_repeatable(self: &Arc<Self>) -> Result<()> {
+        if self.is_stream() {
+            self.seekable_if(|_| true)?;
+        }
+        Ok(())
+    }
+
     /// Whether the bytes can be read only once, from the front.
     pub fn is_stream(&self) -> bool {
         matches!(self.bytes, Bytes::Stream(_))
@@ -395,9 +406,10 @@ impl SourceFile {
     /// When the file cannot be read.
     pub fn head(self: &Arc<Self>, len_max: usize) -> Result<Vec<u8>> {
         match &self.bytes {
-            Bytes::Stream(stream) => {
-                stream.head(len_max).map_err(|error| Error::io("read", &self.name, &error))
-            }
+            Bytes::Stream(stream) => match stream.copy.get() {
+                Some(copy) => copy.head(len_max),
+                None => stream.head(len_max).map_err(|error| Error::io("read", &self.name, &error)),
+            },
             Bytes::Member(member) => {
                 let (len, mut head) = (len_max as u64, Vec::new());
                 let read = member.read_from(&self.name, 0, len)?.take(len).read_to_end(&mut head);
@@ -484,6 +496,11 @@ impl SourceFile {
         likely_end: u64,
         end: u64,
     ) -> Result<Box<dyn Read + Send>> {
+        if let Bytes::Stream(stream) = &self.bytes
+            && let Some(copy) = stream.copy.get()
+        {
+            return copy.read_all();
+        }
         match &self.bytes {
             Bytes::Stream(stream) => stream.take().ok_or_else(|| {
                 Error::sql(format!("{} can be read only once per statement", self.name))

@@ -1,12 +1,14 @@
 //! CSV and TSV writer: NULL is an empty field and an empty string is `""`, so both round-trip.
 
 use std::io::{self, Write};
+use std::ops::Range;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringViewArray};
 use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 
+use super::csv_marks::{Mark, Marker, is_scalar, is_typed};
 use super::digits::append_prefix;
 use super::format::{FileOptions, RowWriter};
 use super::parallel_encoder::ParallelEncoder;
@@ -21,14 +23,38 @@ const SCALAR_PUNCTUATION: &[u8] = b"+-.: ";
 pub(super) struct CsvWriter<W> {
     out: W,
     encoder: ParallelEncoder,
+    dialect: Dialect,
+    /// Finds the rows that a reader of the file might skip.
+    marker: Option<Marker>,
 }
 
 impl<W: Write> CsvWriter<W> {
+    /// Writes quotes only where the syntax needs them.
     pub(super) fn new(
+        out: W,
+        delimiter: u8,
+        schema: &SchemaRef,
+        options: &FileOptions,
+    ) -> io::Result<Self> {
+        CsvWriter::start(out, delimiter, schema, options, None)
+    }
+
+    /// Also quotes the names and rows that would be read back as something else.
+    pub(super) fn for_file(
+        out: W,
+        delimiter: u8,
+        schema: &SchemaRef,
+        options: &FileOptions,
+    ) -> io::Result<Self> {
+        CsvWriter::start(out, delimiter, schema, options, Some(Marker::default()))
+    }
+
+    fn start(
         mut out: W,
         delimiter: u8,
         schema: &SchemaRef,
         options: &FileOptions,
+        marker: Option<Marker>,
     ) -> io::Result<Self> {
         let dialect = Dialect {
             delimiter: options.delimiter.unwrap_or(delimiter),
@@ -36,20 +62,31 @@ impl<W: Write> CsvWriter<W> {
             escapes_formulas: options.escapes_formulas,
         };
         if !options.no_header {
-            out.write_all(&dialect.header(schema))?;
+            out.write_all(&dialect.header(schema, marker.is_some()))?;
         }
-        let encode = move |batch: &RecordBatch, out: &mut Vec<u8>| dialect.write_rows(batch, out);
-        Ok(CsvWriter { out, encoder: ParallelEncoder::new(options.thread_count, encode) })
+        let shared = dialect.clone();
+        let encode = move |batch: &RecordBatch, out: &mut Vec<u8>| shared.write_rows(batch, out);
+        let encoder = ParallelEncoder::new(options.thread_count, encode);
+        Ok(CsvWriter { out, encoder, dialect, marker })
     }
 }
 
 impl<W: Write + Send> RowWriter for CsvWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
-        self.encoder.push(batch, &mut |text| self.out.write_all(text))
+        let CsvWriter { out, encoder, dialect, marker } = self;
+        let marks = marker.as_mut().map(|marker| marker.find_marks(batch)).transpose()?;
+        let marks = marks.unwrap_or_default();
+        if marks.is_empty() {
+            return encoder.push(batch, &mut |text| out.write_all(text));
+        }
+        let dialect = dialect.clone();
+        let encode =
+            move |batch: &RecordBatch, out: &mut Vec<u8>| dialect.write_marked(batch, &marks, out);
+        encoder.push_with(batch, encode, &mut |text| out.write_all(text))
     }
 
     fn finish(mut self: Box<Self>) -> io::Result<()> {
-        let CsvWriter { out, encoder } = &mut *self;
+        let CsvWriter { out, encoder, .. } = &mut *self;
         encoder.finish(&mut |text| out.write_all(text))?;
         out.flush()
     }
@@ -78,13 +115,14 @@ enum FastColumn {
 }
 
 impl Dialect {
-    fn header(&self, schema: &SchemaRef) -> Vec<u8> {
+    fn header(&self, schema: &SchemaRef, marks_numbers: bool) -> Vec<u8> {
         // A name that equals the text of NULL needs no quotes.
         let dialect = Dialect { null_text: String::new(), ..self.clone() };
         let mut line = Vec::new();
         for (idx, name) in names(schema).into_iter().enumerate() {
             line.extend((idx > 0).then_some(self.delimiter));
-            dialect.write_field(name, false, &mut line);
+            let is_marked = marks_numbers && is_typed(name);
+            dialect.write_text(name, false, is_marked, &mut line);
         }
         line.push(b'\n');
         line
@@ -105,13 +143,57 @@ impl Dialect {
         Ok(Column { values: Values::new(array)?, fast, nulls: array.nulls(), is_numeric })
     }
 
+    fn columns<'a>(&self, batch: &'a RecordBatch) -> io::Result<Vec<Column<'a>>> {
+        batch.columns().iter().map(|array| self.column(array)).collect()
+    }
+
     fn write_rows(&self, batch: &RecordBatch, out: &mut Vec<u8>) -> io::Result<()> {
-        let columns = batch.columns().iter().map(|array| self.column(array));
-        let columns = columns.collect::<io::Result<Vec<_>>>()?;
+        self.write_range(&self.columns(batch)?, 0..batch.num_rows(), out)
+    }
+
+    /// Writes a batch in which some rows get needless quotes.
+    fn write_marked(
+        &self,
+        batch: &RecordBatch,
+        marks: &[Mark],
+        out: &mut Vec<u8>,
+    ) -> io::Result<()> {
+        let columns = self.columns(batch)?;
+        let mut start = 0;
+        for mark in marks {
+            self.write_range(&columns, start..mark.row, out)?;
+            start = mark.row + 1;
+            for (idx, column) in columns.iter().enumerate() {
+                out.extend((idx > 0).then_some(self.delimiter));
+                match column.values.get(mark.row)? {
+                    Some(text) => {
+                        let is_word = !is_scalar(batch.column(idx).data_type()) && !is_typed(&text);
+                        self.write_text(&text, column.is_numeric, is_word, out);
+                    }
+                    None => {
+                        let is_quoted = columns.len() == 1 || mark.null_column == Some(idx);
+                        out.extend_from_slice(self.null(is_quoted));
+                    }
+                }
+            }
+            out.push(b'\n');
+        }
+        self.write_range(&columns, start..batch.num_rows(), out)
+    }
+
+    fn null(&self, is_quoted: bool) -> &[u8] {
+        if is_quoted && self.null_text.is_empty() { b"\"\"" } else { self.null_text.as_bytes() }
+    }
+
+    fn write_range(
+        &self,
+        columns: &[Column<'_>],
+        rows: Range<usize>,
+        out: &mut Vec<u8>,
+    ) -> io::Result<()> {
         // An empty line would not be a row.
-        let is_blank = columns.len() == 1 && self.null_text.is_empty();
-        let null = if is_blank { b"\"\"" } else { self.null_text.as_bytes() };
-        for row in 0..batch.num_rows() {
+        let null = self.null(columns.len() == 1);
+        for row in rows {
             for (idx, column) in columns.iter().enumerate() {
                 if idx > 0 {
                     out.push(self.delimiter);
@@ -156,8 +238,13 @@ impl Dialect {
     }
 
     fn write_field(&self, text: &str, is_numeric: bool, out: &mut Vec<u8>) {
+        self.write_text(text, is_numeric, false, out);
+    }
+
+    fn write_text(&self, text: &str, is_numeric: bool, is_marked: bool, out: &mut Vec<u8>) {
         let is_escaped = self.escapes_formulas && !is_numeric && is_formula(text);
-        let is_quoted = self.is_ambiguous(text.as_bytes()) || self.has_special(text.as_bytes());
+        let is_quoted =
+            is_marked || self.is_ambiguous(text.as_bytes()) || self.has_special(text.as_bytes());
         if !is_escaped && !is_quoted {
             return out.extend_from_slice(text.as_bytes());
         }

@@ -332,7 +332,7 @@ impl OutputFormat {
             OutputFormat::Csv | OutputFormat::Tsv => {
                 let out = BufWriter::with_capacity(1 << 16, out);
                 let delimiter = if self == OutputFormat::Tsv { b'\t' } else { b',' };
-                Ok(Box::new(CsvWriter::new(out, delimiter, schema, options)?))
+                Ok(Box::new(CsvWriter::for_file(out, delimiter, schema, options)?))
             }
             OutputFormat::Parquet => {
                 let out = BufWriter::with_capacity(1 << 16, out);

@@ -6,6 +6,7 @@
 mod atomic_file;
 pub(crate) mod commit;
 mod csv;
+mod csv_marks;
 #[cfg(feature = "delta")]
 pub(crate) mod delta;
 mod destination;

@@ -22,7 +22,7 @@ const CHUNK_LEN_BYTES: usize = 2 << 20;
 type Encode = dyn Fn(&RecordBatch, &mut Vec<u8>) -> io::Result<()> + Send + Sync;
 /// Takes the text of one chunk.
 type Sink<'a> = &'a mut dyn FnMut(&[u8]) -> io::Result<()>;
-type Job = (RecordBatch, Vec<u8>, Sender<io::Result<Vec<u8>>>);
+type Job = (RecordBatch, Arc<Encode>, Vec<u8>, Sender<io::Result<Vec<u8>>>);
 
 pub(super) struct ParallelEncoder {
     encode: Arc<Encode>,
@@ -56,24 +56,43 @@ impl ParallelEncoder {
         let step = batch.num_rows().div_ceil(len_bytes.div_ceil(CHUNK_LEN_BYTES).max(1)).max(1);
         for start in (0..batch.num_rows()).step_by(step) {
             let chunk = batch.slice(start, step.min(batch.num_rows() - start));
-            self.row_count += chunk.num_rows();
-            if self.jobs.is_none() && self.thread_count > 1 && self.row_count > SERIAL_ROWS_MAX {
-                self.jobs = Some(self.start_threads()?);
-            }
-            let mut text = self.spare.pop().unwrap_or_default();
-            text.clear();
-            let Some(jobs) = &self.jobs else {
-                (self.encode)(&chunk, &mut text)?;
-                sink(&text)?;
-                self.spare.push(text);
-                continue;
-            };
-            let (sender, receiver) = mpsc::channel();
-            jobs.send((chunk, text, sender)).map_err(|_| thread_failed())?;
-            self.pending.push_back(receiver);
-            self.drain(2 * self.thread_count, sink)?;
+            self.push_chunk(chunk, Arc::clone(&self.encode), sink)?;
         }
         Ok(())
+    }
+
+    /// Like [`ParallelEncoder::push`], for a batch that is encoded whole by another function.
+    pub(super) fn push_with(
+        &mut self,
+        batch: &RecordBatch,
+        encode: impl Fn(&RecordBatch, &mut Vec<u8>) -> io::Result<()> + Send + Sync + 'static,
+        sink: Sink,
+    ) -> io::Result<()> {
+        self.push_chunk(batch.clone(), Arc::new(encode), sink)
+    }
+
+    fn push_chunk(
+        &mut self,
+        chunk: RecordBatch,
+        encode: Arc<Encode>,
+        sink: Sink,
+    ) -> io::Result<()> {
+        self.row_count += chunk.num_rows();
+        if self.jobs.is_none() && self.thread_count > 1 && self.row_count > SERIAL_ROWS_MAX {
+            self.jobs = Some(self.start_threads()?);
+        }
+        let mut text = self.spare.pop().unwrap_or_default();
+        text.clear();
+        let Some(jobs) = &self.jobs else {
+            encode(&chunk, &mut text)?;
+            sink(&text)?;
+            self.spare.push(text);
+            return Ok(());
+        };
+        let (sender, receiver) = mpsc::channel();
+        jobs.send((chunk, encode, text, sender)).map_err(|_| thread_failed())?;
+        self.pending.push_back(receiver);
+        self.drain(2 * self.thread_count, sink)
     }
 
     /// Passes all remaining text to `sink`.
@@ -96,10 +115,10 @@ impl ParallelEncoder {
         let (sender, receiver) = mpsc::channel::<Job>();
         let receiver = Arc::new(Mutex::new(receiver));
         for _ in 0..self.thread_count {
-            let (jobs, encode) = (Arc::clone(&receiver), Arc::clone(&self.encode));
+            let jobs = Arc::clone(&receiver);
             let next = move || jobs.lock().recv();
             std::thread::Builder::new().name("encoder".into()).spawn(move || {
-                while let Ok((chunk, mut text, result)) = next() {
+                while let Ok((chunk, encode, mut text, result)) = next() {
                     // After an error, nobody waits for the result.
                     let _ = result.send(encode(&chunk, &mut text).map(|()| text));
                 }

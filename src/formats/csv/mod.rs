@@ -18,10 +18,10 @@ pub(crate) mod shape;
 pub(crate) mod simd;
 pub mod sniff;
 pub mod split;
-mod tail;
 #[cfg(any(test, fuzzing))]
 pub mod test_support;
 mod tokenizer;
+mod whole_file;
 pub mod zone_map;
 
 use std::io::Read;
@@ -31,7 +31,9 @@ use serde::{Deserialize, Serialize};
 
 use self::dialect::{CsvOptions, Dialect};
 use self::shape::Shape;
+use self::shape::footer::Footer;
 use self::split::Splits;
+use self::whole_file::Replay;
 use super::compression::Compression;
 use super::source_file::SourceFile;
 use super::text::encoding::Utf8Reader;
@@ -164,10 +166,18 @@ pub fn inspect(
             2..RECORDS_MIN => FEW_RECORDS_LEN_BYTES,
             _ => 0,
         };
-        if !cut || len >= len_max {
+        if cut && len < len_max {
+            len = (8 * len).min(len_max);
+            continue;
+        }
+        if !sniffed.needs_totals {
             break (sniffed, is_utf8, cut);
         }
-        len = (8 * len).min(len_max);
+        file.make_repeatable()?;
+        let data = Replay::new(file, compression, sniffed.data_start);
+        let totals = data.check_totals(&sniffed.dialect, &sniffed.shape)?.unwrap_or_default();
+        let sniffed = sniff::sniff_with(&file.name, &text, cut, encoding, options, Some(&totals))?;
+        break (sniffed, is_utf8, cut);
     };
     let is_plain = is_utf8 && compression == Compression::None && !file.is_stream();
     let mut all_seen = !cut;
@@ -176,7 +186,7 @@ pub fn inspect(
     // do so for a file that is split between tasks.
     let is_small_object = file.as_object().is_some() && file.identity.len <= RANGE_LEN_BYTES;
     if is_plain && (!is_small_object || reads_all || depth == Depth::Deep) {
-        tail::resolve_footer(file, &mut sniffed)?;
+        whole_file::resolve_footer(file, &mut sniffed)?;
     }
     if is_plain && cut && reads_all {
         look_through(file, &mut sniffed, options)?;
@@ -287,7 +297,7 @@ fn look_through(
         let mut text = vec![0; usize::try_from(end - start).unwrap_or(SAMPLE_LEN_BYTES)];
         open.read_exact_at(&mut text, start)?;
         let cut = end < data_end;
-        let (width, filter) = (sniffed.names.len(), &sniffed.shape.filter);
+        let (width, filter) = (sniffed.names.len(), &sniffed.shape.filter.for_piece(start, end));
         let (piece, used) =
             sniff::sniff_records(&sniffed.dialect, &text, cut, width, filter, options);
         for (column, more) in sniffed.evidence.iter_mut().zip(&piece) {
@@ -312,7 +322,7 @@ fn deepen(
     let open = file.open()?;
     let len = sniffed.shape.footer.offset().unwrap_or(file.identity.len);
     let sample = SAMPLE_LEN_BYTES as u64;
-    let (width, filter) = (sniffed.names.len(), &sniffed.shape.filter);
+    let width = sniffed.names.len();
     let splits = Splits::new(Arc::clone(file), sniffed.dialect.clone(), sniffed.data_start, 1, 1);
     let starts = [len / 4, len / 2, len / 4 * 3, len.saturating_sub(sample)];
     for start in starts.into_iter().filter(|&start| start >= sample) {
@@ -320,6 +330,7 @@ fn deepen(
         let end = (start + sample).min(len);
         let mut text = vec![0; usize::try_from(end - start).unwrap_or(SAMPLE_LEN_BYTES)];
         open.read_exact_at(&mut text, start)?;
+        let filter = &sniffed.shape.filter.for_piece(start, end);
         let piece = sniff::sniff_piece(&sniffed.dialect, &text, end < len, width, filter, options);
         for (column, more) in sniffed.evidence.iter_mut().zip(&piece) {
             column.merge(more);
@@ -359,27 +370,21 @@ pub fn open(
         None => (csv.data_start, u64::MAX),
     };
     let newline = csv.dialect.newline;
-    let bytes: Box<dyn Read + Send> = if plain && !file.is_stream() {
-        file.read_piece(start, end, file.identity.len)?
+    let (mut bytes, skipped_lines) = if plain && !file.is_stream() {
+        (file.read_piece(start, end, file.identity.len)?, None)
     } else {
-        let packed = file.read_all()?;
-        let unpacked = layout
-            .compression
-            .decode(packed)
-            .map_err(|error| Error::io("decompress", &file.name, &error))?;
-        if csv.dialect.encoding == encoding_rs::UTF_8 {
-            unpacked
-        } else {
-            Box::new(Utf8Reader::new(unpacked, csv.dialect.encoding, &file.name))
-        }
-    };
-    // What cannot be entered in the middle is read from the front.
-    let (bytes, skipped_lines) = if plain && !file.is_stream() {
-        (bytes, None)
-    } else {
-        let (bytes, lines) = skip(bytes, start, newline, &file.name)?;
+        let (bytes, lines) = open_decoded(file, layout.compression, &csv.dialect, start)?;
         (bytes, Some(lines))
     };
+    let mut pending = None;
+    if let Footer::Pending { line_count } = csv.shape.footer {
+        let mut data = Replay::new(file, layout.compression, csv.data_start);
+        if file.is_stream() && line_count.is_none() && !csv.shape.has_checked_totals {
+            bytes = data.record(bytes, skipped_lines.unwrap_or(0));
+        }
+        let names = layout.columns.iter().map(|column| column.name.clone()).collect();
+        pending = Some(reader::PendingFooter { names, data });
+    }
     let bytes: Box<dyn Read + Send> = match csv.shape.footer.offset() {
         Some(data_end) => Box::new(bytes.take(data_end.saturating_sub(start))),
         None => bytes,
@@ -397,6 +402,7 @@ pub fn open(
         dialect: csv.dialect.clone(),
         width: layout.columns.len(),
         shape: csv.shape.clone(),
+        pending,
         ragged: csv.ragged,
         on_error: csv.on_error,
         record_len_max_bytes: csv.record_len_max_bytes,
@@ -408,20 +414,22 @@ pub fn open(
     Ok(rows_of(move || reader.next_batch()))
 }
 
-/// Reads `count` bytes away and counts the newlines in them.
-fn skip(
-    mut bytes: Box<dyn Read + Send>,
-    count: u64,
-    newline: u8,
-    name: &str,
+/// Decompresses and transcodes a file, and returns it from `start` on, with the lines before that.
+fn open_decoded(
+    file: &Arc<SourceFile>,
+    compression: Compression,
+    dialect: &Dialect,
+    start: u64,
 ) -> Result<(Box<dyn Read + Send>, u64)> {
+    let decoded = compression.decode(file.read_all()?);
+    let mut bytes = decoded.map_err(|error| Error::io("decompress", &file.name, &error))?;
+    if dialect.encoding != encoding_rs::UTF_8 {
+        bytes = Box::new(Utf8Reader::new(bytes, dialect.encoding, &file.name));
+    }
     let mut head = Vec::new();
-    bytes
-        .by_ref()
-        .take(count)
-        .read_to_end(&mut head)
-        .map_err(|error| Error::io("read", name, &error))?;
-    Ok((bytes, memchr::memchr_iter(newline, &head).count() as u64))
+    let read = bytes.by_ref().take(start).read_to_end(&mut head);
+    read.map_err(|error| Error::io("read", &file.name, &error))?;
+    Ok((bytes, memchr::memchr_iter(dialect.newline, &head).count() as u64))
 }
 
 /// Newlines before an offset; 0 if the file cannot be read, which only costs the line number.

@@ -86,6 +86,7 @@ fn batches(text: &[u8], step: usize, end: u64, how: How) -> (Rows, Arc<Rejects>)
         dialect: Dialect { strict: how.ragged != Ragged::Fit, ..Dialect::default() },
         width: 3,
         shape: Shape::default(),
+        pending: None,
         ragged: how.ragged,
         on_error: how.on_error,
         record_len_max_bytes: RECORD_LEN_MAX_BYTES,

@@ -383,12 +383,6 @@ impl Tokenizer {
         Cow::Owned(value)
     }
 
-    /// The value of a field as a string; empty if the record does not have the field.
-    pub(crate) fn text_at(&self, bytes: &[u8], fields: &[Field], idx: usize) -> String {
-        let value = fields.get(idx).map(|field| self.value(bytes, *field)).unwrap_or_default();
-        String::from_utf8_lossy(&value).into_owned()
-    }
-
     /// The quote of the dialect.
     #[inline]
     pub(crate) fn quote(&self) -> Option<u8> {

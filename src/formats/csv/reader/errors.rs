@@ -6,7 +6,7 @@
 use super::CsvReader;
 use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, TypeMismatch};
 use crate::common::sql_type::sql_type_name;
-use crate::common::units::{format_bytes, format_counted, show_count};
+use crate::common::units::{format_bytes, format_counted, quote_literal, show_count};
 use crate::formats::csv::decode::{ColumnSpec, Misread};
 use crate::formats::csv::tokenizer::{FIELDS_MAX, Field, Malformed};
 
@@ -74,35 +74,41 @@ impl CsvReader {
         ))
         .with_code(ErrorCode::BadFileFormat)
         .at(self.place(self.position, at));
-        let name = &self.input.name;
-        let hint = if self.buffer[self.position..self.filled].starts_with(b"#") {
-            format!("to skip comment lines: read_csv('{name}', comment => '#')")
-        } else if found > width && self.line_of(self.position) == 2 {
-            format!(
-                "if line 1 is a title: read_csv('{name}', skip => 1); otherwise, values that \
-                 contain the delimiter must be quoted"
-            )
+        let call =
+            |option: &str| format!("read_csv({}, {option})", quote_literal(&self.input.name));
+        let line = self.line_of(self.position);
+        let is_comment = self.buffer[self.position..self.filled].starts_with(b"#");
+        let hint = if is_comment && self.has_hash_rows() {
+            format!("to skip the lines that are not rows: {}", call("ragged => 'reject'"))
+        } else if is_comment {
+            format!("to skip comment lines: {}", call("comment => '#'"))
         } else if found < width {
-            format!("to pad short rows with NULL: read_csv('{name}', ragged => 'pad')")
+            format!("to pad short rows with NULL: {}", call("ragged => 'pad'"))
         } else {
             let delimiter = self.input.dialect.delimiter_text().unwrap_or_default();
             format!(
-                "values that contain '{delimiter}' must be quoted; to skip such rows: \
-                 read_csv('{name}', ragged => 'reject')"
+                "values that contain '{delimiter}' must be quoted; to skip such rows: {}",
+                call("ragged => 'reject'")
             )
         };
-        match self.count_footer_lines() {
-            Some(count) => error
-                .hint(format!("if this is a footer: read_csv('{name}', skip_footer => {count})"))
-                .hint(hint),
-            None => error.hint(hint),
-        }
+        let later_header = self.input.shape.later_header.filter(|count| line <= *count as u64 + 1);
+        let outside = if let Some(count) = later_header {
+            let call = call(&format!("skip => {count}"));
+            Some(format!("if line {} is the header: {call}", count + 1))
+        } else if line == 1 || found > width && line == 2 {
+            Some(format!("if line 1 is a title: {}", call("skip => 1")))
+        } else {
+            let call = self.count_footer_lines().map(|it| call(&format!("skip_footer => {it}")));
+            call.map(|call| format!("if this is a footer: {call}"))
+        };
+        outside.into_iter().chain([hint]).fold(error, Error::hint)
     }
 
     pub(super) fn malformed_error(&self, malformed: Malformed) -> Error {
         let file = &self.input.name;
         let hint = format!(
-            "if quotes are ordinary characters in this file: read_csv('{file}', quote => '')"
+            "if quotes are ordinary characters in this file: read_csv({}, quote => '')",
+            quote_literal(file)
         );
         match malformed {
             Malformed::TooWide => return too_wide(file).at(self.place(self.position, 0)),

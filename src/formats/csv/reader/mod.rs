@@ -28,6 +28,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
 
 pub(crate) use self::errors::{shorten, too_long, too_wide};
+pub(crate) use self::skipped::PendingFooter;
 use super::decode::{ColumnBuilder, Misread};
 use super::dialect::{Dialect, Ragged};
 use super::filter_pushdown::{self, Prefilter};
@@ -67,6 +68,8 @@ pub struct Input {
     pub width: usize,
     /// The lines that are not rows. `bytes` ends before a footer whose offset is known.
     pub(crate) shape: Shape,
+    /// What the reader needs to find the footer, if inspection has not.
+    pub(crate) pending: Option<PendingFooter>,
     /// What to do with records of another width.
     pub ragged: Ragged,
     /// What to do with what cannot be read.
@@ -160,9 +163,7 @@ impl CsvReader {
         CsvReader {
             tokenizer: Tokenizer::for_width(&input.dialect, input.width),
             // Blank lines are rows or not in a file of one column: the tokenizer's business.
-            scanner: (input.width > 1 && !input.shape.filter.needs_fields())
-                .then(|| Scanner::new(&input.dialect))
-                .flatten(),
+            scanner: (input.width > 1).then(|| Scanner::new(&input.dialect)).flatten(),
             scanned: Scanned::default(),
             quick_filter: QuickFilter::new(&input.shape.filter),
             prefilter: Prefilter::new(&request),
@@ -405,6 +406,7 @@ impl CsvReader {
         let width = self.input.width as u32;
         // Records that begin at or behind the end belong to another task.
         let end = self.ranges.as_ref().map_or(u64::MAX, RangeWalk::end).min(self.input.end);
+        let end = end.min(self.input.shape.filter.next_subtotal(self.offset()).unwrap_or(u64::MAX));
         let own_len = end.saturating_sub(self.buffer_start + self.scanned.start as u64);
         let mut before = self.scanned.before(first);
         let len_max_bytes = self.input.record_len_max_bytes;
@@ -433,7 +435,8 @@ impl CsvReader {
             if rest.is_empty() && self.at_end {
                 return Ok(None);
             }
-            if !rest.is_empty() && self.input.dialect.comment == Some(rest[0]) {
+            if !rest.is_empty() && self.input.dialect.comment == Some(rest[0]) && !self.is_row(rest)
+            {
                 match memchr::memchr(self.input.dialect.newline, rest) {
                     Some(at) => {
                         self.check_field_list(&rest[..at])?;
@@ -549,6 +552,8 @@ impl CsvReader {
                 return Ok(false);
             }
             self.fields[0].end = self.fields[0].start;
+        } else if self.input.shape.quotes_nulls && self.fields[0].start == self.fields[0].end {
+            self.fields[0].quoted = false;
         }
         let row_number = self.row_number;
         self.row_number += 1;

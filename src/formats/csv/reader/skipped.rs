@@ -6,19 +6,27 @@
 use super::CsvReader;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
-use crate::formats::csv::shape::footer::Tail;
+use crate::formats::csv::shape::tail::Tail;
 use crate::formats::csv::shape::{Excerpt, trim_line_ending};
+use crate::formats::csv::sniff::comments::count_delimiters;
 use crate::formats::csv::sniff::directives::field_list;
+use crate::formats::csv::whole_file::Replay;
 
 /// A malformed row may be a footer if at most this many lines are left.
 const FOOTER_LINES_MAX: usize = 10;
+
+/// A footer that the reader finds when it reaches the end of the file.
+pub(crate) struct PendingFooter {
+    pub(crate) names: Vec<String>,
+    pub(crate) data: Replay,
+}
 
 impl CsvReader {
     /// Whether the row filter skips the record at `position`, which is then counted in a note.
     pub(super) fn skip_by_filter(&mut self, record_len: usize) -> bool {
         let record = &self.buffer[self.position..self.position + record_len];
-        let cell = |idx| self.tokenizer.text_at(record, &self.fields, idx);
-        let Some(skipped) = self.input.shape.filter.classify(record, cell) else { return false };
+        let skipped = self.input.shape.filter.classify(record, self.offset(), self.fields.len());
+        let Some(skipped) = skipped else { return false };
         if let Some(ranges) = &mut self.ranges {
             ranges.spoil();
         }
@@ -31,26 +39,60 @@ impl CsvReader {
 
     /// At the end of the input, makes the bytes that were held back readable, up to the footer.
     pub(super) fn release_tail(&mut self) -> Result<()> {
-        let text = &self.buffer[self.filled..self.filled + self.held_len];
-        let (input, dialect) = (&self.input, &self.input.dialect);
-        let is_complete = self.buffer_start + self.filled as u64 == input.start;
-        let filter = &input.shape.filter;
-        let tail = Tail { text, is_complete, dialect, width: input.width, filter };
-        let ending = tail.resolve(input.shape.footer, &input.name)?;
-        let first_line = ending.has_notes().then(|| self.line_of(self.filled));
-        let excerpt =
-            Excerpt { file_name: &input.name, text, newline: dialect.newline, first_line };
-        for note in ending.notes(&excerpt) {
-            self.request.notes.add_file_note(&note);
-        }
-        let footer = ending.to_footer(&excerpt, self.buffer_start + self.filled as u64);
-        if let Some(ranges) = self.ranges.as_mut().filter(|_| ending.has_notes()) {
+        let Some(PendingFooter { names, data }) = self.input.pending.take() else {
+            return Err(Error::internal("the end of a CSV file was held back without a footer"));
+        };
+        let mut shape = std::mem::take(&mut self.input.shape);
+        let (dialect, offset) = (&self.input.dialect, self.buffer_start + self.filled as u64);
+        let excerpt = Excerpt {
+            file_name: &self.input.name,
+            text: &self.buffer[self.filled..self.filled + self.held_len],
+            newline: dialect.newline,
+            offset,
+            first_line: None,
+        };
+        let tail =
+            Tail { excerpt, is_complete: offset == self.input.start, dialect, names: &names };
+        let first_line = || Some(self.line_of(self.filled));
+        let notes =
+            tail.resolve(&mut shape, |shape| data.check_totals(dialect, shape), first_line)?;
+        notes.iter().for_each(|note| self.request.notes.add_file_note(note));
+        if let Some(ranges) = self.ranges.as_mut().filter(|_| !notes.is_empty()) {
             ranges.spoil();
         }
-        self.filled += ending.footer.unwrap_or(self.held_len);
+        self.filled += shape.footer.offset().map_or(self.held_len, |end| (end - offset) as usize);
         self.held_len = 0;
-        self.input.shape.footer = footer;
+        self.input.shape = shape;
         Ok(())
+    }
+
+    /// Whether a text that starts with a detected comment character starts with a row instead.
+    pub(super) fn is_row(&self, text: &[u8]) -> bool {
+        let end = memchr::memchr(self.input.dialect.newline, text);
+        let end = end.or(self.at_end.then_some(text.len()));
+        self.input.shape.filter.checks_comments() && end.is_some_and(|end| self.fits(&text[..end]))
+    }
+
+    /// Whether a line that starts with `#` has the fields of a row.
+    fn fits(&self, line: &[u8]) -> bool {
+        let width = self.input.width;
+        match self.input.dialect.delimiter {
+            Some(delimiter) if delimiter != b' ' && width > 1 => {
+                count_delimiters(line, delimiter) + 1 == width
+            }
+            _ => {
+                width == 1
+                    && line.get(1).is_some_and(u8::is_ascii_alphanumeric)
+                    && !line.contains(&b' ')
+            }
+        }
+    }
+
+    /// Whether the buffer has a row that `comment => '#'` would lose.
+    pub(super) fn has_hash_rows(&self) -> bool {
+        let mut lines =
+            self.buffer[..self.filled].split(|byte| *byte == self.input.dialect.newline);
+        lines.any(|line| line.starts_with(b"#") && self.fits(line))
     }
 
     /// The value of `skip_footer` that skips the record at `position`, if it looks like a footer.

@@ -1,9 +1,10 @@
 //! Body detection: separates the data rows of a sample from the other lines below the header.
 
-use super::footer::{self, Ending, Footer};
+use super::footer::{self, Ending, Footer, Table};
+use super::quoting::Quoting;
 use super::row_filter::{EmptyRows, RowFilter};
-use super::totals::{Subtotals, Verdict, find_label, find_subtotals, judge_total};
-use super::{Excerpt, Shape, columns, subheader, trim_line_ending};
+use super::totals::{TotalScan, Totals, find_label, may_be_total};
+use super::{Excerpt, Shape, Verdict, columns, quote_name, subheader, trim_line_ending};
 use crate::common::notes::FileNote;
 use crate::common::units::quote_literal;
 use crate::formats::csv::dialect::{CsvOptions, Dialect};
@@ -21,6 +22,10 @@ pub(in crate::formats::csv) struct Sample<'a> {
     /// The records that name the columns.
     pub(in crate::formats::csv) header: &'a [Record<'a>],
     pub(in crate::formats::csv) names: &'a [String],
+    /// Whether a comment was detected above the header.
+    pub(in crate::formats::csv) has_comments: bool,
+    /// The totals of the whole file, if it is longer than the sample and they have been checked.
+    pub(in crate::formats::csv) totals: Option<&'a Totals>,
 }
 
 /// The data of a sample.
@@ -29,75 +34,106 @@ pub(in crate::formats::csv) struct Body<'a> {
     /// The offset in the excerpt at which the reader starts.
     pub(in crate::formats::csv) start: usize,
     pub(in crate::formats::csv) shape: Shape,
+    /// Whether the sample has totals, so that the rest of the file must be checked too.
+    pub(in crate::formats::csv) needs_totals: bool,
 }
 
 impl Sample<'_> {
-    /// Finds the data among the records below the header. The excerpt starts at `file_offset`.
+    /// Finds the data among the records below the header.
     pub(in crate::formats::csv) fn find_body<'r>(
         &self,
         mut records: Vec<Record<'r>>,
-        file_offset: u64,
         options: &CsvOptions,
         notes: &mut Vec<FileNote>,
     ) -> Body<'r> {
-        let (text, width) = (self.excerpt.text, self.names.len());
+        let (excerpt, text) = (self.excerpt, self.excerpt.text);
         let mut start = self.header.last().map_or(0, |record| record.end);
         if options.skip_footer == Some(0) {
-            return Body { rows: records, start, shape: Shape::default() };
+            return Body { rows: records, start, shape: Shape::default(), needs_totals: false };
         }
         let specified = options.skip_footer.filter(|_| !self.cut).map(|count| {
-            let ending = Ending::specified(text, self.dialect.newline, count);
-            Ending::specified_at(ending.and_then(|ending| ending.footer).unwrap_or(0).max(start))
+            Ending::find_last_lines(text, self.dialect.newline, count).unwrap_or(0).max(start)
         });
-        if let Some(end) = specified.and_then(|ending| ending.footer) {
-            records.retain(|record| record.start < end);
-        }
-        let mut filter = self.choose_filter(&records, notes);
-        let mut rows: Vec<&Record<'_>> =
-            records.iter().filter(|row| filter.keeps(row, text)).collect();
-        let candidate_count =
-            if self.header.is_empty() { 0 } else { subheader::count_candidates(&rows) };
-        let candidates: Vec<&Record<'_>> = rows.drain(..candidate_count).collect();
-        // Later pages of a report repeat the subheaders along with the header.
-        rows.retain(|row| !candidates.iter().any(|candidate| candidate.values == row.values));
-        if width > 1 {
-            let body_len = rows.len() - footer::count_candidates(&rows, width);
-            self.choose_subtotals(&rows[..body_len], &mut filter, notes);
-        }
-        if filter.needs_fields() {
-            rows.retain(|row| filter.keeps(row, text));
-        }
-        let ending = match specified {
-            Some(ending) => ending,
-            None => footer::find_ending(&rows, width, !self.cut),
-        };
-        // A cut sample can end inside the footer, which must not affect the types either.
-        let end = ending.footer.unwrap_or(text.len());
-        rows.retain(|row| row.start < end);
-        let subheaders = self.find_subheaders(&candidates, &rows, notes);
+        records.retain(|record| specified.is_none_or(|end| record.start < end));
+        let quoting = Quoting::detect(self.dialect, self.header, &records, text);
+        let table = Table { dialect: self.dialect, width: self.names.len(), quoting };
+        let mut filter = self.choose_filter(&records, table, notes);
+        let subheaders = self.find_subheaders(&records, &filter, table, notes);
         filter.header_lines.extend(subheaders.iter().map(|row| self.line_of(row)));
         start = subheaders.last().map_or(start, |row| row.end);
-        if subheaders.len() == candidates.len() {
-            start = self.find_leading_total(&rows, notes).unwrap_or(start);
+        let mut rows = filter.select(&records, text);
+        let totals = self.totals.cloned().unwrap_or_else(|| self.find_totals(&rows, quoting));
+        let needs_totals =
+            self.cut && self.totals.is_none() && (totals.has_matches || starts_with_total(&rows));
+        let offset_of = |row: &Record<'_>| excerpt.offset + row.start as u64;
+        if let Some(&first) =
+            rows.first().filter(|first| !needs_totals && totals.contains(offset_of(first)))
+        {
+            notes.push(excerpt.note(&format!(
+                "skipped {} as a total; to keep every row: skip_footer => 0",
+                excerpt.describe_line(first.start)
+            )));
+            start = first.end;
+            rows.remove(0);
         }
-        let footer = if self.cut {
-            Footer::Pending { line_count: options.skip_footer }
-        } else {
-            notes.extend(ending.notes(self.excerpt));
-            ending.to_footer(self.excerpt, file_offset)
+        filter.subtotals = totals.rows.iter().map(|total| total.offset).collect();
+        let has_checked_totals = self.totals.is_some();
+        let mut shape = Shape { filter, quoting, has_checked_totals, ..Shape::default() };
+        // A cut sample can end inside the footer, which must not affect the types either.
+        let ending = match specified {
+            Some(end) => Ending::specified(end, &rows, excerpt, &shape.filter),
+            // The lines after a malformed record are unknown.
+            None if !self.cut
+                && !table.is_end(&text[records.last().map_or(start, |row| row.end)..]) =>
+            {
+                Ending::default()
+            }
+            None => table.find_ending(&rows, excerpt, &shape.filter, !self.cut),
         };
-        records.retain(|row| (start..end).contains(&row.start) && filter.keeps(row, text));
-        Body { rows: records, start, shape: Shape { filter, footer, field_list: None } }
+        let unreported = ending.doubtful.filter(|_| !self.cut).unwrap_or(text.len());
+        let doubtful = totals.doubtful.filter(|total| {
+            self.totals.is_some() || total.offset < excerpt.offset + unreported as u64
+        });
+        notes.extend(doubtful.map(|total| excerpt.note(&total.report_kept(self.names))));
+        if self.cut {
+            shape.footer = Footer::Pending { line_count: options.skip_footer };
+        } else {
+            notes.extend(ending.notes(excerpt));
+            ending.apply(excerpt, &mut shape);
+        }
+        let end = ending.footer.unwrap_or(text.len());
+        records.retain(|row| {
+            let skipped =
+                shape.filter.classify(&text[row.start..row.end], offset_of(row), row.values.len());
+            (start..end).contains(&row.start) && skipped.is_none()
+        });
+        Body { rows: records, start, shape, needs_totals }
     }
 
     fn line_of(&self, record: &Record<'_>) -> Vec<u8> {
         trim_line_ending(&self.excerpt.text[record.start..record.end]).to_vec()
     }
 
-    /// Chooses the rules for repeated headers and empty rows.
-    fn choose_filter(&self, records: &[Record<'_>], notes: &mut Vec<FileNote>) -> RowFilter {
-        let width = self.names.len();
-        let mut filter = RowFilter::default();
+    fn find_totals(&self, rows: &[&Record<'_>], quoting: Quoting) -> Totals {
+        let ends_with_count = rows.last().is_some_and(|row| row.cell(0).starts_with('('));
+        if !ends_with_count && rows.iter().all(|row| find_label(row).is_none()) {
+            return Totals::default();
+        }
+        let mut scan = TotalScan::new(quoting);
+        scan.add_rows(rows, self.excerpt);
+        scan.finish()
+    }
+
+    /// Chooses the rules for repeated headers, comments and empty rows.
+    fn choose_filter(
+        &self,
+        records: &[Record<'_>],
+        table: Table<'_>,
+        notes: &mut Vec<FileNote>,
+    ) -> RowFilter {
+        let (text, width) = (self.excerpt.text, table.width);
+        let commented_width = self.has_comments.then_some(width);
+        let mut filter = RowFilter { commented_width, ..RowFilter::default() };
         if self.header.last().is_some_and(|names| is_unlike_data(names, records)) {
             filter.header_lines = self.header.iter().map(|record| self.line_of(record)).collect();
         }
@@ -107,99 +143,111 @@ impl Sample<'_> {
         if !self.cut && !records.iter().any(Record::is_empty) {
             return filter;
         }
-        if are_empty_rows_spacing(records, width) {
-            filter.empty_rows = Some(EmptyRows::new(self.dialect, width, &self.line_of(first)));
-        } else if let Some(row) = records.iter().find(|row| row.is_empty()) {
+        let rows = filter.select(records, text);
+        let body = &rows[..rows.len() - footer::count_candidates(&rows, width)];
+        let body = if body.is_empty() { &rows[..] } else { body };
+        let is_key = |idx: &usize| {
+            let is_filled = |row: &Record<'_>| !row.cell(*idx).is_empty() || row.is_empty();
+            body.iter().all(|row| is_filled(row) || find_label(row).is_some())
+        };
+        let keys: Vec<usize> = (0..width).filter(is_key).collect();
+        let empty_count = body.iter().filter(|row| row.is_empty()).count();
+        let is_rare = empty_count <= SPACER_ROWS_MAX || empty_count * 4 <= body.len();
+        // A program cannot write a row of NULL strings in any other way, so in a table of strings
+        // only the line endings or the title of a spreadsheet show that such a row is spacing.
+        let is_export = text[..first.end].ends_with(b"\r\n") || self.dialect.skip_lines > 0;
+        let has_key = keys.iter().any(|idx| is_export || columns::is_mostly_typed(records, *idx));
+        if has_key && is_rare && rows.iter().any(|row| !row.is_empty()) {
+            let quotes_all =
+                !table.quoting.can_mark() && text.get(first.start) == self.dialect.quote.as_ref();
+            filter.empty_rows = Some(EmptyRows::new(self.dialect, width, quotes_all));
+        } else if let Some(row) =
+            rows.iter().find(|row| row.is_empty() && !table.quoting.is_marked(row, text))
+        {
+            let condition = match keys.first() {
+                Some(idx) => format!("{} IS NOT NULL", quote_name(&self.names[*idx])),
+                None => "concat(*COLUMNS(*)) <> ''".to_string(),
+            };
             notes.push(self.excerpt.note(&format!(
-                "{} has only empty fields; such rows were read as data",
+                "{} has only empty fields; such rows were read as data; to exclude them: WHERE \
+                 {condition}",
                 self.excerpt.describe_line(row.start)
             )));
         }
         filter
     }
 
-    fn choose_subtotals(
+    /// The rows of dashes, units or labels that follow the header.
+    fn find_subheaders<'r, 't>(
         &self,
-        rows: &[&Record<'_>],
-        filter: &mut RowFilter,
+        records: &'r [Record<'t>],
+        filter: &RowFilter,
+        table: Table<'_>,
         notes: &mut Vec<FileNote>,
-    ) {
-        match find_subtotals(rows) {
-            Subtotals::None => {}
-            Subtotals::Skip(pattern) => filter.subtotals = Some(pattern),
-            Subtotals::Doubtful { row, column } => {
-                notes.push(self.report_possible_total(rows[row], column));
-            }
+    ) -> Vec<&'r Record<'t>> {
+        let mut data = filter.select(records, self.excerpt.text);
+        let count = if self.header.is_empty() { 0 } else { subheader::count_candidates(&data) };
+        let mut candidates: Vec<&'r Record<'t>> = data.drain(..count).collect();
+        if candidates.is_empty() {
+            return candidates;
         }
+        // Later pages of a report repeat the subheaders along with the header.
+        let header = self.header.last().map(|names| &names.values);
+        if records.iter().any(|row| Some(&row.values) == header) {
+            data.retain(|row| !candidates.iter().any(|candidate| candidate.values == row.values));
+        }
+        let body_len = data.len() - footer::count_candidates(&data, table.width);
+        if body_len > 0 {
+            data.truncate(body_len);
+            data.retain(|row| find_label(row).is_none() && !row.is_empty());
+        }
+        let is_subheader = |row: &&&Record<'_>| self.report_subheader(row, &data, table, notes);
+        let count = candidates.iter().take_while(is_subheader).count();
+        candidates.truncate(count);
+        candidates
     }
 
-    fn report_possible_total(&self, row: &Record<'_>, column: usize) -> FileNote {
-        let name = self.names.get(column).map_or("", String::as_str).replace('"', "\"\"");
-        self.excerpt.note(&format!(
-            "{} may be a total, but was read as data; to exclude it: WHERE \"{name}\" IS DISTINCT \
-             FROM {}",
-            self.excerpt.describe_line(row.start),
-            quote_literal(&row.values[column])
-        ))
-    }
-
-    /// The first of the candidates that are subheaders.
-    fn find_subheaders<'r>(
+    /// Returns whether a row is a subheader, and adds a note unless it is clearly data.
+    fn report_subheader(
         &self,
-        candidates: &[&'r Record<'r>],
+        row: &Record<'_>,
         data: &[&Record<'_>],
+        table: Table<'_>,
         notes: &mut Vec<FileNote>,
-    ) -> Vec<&'r Record<'r>> {
-        let mut subheaders = Vec::new();
-        for &row in candidates {
-            let line = self.excerpt.describe_line(row.start);
-            let number = self.excerpt.line_number(row.start).unwrap_or(1);
-            let as_header = match subheader::is_units_row(row) {
-                true => String::new(),
-                false => format!("; if it is the header: skip => {}", number - 1),
-            };
-            match subheader::judge_subheader(row, data) {
-                Verdict::Skip => notes.push(self.excerpt.note(&format!(
-                    "skipped {line} below the header{as_header}; to keep every row: skip_footer \
-                     => 0"
-                ))),
-                Verdict::Doubtful => {
-                    notes.push(self.excerpt.note(&format!(
-                        "{line} has words above columns of numbers or dates, but was read as \
-                         data{as_header}; to skip it: skip => {number}, header => false, names => \
-                         [...]"
-                    )));
-                    break;
-                }
-                Verdict::Data => break,
-            }
-            subheaders.push(row);
+    ) -> bool {
+        let verdict = subheader::judge_subheader(row, data);
+        if verdict == Verdict::Data || table.quoting.is_marked(row, self.excerpt.text) {
+            return false;
         }
-        subheaders
+        let line = self.excerpt.describe_line(row.start);
+        let lines_before = |offset| self.excerpt.line_number(offset).unwrap_or(1) - 1;
+        let as_header = match subheader::is_units_row(row) {
+            true => String::new(),
+            false => format!("; if it is the header: skip => {}", lines_before(row.start)),
+        };
+        let message = if verdict == Verdict::Skip {
+            format!(
+                "skipped {line} below the header{as_header}; to keep every row: skip_footer => 0"
+            )
+        } else {
+            let names: Vec<String> = self.names.iter().map(|name| quote_literal(name)).collect();
+            format!(
+                "{line} may be a row of units or labels, but was read as data{as_header}; to skip \
+                 it: skip => {}, header => false, names => [{}]",
+                lines_before(row.end),
+                names.join(", ")
+            )
+        };
+        notes.push(self.excerpt.note(&message));
+        verdict == Verdict::Skip
     }
+}
 
-    /// The end of a total that precedes the rows it sums.
-    fn find_leading_total(&self, rows: &[&Record<'_>], notes: &mut Vec<FileNote>) -> Option<usize> {
-        let (first, others) = rows.split_first().filter(|_| self.names.len() > 1)?;
-        let (column, _) = find_label(first)?;
-        if others.is_empty() || others.iter().any(|row| row.cell(column) == first.cell(column)) {
-            return None;
-        }
-        match judge_total(first, others, !self.cut) {
-            Verdict::Data => None,
-            Verdict::Doubtful => {
-                notes.push(self.report_possible_total(first, column));
-                None
-            }
-            Verdict::Skip => {
-                notes.push(self.excerpt.note(&format!(
-                    "skipped {} as a total; to keep every row: skip_footer => 0",
-                    self.excerpt.describe_line(first.start)
-                )));
-                Some(first.end)
-            }
-        }
-    }
+/// Whether the first row may be the total of rows that go on after the sample.
+fn starts_with_total(rows: &[&Record<'_>]) -> bool {
+    let Some((first, below)) = rows.split_first() else { return false };
+    let group_len = || below.iter().take_while(|row| find_label(row).is_none()).count();
+    find_label(first).is_some() && may_be_total(first, &below[..group_len()])
 }
 
 /// Whether a row that equals the header must be a repetition. It could be data if the names are
@@ -208,23 +256,10 @@ fn is_unlike_data(names: &Record<'_>, records: &[Record<'_>]) -> bool {
     let shares_first_name =
         |row: &Record<'_>| row.cell(0) == names.cell(0) && row.cell(1) != names.cell(1);
     let width = names.values.len();
+    let is_above_values = |(idx, name): (usize, &str)| {
+        !columns::is_typed_value(name) && columns::is_mostly_typed(records, idx)
+    };
     names.filled().any(|(_, name)| !columns::is_typed_value(name))
         && (width > 1 && !records.iter().any(shares_first_name)
-            || (0..width).any(|idx| columns::is_mostly_typed(records, idx)))
-}
-
-/// Whether rows without values are left over from a spreadsheet, and not rows of NULLs. They are
-/// data where every column has NULLs in other rows too, and where they are frequent.
-fn are_empty_rows_spacing(records: &[Record<'_>], width: usize) -> bool {
-    let all: Vec<&Record<'_>> = records.iter().collect();
-    let body = match all.len() - footer::count_candidates(&all, width) {
-        0 => return records.is_empty() || records.iter().any(|row| !row.is_empty()),
-        len => &records[..len],
-    };
-    let empty_count = body.iter().filter(|row| row.is_empty()).count();
-    let has_key = (0..width).any(|idx| {
-        let is_filled = |row: &Record<'_>| !row.cell(idx).is_empty() || row.is_empty();
-        body.iter().all(|row| is_filled(row) || find_label(row).is_some())
-    });
-    has_key && (empty_count <= SPACER_ROWS_MAX || empty_count * 4 <= body.len())
+            || names.filled().any(is_above_values))
 }

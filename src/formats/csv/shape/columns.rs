@@ -7,8 +7,8 @@ use crate::formats::text::type_inference::ValueKind;
 const VALUES_MAX: usize = 20;
 
 /// Whether a cell is a number, a date, a time or a boolean.
-pub(super) fn is_typed_value(cell: &str) -> bool {
-    ValueKind::of(cell) == ValueKind::Typed || super::totals::is_amount(cell)
+pub(in crate::formats::csv) fn is_typed_value(cell: &str) -> bool {
+    ValueKind::of(cell) == ValueKind::Typed || super::sums::is_amount(cell)
 }
 
 /// How many of the first values of a column are typed, and how many are strings.
@@ -21,10 +21,11 @@ fn count_kinds<'a>(rows: impl Iterator<Item = &'a Record<'a>>, idx: usize) -> (u
     })
 }
 
-/// Whether a column has values, and no string among the first and the last ones.
+/// Whether a column has values, and none of them is a string.
 pub(super) fn is_typed(rows: &[&Record<'_>], idx: usize) -> bool {
-    matches!(count_kinds(rows.iter().copied(), idx), (1.., 0))
-        && count_kinds(rows.iter().rev().copied(), idx).1 == 0
+    let cells = rows.iter().map(|row| row.cell(idx));
+    let mut values = cells.filter(|cell| ValueKind::of(cell) != ValueKind::Null).peekable();
+    values.peek().is_some() && values.all(is_typed_value)
 }
 
 /// Like [`is_typed`], for rows that may still include units and footers.
@@ -38,9 +39,9 @@ pub(super) fn is_vacant(cell: &str) -> bool {
     cell.bytes().all(|byte| byte == b'-')
 }
 
-/// A column that is vacant in `row` although all `others` have a value in it.
-pub(super) fn find_gap(row: &Record<'_>, others: &[&Record<'_>]) -> Option<usize> {
-    (0..others.first()?.values.len()).find(|&idx| {
+/// Whether `row` is vacant in a column in which all `others` have a value.
+pub(super) fn has_gap(row: &Record<'_>, others: &[&Record<'_>]) -> bool {
+    (0..others.first().map_or(0, |first| first.values.len())).any(|idx| {
         is_vacant(row.cell(idx)) && others.iter().all(|other| !is_vacant(other.cell(idx)))
     })
 }

@@ -1,23 +1,27 @@
 //! Footers: the totals, row counts, footnotes and empty rows after the last data row.
 //!
-//! A file that is longer than the sample is judged by its last bytes alone. Inspection reads them
-//! if the file is seekable; otherwise the reader holds them back until it reaches the end. Both
-//! look at the same bytes, so the rows do not depend on compression or on how a file is split.
+//! Invariant: every line of a detected footer has its own evidence. It is a proven total, a drawn
+//! line, or a lone cell that is set apart from the table or cannot belong to its column.
+
+use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
-use super::columns::{find_gap, is_typed, is_typed_value};
+use super::columns::{has_gap, is_typed, is_typed_value, is_vacant};
+use super::quoting::Quoting;
 use super::row_filter::RowFilter;
-use super::subheader::is_dash_row;
-use super::totals::{Verdict, find_label, judge_total};
-use super::words::{Label, is_dashes, is_footnote, is_row_count, is_statistic, total_label};
-use super::{Excerpt, trim_line_ending};
-use crate::common::error::{Error, ErrorCode, Place, Result};
+use super::subheader::{is_dash_row, is_rule};
+use super::sums::{count_significant_digits, is_amount};
+use super::totals::{add_up, find_label};
+use super::{Excerpt, Shape, Verdict, trim_line_ending};
 use crate::common::notes::FileNote;
-use crate::common::units::{format_bytes, format_counted};
+use crate::common::table_words::{
+    Label, is_dashes, is_row_count, is_sentence, starts_like_remark, total_label,
+};
+use crate::common::units::format_counted;
 use crate::formats::csv::dialect::Dialect;
 use crate::formats::csv::reader::RECORD_LEN_MAX_BYTES;
-use crate::formats::csv::sniff::sample::{Record, read_records};
+use crate::formats::csv::sniff::sample::Record;
 
 /// The end of a file in which a footer is looked for.
 const TAIL_LEN_BYTES: usize = 16 * 1024;
@@ -25,8 +29,8 @@ const TAIL_LEN_BYTES: usize = 16 * 1024;
 const LINE_LEN_MAX_BYTES: usize = 16 * 1024;
 /// A detected footer has at most this many lines that are not empty.
 const LINES_MAX: usize = 50;
-/// How many lines of a tail are tried as the start of a record.
-const ALIGNMENT_TRIES: usize = 8;
+/// A value that reaches the sum of this many rows is out of the ordinary.
+const OUTLIER_ROWS_MIN: usize = 8;
 
 /// What is known about the footer of a file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,39 +80,50 @@ pub(in crate::formats::csv) struct Ending {
     pub(in crate::formats::csv) footer: Option<usize>,
     /// A row that may belong to the footer, but is kept.
     pub(in crate::formats::csv) doubtful: Option<usize>,
-    /// The user specified the footer, so it needs no note.
-    is_specified: bool,
+    /// If the user specified the footer: the end of the last row that is not a total.
+    specified_data_end: Option<usize>,
 }
 
 impl Ending {
-    /// The ending that `skip_footer` specifies; `None` if the text has too few lines.
-    pub(in crate::formats::csv) fn specified(
+    /// The offset of the last `count` lines; `None` if the text has no more lines than that.
+    pub(in crate::formats::csv) fn find_last_lines(
         text: &[u8],
         newline: u8,
         count: usize,
-    ) -> Option<Self> {
-        let last = memchr::memrchr_iter(newline, trim_line_ending(text)).nth(count.checked_sub(1)?);
-        Some(Ending::specified_at(last? + 1))
+    ) -> Option<usize> {
+        let mut newlines = memchr::memrchr_iter(newline, trim_line_ending(text));
+        Some(newlines.nth(count.checked_sub(1)?)? + 1)
     }
 
-    pub(super) fn specified_at(offset: usize) -> Self {
-        Ending { footer: Some(offset), doubtful: None, is_specified: true }
+    /// The ending that `skip_footer` specifies, after `rows`. It also keeps the totals at their end.
+    pub(super) fn specified(
+        footer: usize,
+        rows: &[&Record<'_>],
+        excerpt: &Excerpt<'_>,
+        filter: &RowFilter,
+    ) -> Self {
+        let last = rows.iter().rfind(|row| !is_total(row, excerpt, filter));
+        let specified_data_end = Some(last.map_or(footer, |row| row.end));
+        Ending { footer: Some(footer), doubtful: None, specified_data_end }
     }
 
     pub(in crate::formats::csv) fn has_notes(&self) -> bool {
-        !self.is_specified && self.footer.or(self.doubtful).is_some()
+        self.specified_data_end.is_none() && self.footer.or(self.doubtful).is_some()
     }
 
-    /// The footer of a file in which the excerpt starts at `start`.
-    pub(in crate::formats::csv) fn to_footer(self, excerpt: &Excerpt<'_>, start: u64) -> Footer {
-        self.footer.map_or(Footer::None, |at| Footer::At {
-            offset: start + at as u64,
+    /// Makes this the ending of the file.
+    pub(in crate::formats::csv) fn apply(self, excerpt: &Excerpt<'_>, shape: &mut Shape) {
+        shape.footer = self.footer.map_or(Footer::None, |at| Footer::At {
+            offset: excerpt.offset + at as u64,
             line_count: excerpt.count_lines_from(at),
-        })
+        });
+        if let Some(end) = self.specified_data_end {
+            shape.filter.subtotals.retain(|offset| *offset < excerpt.offset + end as u64);
+        }
     }
 
     pub(in crate::formats::csv) fn notes(&self, excerpt: &Excerpt<'_>) -> Vec<FileNote> {
-        let skipped = self.footer.filter(|_| !self.is_specified).map(|at| {
+        let skipped = self.footer.filter(|_| self.specified_data_end.is_none()).map(|at| {
             let line = excerpt.describe_line(at);
             let lines = match excerpt.count_lines_from(at) {
                 0 | 1 => line,
@@ -128,6 +143,10 @@ impl Ending {
     }
 }
 
+fn is_total(row: &Record<'_>, excerpt: &Excerpt<'_>, filter: &RowFilter) -> bool {
+    filter.subtotals.binary_search(&(excerpt.offset + row.start as u64)).is_ok()
+}
+
 /// A whole file without the last lines that read like a footer, which would distort the scores of
 /// dialects. What is skipped is decided later, once the fields are known.
 pub(in crate::formats::csv) fn strip_likely_footer(
@@ -136,18 +155,22 @@ pub(in crate::formats::csv) fn strip_likely_footer(
     line_count: Option<usize>,
 ) -> &[u8] {
     if let Some(count) = line_count {
-        let footer = Ending::specified(text, newline, count).and_then(|ending| ending.footer);
-        return &text[..footer.unwrap_or(text.len())];
+        return &text[..Ending::find_last_lines(text, newline, count).unwrap_or(text.len())];
     }
+    let count_delimiters = |line: &[u8]| line.iter().filter(|it| b",;|\t".contains(*it)).count();
+    let first_count = count_delimiters(text.split(|byte| *byte == newline).next().unwrap_or(text));
     let mut rest = text;
     for _ in 0..LINES_MAX {
         let Some(at) = memchr::memrchr(newline, rest.trim_ascii_end()) else { break };
         let line = String::from_utf8_lossy(rest[at + 1..].trim_ascii());
         let first_word = line.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default();
+        let count = count_delimiters(line.as_bytes());
         let is_footer = is_row_count(&line)
-            || is_footnote(&line)
             || is_dashes(&line)
-            || total_label(first_word).is_some();
+            || count != first_count
+                && (starts_like_remark(&line)
+                    || count == 0 && is_sentence(&line)
+                    || total_label(first_word).is_some());
         if !is_footer || line.matches('"').count() % 2 == 1 {
             break;
         }
@@ -156,216 +179,221 @@ pub(in crate::formats::csv) fn strip_likely_footer(
     rest
 }
 
-/// The last bytes of a file, and how its records are read.
-pub(in crate::formats::csv) struct Tail<'a> {
-    pub(in crate::formats::csv) text: &'a [u8],
-    /// Whether the text is all data of the file. Otherwise it may start inside a record.
-    pub(in crate::formats::csv) is_complete: bool,
-    pub(in crate::formats::csv) dialect: &'a Dialect,
-    pub(in crate::formats::csv) width: usize,
-    pub(in crate::formats::csv) filter: &'a RowFilter,
-}
-
-impl Tail<'_> {
-    /// Resolves a pending footer.
-    ///
-    /// # Errors
-    /// When `skip_footer` has more lines than the tail holds.
-    pub(in crate::formats::csv) fn resolve(&self, footer: Footer, file: &str) -> Result<Ending> {
-        let Some(count) = footer.line_count() else { return Ok(self.detect()) };
-        let ending = Ending::specified(self.text, self.dialect.newline, count);
-        ending.or(self.is_complete.then(|| Ending::specified_at(0))).ok_or_else(|| {
-            Error::data(format!(
-                "cannot skip a footer of {}: it is longer than {}",
-                format_counted(count as u64, "line"),
-                format_bytes(self.text.len() as u64)
-            ))
-            .with_code(ErrorCode::InvalidParameterValue)
-            .at(Place::file(file))
-        })
-    }
-
-    fn detect(&self) -> Ending {
-        if self.is_complete {
-            return self.detect_from(0).unwrap_or_default();
-        }
-        if self.ends_with_full_row() {
-            return Ending::default();
-        }
-        let starts = memchr::memchr_iter(self.dialect.newline, self.text).take(ALIGNMENT_TRIES);
-        starts.map(|at| at + 1).find_map(|start| self.detect_from(start)).unwrap_or_default()
-    }
-
-    /// Whether the last line is an ordinary row, as in most files. This saves parsing the tail.
-    fn ends_with_full_row(&self) -> bool {
-        let Some(at) = memchr::memrchr(self.dialect.newline, trim_line_ending(self.text)) else {
-            return true;
-        };
-        read_records(self.dialect, &self.text[at + 1..], false, 1).first().is_some_and(|row| {
-            row.filled().count() == self.width
-                && !row.values.iter().any(|cell| cell == "-")
-                && classify(row, self.width).is_none()
-        })
-    }
-
-    /// `None` if no record starts at `start`, because it is inside a quoted field.
-    fn detect_from(&self, start: usize) -> Option<Ending> {
-        let text = &self.text[start..];
-        let records = read_records(self.dialect, text, false, usize::MAX);
-        let rest = &text[records.last()?.end..];
-        let is_read_to_end = rest.trim_ascii().is_empty() || self.dialect.comment.is_some();
-        let rows: Vec<&Record<'_>> =
-            records.iter().filter(|row| self.filter.keeps(row, text)).collect();
-        let data = &rows[..rows.len() - count_candidates(&rows, self.width)];
-        let fitting_count = data.iter().filter(|row| row.values.len() == self.width).count();
-        if !is_read_to_end || !self.is_complete && fitting_count * 10 < data.len() * 8 {
-            return None;
-        }
-        let ending = find_ending(&rows, self.width, self.is_complete);
-        // An unpaired quote shows that these lines are the end of a quoted field.
-        let is_quoted = |at: usize| {
-            let quotes = self.dialect.quote.map(|quote| memchr::memchr_iter(quote, &text[at..]));
-            quotes.is_some_and(|quotes| quotes.count() % 2 == 1)
-        };
-        let shift = |at: Option<usize>| at.filter(|at| !is_quoted(*at)).map(|at| start + at);
-        Some(Ending { footer: shift(ending.footer), doubtful: shift(ending.doubtful), ..ending })
-    }
-}
-
-/// The ways in which a record can look like a part of a footer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    Empty,
-    Rule,
-    RowCount,
-    Total,
-    Statistic,
-    Footnote,
-    /// Words and nothing else.
-    Prose,
-}
-
-fn classify(row: &Record<'_>, width: usize) -> Option<Kind> {
-    let Some((_, first)) = row.filled().next() else { return Some(Kind::Empty) };
-    let is_alone = row.filled().count() == 1;
-    let is_short = row.values.len() < width;
-    // Where spaces are delimiters, a row count has several fields.
-    let may_be_split = row.values.len() != width || first.starts_with('(') || row.cell(1) == "rows";
-    if is_dash_row(row) && first.len() > 1 {
-        Some(Kind::Rule)
-    } else if is_row_count(first) && is_alone || may_be_split && is_row_count(&row.values.join(" "))
+/// The position and text of a row that has only one cell with words. A line of prose counts as one
+/// cell even if it contains delimiters, and so does a label with its value: `Source:,shop`.
+fn lone_cell<'r>(row: &'r Record<'_>, width: usize) -> Option<(usize, Cow<'r, str>)> {
+    let (idx, first) = row.filled().next()?;
+    let joined = || row.filled().map(|(_, cell)| cell).collect::<Vec<_>>().join(" ");
+    let is_ragged = row.values.len() != width;
+    let is_prose = || idx == 0 && row.values[1..].iter().all(|value| value.starts_with(' '));
+    if row.filled().count() == 1 {
+        (!is_typed_value(first)).then_some((idx, first.into()))
+    } else if row.filled().count() == 2 && first.ends_with(':') && find_label(row).is_none()
+        || starts_like_remark(first) && (is_ragged || is_prose())
+        || is_ragged && is_prose() && is_sentence(first)
+        // Where spaces are delimiters, a row count has several fields.
+        || (is_ragged || first.starts_with('(') || row.cell(1) == "rows") && is_row_count(&joined())
     {
-        Some(Kind::RowCount)
-    } else if is_footnote(first) {
-        Some(Kind::Footnote)
-    } else if width > 1 && find_label(row).is_some() {
-        Some(Kind::Total)
-    } else if is_statistic(first) {
-        Some(Kind::Statistic)
-    } else if (is_alone || is_short && first.contains(' ')) && !is_typed_value(first) {
-        Some(Kind::Prose)
+        Some((idx, joined().into()))
     } else {
         None
     }
 }
 
-/// How many of the last rows look like parts of a footer.
+/// Whether a row has the form of a line of a footer.
+pub(super) fn is_candidate(row: &Record<'_>, width: usize) -> bool {
+    row.is_empty()
+        || is_dash_row(row)
+        || find_label(row).is_some()
+        || lone_cell(row, width).is_some()
+}
+
+/// How many of the last rows have the form of lines of a footer.
 pub(super) fn count_candidates(rows: &[&Record<'_>], width: usize) -> usize {
     let mut line_count = 0;
-    let kinds = rows.iter().rev().map_while(|row| classify(row, width));
-    kinds
-        .take_while(|kind| {
-            line_count += usize::from(*kind != Kind::Empty);
-            line_count <= LINES_MAX
-        })
-        .count()
+    let candidates = rows.iter().rev().take_while(|row| {
+        line_count += usize::from(!row.is_empty());
+        line_count <= LINES_MAX && is_candidate(row, width)
+    });
+    candidates.count()
 }
 
-/// Finds the footer in the last rows of a file, which are all its rows if `is_complete`.
-///
-/// The footer starts at the first candidate that cannot be data, and includes the rules before it.
-pub(super) fn find_ending(rows: &[&Record<'_>], width: usize, is_complete: bool) -> Ending {
-    let first_candidate = rows.len() - count_candidates(rows, width);
-    if first_candidate == rows.len()
-        && let Some((last, others)) = rows.split_last()
-        && judge_total(last, others, is_complete) == Verdict::Data
-    {
-        return Ending::default();
+/// How the records of a file are written.
+#[derive(Clone, Copy)]
+pub(super) struct Table<'a> {
+    pub(super) dialect: &'a Dialect,
+    pub(super) width: usize,
+    pub(super) quoting: Quoting,
+}
+
+/// What lies between the last data row and a line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Distance {
+    Adjacent,
+    /// A total, an empty line or a drawn line.
+    Apart,
+    /// A remark that is set apart, so that this line continues it.
+    InRemarks,
+}
+
+impl Table<'_> {
+    /// Whether a text has only empty lines and comments.
+    pub(super) fn is_end(self, text: &[u8]) -> bool {
+        let mut lines = text.split(|byte| *byte == self.dialect.newline).map(<[u8]>::trim_ascii);
+        lines.all(|line| line.is_empty() || line.first() == self.dialect.comment.as_ref())
     }
-    // A total without a label looks like data, so the last data row is judged as well.
-    let first_judged = first_candidate.saturating_sub(1);
-    let is_labeled =
-        |row: &&Record<'_>| find_label(row).is_some_and(|(_, it)| it != Label::Affixed);
-    let (mut labeled, mut data): (Vec<&Record<'_>>, Vec<&Record<'_>>) =
-        rows[..first_judged].iter().copied().filter(|row| !row.is_empty()).partition(is_labeled);
-    let (mut start, mut doubtful) = (None, None);
-    for (idx, &row) in rows.iter().enumerate().skip(first_judged) {
-        let is_category = find_label(row).is_some_and(|(column, _)| {
-            labeled.iter().any(|other| other.cell(column) == row.cell(column))
-        });
-        let verdict = match classify(row, width) {
-            Some(Kind::Empty | Kind::Rule) => continue,
-            Some(Kind::RowCount) => Verdict::Skip,
-            Some(Kind::Total) if is_category => Verdict::Data,
-            Some(Kind::Total) | None => judge_total(row, &data, is_complete),
-            Some(kind) => {
-                let above = idx.checked_sub(1).map(|above| rows[above]);
-                let is_apart = above.is_some_and(|above| above.is_empty() || above.end < row.start);
-                judge_remark(row, kind, &data, width, is_apart)
-            }
+
+    /// Finds the footer in the last rows of a file, which are all its rows if `is_complete`.
+    pub(super) fn find_ending(
+        self,
+        rows: &[&Record<'_>],
+        excerpt: &Excerpt<'_>,
+        filter: &RowFilter,
+        is_complete: bool,
+    ) -> Ending {
+        let first = rows.len() - count_candidates(rows, self.width);
+        let is_data = |row: &&Record<'_>| !row.is_empty() && !is_total(row, excerpt, filter);
+        let mut data: Vec<&Record<'_>> = rows[..first].iter().copied().filter(is_data).collect();
+        let mut doubtful = None;
+        if let Some((last, others)) = data.split_last()
+            && may_be_unlabeled_total(last, others, is_complete)
+        {
+            doubtful = Some(last.start);
+            data.pop();
+        }
+        if first == rows.len() {
+            return Ending { doubtful, ..Ending::default() };
+        }
+        let follows_empty_line = |idx: usize| {
+            let between = &excerpt.text[rows[idx - 1].end..rows[idx].start];
+            !between.is_empty() && !between.iter().any(u8::is_ascii_alphanumeric)
         };
-        match verdict {
-            Verdict::Skip => {
-                start = Some(idx);
-                break;
+        let is_spaced = (1..first).filter(|idx| follows_empty_line(*idx)).count() * 2 > first;
+        // The empty rows and drawn lines from `lead` on belong to a footer that follows them.
+        let (mut footer, mut lead, mut distance) = (None, None, Distance::Adjacent);
+        for (idx, &row) in rows.iter().enumerate().skip(first) {
+            if idx > 0 && !is_spaced && follows_empty_line(idx) {
+                distance = distance.max(Distance::Apart);
             }
-            Verdict::Doubtful => doubtful = doubtful.or(Some(row.start)),
-            Verdict::Data => {}
+            let is_marked = self.quoting.is_marked(row, excerpt.text);
+            let is_line = is_rule(row, &data) && self.width > 1 && !data.is_empty();
+            if !is_marked && (row.is_empty() || is_line) {
+                lead.get_or_insert(row.start);
+                if is_line && row.values.len() != self.width {
+                    footer = footer.or(lead);
+                }
+                distance = distance.max(Distance::Apart);
+                continue;
+            }
+            let is_total = is_total(row, excerpt, filter);
+            let verdict = match lone_cell(row, self.width) {
+                _ if is_total => Verdict::Skip,
+                _ if is_marked && find_label(row).is_none() => Verdict::Data,
+                Some((idx, cell)) if !is_marked => {
+                    self.judge_remark(row, idx, &cell, &data, distance)
+                }
+                _ => judge_unproven_total(row, &data),
+            };
+            let start = lead.take().unwrap_or(row.start);
+            match verdict {
+                Verdict::Skip => {
+                    footer.get_or_insert(start);
+                    let is_remark = !is_total && distance != Distance::Adjacent;
+                    distance = if is_remark { Distance::InRemarks } else { Distance::Apart };
+                }
+                Verdict::Doubtful => {
+                    doubtful.get_or_insert(footer.take().unwrap_or(start));
+                }
+                Verdict::Data => {
+                    (footer, doubtful, distance) = (None, None, Distance::Adjacent);
+                    data.extend((!row.is_empty()).then_some(row));
+                }
+            }
         }
-        if is_labeled(&row) { labeled.push(row) } else { data.push(row) }
+        // A last drawn line that fits the columns may also be a row of missing values.
+        let last_rule =
+            lead.filter(|_| footer.is_none() && rows.last().is_some_and(|row| !row.is_empty()));
+        Ending { footer, doubtful: doubtful.or(last_rule), specified_data_end: None }
     }
-    let end = start.unwrap_or(rows.len());
-    let is_rule = |row: &Record<'_>| classify(row, width) == Some(Kind::Rule);
-    let rule_count = match start.is_some() || width > 1 && !data.is_empty() {
-        true => rows[..end].iter().rev().take_while(|row| is_rule(row)).count(),
-        false => 0,
-    };
-    let footer = rows.get(end - rule_count).map(|row| row.start);
-    Ending { footer, doubtful, is_specified: false }
+
+    /// Decides whether a lone cell after the data is a remark. A sparse data row must stay, and so
+    /// must a truncated one, so that it is reported as an error.
+    fn judge_remark(
+        self,
+        row: &Record<'_>,
+        idx: usize,
+        cell: &str,
+        data: &[&Record<'_>],
+        distance: Distance,
+    ) -> Verdict {
+        let is_apart = distance != Distance::Adjacent;
+        let breaks_type = is_typed(data, idx);
+        let breaks_width = row.values.len() != self.width
+            && data.iter().all(|other| other.values.len() == self.width);
+        let has_gap = has_gap(row, data);
+        let has_digit = |word: &str| word.contains(|c: char| c.is_ascii_digit());
+        // A row that lost its delimiters has many numbers, or starts with one.
+        let is_damaged = !starts_like_remark(cell)
+            && (cell.split_whitespace().filter(|word| has_digit(word)).count() > 2
+                || cell.starts_with(|c: char| c.is_ascii_digit()));
+        let is_remark = if is_row_count(cell) {
+            let is_printed = !self.dialect.column_starts.is_empty();
+            breaks_width || breaks_type || is_apart || is_printed
+        } else if self.width == 1 {
+            breaks_type && is_apart && is_sentence(cell)
+        } else if is_apart {
+            let is_words = distance == Distance::InRemarks || is_sentence(cell);
+            breaks_type && (has_gap || is_words) || is_words && (has_gap || breaks_width)
+        } else if breaks_width {
+            !is_damaged
+                && (starts_like_remark(cell)
+                    || breaks_type && (is_sentence(cell) || !has_digit(cell)))
+        } else {
+            idx == 0 && breaks_type && has_gap && !is_damaged && is_sentence(cell)
+        };
+        let is_unusual = has_gap && (is_apart || is_sentence(cell) || breaks_type)
+            || is_row_count(cell)
+            || starts_like_remark(cell) && !data.iter().any(|it| starts_like_remark(it.cell(idx)));
+        match is_remark {
+            true => Verdict::Skip,
+            false if is_unusual && !breaks_width => Verdict::Doubtful,
+            false => Verdict::Data,
+        }
+    }
 }
 
-/// Decides whether words after the data are a remark. A short or sparse data row must stay, and so
-/// must a truncated one, so that it is reported as an error.
-fn judge_remark(
-    row: &Record<'_>,
-    kind: Kind,
-    data: &[&Record<'_>],
-    width: usize,
-    is_apart: bool,
-) -> Verdict {
-    let Some((idx, first)) = row.filled().next() else { return Verdict::Data };
-    let breaks_type = is_typed(data, idx);
-    let has_gap = find_gap(row, data).is_some();
-    let is_short = row.values.len() < width;
-    let word_count = first.split_whitespace().count();
-    let number_count =
-        first.split_whitespace().filter(|word| word.contains(|c: char| c.is_ascii_digit())).count();
-    let is_remark = match kind {
-        Kind::Statistic => breaks_type && width > 1,
-        Kind::Footnote => {
-            let has_values = row.filled().skip(1).any(|(_, cell)| is_typed_value(cell));
-            breaks_type || is_short || has_gap && !has_values
-        }
-        // A row that lost its delimiters has many numbers, or starts with one.
-        _ if !is_apart && (number_count > 2 || first.starts_with(|c: char| c.is_ascii_digit())) => {
-            false
-        }
-        _ if breaks_type => width > 1 && (word_count >= 3 || is_apart),
-        _ => is_apart && (has_gap || is_short) && word_count >= 3,
+/// Decides whether a last row whose sums do not prove it a total deserves a note.
+fn judge_unproven_total(row: &Record<'_>, data: &[&Record<'_>]) -> Verdict {
+    let Some((column, label)) = find_label(row) else { return Verdict::Data };
+    let is_category = data.iter().any(|other| other.cell(column) == row.cell(column));
+    let is_doubtful = matches!(label, Label::Plain | Label::Explicit)
+        || has_gap(row, data)
+        || is_typed(data, column);
+    if is_doubtful && !is_category { Verdict::Doubtful } else { Verdict::Data }
+}
+
+/// Whether a row without a label has the sums of `others`. It is kept anyway, because data can have
+/// them too: by chance, or as the result of `ROLLUP`.
+fn may_be_unlabeled_total(row: &Record<'_>, others: &[&Record<'_>], is_complete: bool) -> bool {
+    let amounts = || row.filled().filter(|(_, cell)| is_amount(cell));
+    let is_outlier = |rows: &[&Record<'_>]| {
+        let sums = add_up(rows);
+        amounts().any(|(idx, cell)| sums.is_outlier(idx, cell))
     };
-    match is_remark {
-        true => Verdict::Skip,
-        false if has_gap && !is_short && word_count >= 4 => Verdict::Doubtful,
-        false => Verdict::Data,
+    let has_gap = (0..row.values.len()).any(|idx| is_vacant(row.cell(idx))) && has_gap(row, others);
+    if !has_gap && !is_outlier(&others[others.len().saturating_sub(OUTLIER_ROWS_MIN)..]) {
+        return false;
     }
+    if !is_complete {
+        return has_gap && others.len() >= OUTLIER_ROWS_MIN && is_outlier(others);
+    }
+    let sums = add_up(others);
+    let is_sum =
+        |(idx, cell): &(usize, &str)| sums.count_terms(*idx, cell).is_some_and(|it| it > 1);
+    let digit_count: usize =
+        amounts().filter(is_sum).map(|(_, it)| count_significant_digits(it)).sum();
+    let has_only_sums = row.filled().all(|cell| is_sum(&cell));
+    let breaks_type =
+        || row.filled().any(|(idx, cell)| !is_typed_value(cell) && is_typed(others, idx));
+    digit_count >= 3 || digit_count > 0 && (has_gap && has_only_sums || breaks_type())
 }

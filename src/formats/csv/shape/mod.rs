@@ -2,27 +2,31 @@
 //!
 //! ```text
 //! header
-//! rows of dashes or units, a total   -> the data starts after them (body)
+//! rows of dashes or units, a total   -> the data starts after them (body, subheader)
 //! data, with repeated headers,       -> the reader skips them by a RowFilter
 //!   empty rows and subtotals
 //! totals, row counts, footnotes      -> the data ends before them (footer)
 //! ```
 //!
-//! Invariant: a row is skipped only on strong evidence, and always with a note. A doubtful row is
-//! kept, with a note. `skip_footer => 0` keeps every row below the header.
+//! Invariant: a row is skipped only on evidence that data could not give, which is checked for each
+//! row, and always with a note. A word alone is no evidence. A doubtful row is kept, with a note.
+//! `skip_footer => 0` keeps every row below the header.
 
 pub(super) mod body;
 mod columns;
 pub(super) mod footer;
+pub(super) mod quoting;
 pub(super) mod row_filter;
 mod subheader;
-mod totals;
-pub(super) mod words;
+mod sums;
+pub(super) mod tail;
+pub(super) mod totals;
 
 use serde::{Deserialize, Serialize};
 
-pub(super) use self::columns::is_mostly_typed;
+pub(super) use self::columns::{is_mostly_typed, is_typed_value};
 use self::footer::Footer;
+use self::quoting::Quoting;
 use self::row_filter::RowFilter;
 pub(super) use self::subheader::{is_dash_row, is_units_row};
 use super::reader::shorten;
@@ -34,8 +38,24 @@ use crate::common::units::quote_literal;
 pub(crate) struct Shape {
     pub(crate) filter: RowFilter,
     pub(crate) footer: Footer,
+    pub(crate) quoting: Quoting,
+    /// Whether all rows were compared with their totals, and not only those of the sample.
+    pub(crate) has_checked_totals: bool,
+    /// Whether `""` is NULL, as in a file of one column that has no empty lines.
+    pub(crate) quotes_nulls: bool,
+    /// The value of `skip` for a later line that may be the real header.
+    pub(crate) later_header: Option<usize>,
     /// The list of a `#Fields:` line, which later ones must repeat.
     pub(crate) field_list: Option<Vec<u8>>,
+}
+
+/// What a row is taken for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    Data,
+    /// Read as data, with a note.
+    Doubtful,
+    Skip,
 }
 
 /// A part of a decoded file, for notes that quote its lines.
@@ -43,6 +63,8 @@ pub(super) struct Excerpt<'a> {
     pub(super) file_name: &'a str,
     pub(super) text: &'a [u8],
     pub(super) newline: u8,
+    /// The offset of the text in the decoded file.
+    pub(super) offset: u64,
     /// The line number of the first byte, if it is known.
     pub(super) first_line: Option<u64>,
 }
@@ -59,11 +81,16 @@ impl Excerpt<'_> {
         memchr::memchr_iter(self.newline, rest).count() + usize::from(!rest.is_empty())
     }
 
-    /// Names and quotes the line at an offset: `line 5 ('Total,,7.75')`.
-    pub(super) fn describe_line(&self, offset: usize) -> String {
+    /// The line at an offset as a string literal.
+    fn quote_line(&self, offset: usize) -> String {
         let line = self.text[offset..].split(|byte| *byte == self.newline).next();
         let line = String::from_utf8_lossy(trim_line_ending(line.unwrap_or_default()));
-        let quoted = quote_literal(&shorten(&line));
+        quote_literal(&shorten(&line))
+    }
+
+    /// Names and quotes the line at an offset: `line 5 ('Total,,7.75')`.
+    pub(super) fn describe_line(&self, offset: usize) -> String {
+        let quoted = self.quote_line(offset);
         match self.line_number(offset) {
             Some(number) => format!("line {number} ({quoted})"),
             None => format!("line {} from the end ({quoted})", self.count_lines_from(offset)),
@@ -73,6 +100,11 @@ impl Excerpt<'_> {
     pub(super) fn note(&self, message: &str) -> FileNote {
         FileNote::new(NoteKind::Dialect, format!("{}: {message}", self.file_name))
     }
+}
+
+/// A column name as an identifier in a hint.
+fn quote_name(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
 }
 
 /// Removes trailing carriage returns and line feeds. Tabs and spaces stay: they may be delimiters.

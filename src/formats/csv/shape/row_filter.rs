@@ -1,13 +1,11 @@
-//! Row filter: recognizes repeated headers, empty rows and subtotals anywhere in a file.
+//! Row filter: recognizes repeated headers, empty rows, comments and subtotals anywhere in a file.
 //!
-//! The sniffer chooses the rules from a sample. Each rule then looks at one record alone, so every
-//! task of a scan, and every later sample, skips the same rows.
+//! Inspection chooses the rules and lists the subtotals. Each rule then looks at one record alone,
+//! so every task of a scan, and every later sample, skips the same rows.
 
 use serde::{Deserialize, Serialize};
 
-use super::columns::is_vacant;
 use super::trim_line_ending;
-use super::words::{Label, total_label};
 use crate::formats::csv::dialect::Dialect;
 use crate::formats::csv::sniff::sample::Record;
 
@@ -20,7 +18,10 @@ pub(crate) struct RowFilter {
     pub(super) header_lines: Vec<Vec<u8>>,
     /// If empty rows are skipped, how to recognize them.
     pub(super) empty_rows: Option<EmptyRows>,
-    pub(super) subtotals: Option<SubtotalPattern>,
+    /// If the file starts with a comment: its number of columns, which a comment does not have.
+    pub(super) commented_width: Option<usize>,
+    /// The offsets of the subtotals in the decoded file, in ascending order.
+    pub(super) subtotals: Vec<u64>,
 }
 
 /// Why a record is not a row.
@@ -28,6 +29,7 @@ pub(crate) struct RowFilter {
 pub(crate) enum Skipped {
     RepeatedHeader,
     Empty,
+    Comment,
     Subtotal,
 }
 
@@ -37,6 +39,7 @@ impl Skipped {
         match self {
             Skipped::RepeatedHeader => "repeated header lines",
             Skipped::Empty => "rows in which every field is empty",
+            Skipped::Comment => "comment lines",
             Skipped::Subtotal => "subtotal rows",
         }
     }
@@ -53,12 +56,12 @@ pub(super) struct EmptyRows {
 }
 
 impl EmptyRows {
-    pub(super) fn new(dialect: &Dialect, width: usize, first_line: &[u8]) -> Self {
+    pub(super) fn new(dialect: &Dialect, width: usize, quotes_all: bool) -> Self {
         let delimiter = dialect.delimiter_bytes();
         EmptyRows {
             len_max: (width + 2) * (delimiter.len() + 3),
             bytes: [&delimiter[..], b" \t"].concat(),
-            quote: dialect.quote.filter(|quote| first_line.first() == Some(quote)),
+            quote: dialect.quote.filter(|_| quotes_all),
         }
     }
 
@@ -80,44 +83,51 @@ impl EmptyRows {
     }
 }
 
-/// Recognizes the subtotal rows of one file.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct SubtotalPattern {
-    /// The column of the label.
-    pub(super) column: usize,
-    /// The kind of label, if nothing else tells these rows from data.
-    pub(super) label: Option<Label>,
-    /// A column that is empty in these rows only.
-    pub(super) gap: Option<usize>,
-}
-
-impl SubtotalPattern {
-    fn matches<S: AsRef<str>>(&self, cell: impl Fn(usize) -> S) -> bool {
-        self.gap.is_none_or(|gap| is_vacant(cell(gap).as_ref().trim()))
-            && total_label(cell(self.column).as_ref())
-                .is_some_and(|found| self.label.is_none_or(|label| label == found))
-    }
-
-    pub(super) fn matches_record(&self, record: &Record<'_>) -> bool {
-        self.matches(|idx| record.cell(idx))
-    }
-}
-
 impl RowFilter {
-    /// Why a record is skipped, if it is. `record` is its text, and `cell` returns its values.
-    pub(crate) fn classify<S: AsRef<str>>(
-        &self,
-        record: &[u8],
-        cell: impl Fn(usize) -> S,
-    ) -> Option<Skipped> {
-        self.classify_text(record).or_else(|| {
-            self.subtotals.as_ref().filter(|rule| rule.matches(cell)).map(|_| Skipped::Subtotal)
-        })
+    /// Why the record at an offset of the file is skipped, if it is.
+    pub(crate) fn classify(&self, record: &[u8], offset: u64, width: usize) -> Option<Skipped> {
+        if self.subtotals.binary_search(&offset).is_ok() {
+            Some(Skipped::Subtotal)
+        } else if record.starts_with(b"#") && self.commented_width.is_some_and(|it| it != width) {
+            Some(Skipped::Comment)
+        } else {
+            self.classify_text(record)
+        }
     }
 
-    /// Whether a sampled record of `text` is a row.
+    /// The records of an excerpt that are rows, or else totals.
+    pub(in crate::formats::csv) fn select<'r, 't>(
+        &self,
+        records: &'r [Record<'t>],
+        text: &[u8],
+    ) -> Vec<&'r Record<'t>> {
+        records.iter().filter(|row| self.keeps(row, text)).collect()
+    }
+
+    /// Whether a sampled record of `text` is a row or a total.
     pub(super) fn keeps(&self, record: &Record<'_>, text: &[u8]) -> bool {
-        self.classify(&text[record.start..record.end], |idx| record.cell(idx)).is_none()
+        self.classify(&text[record.start..record.end], u64::MAX, record.values.len()).is_none()
+    }
+
+    /// Whether comments were detected, so that each must prove that it is not a row.
+    pub(crate) fn checks_comments(&self) -> bool {
+        self.commented_width.is_some()
+    }
+
+    /// The offset of the first subtotal from `offset` on.
+    pub(crate) fn next_subtotal(&self, offset: u64) -> Option<u64> {
+        self.subtotals.get(self.subtotals.partition_point(|other| *other < offset)).copied()
+    }
+
+    /// The same rules for a piece of the file, with offsets that refer to the piece.
+    pub(crate) fn for_piece(&self, start: u64, end: u64) -> RowFilter {
+        let inside = self.subtotals.iter().filter(|offset| (start..end).contains(*offset));
+        RowFilter {
+            header_lines: self.header_lines.clone(),
+            empty_rows: self.empty_rows.clone(),
+            commented_width: self.commented_width,
+            subtotals: inside.map(|offset| offset - start).collect(),
+        }
     }
 
     fn classify_text(&self, record: &[u8]) -> Option<Skipped> {
@@ -130,14 +140,9 @@ impl RowFilter {
         }
         self.empty_rows.as_ref().filter(|rule| rule.matches(line)).map(|_| Skipped::Empty)
     }
-
-    /// Whether a rule needs the fields of every record, which the SIMD scanner does not provide.
-    pub(crate) fn needs_fields(&self) -> bool {
-        self.subtotals.is_some()
-    }
 }
 
-/// The rules that need no fields, prepared for the reader's loop over scanned records. One table
+/// The rules for headers and empty rows, prepared for the reader's loop over scanned records. One table
 /// lookup clears nearly every data row, by its first byte and its length.
 pub(crate) struct QuickFilter {
     filter: RowFilter,
@@ -166,7 +171,7 @@ impl QuickFilter {
         if let Some(rule) = &filter.empty_rows {
             rule.bytes.iter().chain(&rule.quote).for_each(|first| allow(*first, 0, rule.len_max));
         }
-        QuickFilter { filter: filter.clone(), lengths }
+        QuickFilter { filter: filter.for_piece(0, 0), lengths }
     }
 
     /// Whether the record in `text[start..end]` is skipped.

@@ -1,15 +1,29 @@
 //! Subheaders: rows of dashes, units or further labels between the header and the data.
 
-use super::columns::{find_gap, is_typed, is_typed_value, is_vacant};
-use super::totals::Verdict;
-use super::words::{is_dashes, is_missing, is_unit};
+use super::Verdict;
+use super::columns::{has_gap, is_typed, is_typed_value, is_vacant};
+use crate::common::table_words::{is_dashes, is_missing, is_unit};
 use crate::formats::csv::sniff::sample::Record;
 
 const ROWS_MAX: usize = 3;
+/// Words that are not units are a header only above this many columns of numbers or dates.
+const LABELED_COLUMNS_MIN: usize = 3;
 
 /// Whether every value of a record is made of dashes.
 pub(in crate::formats::csv) fn is_dash_row(row: &Record<'_>) -> bool {
     !row.is_empty() && row.filled().all(|(_, cell)| is_dashes(cell))
+}
+
+/// Whether a row of dashes is a drawn line. Dashes are also how missing values are written, so it
+/// must cross the whole table, and have a cell that no row of `data` has.
+pub(super) fn is_rule(row: &Record<'_>, data: &[&Record<'_>]) -> bool {
+    let is_new = |(idx, cell): (usize, &str)| {
+        cell.len() > 1 && data.iter().all(|other| other.cell(idx) != cell)
+    };
+    let is_ragged = data.first().is_some_and(|first| first.values.len() != row.values.len());
+    is_dash_row(row)
+        && row.filled().any(is_new)
+        && (is_ragged || row.filled().count() == row.values.len())
 }
 
 /// Whether most values of a record are units.
@@ -31,10 +45,11 @@ pub(super) fn count_candidates(rows: &[&Record<'_>]) -> usize {
 /// Decides whether a candidate is a subheader. `data` are the rows below all candidates.
 pub(super) fn judge_subheader(row: &Record<'_>, data: &[&Record<'_>]) -> Verdict {
     if is_dash_row(row) {
-        // `-` alone is also how a missing value is written.
-        let is_drawn = row.filled().any(|(_, cell)| cell.len() > 1);
-        let is_rule = is_drawn || row.values.len() > 1 && find_gap(row, data).is_some();
-        return if is_rule { Verdict::Skip } else { Verdict::Data };
+        return match is_rule(row, data) {
+            true => Verdict::Skip,
+            false if has_gap(row, data) => Verdict::Doubtful,
+            false => Verdict::Data,
+        };
     }
     let cells = row.filled().filter(|(_, cell)| !is_vacant(cell));
     let (over_typed, over_strings): (Vec<_>, Vec<_>) =
@@ -47,13 +62,26 @@ pub(super) fn judge_subheader(row: &Record<'_>, data: &[&Record<'_>]) -> Verdict
     if is_ragged || over_typed.is_empty() || over_typed.iter().any(|(_, cell)| is_value(cell)) {
         return Verdict::Data;
     }
-    let unit_count = over_typed.iter().filter(|(_, cell)| is_unit(cell)).count();
+    let units: Vec<&str> =
+        over_typed.iter().map(|(_, cell)| *cell).filter(|cell| is_unit(cell)).collect();
     let has_no_data = over_strings.iter().all(|(_, cell)| is_unit(cell));
     // A data row may have words in place of measurements, but hardly in place of its key as well.
-    let labels_key = over_typed.len() >= 2 && over_typed[0].0 == 0;
-    if labels_key || has_no_data && (unit_count > 0 || find_gap(row, data).is_some()) {
+    let labels_key = over_typed[0].0 == 0;
+    let labels_all =
+        || (0..row.values.len()).all(|idx| !is_vacant(row.cell(idx)) || !is_typed(data, idx));
+    let is_proven = match units[..] {
+        _ if labels_key && over_typed.len() >= LABELED_COLUMNS_MIN && labels_all() => true,
+        [] => false,
+        // One letter may as well be a size or a grade.
+        [unit] => {
+            let is_letter = unit.len() == 1 && unit.starts_with(char::is_alphabetic);
+            !is_letter && has_no_data && has_gap(row, data)
+        }
+        _ => has_no_data,
+    };
+    if is_proven {
         Verdict::Skip
-    } else if data.len() >= 2 && (unit_count > 0 || over_typed.len() >= 2) {
+    } else if has_no_data || data.len() >= 2 && (!units.is_empty() || over_typed.len() >= 2) {
         Verdict::Doubtful
     } else {
         Verdict::Data

@@ -1,25 +1,23 @@
-//! Total rows: tells a total from a data row by its label, its empty cells and its sums.
+//! Total rows: a row is a total if it has a label and its numbers are the sums of a group of rows.
+//!
+//! The rows are seen once, in order, so the result is the same for a sample and for a file that is
+//! read in pieces. Small sums also match by chance, and count only in a table whose other labeled
+//! rows are totals too.
 
-use super::columns::{find_gap, is_typed, is_typed_value, is_vacant};
-use super::row_filter::SubtotalPattern;
-use super::words::{Label, total_label};
+use super::columns::is_vacant;
+use super::quoting::Quoting;
+use super::sums::{Sums, count_significant_digits, is_amount};
+use super::{Excerpt, quote_name};
+use crate::common::table_words::{Label, is_row_count, total_label};
+use crate::common::units::quote_literal;
 use crate::formats::csv::sniff::sample::Record;
 
 /// A label is in one of the first cells that have a value.
 const LABEL_CELLS_MAX: usize = 3;
-/// A value that reaches the sum of this many rows is out of the ordinary.
-const OUTLIER_ROWS_MIN: usize = 8;
-/// How far a total of rounded values may be from their sum, as a share of it.
-const ROUNDING_SHARE: f64 = 0.005;
-
-/// What a row is taken for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
-    Data,
-    /// Read as data, with a note.
-    Doubtful,
-    Skip,
-}
+/// Subtotals may be nested this deep, including the grand total.
+const LEVEL_COUNT: usize = 5;
+/// Sums with this many significant digits hardly match by chance.
+const DISTINCTIVE_DIGITS_MIN: usize = 3;
 
 /// The position and kind of the total label of a row.
 pub(super) fn find_label(row: &Record<'_>) -> Option<(usize, Label)> {
@@ -27,229 +25,377 @@ pub(super) fn find_label(row: &Record<'_>) -> Option<(usize, Label)> {
     cells.find_map(|(idx, cell)| Some((idx, total_label(cell)?)))
 }
 
-/// Decides whether `row` is the total of `others`, which are all rows of the table if
-/// `is_complete` and a sample otherwise.
-pub(super) fn judge_total(row: &Record<'_>, others: &[&Record<'_>], is_complete: bool) -> Verdict {
-    let has_gap = find_gap(row, others).is_some();
-    let Some((idx, label)) = find_label(row) else {
-        return judge_unlabeled(row, others, is_complete, has_gap);
-    };
-    let sums = Sums::compare(row, others);
-    let adds_up = match is_complete {
-        true => sums.term_count >= 2 || sums.is_close,
-        false => sums.reaches_sum && others.len() >= OUTLIER_ROWS_MIN,
-    };
-    // `2024,Total,22` and `Total,France,30` look like any other row of their tables.
-    let is_bare = row
-        .filled()
-        .all(|(other, cell)| other == idx || is_vacant(cell) || other > idx && is_amount(cell));
-    let is_short = others.first().is_some_and(|other| row.values.len() < other.values.len());
-    let is_total = match label {
-        _ if is_typed(others, idx) => true,
-        Label::Explicit => has_gap || adds_up,
-        Label::Plain if has_gap => adds_up || sums.reaches_max || is_short && is_bare,
-        Label::Plain => adds_up && is_bare,
-        Label::Affixed if has_gap => adds_up || is_short && row.cell(idx).contains(':'),
-        Label::Affixed => is_complete && is_bare && sums.term_count >= 3,
-    };
+/// Whether a labeled row may be the total of a group that includes `part` and other rows. This
+/// spares most files the pass over all rows.
+pub(super) fn may_be_total(row: &Record<'_>, part: &[&Record<'_>]) -> bool {
+    let Some((column, label)) = find_label(row) else { return false };
+    let sums = add_up(part);
+    let mut amounts = row.filled().filter(|(_, cell)| is_amount(cell));
     match label {
-        _ if is_total => Verdict::Skip,
-        Label::Affixed if !adds_up => Verdict::Data,
-        _ => Verdict::Doubtful,
+        _ if sums.row_count() == 0 => amounts.next().is_some(),
+        Label::Statistic => sums.has_gap(&row.values) || sums.is_typed(column),
+        _ => amounts
+            .any(|(idx, cell)| is_beside(idx, column, cell) && sums.may_be_part_of(idx, cell)),
     }
 }
 
-/// Without a known label, only the sums can show a total, and small ones match by chance.
-fn judge_unlabeled(
-    row: &Record<'_>,
-    others: &[&Record<'_>],
-    is_complete: bool,
-    has_gap: bool,
-) -> Verdict {
-    let nearest = &others[others.len().saturating_sub(OUTLIER_ROWS_MIN)..];
-    if !has_gap && !Sums::compare(row, nearest).reaches_sum {
-        return Verdict::Data;
+pub(super) fn add_up(rows: &[&Record<'_>]) -> Sums {
+    let mut sums = Sums::default();
+    for row in rows {
+        sums.add(&row.values);
     }
-    let sums = Sums::compare(row, others);
-    if !is_complete {
-        let stands_out = has_gap && sums.reaches_sum && others.len() >= OUTLIER_ROWS_MIN;
-        return if stands_out { Verdict::Doubtful } else { Verdict::Data };
-    }
-    let has_only_sums = sums.equal_count == row.filled().count();
-    let is_distinctive = sums.equal_count >= 2 || sums.has_many_digits;
-    let breaks_type =
-        || row.filled().any(|(idx, cell)| !is_typed_value(cell) && is_typed(others, idx));
-    match sums.term_count {
-        0 | 1 => Verdict::Data,
-        2 if has_gap && has_only_sums && is_distinctive => Verdict::Skip,
-        2 if has_gap && has_only_sums => Verdict::Doubtful,
-        2 => Verdict::Data,
-        _ if has_only_sums && (has_gap || sums.equal_count >= 2) => Verdict::Skip,
-        _ if is_distinctive && (has_gap || breaks_type()) => Verdict::Skip,
-        _ if is_distinctive => Verdict::Doubtful,
-        _ => Verdict::Data,
+    sums
+}
+
+/// Whether a number is where a sum can be. Before the label, a small one is more likely an id.
+fn is_beside(idx: usize, label_idx: usize, cell: &str) -> bool {
+    idx > label_idx || count_significant_digits(cell) >= DISTINCTIVE_DIGITS_MIN
+}
+
+/// The totals of a file.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Totals {
+    /// In the order of the file.
+    pub(in crate::formats::csv) rows: Vec<Total>,
+    /// The first row that may be a total but is not proven to be one.
+    pub(in crate::formats::csv) doubtful: Option<Total>,
+    /// Whether any row matched a sum, even if that did not prove it a total.
+    pub(in crate::formats::csv) has_matches: bool,
+}
+
+impl Totals {
+    pub(super) fn contains(&self, offset: u64) -> bool {
+        self.rows.binary_search_by_key(&offset, |total| total.offset).is_ok()
     }
 }
 
-/// What the labeled rows between the data rows of a sample are.
-pub(super) enum Subtotals {
-    None,
-    /// Each row that matches the pattern is the sum of a group of rows.
-    Skip(SubtotalPattern),
-    /// This row is a sum or out of place, but nothing tells it from a category of the data.
-    Doubtful {
-        row: usize,
-        column: usize,
-    },
+/// A labeled row, as notes name it.
+#[derive(Debug, Clone)]
+pub(crate) struct Total {
+    pub(in crate::formats::csv) offset: u64,
+    /// Its line number and text.
+    line: String,
+    column: usize,
+    label: String,
 }
 
-/// Looks for subtotals between the data rows.
-pub(super) fn find_subtotals(rows: &[&Record<'_>]) -> Subtotals {
-    let labels: Vec<_> = rows.iter().map(|row| find_label(row)).collect();
-    if labels.iter().all(Option::is_none) {
-        return Subtotals::None;
-    }
-    // Footnotes have no numbers, and would hide that a column is always filled.
-    let is_plain = |idx: &usize| {
-        labels[*idx].is_none() && rows[*idx].filled().any(|(_, cell)| is_amount(cell))
-    };
-    let positions: Vec<usize> = (0..rows.len()).filter(is_plain).collect();
-    let plain: Vec<&Record<'_>> = positions.iter().map(|idx| rows[*idx]).collect();
-    let (Some(&first), Some(&last)) = (positions.first(), positions.last()) else {
-        return Subtotals::None;
-    };
-    let count_terms = |idx: usize| {
-        let start = labels[..idx].iter().rposition(Option::is_some).map_or(0, |at| at + 1);
-        let len = labels[idx + 1..].iter().take_while(|label| label.is_none()).count();
-        let above = Sums::compare(rows[idx], &rows[start..idx]);
-        let below = Sums::compare(rows[idx], &rows[idx + 1..][..len]);
-        above.term_count.max(below.term_count)
-    };
-    let mut inner = (first..last).filter_map(|idx| Some((idx, labels[idx]?)));
-    let Some((row, (column, label))) =
-        inner.find(|(idx, (column, _))| count_terms(*idx) > 0 || is_typed(&plain, *column))
-    else {
-        return Subtotals::None;
-    };
-    let gap = find_gap(rows[row], &plain);
-    let breaks_type = is_typed(&plain, column);
-    let is_marked = gap.is_some() || breaks_type;
-    let group = rows[row - 1].cell(column);
-    let names_group = label == Label::Affixed && rows[row].cell(column).contains(group);
-    let pattern = SubtotalPattern { column, label: (!is_marked).then_some(label), gap };
-    let is_sum = |idx: usize| {
-        idx > last || count_terms(idx) > 0 || Sums::compare(rows[idx], &plain).term_count > 0
-    };
-    if (is_marked || label == Label::Explicit || names_group && !group.is_empty())
-        && (0..rows.len()).filter(|idx| pattern.matches_record(rows[*idx])).all(is_sum)
-    {
-        return Subtotals::Skip(pattern);
-    }
-    match breaks_type || count_terms(row) >= 2 {
-        true => Subtotals::Doubtful { row, column },
-        false => Subtotals::None,
+impl Total {
+    /// The message for a row that is kept.
+    pub(in crate::formats::csv) fn report_kept(&self, names: &[String]) -> String {
+        format!(
+            "{} may be a total, but was read as data; to exclude it: WHERE {} IS DISTINCT FROM {}",
+            self.line,
+            quote_name(names.get(self.column).map_or("", String::as_str)),
+            quote_literal(&self.label)
+        )
     }
 }
 
-/// How the numbers of one row relate to the same columns of other rows.
-#[derive(Default)]
-struct Sums {
-    /// The number of columns in which the row equals the sum.
-    equal_count: usize,
-    /// The most nonzero terms that such a sum has.
-    term_count: usize,
-    /// Such a sum has at least three digits.
-    has_many_digits: bool,
-    /// A value differs from a sum of several terms only as rounding would explain.
-    is_close: bool,
-    /// A value is at least the sum of the magnitudes in its column.
-    reaches_sum: bool,
-    /// A value is at least the largest magnitude in its column, which is not a constant.
-    reaches_max: bool,
+/// How well the numbers of a labeled row prove that it is a total.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Proof {
+    /// A sum matches, but the row also has values that only data would have.
+    Conflicting,
+    /// The row repeats a single row, or has statistics.
+    Trivial,
+    /// The sums are small.
+    Weak,
+    Strong,
 }
 
-impl Sums {
-    fn compare(row: &Record<'_>, others: &[&Record<'_>]) -> Self {
-        let mut sums = Sums::default();
-        for (idx, cell) in row.filled() {
-            if !is_amount(cell) {
-                continue;
+struct Labeled {
+    cells: Vec<String>,
+    label: Label,
+    total: Total,
+    /// Whether the writer has marked it as data.
+    is_marked: bool,
+}
+
+impl Labeled {
+    /// The cells that have a value, without the label.
+    fn values(&self) -> impl Iterator<Item = (usize, &str)> {
+        let cells = self.cells.iter().map(String::as_str).enumerate();
+        cells.filter(|(idx, cell)| *idx != self.total.column && !is_vacant(cell))
+    }
+}
+
+struct Match {
+    total: Total,
+    proof: Proof,
+    /// Whether the row covers all rows above it, or all below it.
+    is_grand_total: bool,
+}
+
+/// Compares each labeled row with the rows above it, and else with those below it.
+pub(in crate::formats::csv) struct TotalScan {
+    quoting: Quoting,
+    /// The rows since the last labeled row.
+    group: Sums,
+    /// For each level, the earlier rows that no total of that level has covered yet.
+    levels: [Sums; LEVEL_COUNT],
+    /// The rows without a label, except for those of `group`.
+    unlabeled: Sums,
+    /// The labeled row above `group`, if it is not the total of earlier rows.
+    heading: Option<Labeled>,
+    /// The first row, if it may be the total of all others.
+    leading: Option<Labeled>,
+    matches: Vec<Match>,
+    doubtful: Option<Total>,
+    /// Whether a row such as `Total Wine,44` has turned out to be data.
+    has_affixed_data: bool,
+    /// The same for a row such as `Total,44`.
+    has_labeled_data: bool,
+    record_count: usize,
+    first_offset: Option<u64>,
+    /// The offset of the last row that has a number and no label.
+    last_data_offset: u64,
+}
+
+impl TotalScan {
+    pub(in crate::formats::csv) fn new(quoting: Quoting) -> Self {
+        TotalScan {
+            quoting,
+            group: Sums::default(),
+            levels: Default::default(),
+            unlabeled: Sums::default(),
+            heading: None,
+            leading: None,
+            matches: Vec::new(),
+            doubtful: None,
+            has_affixed_data: false,
+            has_labeled_data: false,
+            record_count: 0,
+            first_offset: None,
+            last_data_offset: 0,
+        }
+    }
+
+    /// Adds the next rows of the file, whose offsets refer to the excerpt.
+    pub(in crate::formats::csv) fn add_rows(
+        &mut self,
+        rows: &[&Record<'_>],
+        excerpt: &Excerpt<'_>,
+    ) {
+        let (mut counted_len, mut line_number) = (0, excerpt.first_line.unwrap_or(1));
+        let mut locate = |row: &Record<'_>, column: usize| {
+            let text = &excerpt.text[counted_len..row.start];
+            line_number += memchr::memchr_iter(excerpt.newline, text).count() as u64;
+            counted_len = row.start;
+            Total {
+                offset: excerpt.offset + row.start as u64,
+                line: format!("line {line_number} ({})", excerpt.quote_line(row.start)),
+                column,
+                label: row.values[column].to_string(),
             }
-            // The notation is not known yet: `1.200` is tried as 1.2 and as 1200.
-            let has_mark = |cell: &str| cell.bytes().any(|byte| matches!(byte, b'.' | b','));
-            let has_marks = has_mark(cell) || others.iter().any(|other| has_mark(other.cell(idx)));
-            let is_equal = ['.', ','].into_iter().take(1 + usize::from(has_marks)).any(|decimal| {
-                let terms =
-                    others.iter().filter_map(|other| parse_amount(other.cell(idx), decimal));
-                parse_amount(cell, decimal).is_some_and(|total| sums.add_column(total, terms))
-            });
-            sums.equal_count += usize::from(is_equal);
+        };
+        for &row in rows {
+            let offset = excerpt.offset + row.start as u64;
+            self.first_offset.get_or_insert(offset);
+            let quoting = self.quoting;
+            let is_marked = || quoting.is_marked(row, excerpt.text);
+            let label = find_label(row).filter(|_| row.filled().any(|(_, cell)| is_amount(cell)));
+            if let Some((column, label)) = label {
+                let (total, is_marked) = (locate(row, column), is_marked());
+                let cells = (0..row.values.len()).map(|idx| row.cell(idx).to_string()).collect();
+                self.add_labeled(Labeled { cells, label, total, is_marked });
+            } else if counts_rows(row, self.record_count) && !is_marked() {
+                let total = locate(row, 0);
+                self.matches.push(Match { total, proof: Proof::Weak, is_grand_total: true });
+            } else if self.group.add(&row.values) {
+                self.last_data_offset = offset;
+            }
+            self.record_count += 1;
         }
-        sums
     }
 
-    /// Compares one column, and returns whether `total` is the sum of `terms`.
-    fn add_column(&mut self, total: Amount, terms: impl Iterator<Item = Amount>) -> bool {
-        let (mut sum, mut magnitude, mut max, mut count) = (0.0, 0.0, 0.0_f64, 0);
-        for Amount { value, .. } in terms.filter(|term| term.value != 0.0) {
-            sum += value;
-            magnitude += value.abs();
-            max = max.max(value.abs());
-            count += 1;
+    fn add_labeled(&mut self, row: Labeled) {
+        let group = self.close_group(false);
+        let row_count: usize = self.levels.iter().map(Sums::row_count).sum();
+        let mut covered = Sums::default();
+        let mut found = None;
+        for (level, sums) in self.levels.iter().enumerate() {
+            let later = std::mem::replace(&mut covered, sums.clone());
+            covered.merge(&later);
+            if sums.row_count() > 0
+                && let Some(proof) = prove(&row, &covered)
+            {
+                found = Some((level, proof, covered.row_count()));
+                break;
+            }
         }
-        if count == 0 || total.value == 0.0 {
-            return false;
+        // Labeled rows that were taken for data may be totals that could not be proven.
+        let others = [(0, &group), (LEVEL_COUNT - 1, &self.unlabeled)];
+        let found = found.or_else(|| {
+            let mut others = others.into_iter();
+            others.find_map(|(level, sums)| Some((level, prove(&row, sums)?, sums.row_count())))
+        });
+        let Some((level, proof, covered_count)) = found else {
+            self.heading = Some(row);
+            return;
+        };
+        let is_grand_total = covered_count == row_count
+            && row.label != Label::Statistic
+            && (proof != Proof::Trivial || stands_out(&row, &self.unlabeled));
+        if row.label != Label::Statistic {
+            self.close_level(level);
         }
-        let tolerance = total.last_digit / 2.0 + magnitude * 1e-12;
-        // One huge value, such as a sentinel, would equal any sum that contains it.
-        let count = if magnitude - max <= magnitude * 1e-12 { 1 } else { count };
-        let error = (total.value - sum).abs();
-        self.is_close |= count >= 3 && error <= sum.abs() * ROUNDING_SHARE;
-        self.reaches_sum |= total.value.abs() + tolerance >= magnitude;
-        self.reaches_max |= total.value.abs() > max || count == 1 && error <= tolerance;
-        if error <= tolerance {
-            self.term_count = self.term_count.max(count);
-            self.has_many_digits |= total.value.abs() >= 99.5 * total.last_digit;
+        self.add_match(row, proof, is_grand_total);
+    }
+
+    /// Moves the rows up to `level` to the next one.
+    fn close_level(&mut self, level: usize) {
+        let next = (level + 1).min(LEVEL_COUNT - 1);
+        for lower in (0..next).rev() {
+            let sums = std::mem::take(&mut self.levels[lower]);
+            self.levels[next].merge(&sums);
         }
-        error <= tolerance
+    }
+
+    /// Ends the group, and decides whether the row above it is its total.
+    fn close_group(&mut self, is_last: bool) -> Sums {
+        let group = std::mem::take(&mut self.group);
+        self.levels[0].merge(&group);
+        self.unlabeled.merge(&group);
+        let Some(row) = self.heading.take() else { return group };
+        let is_first = self.first_offset == Some(row.total.offset);
+        match prove(&row, &group).filter(|proof| *proof != Proof::Trivial) {
+            Some(proof) => {
+                self.close_level(0);
+                self.add_match(row, proof, is_first && is_last);
+            }
+            None => {
+                self.levels[0].add(&row.cells);
+                if is_first { self.leading = Some(row) } else { self.add_data(row) }
+            }
+        }
+        group
+    }
+
+    fn add_match(&mut self, row: Labeled, proof: Proof, is_grand_total: bool) {
+        if proof == Proof::Conflicting || row.is_marked {
+            if proof != Proof::Trivial {
+                self.add_doubt(row.total);
+            }
+        } else {
+            self.matches.push(Match { total: row.total, proof, is_grand_total });
+        }
+    }
+
+    /// Takes note of a labeled row that is not the sum of any group.
+    fn add_data(&mut self, row: Labeled) {
+        let is_bare = row.values().all(|(idx, cell)| idx > row.total.column && is_amount(cell));
+        self.has_affixed_data |= is_bare && row.label == Label::Affixed;
+        self.has_labeled_data |= is_bare && matches!(row.label, Label::Plain | Label::Explicit);
+        if row.label != Label::Statistic && stands_out(&row, &self.unlabeled) {
+            self.add_doubt(row.total);
+        }
+    }
+
+    fn add_doubt(&mut self, total: Total) {
+        if self.doubtful.as_ref().is_none_or(|first| total.offset < first.offset) {
+            self.doubtful = Some(total);
+        }
+    }
+
+    /// Decides which of the rows that match a sum are totals.
+    pub(in crate::formats::csv) fn finish(mut self) -> Totals {
+        self.close_group(true);
+        if let Some(row) = self.leading.take() {
+            match prove(&row, &self.unlabeled).filter(|proof| *proof != Proof::Trivial) {
+                Some(proof) => self.add_match(row, proof, true),
+                None => self.add_data(row),
+            }
+        }
+        let mut matches = std::mem::take(&mut self.matches);
+        matches.sort_by_key(|found| found.total.offset);
+        let has_sums = matches.iter().any(|found| found.proof != Proof::Trivial);
+        let is_regular =
+            has_sums && matches.len() > 1 && !self.has_labeled_data && !self.has_affixed_data;
+        let mut rows = Vec::new();
+        for Match { total, proof, is_grand_total } in matches {
+            let is_outside =
+                total.offset > self.last_data_offset || self.first_offset == Some(total.offset);
+            let is_alone = is_outside && is_grand_total && !self.has_labeled_data;
+            if proof == Proof::Strong || is_regular || is_alone {
+                rows.push(total);
+            } else {
+                self.add_doubt(total);
+            }
+        }
+        Totals { has_matches: has_sums || !rows.is_empty(), rows, doubtful: self.doubtful }
     }
 }
 
-/// A number as a report shows it.
-#[derive(Clone, Copy)]
-struct Amount {
-    value: f64,
-    /// The place value of the last digit.
-    last_digit: f64,
+/// Whether a row is a line such as `(2 rows)` with the right number.
+fn counts_rows(row: &Record<'_>, count: usize) -> bool {
+    let text = row.cell(0);
+    text.starts_with('(')
+        && row.filled().count() == 1
+        && is_row_count(text)
+        && text[1..].split(' ').next().is_some_and(|number| number.parse::<usize>() == Ok(count))
 }
 
-/// Whether a cell is a number in any common notation.
-pub(super) fn is_amount(cell: &str) -> bool {
-    parse_amount(cell, '.').or_else(|| parse_amount(cell, ',')).is_some()
+/// Whether a row differs from the rows of a group by more than a word that data may have too.
+fn stands_out(row: &Labeled, group: &Sums) -> bool {
+    row.label == Label::Explicit || group.has_gap(&row.cells) || group.is_typed(row.total.column)
 }
 
-/// Parses a number approximately, ignoring currency signs and thousands separators. The result is
-/// evidence about a row and never becomes a value.
-fn parse_amount(cell: &str, decimal: char) -> Option<Amount> {
-    if cell.as_bytes().first()?.is_ascii_alphabetic() {
+/// Compares a labeled row with a group. Returns `None` if none of its numbers is a sum.
+fn prove(row: &Labeled, group: &Sums) -> Option<Proof> {
+    let column = row.total.column;
+    let mut cells = row.values();
+    if row.label == Label::Statistic {
+        let is_right = cells.all(|(idx, cell)| idx > column && group.is_statistic(idx, cell));
+        return is_right.then_some(if group.is_typed(column) {
+            Proof::Strong
+        } else {
+            Proof::Trivial
+        });
+    }
+    let (mut term_count, mut digit_count) = (0, 0);
+    let (mut has_key, mut has_other_number, mut has_other_value) = (false, false, false);
+    for (idx, cell) in cells {
+        let is_number = is_amount(cell) && is_beside(idx, column, cell);
+        let is_rounded = || row.label != Label::Affixed && group.is_rounded_sum(idx, cell);
+        let terms = group.count_terms(idx, cell).or_else(|| is_rounded().then_some(2));
+        match terms.filter(|_| is_number) {
+            Some(count) if count > 1 || idx > column => {
+                term_count = term_count.max(count);
+                digit_count += if count > 1 { count_significant_digits(cell) } else { 0 };
+            }
+            _ if is_number && idx > column => has_other_number |= !group.is_mean(idx, cell),
+            _ if group.first_row().get(idx).is_some_and(|key| key == cell) => has_key = true,
+            _ => has_other_value = true,
+        }
+    }
+    if term_count == 0 {
         return None;
     }
-    if cell.bytes().all(|byte| byte.is_ascii_digit()) {
-        let value = cell.bytes().fold(0.0, |value, digit| value * 10.0 + f64::from(digit - b'0'));
-        return Some(Amount { value, last_digit: 1.0 });
-    }
-    let digits = cell.trim_matches(|c: char| !c.is_alphanumeric() && c != decimal);
-    let (integer, fraction) = digits.split_once(decimal).unwrap_or((digits, ""));
-    let mut groups = integer.split([',', '.', ' ', '\'', '\u{a0}', '\u{202f}']);
-    let first = groups.next()?;
-    if groups.clone().any(|group| group.len() != 3) {
-        return None;
-    }
-    let mut value = None;
-    for c in first.chars().chain(groups.flat_map(str::chars)).chain(fraction.chars()) {
-        value = Some(value.unwrap_or(0.0) * 10.0 + f64::from(c.to_digit(10)?));
-    }
-    let last_digit = 0.1_f64.powi(i32::try_from(fraction.len()).ok()?);
-    let sign = if cell.contains(['-', '−', '(']) { -1.0 } else { 1.0 };
-    Some(Amount { value: sign * value? * last_digit, last_digit })
+    let is_affixed = row.label == Label::Affixed;
+    let names_group = is_affixed && includes_group_name(&row.total.label, group);
+    let stands_out = names_group || stands_out(row, group);
+    let is_distinctive = digit_count >= DISTINCTIVE_DIGITS_MIN;
+    let is_certain = row.label == Label::Explicit || group.is_typed(column);
+    // `2024,Total,22` and `Total,France,30` look like any other row of their tables.
+    let is_like_data = (has_key || has_other_value) && !stands_out
+        || has_other_value && (!is_distinctive || is_affixed && !names_group)
+        || has_other_number && !is_distinctive && !is_certain
+        || is_affixed && !stands_out && term_count < 3;
+    Some(match term_count {
+        _ if is_like_data => Proof::Conflicting,
+        _ if is_distinctive || names_group => Proof::Strong,
+        1 => Proof::Trivial,
+        _ if is_certain => Proof::Strong,
+        _ => Proof::Weak,
+    })
+}
+
+/// Whether a label such as `East Total` includes a value of the group.
+fn includes_group_name(label: &str, group: &Sums) -> bool {
+    let label = label.trim();
+    let mut names = group.first_row().iter().filter(|name| !name.is_empty());
+    names.any(|name| {
+        let rest = label.strip_prefix(name.as_str()).or_else(|| label.strip_suffix(name.as_str()));
+        rest.is_some_and(|rest| matches!(total_label(rest), Some(Label::Plain | Label::Explicit)))
+    })
 }

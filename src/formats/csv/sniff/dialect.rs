@@ -4,10 +4,14 @@
 //! of fields. Options that the user specified are fixed in every candidate. When two delimiters
 //! score about the same, a note says so.
 
+use super::comments::sniff_comment;
 use super::delimiter::{Usual, detect_padding};
 use super::directives::Directives;
 use super::header::begins_with_names;
-use super::header_rows::{PREAMBLE_RECORDS_MAX, count_title_rows, is_followed_by_blank_line};
+use super::header_rows::{
+    PREAMBLE_RECORDS_MAX, count_title_rows, is_followed_by_blank_line, is_preamble,
+};
+use super::row_names;
 use super::sample::{is_text_value, read_records, skip_lines, walk_records};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units;
@@ -66,6 +70,9 @@ pub(super) fn sniff_dialect(
         ));
         return Dialect { delimiter: None, quote: options.quote.flatten(), ..base };
     }
+    if let Some(dialect) = row_names::find_dialect(&base, &body[start..], cut, options) {
+        return dialect;
+    }
     let choice = choose_dialect(body, start, cut, &base, options);
     let usual = Usual {
         dialect: choice.as_ref().map_or(&base, |choice| &choice.dialect),
@@ -100,8 +107,11 @@ pub(super) fn sniff_dialect(
     }
     let preamble_len = match score.preamble {
         _ if options.skip_lines.is_some() => 0,
+        // A line with the fields of a row can only be a title if it is above a header.
+        0 if options.header == Some(false) => 0,
         0 => count_title_rows(&dialect, &body[start..], cut),
-        found => found,
+        count if is_preamble(&dialect, &body[start..], cut, count, options) => count,
+        _ => 0,
     };
     if preamble_len > 0 {
         let preamble = read_records(&dialect, &body[start..], cut, preamble_len);
@@ -485,7 +495,7 @@ pub(super) fn score(
     let preamble =
         widths.iter().take(PREAMBLE_RECORDS_MAX).position(|&found| found == width).unwrap_or(0);
     // A preamble is short lines before wide ones; wider lines are ragged rows.
-    let is_preamble = width > 1
+    let is_short = width > 1
         && preamble * 2 < widths.len()
         && widths[..preamble].iter().all(|&found| {
             found < width
@@ -493,7 +503,7 @@ pub(super) fn score(
                     || found * 2 <= width
                     || is_followed_by_blank_line(dialect, body, preamble))
         });
-    let preamble = if is_preamble { preamble } else { 0 };
+    let preamble = if is_short { preamble } else { 0 };
     let body = &widths[preamble..];
     let mut even = body.iter().filter(|&&found| found == width).count() as f64 / body.len() as f64;
     if malformed.is_some() {
@@ -530,39 +540,6 @@ fn find_separated_preamble(
     let names = read_records(dialect, body, true, start + 1).pop()?;
     let are_names = names.values.iter().all(|value| is_text_value(value));
     (names.values.len() == width && are_names).then_some(start)
-}
-
-/// Lines that start with `#` before the header are comments: how many there are, and the byte if there
-/// are more of them further down. A line that is cut as the records are is none: it may name the columns
-/// (`#id,name`), or hold data (`#N/A,1`).
-fn sniff_comment(body: &[u8], newline: u8) -> (Option<u8>, usize) {
-    if !body.starts_with(b"#") {
-        return (None, 0);
-    }
-    let mut lines = body.split(|byte| *byte == newline);
-    let ahead: Vec<&[u8]> = lines.by_ref().take_while(|line| line.starts_with(b"#")).collect();
-    // The line that ended the walk.
-    let Some(record) = body.split(|byte| *byte == newline).nth(ahead.len()) else {
-        return (None, 0);
-    };
-    let Some(last) = ahead.last().filter(|_| !record.is_empty() || lines.next().is_some()) else {
-        return (None, 0);
-    };
-    // Within quotes a delimiter is text.
-    let cuts = |line: &[u8], delimiter: u8| {
-        let outside = line.split(|byte| *byte == b'"').step_by(2);
-        outside.map(|part| memchr::memchr_iter(delimiter, part).count()).sum::<usize>()
-    };
-    let is_cut_alike = |line: &[u8]| {
-        let mut cutting = DELIMITERS.iter().filter(|delimiter| cuts(record, **delimiter) > 0);
-        cutting.any(|delimiter| cuts(line, *delimiter) == cuts(record, *delimiter))
-    };
-    let is_number = last.get(1).is_some_and(u8::is_ascii_digit);
-    let comment_lines = ahead.len() - usize::from(is_cut_alike(last) && !is_number);
-    let mut below = body.split(|byte| *byte == newline).skip(ahead.len() + 1);
-    let has_more = below.clone().any(|line| line.starts_with(b"#"))
-        && !below.any(|line| line.starts_with(b"#") && is_cut_alike(line));
-    if has_more && comment_lines == ahead.len() { (Some(b'#'), 0) } else { (None, comment_lines) }
 }
 
 pub(super) fn show_byte(byte: Option<u8>) -> String {

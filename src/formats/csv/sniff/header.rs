@@ -11,11 +11,15 @@ use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units;
 use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::csv::reader::shorten;
+use crate::formats::csv::shape::{Excerpt, is_mostly_typed};
 use crate::formats::text::parse::{DateOrder, parse_date};
 use crate::formats::text::type_inference::Evidence;
 
 /// Survey questions serve as names; longer text is prose.
 const NAME_LEN_MAX_BYTES: usize = 1000;
+
+/// A single number counts as a year only in this range.
+const RECENT_YEARS: std::ops::RangeInclusive<u32> = 1900..=2100;
 
 /// Whether a text stands over a column of something else.
 fn is_over_values((name, column): (&Evidence, &Evidence)) -> bool {
@@ -122,30 +126,83 @@ pub(super) fn has_header(records: &[Record<'_>]) -> bool {
     {
         return true;
     }
-    // Some values are no text: only years that are no values of their column are still names.
-    let is_year =
-        |text: &str| text.trim().parse::<u32>().is_ok_and(|year| (1500..=2200).contains(&year));
-    let mut years = Vec::new();
-    for (idx, (name, kind)) in first.values.iter().zip(&first_kinds).enumerate() {
-        if is_text(kind) {
-            continue;
-        }
-        let below = || records[1..].iter().filter_map(|record| record.values.get(idx));
-        // One value in five may look like a year by chance.
-        let alike = below().filter(|value| is_year(value)).count();
-        if !is_year(name) || alike * 5 > below().count() {
-            return false;
-        }
-        years.push(&**name);
+    judge_years(records) == Some(true)
+}
+
+/// Whether the numbers in the first record are years that name their columns. `None` unless they
+/// are all different years.
+fn judge_years(records: &[Record<'_>]) -> Option<bool> {
+    let (first, below) = records.split_first()?;
+    let parse_year = |text: &str| text.parse::<u32>().ok().filter(|it| (1500..=2200).contains(it));
+    let numbers = first.filled().filter(|(_, cell)| !is_text_value(cell));
+    let years: Vec<(usize, u32)> =
+        numbers.map(|(idx, cell)| Some((idx, parse_year(cell)?))).collect::<Option<_>>()?;
+    let distinct: HashSet<u32> = years.iter().map(|(_, year)| *year).collect();
+    if years.is_empty() || distinct.len() < years.len() {
+        return None;
     }
-    let distinct: std::collections::BTreeSet<_> = years.iter().collect();
-    // `2023,2024` alone must be years that follow each other.
-    let is_row = |pair: &[&str]| {
-        let year = |text: &str| text.trim().parse::<u32>().unwrap_or(0);
-        year(pair[0]).abs_diff(year(pair[1])) == 1
+    let are_consecutive =
+        years.len() > 1 && years.windows(2).all(|pair| pair[0].1.abs_diff(pair[1].1) == 1);
+    let are_recent = distinct.iter().all(|year| RECENT_YEARS.contains(year));
+    // Some values look like years by chance.
+    let differs = |&(idx, _): &(usize, u32)| {
+        let count = below.iter().filter_map(|row| parse_year(row.cell(idx))).count();
+        count * if are_consecutive { 2 } else { 5 } <= below.len()
     };
-    distinct.len() == years.len()
-        && (text_count > 0 || years.len() > 1 && years.windows(2).all(is_row))
+    let has_words = years.len() < first.values.len();
+    Some(
+        years.iter().all(differs)
+            && (are_consecutive || has_words && (are_recent || years.len() > 1)),
+    )
+}
+
+/// Reports a first record with years that may be either names or values.
+pub(super) fn report_years(
+    records: &[Record<'_>],
+    is_header: bool,
+    excerpt: &Excerpt<'_>,
+) -> Option<FileNote> {
+    let (first, below) = records.split_first()?;
+    let are_names = judge_years(records)?;
+    let years = first.filled().filter_map(|(idx, cell)| Some((idx, cell.parse::<u32>().ok()?)));
+    let years: Vec<(usize, u32)> = years.collect();
+    let line = || excerpt.describe_line(first.start);
+    let has_other_name =
+        || first.filled().any(|(idx, cell)| is_text_value(cell) && is_mostly_typed(below, idx));
+    let message = match years[..] {
+        [(idx, _)]
+            if is_header && are_names && is_mostly_typed(below, idx) && !has_other_name() =>
+        {
+            format!("treated {} as the header; if it is data: header => false", line())
+        }
+        [(_, one), (_, next), ..] if !is_header && one.abs_diff(next) == 1 => {
+            format!("{} was read as data; if it is the header: header => true", line())
+        }
+        _ => return None,
+    };
+    Some(FileNote::tagged(
+        NoteKind::Dialect,
+        NoteTag::Routine,
+        format!("{}: {message}", excerpt.file_name),
+    ))
+}
+
+/// Whether the first record has a number or a date in quotes above one without, as the CSV writer
+/// marks such a name.
+pub(super) fn has_quoted_name(records: &[Record<'_>], text: &[u8]) -> bool {
+    let [first, below @ ..] = records else { return false };
+    let is_quoted = |row: &Record<'_>, cell: &str| {
+        memchr::memmem::find(&text[row.start..row.end], format!("\"{cell}\"").as_bytes()).is_some()
+    };
+    let is_plain_number = |cell: &str| !is_text_value(cell) && !cell.contains([',', ';']);
+    let mut numbers = first.filled().filter(|(_, cell)| is_plain_number(cell)).peekable();
+    numbers.peek().is_some()
+        && numbers.all(|(idx, name)| {
+            let mut values = below.iter().filter(|row| is_plain_number(row.cell(idx))).peekable();
+            is_quoted(first, name)
+                && values.peek().is_some()
+                && values.all(|row| !is_quoted(row, row.cell(idx)))
+        })
 }
 
 /// Whether the first line of a one-column file is like the lines below it, as in a log or a list of

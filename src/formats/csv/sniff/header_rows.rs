@@ -6,9 +6,9 @@ use std::collections::HashSet;
 
 use super::header::begins_with_names;
 use super::sample::{Record, is_text_value, read_records};
-use crate::formats::csv::dialect::Dialect;
-use crate::formats::csv::shape::words::is_missing;
-use crate::formats::csv::shape::{is_mostly_typed, is_units_row};
+use crate::common::table_words::{is_missing, is_sentence};
+use crate::formats::csv::dialect::{CsvOptions, Dialect};
+use crate::formats::csv::shape::{is_mostly_typed, is_typed_value, is_units_row};
 
 /// Longer preambles are not looked for.
 pub(super) const PREAMBLE_RECORDS_MAX: usize = 50;
@@ -43,14 +43,59 @@ pub(super) fn count_title_rows(dialect: &Dialect, body: &[u8], cut: bool) -> usi
         return start;
     }
     let is_full = |record: &Record<'_>| record.values.len() == width && filled(record) == width;
-    // Two columns say too little: `name,` over `a,1` may well be a header.
-    let is_title = width > 2 && records.get(count).is_some_and(is_full);
+    let has_names = || records[count].filled().all(|(_, cell)| is_name(cell));
+    // Without numbers below the names, `Ana,,` may as well be a row and `name,` a header.
+    let is_title = width > 2
+        && records.get(count).is_some_and(is_full)
+        && (has_break(&records[..=count])
+            || has_names() && records[..count].iter().all(starts_with_sentence));
     match count.checked_sub(1) {
         // A single label over names with gaps or duplicates belongs to a two-row header.
         Some(last) if !is_title && merge_header_rows(&records[last..]).is_some() => last,
         _ if is_title || starts_table(&records[count..]) => count,
         _ => 0,
     }
+}
+
+/// Whether the first `count` records, which are shorter than the rest, are not rows of the table.
+pub(super) fn is_preamble(
+    dialect: &Dialect,
+    body: &[u8],
+    cut: bool,
+    count: usize,
+    options: &CsvOptions,
+) -> bool {
+    if options.header == Some(false) && options.takes_any_width() {
+        return false;
+    }
+    let records = read_records(dialect, body, cut, count + TITLED_RECORDS_MAX);
+    let Some((above, table @ [first, ..])) = records.split_at_checked(count) else { return false };
+    let may_have_header = options.header != Some(false);
+    let has_names = may_have_header && first.filled().all(|(_, cell)| is_name(cell));
+    let is_title = |row: &Record<'_>| {
+        let breaks_type = !is_typed_value(row.cell(0)) && is_mostly_typed(table, 0);
+        starts_with_sentence(row) || row.values.len() == 1 && (has_names || breaks_type)
+    };
+    has_break(&records[..=count])
+        || may_have_header && starts_table(table)
+        || above.iter().all(is_title)
+}
+
+/// Whether an empty line or row comes before the last record.
+fn has_break(records: &[Record<'_>]) -> bool {
+    records.windows(2).any(|pair| pair[0].is_empty() || pair[0].end < pair[1].start)
+}
+
+fn starts_with_sentence(record: &Record<'_>) -> bool {
+    record.filled().next().is_some_and(|(_, cell)| is_sentence(cell))
+}
+
+/// A later record that is wider than the first and has names above values.
+pub(super) fn find_later_header<'r, 't>(records: &'r [Record<'t>]) -> Option<&'r Record<'t>> {
+    let width = records.first()?.values.len();
+    let start =
+        records.iter().take(PREAMBLE_RECORDS_MAX).position(|row| row.values.len() > width)?;
+    has_names_over_values(&records[start..]).then(|| &records[start])
 }
 
 /// Whether a blank line follows the first `count` records.
@@ -74,7 +119,14 @@ fn has_names_over_values(records: &[Record<'_>]) -> bool {
     let is_contrast = |(idx, name): (usize, &str)| {
         let is_alike = |row: &Record<'_>| is_name(row.cell(idx)) && !row.cell(idx).is_empty();
         let is_repeated = below.iter().any(|row| row.cell(idx) == name);
-        !is_repeated && is_mostly_typed(below, idx) && !below.iter().take(3).all(is_alike)
+        // A word between the values shows that the first may be a value too.
+        let values = below.iter().map(|row| row.cell(idx)).filter(|cell| !is_missing(cell));
+        let kinds: Vec<bool> = values.take(TITLED_RECORDS_MAX).map(is_typed_value).collect();
+        let is_mixed = kinds.chunk_by(|a, b| a == b).filter(|run| run[0]).count() > 1;
+        !is_repeated
+            && !is_mixed
+            && is_mostly_typed(below, idx)
+            && !below.iter().take(3).all(is_alike)
     };
     first.filled().count() > 1
         && first.filled().all(|(_, cell)| is_name(cell))

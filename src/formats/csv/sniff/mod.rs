@@ -8,6 +8,7 @@
 //!
 //! Invariant: an option that the user specified is never overridden.
 
+pub(super) mod comments;
 mod delimiter;
 mod dialect;
 pub(super) mod directives;
@@ -15,6 +16,7 @@ mod header;
 mod header_rows;
 mod normalize;
 mod notes;
+mod row_names;
 pub(super) mod sample;
 
 use std::borrow::Borrow;
@@ -23,8 +25,11 @@ use datafusion::arrow::datatypes::DataType;
 
 use self::dialect::sniff_dialect;
 use self::directives::read_directives;
-use self::header::{begins_with_names, has_header, report_unconfirmed_header, unique_names};
-use self::header_rows::{may_have_two_rows, merge_header_rows};
+use self::header::{
+    begins_with_names, has_header, has_quoted_name, report_unconfirmed_header, report_years,
+    unique_names,
+};
+use self::header_rows::{find_later_header, may_have_two_rows, merge_header_rows};
 use self::notes::{
     report_offsets, report_prose, report_repeated_header, report_short_years, share_number_hints,
 };
@@ -33,10 +38,12 @@ pub(crate) use self::sample::{sniff_piece, sniff_records};
 use super::dialect::{CsvOptions, Dialect, Padding};
 use super::reader::too_wide;
 use super::shape::body::{Body, Sample};
+use super::shape::totals::Totals;
 use super::shape::{Excerpt, Shape};
 use super::tokenizer::Malformed;
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
+use crate::common::units::quote_literal;
 use crate::formats::text::encoding::{self, Detected};
 use crate::formats::text::type_inference::Evidence;
 
@@ -57,6 +64,8 @@ pub struct Sniffed {
     pub has_derived_names: bool,
     /// The lines from `data_start` on that are not rows.
     pub(crate) shape: Shape,
+    /// Whether the sample has totals, so that all rows must be compared with them.
+    pub(crate) needs_totals: bool,
     /// What was guessed.
     pub notes: Vec<FileNote>,
 }
@@ -81,6 +90,18 @@ pub fn sniff(
     encoding: Detected,
     options: &CsvOptions,
 ) -> Result<Sniffed> {
+    sniff_with(file_name, text, cut, encoding, options, None)
+}
+
+/// Like [`sniff`], with the totals of the whole file if they are known.
+pub(super) fn sniff_with(
+    file_name: &str,
+    text: &[u8],
+    cut: bool,
+    encoding: Detected,
+    options: &CsvOptions,
+    totals: Option<&Totals>,
+) -> Result<Sniffed> {
     let mut notes = Vec::new();
     if encoding.guessed {
         let name = encoding.encoding.name();
@@ -102,6 +123,7 @@ pub fn sniff(
         file_name,
         text: &body[skipped..],
         newline: dialect.newline,
+        offset: (mark_len_bytes + skipped) as u64,
         first_line: Some(dialect.skip_lines as u64 + 1),
     };
     let mut header = read_records(&dialect, excerpt.text, cut, usize::MAX);
@@ -109,8 +131,14 @@ pub fn sniff(
     if header.is_empty() {
         check_first_record(file_name, &dialect, body, skipped, cut)?;
     }
+    if options.header != Some(false) && row_names::has_row_names(&dialect, &header, excerpt.text) {
+        header[0].values.insert(0, "".into());
+    }
+    let later_header = find_later_header(&header).filter(|_| options.header != Some(false));
+    let later_header = later_header.and_then(|row| excerpt.line_number(row.start));
+    let has_empty_lines = header.windows(2).any(|pair| pair[0].end < pair[1].start);
     let merged_names = read_header(&header, &mut dialect, options, &excerpt, &mut notes);
-    let width = header.first().map_or(0, |record| record.values.len());
+    let width = count_columns(&header, dialect.header);
     let header_len = usize::from(dialect.header) + usize::from(merged_names.is_some());
     let records = header.split_off(header_len.min(record_count));
     let first = header.last();
@@ -124,11 +152,21 @@ pub fn sniff(
     }
     let raw_names = choose_names(own_names, width, options, file_name)?;
     let names = unique_names(raw_names, dialect.header, file_name, &mut notes);
-    let file_offset = (mark_len_bytes + skipped) as u64;
-    let sample =
-        Sample { excerpt: &excerpt, cut, dialect: &dialect, header: &header, names: &names };
-    let Body { rows, start, mut shape } =
-        sample.find_body(records, file_offset, options, &mut notes);
+    let has_comments = options.comment.is_none()
+        && (dialect.comment.is_some() || dialect.skip_lines > 0 && body.starts_with(b"#"));
+    let sample = Sample {
+        excerpt: &excerpt,
+        cut,
+        dialect: &dialect,
+        header: &header,
+        names: &names,
+        has_comments,
+        totals,
+    };
+    let Body { rows, start, mut shape, needs_totals } =
+        sample.find_body(records, options, &mut notes);
+    shape.later_header = later_header.map(|line| line as usize - 1);
+    shape.quotes_nulls = names.len() == 1 && !has_empty_lines && options.null_words.is_none();
     let data = &rows[..];
     let mut evidence = gather_evidence(data, names.len(), options);
     if let Some((line_number, list)) = &directives.fields_line {
@@ -185,11 +223,25 @@ pub fn sniff(
         names,
         evidence,
         record_count,
-        data_start: file_offset + start as u64,
+        data_start: excerpt.offset + start as u64,
         has_derived_names,
         shape,
+        needs_totals,
         notes,
     })
+}
+
+/// The width of the header. Without one, a short first row does not decide it.
+fn count_columns(records: &[Record<'_>], has_header: bool) -> usize {
+    const RECORDS_MAX: usize = 100;
+    let width = records.first().map_or(0, |record| record.values.len());
+    if has_header {
+        return width;
+    }
+    let used_width = |row: &Record<'_>| row.filled().last().map_or(0, |(idx, _)| idx + 1);
+    let mut widths: Vec<usize> = records.iter().take(RECORDS_MAX).map(used_width).collect();
+    widths.sort_unstable();
+    widths.get(widths.len() / 2).map_or(width, |median| width.max(*median))
 }
 
 /// Decides whether the records start with a header, and returns the names if it has two rows.
@@ -219,9 +271,14 @@ fn read_header(
         };
         records.first().is_some_and(is_other) && !begins_with_names(records)
     };
+    let is_quoted = has_quoted_name(records, excerpt.text);
     dialect.header = options.header.unwrap_or_else(|| {
-        has_header(records) && !options.names_without_header.as_ref().is_some_and(is_renamed)
+        is_quoted
+            || has_header(records) && !options.names_without_header.as_ref().is_some_and(is_renamed)
     });
+    if options.header.is_none() && !is_quoted {
+        notes.extend(report_years(records, dialect.header, excerpt));
+    }
     if is_open && dialect.header && may_have_two_rows(records) {
         notes.push(excerpt.note(&format!(
             "{} may be a second header row, but was read as data; to use it as the header: skip \
@@ -281,8 +338,8 @@ fn check_first_record(
         _ => Error::data("cannot read the first record: unmatched quote")
             .with_code(ErrorCode::BadFileFormat)
             .hint(format!(
-                "if quotes are ordinary characters in this file: read_csv('{file_name}', quote => \
-                 '')"
+                "if quotes are ordinary characters in this file: read_csv({}, quote => '')",
+                quote_literal(file_name)
             )),
     };
     Err(error.at(Place::File { path: file_name.to_string(), line: Some(line), column: Some(1) }))

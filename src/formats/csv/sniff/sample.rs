@@ -72,7 +72,7 @@ fn sample_piece(
         }
         piece.fitting_count += 1;
         let record = &bytes[..end - (text.len() - bytes.len())];
-        if filter.classify(record, |idx| tokenizer.text_at(bytes, fields, idx)).is_some() {
+        if filter.classify(record, (text.len() - bytes.len()) as u64, width).is_some() {
             return;
         }
         for (column, field) in piece.evidence.iter_mut().zip(fields) {

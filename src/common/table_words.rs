@@ -1,18 +1,17 @@
-//! The vocabulary of lines that are not data: total labels, row counts, footnotes, rules and units.
+//! The wording of lines that are not data: total labels, row counts, remarks, rules and units.
 //!
-//! A match is only a suspicion. The callers decide by comparing the row with the rest of the table.
+//! A match is only a suspicion. The CSV reader looks for evidence before it skips such a line, and
+//! the CSV writer quotes such values so that they are read back as data.
 
 use std::borrow::Cow;
 
-use serde::{Deserialize, Serialize};
-
-use crate::common::units::NULL_WORDS;
+use super::units::NULL_WORDS;
 
 /// A longer cell is a sentence, not a label.
 const LABEL_LEN_MAX_BYTES: usize = 60;
 
 /// How a cell announces a total.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Label {
     /// `Total`, which can also be a category or a name.
     Plain,
@@ -20,10 +19,12 @@ pub(crate) enum Label {
     Explicit,
     /// `East Total` or `Total 2024`, but also `Total Recall`.
     Affixed,
+    /// `Average` or `Max`, which may accompany a total.
+    Statistic,
 }
 
 /// The kind of total that a cell announces, if any.
-pub(super) fn total_label(cell: &str) -> Option<Label> {
+pub(crate) fn total_label(cell: &str) -> Option<Label> {
     // Numbers, dates and times are the most common cells, and the fastest to rule out.
     if cell.len() > LABEL_LEN_MAX_BYTES
         || matches!(cell.as_bytes(), [] | [_] | [b'0'..=b'9' | b'-', .., b'0'..=b'9'])
@@ -34,7 +35,8 @@ pub(super) fn total_label(cell: &str) -> Option<Label> {
     classify_label(cell).or_else(|| {
         let first = &cell[..cell.bytes().position(|byte| matches!(byte, b' ' | b':'))?];
         let last = &cell[cell.bytes().rposition(|byte| byte == b' ')? + 1..];
-        classify_label(first).or_else(|| classify_label(last)).map(|_| Label::Affixed)
+        let is_total = |word| classify_label(word).is_some_and(|label| label != Label::Statistic);
+        (is_total(first) || is_total(last)).then_some(Label::Affixed)
     })
 }
 
@@ -53,10 +55,17 @@ const EXPLICIT_LABELS: &[&str] = &[
     "total general", "total geral", "totale complessivo", "subtotale", "Общий итог", "総計",
     "总计", "總計", "小計", "小计", "총계", "소계",
 ];
+#[rustfmt::skip]
+const STATISTIC_LABELS: &[&str] = &[
+    "average", "avg", "mean", "min", "max", "minimum", "maximum", "count", "mittelwert",
+    "durchschnitt", "anzahl", "moyenne", "gemiddelde", "promedio", "平均",
+];
 
 /// For each first byte, the lengths of the labels that start with it, as a set of bits.
-static LABEL_LENGTHS: [u32; 256] =
-    add_lengths(add_lengths([0; 256], PLAIN_LABELS), EXPLICIT_LABELS);
+static LABEL_LENGTHS: [u32; 256] = add_lengths(
+    add_lengths(add_lengths([0; 256], PLAIN_LABELS), EXPLICIT_LABELS),
+    STATISTIC_LABELS,
+);
 
 const fn add_lengths(mut lengths: [u32; 256], mut labels: &[&str]) -> [u32; 256] {
     while let [label, rest @ ..] = labels {
@@ -73,9 +82,12 @@ fn classify_label(word: &str) -> Option<Label> {
         return None;
     }
     let is_in = |labels: &[&str]| labels.iter().any(|label| label.eq_ignore_ascii_case(word));
-    match is_in(PLAIN_LABELS) {
-        true => Some(Label::Plain),
-        false => is_in(EXPLICIT_LABELS).then_some(Label::Explicit),
+    if is_in(PLAIN_LABELS) {
+        Some(Label::Plain)
+    } else if is_in(EXPLICIT_LABELS) {
+        Some(Label::Explicit)
+    } else {
+        is_in(STATISTIC_LABELS).then_some(Label::Statistic)
     }
 }
 
@@ -87,15 +99,8 @@ fn is_listed(word: &str, list: &str) -> bool {
     words.any(|listed| listed.eq_ignore_ascii_case(lower.as_bytes()))
 }
 
-/// Whether a cell labels a statistic that may accompany a total.
-pub(super) fn is_statistic(cell: &str) -> bool {
-    const WORDS: &str = "average avg mean median min max minimum maximum count mittelwert \
-        durchschnitt anzahl moyenne gemiddelde promedio 平均";
-    is_listed(cell.trim_end_matches(':'), WORDS)
-}
-
 /// Whether a line is the row count that psql, sqlcmd, mysql, SQL*Plus or Db2 prints.
-pub(super) fn is_row_count(line: &str) -> bool {
+pub(crate) fn is_row_count(line: &str) -> bool {
     const NOUNS: &str = "row rows row(s) record records record(s) zeile zeilen ligne lignes fila \
         filas linha linhas riga righe rij rijen строка строки строк 行";
     const VERBS: &str = "affected selected returned fetched exported retrieved found in ausgewählt";
@@ -113,32 +118,35 @@ pub(super) fn is_row_count(line: &str) -> bool {
         && (is_in_parentheses || words.next().is_some_and(|verb| is_listed(verb, VERBS)))
 }
 
-/// Whether a cell starts like a footnote, a source line or the trailer of an export.
-pub(super) fn is_footnote(cell: &str) -> bool {
-    const BEFORE_COLON: &str = "source sources note notes footnote footnotes remark remarks \
-        legend disclaimer data last report created updated date time elapsed completion rows \
-        records record row count quelle quellen hinweis anmerkung anmerkungen stand bron fuente \
-        nota notas fonte källa источник 出典 資料 注 来源";
-    const OPENINGS: &str = "generated exported printed downloaded extracted copyright erstellt";
-    let cell = cell.trim();
-    let first = cell.split([' ', ':', '：']).next().unwrap_or_default();
-    let label = cell.split_once([':', '：']).map(|(label, _)| label);
-    let is_sentence = cell.contains(' ');
+/// Whether a cell starts with a footnote mark, or with a short label and a colon.
+pub(crate) fn starts_like_remark(cell: &str) -> bool {
+    let is_label =
+        |label: &str| label.starts_with(char::is_alphabetic) && label.split(' ').nth(3).is_none();
+    let label = cell.split_once(": ").or_else(|| cell.split_once('：')).map(|(label, _)| label);
     cell.starts_with(['©', '†', '※', '\x1a'])
-        || is_sentence && (cell.starts_with(['*', '¹', '²']) || cell.starts_with("End of "))
-        || is_sentence && is_listed(first, OPENINGS)
-        || label.is_some_and(|label| label.split(' ').count() <= 3)
-            && is_listed(first, BEFORE_COLON)
-        || matches!(cell, "EOF" | "TRAILER")
+        || cell.starts_with(['*', '¹', '²']) && cell.contains(' ')
+        || label.or_else(|| cell.strip_suffix(':')).is_some_and(is_label)
+}
+
+/// Whether a cell reads like a remark or a title, and not like a name or a malformed value.
+pub(crate) fn is_sentence(cell: &str) -> bool {
+    let word_count = cell.split_whitespace().count();
+    let has_digit = |word: &&str| word.contains(|c: char| c.is_ascii_digit());
+    // Chinese and Japanese are written without spaces.
+    let ideograph_count = cell.chars().filter(|c| ('\u{3000}'..'\u{a000}').contains(c)).count();
+    starts_like_remark(cell)
+        || word_count >= 3
+        || word_count == 2 && cell.split_whitespace().filter(has_digit).count() == 1
+        || ideograph_count >= 8
 }
 
 /// Whether a cell or a line consists of the characters that tables are drawn with.
-pub(super) fn is_dashes(text: &str) -> bool {
+pub(crate) fn is_dashes(text: &str) -> bool {
     text.contains(['-', '=', '_', '─']) && text.chars().all(|c| "-=_─+┼|: \t".contains(c))
 }
 
 /// Whether a cell stands for a missing value, as it may in a column of any type.
-pub(in crate::formats::csv) fn is_missing(cell: &str) -> bool {
+pub(crate) fn is_missing(cell: &str) -> bool {
     const WORDS: &str = "unknown none missing nan nil tbd tba pending error absent n.a. n/k k.a.";
     let is_mark = cell.bytes().all(|byte| matches!(byte, b'*' | b'.' | b'?'));
     is_mark
@@ -148,7 +156,7 @@ pub(in crate::formats::csv) fn is_missing(cell: &str) -> bool {
 }
 
 /// Whether a cell names a unit of measurement or a data type, or labels a row of them.
-pub(super) fn is_unit(cell: &str) -> bool {
+pub(crate) fn is_unit(cell: &str) -> bool {
     const WORDS: &str = "unit units einheit unité eenheid mg g kg t lb lbs oz nm mm cm m km in ft \
         mi m2 m3 ha ml l gal ns us ms s sec min h hr hrs d seconds minutes hours days weeks months \
         years yr c f k degc degf deg degrees celsius rad pa hpa kpa mpa bar mbar psi v mv kv a ma \
@@ -182,6 +190,8 @@ mod tests {
             ("** Grand Total **", Some(Label::Explicit)),
             ("East Total", Some(Label::Affixed)),
             ("Total: 7.75", Some(Label::Affixed)),
+            ("Average", Some(Label::Statistic)),
+            ("Max Mustermann", None),
             ("Totally", None),
             ("", None),
         ] {

@@ -1,0 +1,66 @@
+//! Needless quotes, by which the CSV writer marks a data row that looks like a total or a remark.
+//!
+//! They mean nothing in a file that quotes all of its strings.
+
+use serde::{Deserialize, Serialize};
+
+use super::columns::is_typed_value;
+use super::totals::find_label;
+use crate::formats::csv::dialect::Dialect;
+use crate::formats::csv::sniff::sample::Record;
+
+/// The writer marks the first and the last row, however few there are.
+const MARKED_ROWS_MIN: usize = 2;
+/// The number of rows that show whether a file quotes all of its strings.
+const ROWS_MAX: usize = 100;
+
+/// How the rows of one file are marked as data. By default, none is.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct Quoting {
+    /// The delimiter, if the file has double quotes only where they are needed, or as a mark.
+    delimiter: Option<u8>,
+}
+
+impl Quoting {
+    pub(super) fn detect(
+        dialect: &Dialect,
+        header: &[Record<'_>],
+        rows: &[Record<'_>],
+        text: &[u8],
+    ) -> Self {
+        let is_usual = dialect.quote == Some(b'"') && dialect.has_plain_delimiter();
+        let quoting = Quoting { delimiter: dialect.delimiter.filter(|_| is_usual) };
+        let is_quoted = |row: &&Record<'_>| quoting.has_quoted_word(row, text);
+        let rows = &rows[..rows.len().min(ROWS_MAX)];
+        let quoted_rows = rows.iter().filter(is_quoted).filter(|row| find_label(row).is_none());
+        let quotes_all = header.iter().any(|row| is_quoted(&row))
+            || quoted_rows.count() > MARKED_ROWS_MIN.max(rows.len() / 2);
+        if quotes_all { Quoting::default() } else { quoting }
+    }
+
+    pub(super) fn can_mark(self) -> bool {
+        self.delimiter.is_some()
+    }
+
+    /// Whether a record of `text` has a word or an empty field in needless quotes.
+    pub(super) fn is_marked(self, row: &Record<'_>, text: &[u8]) -> bool {
+        let Some(delimiter) = self.delimiter else { return false };
+        let line = super::trim_line_ending(&text[row.start..row.end]);
+        self.has_quoted_word(row, text)
+            || line.split(|byte| *byte == delimiter).any(|field| field == b"\"\"")
+    }
+
+    fn has_quoted_word(self, row: &Record<'_>, text: &[u8]) -> bool {
+        let line = &text[row.start..row.end];
+        let Some(delimiter) = self.delimiter.filter(|_| line.contains(&b'"')) else { return false };
+        let needs_quotes = |value: &str| {
+            matches!(value.as_bytes(), [] | [b' ' | b'#', ..] | [.., b' '])
+                || value.bytes().any(|byte| [delimiter, b'"', b'\n', b'\r'].contains(&byte))
+        };
+        row.values.iter().any(|value| {
+            !needs_quotes(value)
+                && memchr::memmem::find(line, format!("\"{value}\"").as_bytes()).is_some()
+                && !is_typed_value(value)
+        })
+    }
+}

@@ -1,0 +1,250 @@
+//! Running sums of the columns of a group of rows, to check whether another row is their total.
+
+use super::columns::is_vacant;
+use crate::common::table_words::is_missing;
+
+/// The notation is not known yet, so `1.200` is tried as 1.2 and as 1200.
+const DECIMAL_MARKS: [char; 2] = ['.', ','];
+/// How far a total of rounded values may be from their sum, as a share of it.
+const ROUNDING_SHARE: f64 = 0.005;
+/// The relative error of a sum of doubles.
+const EPSILON: f64 = 1e-12;
+
+/// What the rows of a group have in each column.
+#[derive(Clone, Default)]
+pub(super) struct Sums {
+    columns: Vec<Column>,
+    /// The rows that have a number.
+    row_count: usize,
+    /// The first of them, whose strings may name the group.
+    first_row: Vec<String>,
+}
+
+#[derive(Clone, Default)]
+struct Column {
+    /// One for each of the decimal marks.
+    readings: [Terms; 2],
+    filled_count: usize,
+    has_words: bool,
+}
+
+#[derive(Clone, Copy)]
+struct Terms {
+    sum: f64,
+    magnitude: f64,
+    min: f64,
+    max: f64,
+    count: usize,
+    nonzero_count: usize,
+}
+
+impl Default for Terms {
+    fn default() -> Self {
+        let (min, max) = (f64::INFINITY, f64::NEG_INFINITY);
+        Terms { sum: 0.0, magnitude: 0.0, min, max, count: 0, nonzero_count: 0 }
+    }
+}
+
+impl Terms {
+    fn add(&mut self, value: f64) {
+        let (magnitude, nonzero_count) = (value.abs(), usize::from(value != 0.0));
+        self.merge(Terms {
+            sum: value,
+            magnitude,
+            min: value,
+            max: value,
+            count: 1,
+            nonzero_count,
+        });
+    }
+
+    fn merge(&mut self, other: Terms) {
+        self.sum += other.sum;
+        self.magnitude += other.magnitude;
+        self.min = self.min.min(other.min);
+        self.max = self.max.max(other.max);
+        self.count += other.count;
+        self.nonzero_count += other.nonzero_count;
+    }
+
+    /// Whether `amount` is `value`, rounded to its digits.
+    fn shows(&self, amount: Amount, value: f64) -> bool {
+        (amount.value - value).abs() <= amount.last_digit / 2.0 + self.magnitude * EPSILON
+    }
+}
+
+impl Sums {
+    /// Adds a row, and returns whether it has a number. Other rows are ignored: they may be
+    /// footnotes, which would hide that a column is always filled.
+    pub(super) fn add(&mut self, row: &[impl AsRef<str>]) -> bool {
+        let cells = row.iter().map(|value| value.as_ref().trim_ascii());
+        if !cells.clone().any(is_amount) {
+            return false;
+        }
+        if self.row_count == 0 {
+            self.first_row = cells.clone().map(String::from).collect();
+        }
+        self.row_count += 1;
+        self.widen(row.len());
+        for (idx, cell) in cells.enumerate().filter(|(_, cell)| !is_vacant(cell)) {
+            let column = &mut self.columns[idx];
+            column.filled_count += 1;
+            if cell.starts_with(char::is_alphabetic) {
+                column.has_words = column.has_words || !is_missing(cell);
+                continue;
+            }
+            let with_point = parse_amount(cell, '.');
+            let has_mark = cell.bytes().any(|byte| matches!(byte, b'.' | b','));
+            let with_comma = if has_mark { parse_amount(cell, ',') } else { with_point };
+            for (terms, amount) in column.readings.iter_mut().zip([with_point, with_comma]) {
+                if let Some(amount) = amount {
+                    terms.add(amount.value);
+                }
+            }
+        }
+        true
+    }
+
+    /// Adds the rows that follow those of `self`.
+    pub(super) fn merge(&mut self, later: &Sums) {
+        if self.row_count == 0 {
+            self.first_row.clone_from(&later.first_row);
+        }
+        self.row_count += later.row_count;
+        self.widen(later.columns.len());
+        for (column, other) in self.columns.iter_mut().zip(&later.columns) {
+            column.filled_count += other.filled_count;
+            column.has_words |= other.has_words;
+            for (terms, more) in column.readings.iter_mut().zip(other.readings) {
+                terms.merge(more);
+            }
+        }
+    }
+
+    fn widen(&mut self, width: usize) {
+        if self.columns.len() < width {
+            self.columns.resize(width, Column::default());
+        }
+    }
+
+    pub(super) fn row_count(&self) -> usize {
+        self.row_count
+    }
+
+    pub(super) fn first_row(&self) -> &[String] {
+        &self.first_row
+    }
+
+    /// Whether `row` is vacant in a column in which every row of the group has a value.
+    pub(super) fn has_gap(&self, row: &[impl AsRef<str>]) -> bool {
+        self.columns.iter().enumerate().any(|(idx, column)| {
+            column.filled_count == self.row_count
+                && row.get(idx).is_none_or(|value| is_vacant(value.as_ref().trim_ascii()))
+        })
+    }
+
+    /// Whether a column has values, and no word among them.
+    pub(super) fn is_typed(&self, idx: usize) -> bool {
+        self.columns.get(idx).is_some_and(|column| column.filled_count > 0 && !column.has_words)
+    }
+
+    /// The readings of a cell, each with the values of its column in the same notation.
+    fn read(&self, idx: usize, cell: &str) -> impl Iterator<Item = (Amount, Terms)> + use<> {
+        let readings = self.columns.get(idx).map(|column| column.readings).unwrap_or_default();
+        let amounts = DECIMAL_MARKS.map(|decimal| parse_amount(cell, decimal));
+        let pairs = amounts.into_iter().zip(readings).filter(|(_, terms)| terms.count > 0);
+        pairs.filter_map(|(amount, terms)| Some((amount?, terms)))
+    }
+
+    /// If a cell is the sum of its column, the number of terms that are not zero.
+    pub(super) fn count_terms(&self, idx: usize, cell: &str) -> Option<usize> {
+        let (_, terms) =
+            self.read(idx, cell).find(|(total, terms)| terms.shows(*total, terms.sum))?;
+        // One huge value, such as a sentinel, would equal any sum that contains it.
+        let rest = terms.magnitude - terms.max.abs().max(terms.min.abs());
+        let is_dominated = rest <= terms.magnitude * EPSILON;
+        Some(if is_dominated { terms.nonzero_count.min(1) } else { terms.nonzero_count })
+    }
+
+    /// Whether a cell differs from the sum only as much as rounding the terms would explain.
+    pub(super) fn is_rounded_sum(&self, idx: usize, cell: &str) -> bool {
+        self.read(idx, cell).any(|(total, terms)| {
+            let rounding = total.last_digit / 2.0 * terms.count as f64;
+            let error_max = rounding.min(terms.sum.abs() * ROUNDING_SHARE);
+            terms.nonzero_count >= 3 && (total.value - terms.sum).abs() <= error_max
+        })
+    }
+
+    pub(super) fn is_mean(&self, idx: usize, cell: &str) -> bool {
+        self.read(idx, cell).any(|(mean, terms)| terms.shows(mean, terms.sum / terms.count as f64))
+    }
+
+    /// Whether a cell is the mean, the minimum, the maximum or the count of its column.
+    pub(super) fn is_statistic(&self, idx: usize, cell: &str) -> bool {
+        let count = self.columns.get(idx).map_or(0, |column| column.filled_count);
+        self.is_mean(idx, cell)
+            || cell.parse::<usize>() == Ok(count)
+            || self.read(idx, cell).any(|(amount, terms)| {
+                terms.shows(amount, terms.min) || terms.shows(amount, terms.max)
+            })
+    }
+
+    /// Whether a cell is at least the sum of the magnitudes in its column.
+    pub(super) fn is_outlier(&self, idx: usize, cell: &str) -> bool {
+        self.read(idx, cell).any(|(total, terms)| {
+            terms.magnitude > 0.0 && total.value.abs() + total.last_digit / 2.0 >= terms.magnitude
+        })
+    }
+
+    /// Whether a cell may be the sum of a larger group that includes this one.
+    pub(super) fn may_be_part_of(&self, idx: usize, cell: &str) -> bool {
+        self.read(idx, cell).any(|(total, terms)| {
+            terms.min < 0.0 || total.value + total.last_digit >= terms.sum * (1.0 - ROUNDING_SHARE)
+        })
+    }
+}
+
+/// The digits of a number without its leading and trailing zeros.
+pub(super) fn count_significant_digits(cell: &str) -> usize {
+    let digits = cell.trim_matches(|c: char| !matches!(c, '1'..='9'));
+    digits.bytes().filter(u8::is_ascii_digit).count()
+}
+
+/// A number as a report shows it.
+#[derive(Clone, Copy)]
+struct Amount {
+    value: f64,
+    /// The place value of the last digit.
+    last_digit: f64,
+}
+
+/// Whether a cell is a number in any common notation.
+pub(super) fn is_amount(cell: &str) -> bool {
+    parse_amount(cell, '.').or_else(|| parse_amount(cell, ',')).is_some()
+}
+
+/// Parses a number approximately, ignoring currency signs and thousands separators. The result is
+/// evidence about a row and never becomes a value.
+fn parse_amount(cell: &str, decimal: char) -> Option<Amount> {
+    if cell.as_bytes().first()?.is_ascii_alphabetic() {
+        return None;
+    }
+    if cell.bytes().all(|byte| byte.is_ascii_digit()) {
+        let value = cell.bytes().fold(0.0, |value, digit| value * 10.0 + f64::from(digit - b'0'));
+        return Some(Amount { value, last_digit: 1.0 });
+    }
+    let digits = cell.trim_matches(|c: char| !c.is_alphanumeric() && c != decimal);
+    let (integer, fraction) = digits.split_once(decimal).unwrap_or((digits, ""));
+    let mut groups = integer.split([',', '.', ' ', '\'', '\u{a0}', '\u{202f}']);
+    let first = groups.next()?;
+    if groups.clone().any(|group| group.len() != 3) {
+        return None;
+    }
+    let mut value = None;
+    for c in first.chars().chain(groups.flat_map(str::chars)).chain(fraction.chars()) {
+        value = Some(value.unwrap_or(0.0) * 10.0 + f64::from(c.to_digit(10)?));
+    }
+    let last_digit = 0.1_f64.powi(i32::try_from(fraction.len()).ok()?);
+    let sign = if cell.contains(['-', '−', '(']) { -1.0 } else { 1.0 };
+    Some(Amount { value: sign * value? * last_digit, last_digit })
+}

@@ -1,0 +1,185 @@
+//! Rows of a CSV file that get needless quotes, so that the reader does not skip them.
+//!
+//! The reader skips totals, units, remarks, repeated headers and empty rows, but never a row with
+//! needless quotes. It finds most of these only at the start and the end of a file, so the rest of
+//! a large result is not examined.
+
+use std::io;
+
+use datafusion::arrow::array::{Array, AsArray, RecordBatch, StringViewArray};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::DataType;
+
+use crate::common::table_words::{
+    is_dashes, is_row_count, is_sentence, is_unit, starts_like_remark, total_label,
+};
+
+/// At least the sample of the reader, in bytes and in rows.
+const HEAD_LEN_BYTES: usize = 64 * 1024;
+const HEAD_ROWS_MIN: usize = 16;
+/// At least the longest footer. Any batch may be the last.
+const TAIL_ROWS: usize = 64;
+/// The delimiters that the reader may find in the values of a single column.
+const DELIMITERS: [char; 5] = [',', ';', '\t', '|', '^'];
+
+/// A row that is written with its strings in quotes.
+pub(super) struct Mark {
+    pub(super) row: usize,
+    /// A column of numbers or dates whose NULL is written as `""`, which also means NULL there.
+    pub(super) null_column: Option<usize>,
+}
+
+/// Finds the rows to mark, batch by batch.
+#[derive(Default)]
+pub(super) struct Marker {
+    row_count: usize,
+    /// A lower bound of what has been written, until it exceeds the head.
+    len_bytes: usize,
+    /// The first column that had a number or a date. Without one, the reader keeps empty rows.
+    typed_column: Option<usize>,
+}
+
+impl Marker {
+    pub(super) fn find_marks(&mut self, batch: &RecordBatch) -> io::Result<Vec<Mark>> {
+        let rows = Rows::new(batch)?;
+        self.typed_column = self.typed_column.or_else(|| rows.find_typed_column());
+        let has_nulls = batch.columns().iter().all(|array| array.logical_null_count() > 0);
+        // A batch without any value does not show which columns will have one.
+        let is_void = batch.columns().iter().all(|it| it.logical_null_count() == it.len());
+        let declared = batch.columns().iter().position(|it| is_void && is_scalar(it.data_type()));
+        let null_column = self.typed_column.or(declared);
+        let has_only_strings = rows.strings.len() == batch.num_columns();
+        let tail_start = batch.num_rows().saturating_sub(TAIL_ROWS);
+        let (mut marks, mut row) = (Vec::new(), 0);
+        while row < batch.num_rows() {
+            let position = self.row_count + row;
+            let is_head = self.len_bytes <= HEAD_LEN_BYTES || position < HEAD_ROWS_MIN;
+            if is_head {
+                self.len_bytes +=
+                    batch.num_columns() + rows.cells(row).map(str::len).sum::<usize>();
+            } else if !has_nulls && !has_only_strings {
+                row = row.max(tail_start);
+            }
+            let is_marked = has_nulls && null_column.is_some() && rows.is_empty(row)
+                || has_only_strings && rows.repeats_header(row)
+                || (is_head || row >= tail_start) && rows.is_like_total(row)
+                || position == 0 && rows.is_like_subheader()
+                || row + 1 == batch.num_rows() && rows.is_like_remark(row);
+            if is_marked {
+                marks.push(Mark {
+                    row,
+                    null_column: null_column.filter(|_| rows.count_values(row) <= 1),
+                });
+            }
+            row += 1;
+        }
+        self.row_count += batch.num_rows();
+        Ok(marks)
+    }
+}
+
+pub(super) fn is_scalar(data_type: &DataType) -> bool {
+    data_type.is_numeric() || data_type.is_temporal() || *data_type == DataType::Boolean
+}
+
+/// Whether a string is read as a number or a date.
+pub(super) fn is_typed(text: &str) -> bool {
+    let is_padded = matches!(text.as_bytes(), [b'0', b'0'..=b'9', ..]);
+    text.starts_with(|c: char| c.is_ascii_digit() || c == '-')
+        && !is_padded
+        && text.parse::<f64>().is_ok()
+        || text.parse::<chrono::NaiveDate>().is_ok()
+}
+
+/// A batch with its string columns and their positions.
+struct Rows<'a> {
+    batch: &'a RecordBatch,
+    strings: Vec<(usize, StringViewArray)>,
+}
+
+impl<'a> Rows<'a> {
+    fn new(batch: &'a RecordBatch) -> io::Result<Self> {
+        let mut strings = Vec::new();
+        for (idx, array) in batch.columns().iter().enumerate() {
+            let data_type: &DataType = match array.data_type() {
+                DataType::Dictionary(_, values) => values,
+                other => other,
+            };
+            if data_type.is_string() {
+                let views = cast(array, &DataType::Utf8View).map_err(io::Error::other)?;
+                strings.push((idx, views.as_string_view().clone()));
+            }
+        }
+        Ok(Rows { batch, strings })
+    }
+
+    /// The strings of a row that are not NULL.
+    fn cells(&self, row: usize) -> impl Iterator<Item = &str> {
+        let columns = self.strings.iter().filter(move |(_, strings)| strings.is_valid(row));
+        columns.map(move |(_, strings)| strings.value(row).trim())
+    }
+
+    fn has_values(&self, row: usize) -> impl Iterator<Item = bool> {
+        let columns = self.batch.columns().iter();
+        columns.map(move |array| array.is_valid(row) && *array.data_type() != DataType::Null)
+    }
+
+    fn count_values(&self, row: usize) -> usize {
+        self.has_values(row).filter(|has_value| *has_value).count()
+    }
+
+    fn is_empty(&self, row: usize) -> bool {
+        self.batch.num_columns() > 1 && self.has_values(row).all(|has_value| !has_value)
+    }
+
+    fn find_typed_column(&self) -> Option<usize> {
+        let has_values = |array: &dyn Array| array.null_count() < array.len();
+        let mut columns = self.batch.columns().iter();
+        columns.position(|it| is_scalar(it.data_type()) && has_values(it.as_ref())).or_else(|| {
+            let mut columns = self.strings.iter().filter(|(_, strings)| has_values(strings));
+            let typed = columns.find(|(_, strings)| strings.iter().flatten().all(is_typed));
+            typed.map(|(idx, _)| *idx)
+        })
+    }
+
+    fn repeats_header(&self, row: usize) -> bool {
+        let mut columns = self.strings.iter().zip(self.batch.schema_ref().fields());
+        columns.all(|((_, strings), field)| {
+            strings.is_valid(row) && strings.value(row) == field.name()
+        })
+    }
+
+    fn is_like_total(&self, row: usize) -> bool {
+        match self.batch.num_columns() {
+            1 => self.cells(row).any(|cell| cell.contains(DELIMITERS) || is_row_count(cell)),
+            _ => self.cells(row).any(|cell| {
+                total_label(cell).is_some() || cell.starts_with('(') && is_row_count(cell)
+            }),
+        }
+    }
+
+    /// Whether the first row has only units or dashes, or only words above several numbers.
+    fn is_like_subheader(&self) -> bool {
+        let count_numbers = |row| {
+            self.cells(row).filter(|cell| cell.starts_with(|c: char| c.is_ascii_digit())).count()
+        };
+        let below = 1..self.batch.num_rows().min(HEAD_ROWS_MIN);
+        let number_count = below.map(count_numbers).max();
+        let has_units = self.cells(0).all(|cell| is_unit(cell) || is_dashes(cell))
+            && number_count.map_or(self.cells(0).any(|cell| cell.len() > 1), |count| count > 0);
+        let has_labels = count_numbers(0) == 0 && number_count > Some(1);
+        self.cells(0).count() == self.count_values(0)
+            && self.count_values(0) > 0
+            && (self.cells(0).all(is_dashes) || has_units || has_labels)
+    }
+
+    /// Whether a row has a sentence and nothing else, or a label with its value.
+    fn is_like_remark(&self, row: usize) -> bool {
+        let Some(first) = self.cells(row).next() else { return false };
+        match self.count_values(row) {
+            _ if self.batch.num_columns() == 1 => starts_like_remark(first) || is_dashes(first),
+            1 => is_sentence(first) || is_dashes(first) || is_row_count(first),
+            _ => starts_like_remark(first),
+        }
+    }
+}
