@@ -1,8 +1,8 @@
 """The engines of the comparison: each takes a statement over named tables and returns times and rows.
 
-A peer runs in a process of its own, so that its memory and threads are its own and its start is not
-counted; swath is a fresh process and tells its own time (`--timer`). `--no-cache` keeps it from using
-what it learned in an earlier run.
+Every engine runs in its own process. Before the clock starts, it opens its connection, applies its
+thread setting and runs `SELECT 1`. swath reports its own times (`--timer`), and `--no-cache` keeps it
+from using what it learned in an earlier run.
 """
 
 import csv
@@ -14,6 +14,10 @@ import subprocess
 import tempfile
 import time
 from dataclasses import dataclass
+
+from question import Question
+
+WARM_UP = Question("warm-up", "SELECT 1", polars=lambda polars: polars.LazyFrame().select(1))
 
 
 @dataclass
@@ -38,13 +42,16 @@ class Swath:
     def run(self, question, tables, mode, times=1):
         sql = question.sql.format(**{name: f"'{path}'" for name, path in tables.items()})
         threads = ["--threads", str(self.threads)] if self.threads else []
-        cache = [] if mode == "process" else ["--no-cache"]
+        untimed = [] if mode == "process" else ["--no-cache", WARM_UP.sql]
         statements = ";\n".join([sql] * times)
-        command = [self.program, "--timer", *cache, "--format", "csv", *threads, statements]
+        command = [self.program, "--timer", "--format", "csv", *threads, *untimed, statements]
         seconds, out, err, peak = process(command)
         rows = list(csv.reader(io.StringIO(out)))
-        each = len(rows) // times
         own = [float(text) for text in re.findall(r"Time: ([0-9.]+) s", err)]
+        if untimed:
+            # The warm-up prints a header, a row and a time.
+            rows, own = rows[2:], own[1:]
+        each = len(rows) // times
         # A query may come after statements that define its views; their time counts too.
         step = len(own) // times
         own = [sum(own[start : start + step]) for start in range(0, len(own), step)]
@@ -102,7 +109,9 @@ class Peer:
             target=serve, args=(there, self.name, self.answer, self.questions, self.threads), daemon=True
         )
         self.process.start()
-        self.here.recv()
+        if (error := self.here.recv()) is not None:
+            self.process = None
+            raise RuntimeError(error)
 
     def run(self, question, tables, mode, times=1):
         if mode != "session":
@@ -139,9 +148,13 @@ def resident(greatest=False):
 def serve(pipe, name, answer, questions, threads):
     if threads:
         os.environ["POLARS_MAX_THREADS"] = str(threads)
-    __import__(name)
-    pipe.send("ready")
     session = {}
+    try:
+        answer(WARM_UP, {}, threads, session)
+    except Exception as error:
+        pipe.send(f"cannot start {name}: {error}")
+        return
+    pipe.send(None)
     while (work := pipe.recv()) is not None:
         idx, tables = work
         question = questions[idx]
@@ -166,9 +179,9 @@ def duckdb(question, tables, threads, session):
 
     if "connection" not in session:
         session["connection"] = duckdb.connect()
+        if threads:
+            session["connection"].execute(f"SET threads = {threads}")
     connection = session["connection"]
-    if threads:
-        connection.execute(f"SET threads = {threads}")
     sql = named(question, "duckdb", tables, lambda path: f"'{files(path)}'")
     return connection.execute(sql).fetchall()
 
@@ -176,15 +189,19 @@ def duckdb(question, tables, threads, session):
 def chdb(question, tables, threads, session):
     import chdb
 
+    if "connection" not in session:
+        # `chdb.query` would open a new connection for each statement.
+        session["connection"] = chdb.connect(":memory:")
+        if threads:
+            session["connection"].query(f"SET max_threads = {threads}")
+
     def quote(path):
         form = "Parquet" if is_parquet(path) else "CSVWithNames"
         return f"file('{files(path)}', '{form}')"
 
     sql = named(question, "chdb", tables, quote)
     settings = " SETTINGS format_csv_delimiter = ';'" if question.delimiter == ";" else ""
-    if threads:
-        settings += (", " if settings else " SETTINGS ") + f"max_threads = {threads}"
-    text = str(chdb.query(sql + settings, "CSV"))
+    text = str(session["connection"].query(sql + settings, "CSV"))
     # The setting is for what it writes as well.
     return list(csv.reader(io.StringIO(text), delimiter=question.delimiter))
 
@@ -197,14 +214,16 @@ def datafusion(question, tables, threads, session):
         config = datafusion.SessionConfig({"datafusion.sql_parser.enable_ident_normalization": "false"})
         if threads:
             config = config.with_target_partitions(threads)
-        context = datafusion.SessionContext(config)
-        for name, path in tables.items():
-            if is_parquet(path):
-                context.register_parquet(name, path)
-            else:
-                context.register_csv(name, path, delimiter=question.delimiter)
-        session["context"] = context
+        session["context"] = datafusion.SessionContext(config)
     context = session["context"]
+    # Registering a table infers its schema, which every engine does within the time of its statement.
+    for name, path in question.uses(tables).items():
+        if context.table_exist(name):
+            continue
+        if is_parquet(path):
+            context.register_parquet(name, path)
+        else:
+            context.register_csv(name, path, delimiter=question.delimiter)
     sql = named(question, "datafusion", {name: name for name in tables}, lambda name: name)
     batches = context.sql(sql).collect()
     return [tuple(row.values()) for batch in batches for row in batch.to_pylist()]

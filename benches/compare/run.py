@@ -9,7 +9,7 @@ Suites: clickbench, everyday, everyday-held-out, h2o, 1brc, tpcds, tpch, wide (1
 The data is made once. Answers are compared before times are shown.
 
 Modes:
-  first    the first statement of a fresh process, for every engine (the default)
+  first    the first statement after `SELECT 1` in a fresh process, for every engine (the default)
   session  each engine has answered the statement once; times are of the statement
   cold     the files are not in the page cache, each engine is a fresh process; times are of the statement
   process  the whole command, start and all: swath, with what earlier runs kept, and DuckDB's shell
