@@ -120,6 +120,8 @@ pub(crate) struct ColumnReader {
     scratch: Vec<u32>,
     /// For a list, the rows whose first entry was consumed.
     pub(super) started_lists: usize,
+    /// For a list, whether the last entry of the page that was loaded last is an element.
+    ends_with_element: bool,
 }
 
 impl ColumnReader {
@@ -141,6 +143,7 @@ impl ColumnReader {
             has_codes: None,
             scratch: Vec::new(),
             started_lists: 0,
+            ends_with_element: false,
         }
     }
 
@@ -299,6 +302,7 @@ impl ColumnReader {
             (Some(shape), _) => {
                 let len;
                 (levels, len) = Levels::read(shape, &header, raw, &body)?;
+                levels.check_nesting(shape, &mut self.ends_with_element)?;
                 let valid = BooleanBuffer::collect_bool(rows.len(), |at| {
                     levels.definitions[at] == shape.value_level
                 });
@@ -429,7 +433,7 @@ fn read_leading_levels(
     body: &[u8],
 ) -> Decoding<(Option<BooleanBuffer>, usize)> {
     let count = header.value_count;
-    match header.level_encoding {
+    match header.level_encodings[1] {
         RLE => {
             let (len, rest) = body.split_first_chunk().ok_or(TRUNCATED)?;
             let levels = rest.get(..u32::from_le_bytes(*len) as usize).ok_or(TRUNCATED)?;

@@ -50,7 +50,11 @@ impl HybridDecoder {
     #[inline(always)]
     fn start_run(&mut self, bytes: &[u8]) -> Decoding<()> {
         let header = read_varint(bytes, &mut self.position)?;
-        let count = (header >> 1).min(u32::MAX.into()) as usize;
+        // A run has fewer than 2^31 values, and a packed run counts them in groups of eight.
+        if header >> (32 - 3 * (header & 1)) != 0 {
+            return Err(Failure::Malformed("a run of values is too long"));
+        }
+        let count = (header >> 1) as usize;
         let (start, width) = (self.position, self.width as usize);
         if header & 1 == 0 {
             self.position = start.wrapping_add(width.div_ceil(8));
@@ -151,4 +155,18 @@ pub(super) fn read_bits(bytes: &[u8], count: usize) -> Decoding<Option<BooleanBu
     }
     Ok(Some(BooleanBuffer::new(words.into(), 0, count))
         .filter(|bits| bits.count_set_bits() < count))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_has_fewer_than_two_to_the_31_values() {
+        let is_valid = |run: &[u8]| read_bits(run, 8).is_ok();
+        assert!(is_valid(&[0xfe, 0xff, 0xff, 0xff, 0x0f, 1]));
+        assert!(!is_valid(&[0x80, 0x80, 0x80, 0x80, 0x10, 1]));
+        assert!(is_valid(&[0xff, 0xff, 0xff, 0xff, 0x01, 1]));
+        assert!(!is_valid(&[0x81, 0x80, 0x80, 0x80, 0x02, 1]));
+    }
 }

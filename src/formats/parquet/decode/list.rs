@@ -47,7 +47,7 @@ impl Levels {
         };
         let (repetitions, definitions) = match header.kind {
             PageKind::DataV2 => raw.split_at(header.level_lens[0]),
-            _ if header.level_encoding == RLE => (with_length()?, with_length()?),
+            _ if header.level_encodings == [RLE; 2] => (with_length()?, with_length()?),
             _ => return Err(Failure::Malformed("a page has an unsupported level encoding")),
         };
         let decode = |bytes: &[u8], level_max: u32| {
@@ -63,6 +63,24 @@ impl Levels {
             definitions: decode(definitions, shape.value_level)?,
         };
         Ok((levels, body.len() - rest.len()))
+    }
+
+    /// Fails if an entry continues a list without being an element that follows another one.
+    /// `follows_element` is about the entry before the page, and afterwards about its last entry.
+    pub(super) fn check_nesting(
+        &self,
+        shape: &ListShape,
+        follows_element: &mut bool,
+    ) -> Decoding<()> {
+        let is_element = |definition: &u32| *definition >= shape.element_level;
+        let Some((first, rest)) = self.definitions.split_first() else { return Ok(()) };
+        let starts_validly = self.repetitions[0] == 0 || (*follows_element && is_element(first));
+        *follows_element = is_element(rest.last().unwrap_or(first));
+        let entries = self.definitions.iter().zip(rest).zip(&self.repetitions[1..]);
+        let is_valid = entries.fold(starts_validly, |is_valid, ((before, own), repetition)| {
+            is_valid & ((*repetition == 0) | (is_element(before) & is_element(own)))
+        });
+        is_valid.then_some(()).ok_or(Failure::Malformed("the levels of a list are inconsistent"))
     }
 }
 
@@ -131,5 +149,31 @@ impl ColumnReader {
             elements,
             nulls,
         )?)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::datatypes::{DataType, Field};
+
+    use super::*;
+
+    #[test]
+    fn only_an_element_after_an_element_continues_a_list() {
+        let item = Arc::new(Field::new("item", DataType::Int32, true));
+        let shape = ListShape { item, element_level: 2, value_level: 3 };
+        let is_valid = |pages: &[&[(u32, u32)]]| {
+            let mut follows_element = false;
+            pages.iter().all(|entries| {
+                let (repetitions, definitions) = entries.iter().copied().unzip();
+                let levels = Levels { repetitions, definitions };
+                levels.check_nesting(&shape, &mut follows_element).is_ok()
+            })
+        };
+        assert!(is_valid(&[&[(0, 0), (0, 1), (0, 2), (1, 3)], &[(1, 2), (0, 0)]]));
+        assert!(!is_valid(&[&[(1, 3)]]));
+        assert!(!is_valid(&[&[(0, 0), (1, 3)]]));
+        assert!(!is_valid(&[&[(0, 3), (1, 1)]]));
+        assert!(!is_valid(&[&[(0, 3), (0, 1)], &[(1, 3)]]));
     }
 }

@@ -44,8 +44,8 @@ pub(super) struct PageHeader {
     pub(super) kind: PageKind,
     pub(super) value_count: usize,
     pub(super) encoding: i32,
-    /// The encoding of the definition levels of a version 1 page.
-    pub(super) level_encoding: i32,
+    /// The encodings of the repetition and definition levels of a version 1 page.
+    pub(super) level_encodings: [i32; 2],
     /// The lengths of the repetition and definition levels of a version 2 page, which are not
     /// compressed.
     pub(super) level_lens: [usize; 2],
@@ -198,7 +198,8 @@ fn parse_header(bytes: &[u8], offset: u64) -> Option<PageHeader> {
                     match (id, field) {
                         (_, 1) => header.value_count = size(thrift)?,
                         (5 | 7, 2) | (8, 4) => header.encoding = thrift.int()?,
-                        (5, 3) => header.level_encoding = thrift.int()?,
+                        (5, 3) => header.level_encodings[1] = thrift.int()?,
+                        (5, 4) => header.level_encodings[0] = thrift.int()?,
                         (8, 5) => header.level_lens[1] = size(thrift)?,
                         (8, 6) => header.level_lens[0] = size(thrift)?,
                         (8, 7) => header.is_stored_raw = kind == FALSE,
