@@ -76,6 +76,17 @@ impl Wire {
                 .fatal());
         }
         let Some(frame) = self.input.get(..start + len) else { return Ok(None) };
+        // The decoder would drop what follows a NUL, and a statement would run without its end.
+        let is_terminated = match frame {
+            [b'Q', _, _, _, _, body @ ..] => {
+                memchr::memchr(0, body).is_some_and(|end| end + 1 == body.len())
+            }
+            [b'P', _, _, _, _, body @ ..] => memchr::memchr_iter(0, body).nth(1).is_some(),
+            _ => true,
+        };
+        if !is_terminated {
+            return Err(protocol_violation("a query must end with its only NUL character"));
+        }
         let is_valid_text = match frame {
             [b'Q' | b'P', _, _, _, _, body @ ..] => {
                 body.split(|byte| *byte == 0).take(2).all(|text| str::from_utf8(text).is_ok())
