@@ -88,6 +88,16 @@ pub mod parts {
     pub use crate::storage::object_store::Objects;
     pub use crate::storage::sandbox::Sandbox as Roots;
 
+    /// The fuzz targets of decoders. Each panics if its input shows a bug.
+    #[cfg(any(test, fuzzing))]
+    pub mod fuzzing {
+        pub use crate::formats::json::fuzzing::check_json;
+        pub use crate::formats::parquet::decode::fuzzing::pages::check_parquet_pages;
+        pub use crate::formats::parquet::decode::fuzzing::snappy::check_snappy;
+        #[cfg(feature = "server")]
+        pub use crate::server::postgres::fuzzing::check_postgres;
+    }
+
     /// Listing of locations.
     pub mod location {
         pub use crate::dataset::listing::{Listing, StorageContext as Places, list};

@@ -6,6 +6,8 @@ pub(crate) mod cpu;
 pub(crate) mod error;
 #[cfg(test)]
 pub(crate) mod generated_docs;
+#[cfg(test)]
+pub(crate) mod mutations;
 pub(crate) mod nested_types;
 pub(crate) mod notes;
 pub(crate) mod parallel;

@@ -26,7 +26,7 @@ mod flight;
 mod limits;
 mod listener;
 mod log;
-mod postgres;
+pub(crate) mod postgres;
 mod tables;
 mod tls;
 mod users;

@@ -14,6 +14,8 @@
 mod chunks;
 mod decode;
 mod events;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod fuzzing;
 mod inspect;
 mod keys;
 mod observe;

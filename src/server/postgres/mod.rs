@@ -14,6 +14,8 @@ mod command;
 mod connection;
 mod copy;
 mod extended;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod fuzzing;
 mod login;
 mod portal;
 mod query;

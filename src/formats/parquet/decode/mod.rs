@@ -10,13 +10,13 @@
 //! Invariant: malformed bytes are an error. No size from the file is allocated before it is checked.
 
 mod column;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod fuzzing;
 mod hybrid;
 mod list;
 mod page;
 mod plain;
 mod snappy;
-#[cfg(test)]
-mod tests;
 mod transcode;
 mod unpack;
 

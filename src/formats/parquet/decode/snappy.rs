@@ -2,8 +2,8 @@
 //!
 //! Columnar data compresses to many short literals and copies in no predictable order, so a decoder
 //! that branches on the kind of each element spends its time on mispredictions. This one treats
-//! both kinds alike: it selects a source address and copies a fixed number of bytes. The tests
-//! compare it with the `snap` crate.
+//! both kinds alike: it selects a source address and copies a fixed number of bytes. A fuzz
+//! target compares it with the `snap` crate.
 #![expect(unsafe_code, reason = "copies past the end of an element, into uninitialized memory")]
 
 use std::hint::select_unpredictable;
@@ -224,47 +224,4 @@ fn decode_element<'a>(input: &'a [u8], output: &mut Vec<u8>, len: usize) -> Opti
         output.push(output[at]);
     }
     Some(rest)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::tests::Random;
-    use super::*;
-
-    fn sample(random: &mut Random) -> Vec<u8> {
-        let (spread, count) = (1 << random.below(40), random.below(2) * random.below(900));
-        let mut bytes: Vec<u8> =
-            (0..count).flat_map(|_| (random.below(spread) as u64).to_le_bytes()).collect();
-        for _ in 0..random.below(200) {
-            let count = 1 + random.below([4, 20, 300][bytes.len() % 3]);
-            if bytes.is_empty() || random.below(2) == 0 {
-                bytes.extend((0..count).map(|_| random.below(256) as u8));
-            } else {
-                let start =
-                    bytes.len() - 1 - random.below(bytes.len().min([3, 20, 9000][count % 3]));
-                (start..start + count).for_each(|at| bytes.push(bytes[at]));
-            }
-        }
-        bytes
-    }
-
-    #[test]
-    fn agrees_with_the_reference_on_valid_and_damaged_input() {
-        let (mut random, mut output) = (Random(7), Vec::new());
-        for _ in 0..400 {
-            let bytes = sample(&mut random);
-            let mut input = snap::raw::Encoder::new().compress_vec(&bytes).expect("compresses");
-            assert_eq!(decompress(&input, &mut output, bytes.len()), Some(()));
-            assert_eq!(output, bytes);
-            for _ in 0..5 {
-                let at = random.below(input.len());
-                input[at] = random.below(256) as u8;
-                let mut expected = vec![0; bytes.len()];
-                let reference = snap::raw::Decoder::new().decompress(&input, &mut expected);
-                let is_valid = reference.is_ok_and(|len| len == bytes.len());
-                assert_eq!(decompress(&input, &mut output, bytes.len()).is_some(), is_valid);
-                assert!(!is_valid || output == expected);
-            }
-        }
-    }
 }

@@ -93,12 +93,12 @@ mod avx2 {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::Random;
+    use super::super::fuzzing::sample::Random;
     use super::*;
 
     #[test]
     fn every_width_and_start_gives_the_packed_bits() {
-        let mut random = Random(1);
+        let mut random = Random::new(1);
         let bytes: Vec<u8> = (0..500).map(|_| random.below(256) as u8).collect();
         let bit = |at: usize| u32::from(bytes[at / 8] >> (at % 8) & 1);
         for (width, first) in (0..=32).flat_map(|width| [0, 3, 8, 25].map(|first| (width, first))) {

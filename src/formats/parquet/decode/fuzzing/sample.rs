@@ -1,4 +1,4 @@
-//! The decoder against the `parquet` crate: random columns in every encoding, and damaged files.
+//! Random Parquet files of one column, in every type and encoding that the decoder supports.
 
 use std::sync::Arc;
 
@@ -11,17 +11,22 @@ use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
 use parquet::arrow::ArrowWriter;
-use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
+use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ParquetRecordBatchReaderBuilder};
 use parquet::basic::{Compression, Encoding};
+use parquet::file::metadata::RowGroupMetaData;
 use parquet::file::properties::{WriterProperties, WriterVersion};
 
-use super::{ByteSource, ColumnReader, FlatColumn};
+use super::super::{ByteSource, ColumnReader, Decoded, FlatColumn};
 use crate::common::error::{Error, Result};
 
 /// A seeded xorshift generator.
-pub(super) struct Random(pub(super) u64);
+pub(crate) struct Random(u64);
 
 impl Random {
+    pub(crate) fn new(seed: u64) -> Self {
+        Random((seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15))
+    }
+
     fn next(&mut self) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -29,11 +34,11 @@ impl Random {
         self.0
     }
 
-    pub(super) fn below(&mut self, end: usize) -> usize {
+    pub(crate) fn below(&mut self, end: usize) -> usize {
         (self.next() >> 8) as usize % end
     }
 
-    fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+    pub(super) fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
         choices[self.below(choices.len())].clone()
     }
 }
@@ -54,9 +59,9 @@ impl ByteSource for Bytes {
 }
 
 /// A column, and the encodings that its physical type can have besides PLAIN.
-fn random_column(random: &mut Random) -> (ArrayRef, Vec<Encoding>) {
+fn random_column(random: &mut Random, row_count: usize) -> (ArrayRef, Vec<Encoding>) {
     use DataType::*;
-    let (row_count, null_percent) = (1 + random.below(3000), random.pick(&[0, 0, 3, 50, 99, 100]));
+    let null_percent = random.pick(&[0, 0, 3, 50, 99, 100]);
     let (spread, run_len) = (random.pick(&[1, 3, 100, 5000, i64::MAX]), random.pick(&[1, 1, 40]));
     let mut value = None;
     let mut next = |row: usize| {
@@ -126,8 +131,8 @@ fn random_lists(random: &mut Random, values: ArrayRef) -> ArrayRef {
     Arc::new(ListArray::new(Arc::new(item), OffsetBuffer::from_lengths(lens), values, nulls))
 }
 
-fn random_file(random: &mut Random, codecs: &[Compression]) -> Bytes {
-    let (mut column, mut encodings) = random_column(random);
+fn random_file(random: &mut Random, value_count: usize, codec: Compression) -> Bytes {
+    let (mut column, mut encodings) = random_column(random, value_count);
     if random.below(3) == 0 {
         column = random_lists(random, column);
     }
@@ -137,7 +142,7 @@ fn random_file(random: &mut Random, codecs: &[Compression]) -> Bytes {
         RecordBatch::try_from_iter_with_nullable([("c", column, is_optional)]).expect("a batch");
     let properties = WriterProperties::builder()
         .set_writer_version(random.pick(&[WriterVersion::PARQUET_1_0, WriterVersion::PARQUET_2_0]))
-        .set_compression(random.pick(codecs))
+        .set_compression(codec)
         .set_encoding(random.pick(&encodings))
         .set_dictionary_enabled(random.below(2) == 0)
         .set_dictionary_page_size_limit(random.pick(&[500, 1 << 20]))
@@ -150,75 +155,106 @@ fn random_file(random: &mut Random, codecs: &[Compression]) -> Bytes {
     writer.into_inner().expect("closes").into()
 }
 
-/// Reads random selections of `bytes` with the footer of `original`, and shows each result along
-/// with the rows that the `parquet` crate finds in the original.
-fn read_selections(
-    random: &mut Random,
-    original: &Bytes,
-    mut bytes: Bytes,
-    check: impl Fn(ArrayRef, ArrayRef),
-) -> Result<()> {
-    let builder = ParquetRecordBatchReaderBuilder::try_new(original.clone()).expect("a footer");
-    let metadata = Arc::clone(builder.metadata());
-    let all = builder
-        .with_batch_size(1 << 20)
-        .build()
-        .expect("opens")
-        .next()
-        .expect("rows")
-        .expect("decodes");
-    let column = FlatColumn::new(&metadata, 0, all.column(0).data_type()).expect("supported");
-    let expected = cast(all.column(0), &column.data_type()).expect("casts");
-    let (mut reader, mut start) = (ColumnReader::new(&column, metadata.row_group(0)), 0);
-    while start < expected.len() {
-        let len = (1 + random.below(900)).min(expected.len() - start);
-        let percent = random.pick(&[0, 1, 30, 95, 100, 100]);
-        let selected: Vec<u32> = (0..len as u32).filter(|_| random.below(100) < percent).collect();
-        let found =
-            reader.read(&mut bytes, start..start + len, (percent < 100).then_some(&selected))?;
-        let wanted = take(&expected.slice(start, len), &UInt32Array::from(selected), None);
-        let found = found.to_array().expect("gathers");
-        found.to_data().validate_full().expect("a valid array");
-        check(found, wanted.expect("takes"));
-        start += len + random.pick(&[0, 0, 1, 300]);
-    }
-    Ok(())
+/// A valid file. Its methods read `bytes`, which may be a damaged copy, with the original footer.
+pub(super) struct Sample {
+    pub(super) bytes: Bytes,
+    metadata: ArrowReaderMetadata,
+    column: FlatColumn,
 }
 
-#[test]
-fn selected_rows_equal_those_of_the_parquet_crate() {
-    let codecs = [
+impl Sample {
+    pub(super) fn new(random: &mut Random, value_count: usize, codec: Compression) -> Self {
+        let bytes = random_file(random, value_count, codec);
+        let metadata = ArrowReaderMetadata::load(&bytes, Default::default()).expect("a footer");
+        let data_type = metadata.schema().field(0).data_type();
+        let column = FlatColumn::new(metadata.metadata(), 0, data_type).expect("supported");
+        Sample { bytes, metadata, column }
+    }
+
+    pub(super) fn row_group(&self) -> &RowGroupMetaData {
+        self.metadata.metadata().row_group(0)
+    }
+
+    fn row_count(&self) -> usize {
+        self.row_group().num_rows() as usize
+    }
+
+    /// All rows as the `parquet` crate reads them, unless it fails.
+    pub(super) fn read_with_reference(&self, bytes: Bytes) -> Option<ArrayRef> {
+        let builder =
+            ParquetRecordBatchReaderBuilder::new_with_metadata(bytes, self.metadata.clone());
+        let batch = builder.with_batch_size(self.row_count()).build().ok()?.next()?.ok()?;
+        let rows = cast(batch.column(0), &self.column.data_type()).ok()?;
+        (batch.num_rows() == self.row_count()).then_some(rows)
+    }
+
+    /// All rows as our decoder reads them.
+    pub(super) fn read(&self, mut bytes: Bytes) -> Result<ArrayRef> {
+        let mut reader = ColumnReader::new(&self.column, self.row_group());
+        Ok(validated(&reader.read(&mut bytes, 0..self.row_count(), None)?, self.row_count()))
+    }
+
+    /// Reads random selections of rows, and compares them with `expected` if that is known.
+    pub(super) fn check_selections(
+        &self,
+        random: &mut Random,
+        mut bytes: Bytes,
+        expected: Option<&ArrayRef>,
+    ) -> Result<()> {
+        let (mut reader, mut start) = (ColumnReader::new(&self.column, self.row_group()), 0);
+        while start < self.row_count() {
+            let len_max = random.pick(&[8, 70, 900, 900]);
+            let len = (1 + random.below(len_max)).min(self.row_count() - start);
+            let percent = random.pick(&[0, 1, 30, 95, 100, 100]);
+            let selected: Vec<u32> =
+                (0..len as u32).filter(|_| random.below(100) < percent).collect();
+            let found = reader.read(
+                &mut bytes,
+                start..start + len,
+                (percent < 100).then_some(&selected),
+            )?;
+            let found = validated(&found, selected.len());
+            if let Some(expected) = expected {
+                let wanted = take(&expected.slice(start, len), &UInt32Array::from(selected), None);
+                assert_eq!(&found, &wanted.expect("takes"), "{len} rows from {start}");
+            }
+            start += len + random.pick(&[0, 0, 1, len_max / 3]);
+        }
+        Ok(())
+    }
+}
+
+fn validated(rows: &Decoded, row_count: usize) -> ArrayRef {
+    let array = rows.to_array().expect("gathers");
+    array.to_data().validate_full().expect("a valid array");
+    assert_eq!(array.len(), row_count);
+    array
+}
+
+/// The supported codecs.
+pub(super) fn codecs() -> [Compression; 5] {
+    [
         Compression::UNCOMPRESSED,
         Compression::SNAPPY,
         Compression::ZSTD(Default::default()),
         Compression::GZIP(Default::default()),
         Compression::LZ4_RAW,
-    ];
-    for seed in 1..=600_u64 {
-        let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-        let file = random_file(&mut random, &codecs);
-        let check = |found: ArrayRef, wanted: ArrayRef| assert_eq!(&found, &wanted, "seed {seed}");
-        let read = read_selections(&mut random, &file, file.clone(), check);
-        assert!(read.is_ok(), "seed {seed}: {read:?}");
-    }
+    ]
 }
 
-#[test]
-fn damaged_pages_give_an_error_or_valid_arrays() {
-    let mut error_count = 0;
-    for seed in 1..=300_u64 {
-        let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-        let file = random_file(&mut random, &[Compression::UNCOMPRESSED]);
-        for _ in 0..8 {
-            let mut bytes = file.to_vec();
-            for _ in 0..3 {
-                let end = random.pick(&[60, bytes.len()]);
-                bytes[random.below(end)] = random.next() as u8;
-            }
-            let check = |found: ArrayRef, wanted: ArrayRef| assert_eq!(found.len(), wanted.len());
-            error_count +=
-                usize::from(read_selections(&mut random, &file, bytes.into(), check).is_err());
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn selected_rows_equal_those_of_the_parquet_crate() {
+        for seed in 0..600 {
+            let mut random = Random::new(seed);
+            let (value_count, codec) = (1 + random.below(3000), random.pick(&codecs()));
+            let sample = Sample::new(&mut random, value_count, codec);
+            let expected = sample.read_with_reference(sample.bytes.clone()).expect("decodes");
+            let read = sample.check_selections(&mut random, sample.bytes.clone(), Some(&expected));
+            assert!(read.is_ok(), "seed {seed}: {read:?}");
         }
     }
-    assert!(error_count > 500, "{error_count}");
 }

@@ -1,0 +1,5 @@
+//! The fuzz targets of the decoder, and the random files that they and its tests use.
+
+pub(crate) mod pages;
+pub(super) mod sample;
+pub(crate) mod snappy;
