@@ -98,6 +98,28 @@ fn a_statement_runs_on_the_executors_and_says_what_it_read() {
 }
 
 #[test]
+fn exchanges_and_repartitioned_joins_give_the_local_result() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let in_dir = |sql: &str| sql.replace("DIR", &dir.path().display().to_string());
+    let (there, here) = (engine(), Engine::open().expect("an engine"));
+    for sql in [
+        "COPY (SELECT i AS k, i % 3 AS p FROM range(12) t(i)) TO 'DIR/a' (PARTITION_BY (p))",
+        "COPY (SELECT i AS k FROM range(10) t(i)) TO 'DIR/b.parquet'",
+    ] {
+        here.query(&in_dir(sql)).expect("written");
+    }
+    for sql in [
+        "SELECT count(*) FROM (FROM 'DIR/a' WHERE k % 2 = 0) a LEFT JOIN 'DIR/b.parquet' b USING (k)",
+        "SELECT count(*) FROM (FROM 'DIR/a' WHERE k % 2 = 7) a FULL JOIN 'DIR/b.parquet' b USING (k)",
+        "SELECT k FROM (FROM 'DIR/a' WHERE k % 2 = 0) a FULL JOIN 'DIR/b.parquet' b USING (k) ORDER BY k",
+        "SELECT k, sum(k) OVER (PARTITION BY (k + 1) % 4) FROM 'DIR/a' ORDER BY k",
+    ] {
+        let rows = |engine: &Engine| engine.query(&in_dir(sql)).expect(sql).to_string();
+        assert_eq!(rows(&there), rows(&here), "{sql}");
+    }
+}
+
+#[test]
 #[ignore = "slow: fuzz/all runs it"]
 fn no_statement_of_the_sql_files_runs_here() {
     let mut here: Vec<String> = Vec::new();

@@ -26,6 +26,7 @@ use datafusion_proto::protobuf::{PhysicalExprNode, PhysicalPlanNode};
 use prost::Message;
 use serde::{Deserialize, Serialize};
 
+use super::functions::{internal_in_keys, with_internal};
 use super::scan_codec;
 use crate::exec::partitioned_top_n::{GroupLimit, PartitionedTopNExec};
 use crate::exec::property_barrier::PropertyBarrierExec;
@@ -37,6 +38,9 @@ const SCAN: u8 = b's';
 const GROUP_TOP: u8 = b'g';
 const PADDED: u8 = b'p';
 const BALLISTA: u8 = b'b';
+/// One of Ballista's operators, after the names of the internal functions in its hash keys. Ballista
+/// decodes these keys without our codec.
+const BALLISTA_WITH_FUNCTIONS: u8 = b'f';
 
 /// Our operators and functions, and Ballista's.
 #[derive(Debug, Default)]
@@ -94,7 +98,16 @@ impl PhysicalExtensionCodec for Codec {
             bytes.push(PADDED);
             return Ok(());
         }
-        bytes.push(BALLISTA);
+        let names = internal_in_keys(node.properties().output_partitioning());
+        if names.is_empty() {
+            bytes.push(BALLISTA);
+        } else {
+            let Ok(sent) = postcard::to_stdvec(&names) else {
+                return internal_err!("cannot encode the functions of an exchange");
+            };
+            bytes.push(BALLISTA_WITH_FUNCTIONS);
+            bytes.extend(sent);
+        }
         self.ballista.try_encode(node, bytes, converter)
     }
 
@@ -135,6 +148,12 @@ impl PhysicalExtensionCodec for Codec {
             }
             (Some((&BALLISTA, rest)), _) => {
                 self.ballista.try_decode(rest, inputs, context, converter)
+            }
+            (Some((&BALLISTA_WITH_FUNCTIONS, rest)), _) => {
+                let Ok((names, rest)) = postcard::take_from_bytes::<Vec<String>>(rest) else {
+                    return internal_err!("cannot decode the functions of an exchange");
+                };
+                self.ballista.try_decode(rest, inputs, &with_internal(context, names), converter)
             }
             _ => internal_err!("cannot decode an operator of unknown type"),
         }

@@ -12,11 +12,13 @@ use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::logical_expr::JoinType;
 use datafusion::logical_expr::physical_planning_context::ScalarSubqueryResults;
-use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
+use datafusion::physical_expr::expressions::UnKnownColumn;
+use datafusion::physical_expr::{Partitioning, PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
-use datafusion::physical_plan::joins::NestedLoopJoinExec;
+use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, PartitionMode};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::scalar_subquery::{ScalarSubqueryExec, ScalarSubqueryLink};
+use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary,
 };
@@ -134,9 +136,13 @@ pub(super) fn distribute(plan: &Arc<dyn ExecutionPlan>) -> Result<Placement> {
     })
 }
 
-/// The plan with joins that one task must do done by one.
+/// The plan with its joins in a form that stays correct when Ballista splits it into stages.
 pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let shaped = Arc::clone(plan).transform_up(|node| {
+        let mode = node.downcast_ref::<HashJoinExec>().map(|join| *join.partition_mode());
+        if mode == Some(PartitionMode::CollectLeft) {
+            return restore_properties(node).map(Transformed::yes);
+        }
         let Some(join) = node.downcast_ref::<NestedLoopJoinExec>() else {
             return Ok(Transformed::no(node));
         };
@@ -151,6 +157,26 @@ pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
         Ok(Transformed::yes(replace_children_if_necessary(node, children)?))
     });
     shaped.data()
+}
+
+/// Adds the operators that give a broadcast join the partitioning and the order that it declares.
+/// Ballista may partition such a join by its keys instead, and leaves the operators above it as they
+/// are: an aggregate that was planned for one partition would return a row for each.
+fn restore_properties(join: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    let (partitioning, order) =
+        (join.output_partitioning().clone(), join.output_ordering().cloned());
+    let is_hashed = matches!(&partitioning, Partitioning::Hash(keys, _)
+        if keys.iter().all(|key| key.downcast_ref::<UnKnownColumn>().is_none()));
+    let fetch = join.fetch();
+    let plan: Arc<dyn ExecutionPlan> = if partitioning.partition_count() == 1 {
+        Arc::new(CoalescePartitionsExec::new(join).with_fetch(fetch))
+    } else if is_hashed {
+        Arc::new(RepartitionExec::try_new(join, partitioning)?)
+    } else {
+        join
+    };
+    let Some(order) = order else { return Ok(plan) };
+    Ok(Arc::new(SortExec::new(order, plan).with_preserve_partitioning(true)))
 }
 
 /// Whether a join says something about rows of the left side beyond those that it joins.

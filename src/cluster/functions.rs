@@ -3,11 +3,13 @@
 use std::sync::{Arc, LazyLock};
 
 use ballista_core::registry::BallistaFunctionRegistry;
+use datafusion::execution::TaskContext;
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::ScalarUDF;
 use datafusion::physical_expr::window::{
     PlainAggregateWindowExpr, SlidingAggregateWindowExpr, StandardWindowExpr, WindowExpr,
 };
+use datafusion::physical_expr::{Partitioning, ScalarFunctionExpr};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec, WindowUDFExpr};
@@ -33,6 +35,41 @@ pub(super) fn registry() -> Arc<BallistaFunctionRegistry> {
 pub(super) fn has(function: &ScalarUDF) -> bool {
     functions::internal_function(function.name()).is_some()
         || KNOWN.scalar_functions.get(function.name()).is_some_and(|known| **known == *function)
+}
+
+/// The internal functions in the keys of a partitioning. They are in no registry.
+pub(super) fn internal_in_keys(partitioning: &Partitioning) -> Vec<String> {
+    let Partitioning::Hash(keys, _) = partitioning else { return Vec::new() };
+    let (mut pending, mut names) = (Vec::from_iter(keys), Vec::new());
+    while let Some(expr) = pending.pop() {
+        if let Some(call) = expr.downcast_ref::<ScalarFunctionExpr>()
+            && functions::internal_function(call.name()).is_some()
+        {
+            names.push(call.name().to_string());
+        }
+        pending.extend(expr.children());
+    }
+    names
+}
+
+/// A context whose registry also has the internal functions of these names.
+pub(super) fn with_internal(context: &TaskContext, names: Vec<String>) -> TaskContext {
+    let mut scalars = context.scalar_functions().clone();
+    for name in names {
+        if let Some(function) = functions::internal_function(&name) {
+            scalars.insert(name, Arc::new(function));
+        }
+    }
+    TaskContext::new(
+        context.task_id(),
+        context.session_id(),
+        context.session_config().clone(),
+        scalars,
+        context.higher_order_functions().clone(),
+        context.aggregate_functions().clone(),
+        context.window_functions().clone(),
+        context.runtime_env(),
+    )
 }
 
 /// An aggregate or window function of an operator that is not one of them.

@@ -65,4 +65,28 @@ pub(super) const CASES: &[Workaround] = &[
         },
         ..DEFAULT
     },
+    Workaround {
+        name: "repartitioned_broadcast_join",
+        dependency: "ballista-scheduler",
+        files: &["src/cluster/distribute.rs"],
+        defect: "A broadcast join is partitioned by its keys, although the operators above it \
+                 were planned for the partitions of its probe side.",
+        plain: ByHand {
+            version: "55.0.0",
+            how: "remove `restore_properties` and run the tests in tests/cluster.rs",
+        },
+        ..DEFAULT
+    },
+    Workaround {
+        name: "shuffle_key_codec",
+        dependency: "ballista-core",
+        files: &["src/cluster/codec.rs"],
+        defect: "The keys of a shuffle are decoded without the extension codec, so they cannot \
+                 call a function that only this codec knows.",
+        plain: ByHand {
+            version: "55.0.0",
+            how: "remove `BALLISTA_WITH_FUNCTIONS` and run the tests in tests/cluster.rs",
+        },
+        ..DEFAULT
+    },
 ];
