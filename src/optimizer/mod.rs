@@ -41,7 +41,7 @@ use physical::{
 };
 use workarounds::{
     aggregate_order_by, constant_equivalence, constant_not_in, disabled_rules,
-    dynamic_filter_deadlock, filter_below_global_aggregate, filter_pushdown_by_name,
+    dynamic_filter_deadlock, filter_below_global_aggregate, filter_barriers,
     functional_dependencies, in_list_simplify, join_literal_order, null_equality, range_ordering,
     regex_match_all, sort_pushdown, unwrap_lossy_cast, zero_column_sort,
 };
@@ -151,7 +151,7 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
     let mut rules: Vec<_> =
         PhysicalOptimizer::new().rules.into_iter().map(disabled_rules::where_wrong).collect();
     for rule in rules.iter_mut().filter(|rule| rule.name().starts_with("FilterPushdown")) {
-        *rule = Arc::new(filter_pushdown_by_name::FilterPushdownByName(Arc::clone(rule)));
+        *rule = Arc::new(filter_barriers::GuardedFilterPushdown(Arc::clone(rule)));
     }
     if purpose != PlanTarget::Plain {
         // Before exchanges are inserted; filters have been pushed down by then.

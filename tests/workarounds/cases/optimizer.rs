@@ -283,6 +283,21 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "dynamic_filter_below_limit",
+        files: &["src/optimizer/workarounds/filter_barriers.rs"],
+        defect: "The dynamic filter of a join or top-N is pushed into a scan that has a LIMIT.",
+        options: &[
+            ("datafusion.execution.parquet.pushdown_filters", "true"),
+            ("datafusion.execution.target_partitions", "1"),
+        ],
+        setup: &["COPY (SELECT i % 10 AS k FROM range(100) t(i)) TO '{dir}/t.parquet'"],
+        sql: "SELECT count(*) FROM (VALUES (7)) b(k) JOIN (SELECT k FROM '{dir}/t.parquet' LIMIT \
+              20) a USING (k)",
+        plain: Gives(Rows("10")),
+        right: Rows("2"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "filter_below_global_aggregate",
         files: &["src/optimizer/workarounds/filter_below_global_aggregate.rs"],
         defect: "`push_down_filter` moves a predicate without columns below an aggregate without \
@@ -295,7 +310,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "filter_pushdown_by_name",
-        files: &["src/optimizer/workarounds/filter_pushdown_by_name.rs"],
+        files: &["src/optimizer/workarounds/filter_barriers.rs"],
         defect: "`FilterPushdown` resolves columns by name, so a filter on one side of a join is \
                  applied to the column of that name on the other.",
         setup: &["COPY (SELECT * FROM (VALUES ('east', 1), ('west', 2), ('west', 3)) t(region, \

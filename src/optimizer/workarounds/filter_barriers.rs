@@ -1,9 +1,12 @@
-//! Workaround: physical `FilterPushdown` resolves columns by name and confuses duplicates.
+//! Workaround: physical `FilterPushdown` moves filters past operators that they must not pass.
 //!
-//! Where an operator has two columns of the same name, as after a join of tables that share one, a
-//! filter on one becomes a filter on the other and rows are lost (DataFusion 55.2:
-//! `ProjectionExec::collect_reverse_alias`, `FilterRemapper`). This wrapper lets no filter pass
-//! such an operator.
+//! This wrapper puts a barrier above two kinds of operator while the rule runs (DataFusion 55.2):
+//!
+//! - One with two columns of the same name, as after a join of tables that share one. Columns are
+//!   resolved by name, so a filter on one becomes a filter on the other
+//!   (`ProjectionExec::collect_reverse_alias`, `FilterRemapper`).
+//! - One with a limit. A filter that runs first, such as the dynamic filter of a join, changes
+//!   which rows the limit counts.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -15,13 +18,14 @@ use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_plan::limit::GlobalLimitExec;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 
-/// DataFusion's rule, kept from plans whose columns share a name.
+/// DataFusion's rule, with barriers.
 #[derive(Debug)]
-pub(crate) struct FilterPushdownByName(pub Arc<dyn PhysicalOptimizerRule + Send + Sync>);
+pub(crate) struct GuardedFilterPushdown(pub Arc<dyn PhysicalOptimizerRule + Send + Sync>);
 
-impl PhysicalOptimizerRule for FilterPushdownByName {
+impl PhysicalOptimizerRule for GuardedFilterPushdown {
     fn name(&self) -> &str {
         self.0.name()
     }
@@ -36,7 +40,7 @@ impl PhysicalOptimizerRule for FilterPushdownByName {
         config: &ConfigOptions,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let plan = plan.transform_up(|plan| {
-            Ok(if has_duplicate_names(&plan) {
+            Ok(if has_limit(&plan) || has_duplicate_names(&plan) {
                 Transformed::yes(Arc::new(FilterBarrierExec(plan)) as Arc<dyn ExecutionPlan>)
             } else {
                 Transformed::no(plan)
@@ -52,6 +56,11 @@ impl PhysicalOptimizerRule for FilterPushdownByName {
                 .map(|FilterBarrierExec(inner)| Arc::clone(inner)))
         })
     }
+}
+
+fn has_limit(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    // An OFFSET alone has no `fetch`.
+    plan.fetch().is_some() || plan.is::<GlobalLimitExec>()
 }
 
 fn has_duplicate_names(plan: &Arc<dyn ExecutionPlan>) -> bool {
