@@ -40,7 +40,7 @@ use physical::{
     partitioned_top_n, predicate_reorder, top_n_filter,
 };
 use workarounds::{
-    aggregate_order_by, constant_equivalence, constant_not_in, disabled_rules,
+    aggregate_order_by, constant_equivalence, not_in_nulls, disabled_rules,
     dynamic_filter_deadlock, filter_below_global_aggregate, filter_barriers,
     functional_dependencies, in_list_simplify, join_literal_order, null_equality, range_ordering,
     regex_match_all, sort_pushdown, unwrap_lossy_cast, zero_column_sort,
@@ -112,7 +112,7 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
             "push_down_filter" => filter_below_global_aggregate::rewrite,
             "replace_distinct_aggregate" => functional_dependencies::distinct,
             "eliminate_cross_join" | "extract_equijoin_predicate" => null_equality::rewrite,
-            "decorrelate_predicate_subquery" => constant_not_in::rewrite,
+            "decorrelate_predicate_subquery" => not_in_nulls::rewrite,
             _ => continue,
         };
         *rule = Arc::new(rule::GuardedRule { rule: Arc::clone(rule), rewrite });

@@ -49,7 +49,7 @@ impl PhysicalOptimizerRule for GuardedFilterPushdown {
         if !plan.transformed {
             return self.0.optimize(plan.data, config);
         }
-        crate::optimizer::trace::record_rule("filter_pushdown_by_name");
+        crate::optimizer::trace::record_rule("filter_barriers");
         crate::optimizer::replace_operators(self.0.optimize(plan.data, config)?, |plan| {
             Ok(plan
                 .downcast_ref::<FilterBarrierExec>()

@@ -8,7 +8,6 @@
 pub(crate) mod aggregate_dynamic_filter;
 pub(crate) mod aggregate_order_by;
 pub(crate) mod constant_equivalence;
-pub(crate) mod constant_not_in;
 pub(crate) mod disabled_rules;
 pub(crate) mod dynamic_filter_deadlock;
 pub(crate) mod filter_barriers;
@@ -17,6 +16,7 @@ pub(crate) mod functional_dependencies;
 pub(crate) mod in_list_simplify;
 pub(crate) mod join_literal_order;
 pub(crate) mod map_key_type;
+pub(crate) mod not_in_nulls;
 pub(crate) mod null_equality;
 pub(crate) mod range_ordering;
 pub(crate) mod regex_match_all;

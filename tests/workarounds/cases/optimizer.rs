@@ -29,13 +29,23 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "constant_not_in",
-        files: &["src/optimizer/workarounds/constant_not_in.rs"],
+        files: &["src/optimizer/workarounds/not_in_nulls.rs"],
         defect: "NOT IN ignores the NULLs of a subquery if its left side simplifies to a \
                  constant.",
         sql: "SELECT count(*) FROM range(2) t(x) WHERE coalesce(9, x) NOT IN (SELECT nullif(y, \
               1) FROM range(2) u(y))",
         plain: Gives(Rows("2")),
         right: Rows("0"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "nullable_not_in",
+        files: &["src/optimizer/workarounds/not_in_nulls.rs"],
+        defect: "NOT IN keeps the rows whose left side is NULL, if no column in it can be NULL.",
+        sql: "SELECT count(*) FROM range(3) t(x) WHERE nullif(x, 1) NOT IN (SELECT y FROM \
+              range(20, 23) u(y))",
+        plain: Gives(Rows("3")),
+        right: Rows("2"),
         ..DEFAULT
     },
     Workaround {
