@@ -106,6 +106,9 @@ impl Session {
             optimizer.enable_join_dynamic_filter_pushdown &= !joins_doubles;
             state = reconfigured(state, config);
         }
+        if joins_doubles && !state.config().options().optimizer.prefer_hash_join {
+            logical = normalize_zero::normalize_join_keys(logical)?;
+        }
         // Shared subplans are kept in memory.
         if uses_own_operators && !attempt.uses_spill_plan {
             let shared = with_shared_aggregates(&state, logical).await;

@@ -1,15 +1,15 @@
 //! Negative zero normalization: -0.0 becomes 0.0 wherever DataFusion would distinguish the two.
 //!
-//! `=`, GROUP BY, DISTINCT and joins treat them as one value. Distinct counts, `nullif`,
-//! `CASE x WHEN`, long IN lists, windows and all sort keys but the last compare bits instead. The
-//! rule adds 0.0, which leaves every other value unchanged (IEEE 754). Runs after type coercion.
+//! `=`, GROUP BY, DISTINCT and hash joins treat them as one value. Distinct counts, `nullif`,
+//! `CASE x WHEN`, long IN lists, windows, sorts and sort-merge joins compare bits instead. The rule
+//! adds 0.0, which leaves every other value unchanged (IEEE 754). Runs after type coercion.
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::expr::{Case, InList};
-use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator, cast, lit};
+use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator, SortExpr, cast, lit};
 use datafusion::optimizer::AnalyzerRule;
 
 /// The rule.
@@ -26,9 +26,7 @@ impl AnalyzerRule for NormalizeZero {
             let schema = crate::optimizer::schema_within(&plan)?;
             let plan = match plan {
                 LogicalPlan::Sort(mut sort) => {
-                    // Equal values may come in any order, unless another key decides it.
-                    let last = sort.expr.len().saturating_sub(1);
-                    one_zero(sort.expr[..last].iter_mut().map(|key| &mut key.expr), &schema);
+                    normalize_sort_keys(&mut sort.expr, &schema);
                     LogicalPlan::Sort(sort)
                 }
                 plan => plan,
@@ -54,8 +52,32 @@ pub(crate) fn joins_doubles(plan: &LogicalPlan) -> Result<bool> {
     })
 }
 
+/// Normalizes the keys of the joins in an optimized plan, for sort-merge joins.
+///
+/// # Errors
+/// Those of walking a plan.
+pub(crate) fn normalize_join_keys(plan: LogicalPlan) -> Result<LogicalPlan> {
+    plan.transform_up_with_subqueries(|node| {
+        let LogicalPlan::Join(mut join) = node else { return Ok(Transformed::no(node)) };
+        let is_changed = one_zero(join.on.iter_mut().map(|(left, _)| left), join.left.schema())
+            | one_zero(join.on.iter_mut().map(|(_, right)| right), join.right.schema());
+        Ok(Transformed::new_transformed(LogicalPlan::Join(join), is_changed))
+    })
+    .data()
+}
+
+/// Equal values may come in any order unless another key decides it, so the last key is skipped.
+fn normalize_sort_keys(keys: &mut [SortExpr], schema: &DFSchema) -> bool {
+    let last = keys.len().saturating_sub(1);
+    one_zero(keys[..last].iter_mut().map(|key| &mut key.expr), schema)
+}
+
 /// Changes what an expression compares by bits.
 fn within(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
+    let has_new_order = match &mut expr {
+        Expr::AggregateFunction(call) => normalize_sort_keys(&mut call.params.order_by, schema),
+        _ => false,
+    };
     let changed = match &mut expr {
         Expr::AggregateFunction(call)
             if call.params.distinct
@@ -94,7 +116,7 @@ fn within(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
         }
         _ => false,
     };
-    if changed { Transformed::yes(expr) } else { Transformed::no(expr) }
+    Transformed::new_transformed(expr, changed || has_new_order)
 }
 
 /// The zero of the other sign, of a literal zero.
