@@ -152,6 +152,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         datetime::try_strptime(),
     ];
     operators::functions()
+        .chain(conditional::string_literals::functions())
         .chain(datetime::parts::functions())
         .chain(math::special::functions())
         .chain(utility::functions())

@@ -55,8 +55,6 @@ pub(crate) enum Property {
     Quantile,
     /// Takes a lambda, so `->` in its arguments may not be the JSON operator.
     TakesLambda,
-    /// Returns one of its arguments.
-    ChoosesArgument,
     /// Coerces its arguments to one type and passes their values on unchanged.
     UnifiesArguments,
     /// Its result depends on the sort order of its arguments.

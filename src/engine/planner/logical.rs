@@ -8,7 +8,6 @@ use datafusion::error::DataFusionError;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 
 use super::lineage::Usage;
 use crate::common::error::Result;
@@ -71,18 +70,14 @@ pub(super) async fn plan_with_retries(
         Ok(plan) => return ambiguous_columns::check(state, parsed, &plan).await.map(|()| plan),
         Err(error) if error.to_string().contains("have the same name") => desugar::name_items,
         Err(error) if is_integer_condition(&error) => desugar::cast_conditions_to_boolean,
-        Err(error) => {
-            let Some(rewrite) = rewrite_for_types(&error) else { return Err(error.into()) };
-            // If the rewrite does not help, the original error is reported.
-            let refused = parsed.clone();
+        Err(error) if is_unsupported_negation(&error) => {
             if let Some(sql) = identifiers::sql_of_mut(&mut parsed) {
-                rewrite(sql);
+                desugar::negate_by_multiplication(sql);
             }
-            return match parsed == refused {
-                true => Err(error.into()),
-                false => state.statement_to_plan(parsed).await.map_err(|_| error.into()),
-            };
+            // If the rewrite does not help, the original error is reported.
+            return state.statement_to_plan(parsed).await.map_err(|_| error.into());
         }
+        Err(error) => return Err(error.into()),
     };
     if let Some(sql) = identifiers::sql_of_mut(&mut parsed) {
         rewrite(sql);
@@ -100,18 +95,7 @@ fn is_integer_condition(error: &DataFusionError) -> bool {
         && found.iter().any(|found| text.contains(found))
 }
 
-/// The rewrite for operand types that the planner rejects: the negation of a difference of
-/// timestamps, or `coalesce` of strings and timestamps.
-fn rewrite_for_types(error: &DataFusionError) -> Option<fn(&mut SqlStatement)> {
-    let text = error.to_string();
-    let names = |functions: &[&str]| {
-        let is_called =
-            |name: &&str| text.contains(&format!("'{name}'")) || text.contains(&format!("{name}("));
-        functions.iter().any(is_called)
-    };
-    if text.contains("Unary operator '-' only supports") {
-        return Some(desugar::negate_by_multiplication);
-    }
-    names(&["coalesce", "greatest", "least", "nullif", "nvl"])
-        .then_some(desugar::type_string_alternatives)
+/// Whether the planner rejected the negation of an unsigned integer or a difference of timestamps.
+fn is_unsupported_negation(error: &DataFusionError) -> bool {
+    error.to_string().contains("Unary operator '-' only supports")
 }

@@ -1,16 +1,16 @@
 //! Registry entries for the conditional functions, in alphabetical order.
 
-use crate::functions::registry::Property::{ChoosesArgument, ComparesArguments, UnifiesArguments};
+use crate::functions::registry::Property::{ComparesArguments, UnifiesArguments};
 use crate::functions::registry::{Entry, function};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[
     function("coalesce(value, ...)", "Returns the first argument that is not NULL.",
         "SELECT coalesce(NULL, 2, 3)")
-        .properties(&[ChoosesArgument, UnifiesArguments]),
+        .properties(&[UnifiesArguments]),
     function("greatest(value, ...)", "Returns the largest argument, skipping NULLs.",
         "SELECT greatest(1, NULL, 3)")
-        .properties(&[ComparesArguments, ChoosesArgument, UnifiesArguments]),
+        .properties(&[ComparesArguments, UnifiesArguments]),
     function("if(condition, a, b)", "Returns a if the condition is true, and otherwise b.",
         "SELECT if(2 > 1, 'yes', 'no')")
         .aliases(&["iff"])
@@ -20,14 +20,14 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         ]),
     function("least(value, ...)", "Returns the smallest argument, skipping NULLs.",
         "SELECT least(1, NULL, 3)")
-        .properties(&[ComparesArguments, ChoosesArgument, UnifiesArguments]),
+        .properties(&[ComparesArguments, UnifiesArguments]),
     function("nullif(a, b)", "Returns NULL if a equals b, and otherwise a.",
         "SELECT nullif('n/a', 'n/a')")
-        .properties(&[ChoosesArgument, UnifiesArguments]),
+        .properties(&[UnifiesArguments]),
     function("nvl(value, fallback)", "Returns the value, or the fallback if it is NULL.",
         "SELECT nvl(NULL, 0)")
         .aliases(&["ifnull"])
-        .properties(&[ChoosesArgument, UnifiesArguments])
+        .properties(&[UnifiesArguments])
         .macros(&["ifnull(a, b) AS coalesce(a, b)"]),
     function("nvl2(value, a, b)", "Returns a if the value is not NULL, and otherwise b.",
         "SELECT nvl2(NULL, 'set', 'missing')")

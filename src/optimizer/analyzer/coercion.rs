@@ -22,6 +22,7 @@ use datafusion::logical_expr::{
 };
 use datafusion::optimizer::AnalyzerRule;
 
+use crate::functions::conditional::string_literals::cast_literals;
 use crate::functions::operators;
 use crate::functions::registry::{Property, has_property};
 
@@ -86,7 +87,8 @@ fn coerce_expr(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         Expr::ScalarFunction(call) if has_property(call.name(), Property::UnifiesArguments) => {
             // The first argument of nvl2 is only looked at.
             let start = usize::from(call.name() == "nvl2");
-            agree(&mut call.args.iter_mut().skip(start).collect::<Vec<_>>(), schema)
+            let is_cast = cast_literals(&call.func, &mut call.args, |arg| arg.get_type(schema))?;
+            agree(&mut call.args.iter_mut().skip(start).collect::<Vec<_>>(), schema) | is_cast
         }
         Expr::InSubquery(InSubquery { expr, subquery, .. }) => member(expr, subquery, schema)?,
         // Casting a decimal divides, and so rounds twice.

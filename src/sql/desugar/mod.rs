@@ -97,7 +97,7 @@ pub(crate) use joins::{exclude, name_of as name_of_table};
 pub(crate) use literals::literal;
 pub(crate) use recursive_unnest::is_recursive_unnest;
 pub(crate) use retry_rewrites::{
-    cast_conditions_to_boolean, negate_by_multiplication, type_string_alternatives,
+    cast_conditions_to_boolean, negate_by_multiplication,
 };
 pub(crate) use syntax::factors;
 pub(crate) use wildcard::has_columns as names_columns;

@@ -7,12 +7,9 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Select,
-    Statement, TimezoneInfo, UnaryOperator, VisitorMut,
+    BinaryOperator, DataType, Expr, Select, Statement, UnaryOperator, VisitorMut,
 };
 
-use super::syntax::text_in;
-use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::{visit_expressions_mut, walk_mut};
 
@@ -51,31 +48,6 @@ pub(crate) fn negate_by_multiplication(statement: &mut Statement) {
             let inner = Expr::Nested(inner.clone());
             *expr =
                 build::nested(build::binary(inner, BinaryOperator::Multiply, build::minus_one()));
-        }
-        ControlFlow::<()>::Continue(())
-    });
-}
-
-/// Texts that are dates or times, among other values of which one is chosen, as such: `coalesce(day, '1900-01-01')`. For a
-/// statement that the planner has refused for them.
-pub(crate) fn type_string_alternatives(statement: &mut Statement) {
-    let _ = visit_expressions_mut(statement, |expr| {
-        if let Expr::Function(function) = expr
-            && has_property(&function.name.to_string().to_lowercase(), Property::ChoosesArgument)
-            && let FunctionArguments::List(list) = &mut function.args
-        {
-            for arg in &mut list.args {
-                if let FunctionArg::Unnamed(FunctionArgExpr::Expr(arg)) = arg
-                    && let Some(text) = text_in(arg)
-                {
-                    *arg = build::signed_number(text).unwrap_or_else(|| match text.len() {
-                        10 => build::typed_string(DataType::Date, text),
-                        _ => {
-                            build::typed_string(DataType::Timestamp(None, TimezoneInfo::None), text)
-                        }
-                    });
-                }
-            }
         }
         ControlFlow::<()>::Continue(())
     });

@@ -56,8 +56,8 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
-        name: "retry_mixed_coalesce",
-        files: &["src/engine/planner/logical.rs"],
+        name: "string_literal_in_coalesce",
+        files: &["src/functions/conditional/string_literals.rs"],
         defect: "`coalesce` and similar functions reject a string literal next to a date.",
         sql: "SELECT coalesce(d, '1900-01-01') FROM (VALUES (DATE '2024-05-06'), (NULL)) t(d) \
               ORDER BY 1",

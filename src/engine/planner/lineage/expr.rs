@@ -150,7 +150,6 @@ impl Tracer<'_> {
         });
         let all = Flow::union(children.iter().map(|(_, flow)| flow));
         let keeps_literals = match expr {
-            // The planner casts the literal in `coalesce(day, 'unknown')` before it is validated.
             Expr::Cast(_) => true,
             Expr::ScalarFunction(call) => has_property(call.name(), Property::UnifiesArguments),
             _ => false,
