@@ -29,7 +29,7 @@ use crate::exec::{hash_aggregate, hash_join};
 use analyzer::{
     checked_arithmetic, checked_casts, clamp_timestamps, coercion, decorrelate, interval_extract,
     literal_precision, nested_comparison, normalize_intervals, normalize_nan, normalize_zero,
-    string_casts, time_zones, volatile_calls,
+    range_frames, string_casts, time_zones, volatile_calls,
 };
 use logical::{
     case_to_filter, distinct_to_group_by, eliminate_group_keys, empty_scan, join_reorder,
@@ -71,6 +71,7 @@ pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
     rules.insert(position + 1, Arc::new(normalize_intervals::NormalizeIntervals));
     rules.insert(position + 2, Arc::new(coercion::CoerceTypes));
     rules.insert(position + 3, Arc::new(literal_precision::RULE));
+    rules.insert(position + 4, Arc::new(range_frames::RangeFrames));
     rules.insert(position, Arc::new(string_casts::EXPLICIT_RULE));
     rules.insert(position, Arc::new(regex_match_all::RULE));
     rules.push(Arc::new(workarounds::map_key_type::RULE));

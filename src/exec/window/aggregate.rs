@@ -121,7 +121,8 @@ fn slide<S: State>(
     frames.iter().map(
         #[inline(always)]
         move |(start, end)| {
-            if start >= added {
+            let has_moved_back = end < added || start + old.len() < split;
+            if start >= added || has_moved_back {
                 (new, split, added) = (S::default(), start, start);
             }
             while added < end {

@@ -1,6 +1,7 @@
 //! Window frames: the range of positions that each row of a chunk sees.
 //!
-//! Neither the starts nor the ends of the frames ever decrease, which sliding aggregates rely on.
+//! The starts and ends of the frames only decrease where an offset depends on the calendar: at a
+//! few month ends and clock changes. Sliding aggregates then start over.
 
 use std::iter::repeat_n;
 
@@ -14,6 +15,8 @@ use datafusion::physical_expr::window::WindowExpr;
 use super::function::is_literal;
 use super::sort::{Chunk, Partition};
 use crate::exec::normalized_key::{ascending_words, native};
+use crate::functions::datetime::shift_saturating;
+use crate::functions::window::general::spec::{Bound as SpecBound, Exclude, Spec};
 
 const NANOSECONDS_PER_DAY: i128 = 86_400_000_000_000;
 
@@ -117,6 +120,27 @@ impl Frame {
         Some(Frame { start: convert(&frame.start_bound)?, end: convert(&frame.end_bound)? })
     }
 
+    /// The frame of a general window call, if it is a RANGE frame with constant intervals.
+    pub(super) fn from_spec(spec: &Spec, start: &ScalarValue, end: &ScalarValue) -> Option<Frame> {
+        let convert = |bound: SpecBound, distance: &ScalarValue| match (bound, distance) {
+            (SpecBound::Unbounded, _) => Some(Bound::Unbounded),
+            (SpecBound::CurrentRow, _) => Some(Bound::Groups(0)),
+            // The general evaluator reports a negative offset.
+            (_, ScalarValue::IntervalMonthDayNano(Some(by)))
+                if by.months >= 0 && by.days >= 0 && by.nanoseconds >= 0 =>
+            {
+                Some(Bound::Range(RangeOffset {
+                    distance: distance.clone(),
+                    is_preceding: bound == SpecBound::Preceding,
+                    is_descending: spec.is_descending,
+                }))
+            }
+            _ => None,
+        };
+        let frame = Frame { start: convert(spec.start, start)?, end: convert(spec.end, end)? };
+        (spec.exclude == Exclude::NoOthers && frame.has_range_offset()).then_some(frame)
+    }
+
     /// Whether [`Frame::evaluate`] needs the values of the sort key.
     pub(super) fn has_range_offset(&self) -> bool {
         matches!(self.start, Bound::Range(_)) || matches!(self.end, Bound::Range(_))
@@ -186,7 +210,7 @@ fn positions(
 }
 
 impl RangeOffset {
-    /// Advances one cursor through each partition. The frame of a NULL ends with its peers.
+    /// Moves one cursor through each partition. The frame of a NULL ends with its peers.
     fn search(
         &self,
         values: &ArrayRef,
@@ -200,7 +224,8 @@ impl RangeOffset {
         let is_null = |at: u32| nulls.is_some_and(|nulls| nulls.is_null(at as usize));
         for partition in chunk.partitions() {
             let Partition { start, end, peers } = partition;
-            let mut cursor = if is_null(start) { peers[1] } else { start };
+            let first = if is_null(start) { peers[1] } else { start };
+            let mut cursor = first;
             let limit = if is_null(end - 1) { peers[peers.len() - 2] } else { end };
             for group in partition.peer_groups() {
                 let position = if is_null(group.start) {
@@ -209,6 +234,9 @@ impl RangeOffset {
                     let target = targets[group.start as usize].saturating_add(is_end.into());
                     while cursor < limit && keys[cursor as usize] < target {
                         cursor += 1;
+                    }
+                    while cursor > first && keys[cursor as usize - 1] >= target {
+                        cursor -= 1;
                     }
                     cursor
                 };
@@ -236,8 +264,12 @@ impl RangeOffset {
             let shift = if self.is_preceding { -distance } else { distance };
             return Ok(keys.iter().map(|key| key.saturating_add(shift)).collect());
         }
+        let is_later = self.is_preceding == self.is_descending;
+        if let (DataType::Timestamp(..), ScalarValue::IntervalMonthDayNano(Some(by))) = (values.data_type(), &self.distance) {
+            return self.ordered_keys(&shift_saturating(values, *by, is_later)?);
+        }
         let distance = self.distance.to_scalar()?;
-        let shift = |values: &ArrayRef| match self.is_preceding == self.is_descending {
+        let shift = |values: &ArrayRef| match is_later {
             true => add(values, &distance),
             false => sub(values, &distance),
         };

@@ -20,7 +20,8 @@ use super::aggregate::Aggregate;
 use super::frame::{Bound, Frame};
 use super::kernels::Ranking;
 use crate::functions::registry::{Property, has_property};
-use crate::functions::window::non_reversible;
+use crate::functions::window::general::spec::Spec;
+use crate::functions::window::{general, non_reversible};
 
 #[derive(Debug)]
 pub(super) enum Function {
@@ -78,6 +79,9 @@ pub(super) fn is_literal(expr: &Arc<dyn PhysicalExpr>) -> bool {
 fn window_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function> {
     let standard = expr.as_any().downcast_ref::<StandardWindowExpr>()?;
     let call = standard.get_standard_func_expr().as_any().downcast_ref::<WindowUDFExpr>()?;
+    if let Some(name) = call.fun().name().strip_prefix(general::PREFIX) {
+        return calendar_function(name, call.args(), expr, schema);
+    }
     let debug = format!("{call:?}");
     let flags = debug.rsplit_once(", is_reversed: ")?.1.strip_suffix(" }")?;
     let (is_reversed, ignores_nulls) = flags.split_once(", ignore_nulls: ")?;
@@ -127,6 +131,38 @@ fn window_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function> {
         _ => return None,
     };
     Some(Function::Ranking(ranking))
+}
+
+/// The kernel of a general call whose only special feature is a calendar interval as its offset.
+fn calendar_function(
+    name: &str,
+    args: &[Arc<dyn PhysicalExpr>],
+    expr: &dyn WindowExpr,
+    schema: &Schema,
+) -> Option<Function> {
+    let ([spec, filter, start, end, _, _, value], [key]) = (args, expr.order_by()) else {
+        return None;
+    };
+    let [spec, filter, start, end] =
+        [spec, filter, start, end].map(|arg| arg.downcast_ref::<Literal>().map(Literal::value));
+    let spec = Spec::decode(spec?.try_as_str().flatten()?)?;
+    let is_plain = spec.order.is_empty()
+        && !spec.is_distinct
+        && *filter? == ScalarValue::Boolean(Some(true))
+        && !is_literal(&key.expr)
+        && matches!(key.expr.data_type(schema), Ok(DataType::Timestamp(..)));
+    let frame = Frame::from_spec(&spec, start?, end?).filter(|_| is_plain)?;
+    let (value, result_type) = (Arc::clone(value), expr.field().ok()?.data_type().clone());
+    let n = match name {
+        "first_value" => 1,
+        "last_value" => -1,
+        _ => {
+            let aggregate = Aggregate::new(name, &value.data_type(schema).ok()?, &result_type)?;
+            return Some(Function::Aggregate { aggregate, value, frame });
+        }
+    };
+    let default = ScalarValue::try_from(&result_type).ok()?;
+    Some(Function::NthValue { value, frame, n, ignores_nulls: spec.ignores_nulls, default })
 }
 
 fn aggregate_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function> {

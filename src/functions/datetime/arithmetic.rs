@@ -6,10 +6,10 @@
 use std::str::FromStr;
 use std::sync::Arc;
 
-use chrono::{DateTime, Datelike, Months, NaiveDate, Offset, TimeDelta, TimeZone};
+use chrono::{DateTime, Datelike, Months, NaiveDate, TimeDelta};
 use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::array::{
-    Array, IntervalMonthDayNanoArray, TimestampMicrosecondArray, TimestampNanosecondArray,
+    Array, ArrayRef, Int64Array, IntervalMonthDayNanoArray, TimestampMicrosecondArray, TimestampNanosecondArray,
 };
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, IntervalMonthDayNano, IntervalUnit, TimeUnit};
@@ -23,9 +23,9 @@ use datafusion::logical_expr::{
     Volatility,
 };
 
-use super::TIMESTAMP;
-use super::time_zone::local_to_utc;
+use super::{TIMESTAMP, nanos_per};
 use crate::common::error::{Error, ErrorCode};
+use crate::common::time_zone::{local_to_utc, utc_to_local};
 use crate::functions::array_udf;
 
 /// `age(to, from)`: years, months, days and a time of day from one time to another.
@@ -213,21 +213,47 @@ impl ScalarUDFImpl for AddInterval {
     }
 }
 
+/// Moves timestamps forwards or backwards by an interval. A result that is out of range becomes the
+/// largest or smallest value.
+pub(crate) fn shift_saturating(
+    times: &ArrayRef,
+    by: IntervalMonthDayNano,
+    is_later: bool,
+) -> Result<ArrayRef> {
+    let DataType::Timestamp(unit, zone) = times.data_type() else {
+        return internal_err!("cannot add an interval to {}", times.data_type());
+    };
+    let zone = Tz::from_str(zone.as_deref().unwrap_or("+00:00"))?;
+    let (by, limit) = if is_later { (Some(by), i64::MAX) } else { (by.checked_neg(), i64::MIN) };
+    let unit = nanos_per(*unit);
+    let shift = |time: i64| {
+        i64::try_from(add_interval_wide(i128::from(time) * unit, by?, &zone)? / unit).ok()
+    };
+    let integers = cast(times, &DataType::Int64)?;
+    let shifted: Int64Array = as_int64_array(&integers)?.unary(|time| shift(time).unwrap_or(limit));
+    Ok(cast(&shifted, times.data_type())?)
+}
+
 /// Nanoseconds since 1970.
 fn add_interval(time: i64, span: IntervalMonthDayNano, zone: &Tz) -> Option<i64> {
-    let mut time = time;
+    i64::try_from(add_interval_wide(time.into(), span, zone)?).ok()
+}
+
+fn add_interval_wide(mut time: i128, span: IntervalMonthDayNano, zone: &Tz) -> Option<i128> {
+    const SECOND: i128 = 1_000_000_000;
     if span.months != 0 || span.days != 0 {
-        let utc = DateTime::from_timestamp_nanos(time).naive_utc();
-        let clock = utc + zone.offset_from_utc_datetime(&utc).fix();
+        let seconds = i64::try_from(time.div_euclid(SECOND)).ok()?;
+        let clock = DateTime::from_timestamp(utc_to_local(seconds, TimeUnit::Second, zone)?, 0)?;
         let months = Months::new(span.months.unsigned_abs());
         let clock = match span.months < 0 {
             true => clock.checked_sub_months(months)?,
             false => clock.checked_add_months(months)?,
         };
         let clock = clock.checked_add_signed(TimeDelta::days(span.days.into()))?;
-        time = local_to_utc(clock.and_utc().timestamp_nanos_opt()?, zone)?;
+        let shifted = local_to_utc(clock.timestamp(), TimeUnit::Second, zone)?;
+        time += i128::from(shifted - seconds) * SECOND;
     }
-    time.checked_add(span.nanoseconds)
+    Some(time + i128::from(span.nanoseconds))
 }
 
 #[cfg(test)]

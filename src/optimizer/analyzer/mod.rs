@@ -13,6 +13,7 @@
 //! | `normalize_intervals` | Intervals are compared, sorted and grouped by length |
 //! | `normalize_nan` | All NaNs are one value (also has a physical rule) |
 //! | `normalize_zero` | -0.0 and 0.0 are one value |
+//! | `range_frames` | The offsets of RANGE frames are applied exactly |
 //! | `string_casts` | Casts from and to strings use the SQL formats |
 //! | `time_zones` | TIMESTAMPTZ uses the session time zone, and casts apply its offset |
 //! | `volatile_calls` | Each written `random()` is evaluated once per row |
@@ -28,6 +29,7 @@ pub(crate) mod nested_comparison;
 pub(crate) mod normalize_intervals;
 pub(crate) mod normalize_nan;
 pub(crate) mod normalize_zero;
+pub(crate) mod range_frames;
 pub(crate) mod string_casts;
 pub(crate) mod time_zones;
 pub(crate) mod volatile_calls;

@@ -203,6 +203,6 @@ fn applies_offset(source: &DataType, target: &DataType) -> bool {
     }
 }
 
-fn is_utc(zone: &str) -> bool {
+pub(super) fn is_utc(zone: &str) -> bool {
     ["+00:00", "00:00", "utc", "etc/utc", "z", "gmt"].contains(&zone.to_lowercase().as_str())
 }

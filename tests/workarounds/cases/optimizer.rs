@@ -49,6 +49,27 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "range_offset_rounded",
+        files: &["src/optimizer/analyzer/range_frames.rs"],
+        defect: "The offset of a RANGE frame is rounded to the type of the sort key.",
+        sql: "SELECT count(*) OVER (ORDER BY p::DECIMAL(3, 2) RANGE 0.015 PRECEDING) FROM (VALUES \
+              (1.00), (1.02)) t(p)",
+        plain: Gives(Rows("1; 2")),
+        right: Rows("1; 1"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "range_bound_moves_back",
+        files: &["src/optimizer/analyzer/range_frames.rs"],
+        defect: "The start of a RANGE frame never moves backwards, although it must at the end of \
+                 a month.",
+        sql: "SELECT count(*) OVER (ORDER BY t::TIMESTAMP RANGE INTERVAL '1 month' PRECEDING) FROM \
+              (VALUES ('2024-02-29 12:00:00'), ('2024-03-30 23:00:00'), ('2024-03-31 01:00:00')) v(t)",
+        plain: Gives(Rows("1; 1; 2")),
+        right: Rows("1; 1; 3"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "sort_below_limit",
         files: &["src/optimizer/workarounds/sort_pushdown.rs"],
         defect: "A sort is pushed below a LIMIT, and then keeps too few rows for its OFFSET.",

@@ -5,12 +5,13 @@ use std::ops::Range;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, make_comparator};
 use datafusion::arrow::compute::{CastOptions, SortOptions, cast_with_options};
-use datafusion::arrow::datatypes::Int64Type;
+use datafusion::arrow::datatypes::{DataType, Int64Type, IntervalMonthDayNanoType};
 use datafusion::common::{DataFusionError, Result, internal_err};
 
 use super::keys;
 use super::spec::{Bound, Exclude, Spec, Units};
 use crate::common::error::Error;
+use crate::functions::datetime::shift_saturating;
 
 /// Ascending, disjoint ranges of rows: those before the excluded ones, the current row if only its
 /// ties are excluded, and those after.
@@ -135,6 +136,14 @@ impl Edge<'_> {
     /// Finds the boundary value of each row among the keys.
     fn search(&self, boundaries: &ArrayRef, keys: &[ArrayRef]) -> Result<Vec<usize>> {
         let [key] = keys else { return internal_err!("a RANGE offset requires one key") };
+        let shifted = match boundaries.as_primitive_opt::<IntervalMonthDayNanoType>() {
+            Some(offset) if matches!(key.data_type(), DataType::Timestamp(..)) => {
+                let is_later = (self.bound == Bound::Following) != self.spec.is_descending;
+                Some(shift_saturating(key, offset.value(0), is_later)?)
+            }
+            _ => None,
+        };
+        let boundaries = shifted.as_ref().unwrap_or(boundaries);
         // The boundary is the key plus or minus an offset, so its type is the wider one.
         let options = CastOptions { safe: false, ..CastOptions::default() };
         let key = keys::comparable(&cast_with_options(key, boundaries.data_type(), &options)?);

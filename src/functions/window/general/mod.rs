@@ -1,5 +1,6 @@
 //! General window evaluation, for the calls that DataFusion's window expressions cannot describe:
-//! ORDER BY among the arguments, EXCLUDE, offsets that differ by row, and `fill`.
+//! ORDER BY among the arguments, EXCLUDE, offsets that differ by row or with the calendar, and
+//! `fill`.
 //!
 //! Desugaring turns a call of `f` into a call of the window function `swath_window_f`, which gets a
 //! whole partition and computes the frames itself. Everything that it needs is in its name and
@@ -10,7 +11,8 @@
 //! ```
 //!
 //! `spec` is a [`Spec`] as JSON. `start` and `end` are the offsets of a ROWS or GROUPS frame, and
-//! the boundary values of a RANGE frame. What a call does not have is NULL.
+//! the boundary values of a RANGE frame, or its constant intervals if the key is a timestamp. What
+//! a call does not have is NULL.
 
 mod aggregate;
 mod fill;
@@ -32,7 +34,7 @@ use datafusion::logical_expr::function::{
 };
 use datafusion::logical_expr::type_coercion::functions::fields_with_udf;
 use datafusion::logical_expr::{
-    AggregateUDF, PartitionEvaluator, Signature, Volatility, WindowUDF, WindowUDFImpl,
+    AggregateUDF, PartitionEvaluator, Signature, Volatility, WindowFunctionDefinition, WindowUDF, WindowUDFImpl,
 };
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Literal;
@@ -74,6 +76,17 @@ pub(crate) fn register_aggregate(
     aggregate: Arc<AggregateUDF>,
 ) {
     context.register_udwf(function(name, Kind::Aggregate(aggregate)));
+}
+
+/// The general form of a function, if it reads its frame.
+pub(crate) fn general_form(definition: &WindowFunctionDefinition) -> Option<Arc<WindowUDF>> {
+    let name = definition.name();
+    let kind = match (Positional::from_name(name), definition) {
+        (Some(positional), _) if positional.reads_frame() => Kind::Positional(positional),
+        (_, WindowFunctionDefinition::AggregateUDF(aggregate)) => Kind::Aggregate(Arc::clone(aggregate)),
+        _ => return None,
+    };
+    Some(Arc::new(function(name, kind)))
 }
 
 fn function(name: &str, kind: Kind) -> WindowUDF {

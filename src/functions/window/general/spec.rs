@@ -22,7 +22,7 @@ impl Spec {
         serde_json::to_string(self).expect("a specification has only flags, names and lists")
     }
 
-    pub(super) fn decode(text: &str) -> Option<Spec> {
+    pub(crate) fn decode(text: &str) -> Option<Spec> {
         serde_json::from_str(text).ok()
     }
 

@@ -1,0 +1,191 @@
+//! RANGE frames with offsets: the offset is applied exactly.
+//!
+//! DataFusion gives an offset the type of the sort key, which rounds 0.015 for DECIMAL(3,2) and
+//! drops the hours of an interval for DATE. This rule widens the key until it holds the offset.
+//!
+//! DataFusion also assumes that the bounds of frames never move backwards. They do for calendar
+//! intervals: a month before March 30 23:00 is later than a month before March 31 01:00, and a day
+//! varies in length when clocks change. Such calls become [`general`] window calls.
+//!
+//! Runs before type coercion, while offsets are still strings.
+
+use datafusion::arrow::compute::kernels::cast_utils::parse_interval_month_day_nano;
+use datafusion::arrow::datatypes::{
+    DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PRECISION, DataType, IntervalMonthDayNano, TimeUnit,
+};
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TransformedResult};
+use datafusion::common::{DFSchema, Result, ScalarValue};
+use datafusion::functions::core::expr_fn::r#struct;
+use datafusion::logical_expr::expr::{NullTreatment, WindowFunction};
+use datafusion::logical_expr::{
+    Expr, ExprSchemable, LogicalPlan, WindowFrame, WindowFrameBound, WindowFrameUnits, cast, lit,
+};
+use datafusion::optimizer::AnalyzerRule;
+
+use super::time_zones::is_utc;
+use crate::functions::datetime::nanos_per;
+use crate::functions::operators::NANOS_PER_DAY;
+use crate::functions::window::general;
+use crate::functions::window::general::spec::{Bound, Exclude, Spec, Units};
+use crate::optimizer::with_expressions;
+
+/// The rule.
+#[derive(Debug)]
+pub(crate) struct RangeFrames;
+
+impl AnalyzerRule for RangeFrames {
+    fn name(&self) -> &str {
+        "range_frames"
+    }
+
+    fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
+        plan.transform_up_with_subqueries(rewrite_window).data()
+    }
+}
+
+fn rewrite_window(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    let LogicalPlan::Window(window) = &plan else { return Ok(Transformed::no(plan)) };
+    // The offsets that apply to each sort key.
+    let mut offsets: Vec<(Expr, Vec<String>)> = Vec::new();
+    for expr in &window.window_expr {
+        let Expr::WindowFunction(call) = expr.clone().unalias_nested().data else { continue };
+        let own: Vec<String> = offsets_of(&call).map(String::from).collect();
+        let ([key], false) = (&call.params.order_by[..], own.is_empty()) else { continue };
+        match offsets.iter_mut().find(|(known, _)| *known == key.expr) {
+            Some((_, all)) => all.extend(own),
+            None => offsets.push((key.expr.clone(), own)),
+        }
+    }
+    if offsets.is_empty() {
+        return Ok(Transformed::no(plan));
+    }
+    let schema = window.input.schema().clone();
+    let mut wider = Vec::new();
+    for (key, offsets) in offsets {
+        let own = key.get_type(&schema)?;
+        wider.extend(key_type_for(&own, &offsets).filter(|to| *to != own).map(|to| (key, to)));
+    }
+    let rewritten = with_expressions(plan, |expr| {
+        let Expr::WindowFunction(mut call) = expr else { return Ok(Transformed::no(expr)) };
+        // The calls of one node must keep having the same keys.
+        let sort_keys = call.params.order_by.iter_mut().map(|key| &mut key.expr);
+        for key in call.params.partition_by.iter_mut().chain(sort_keys) {
+            if let Some((_, to)) = wider.iter().find(|(known, _)| *known == *key) {
+                *key = cast(std::mem::take(key), to.clone());
+            }
+        }
+        let call = calendar_call(&call, &schema).map_or(call, Box::new);
+        Ok(Transformed::yes(Expr::WindowFunction(call)))
+    })?;
+    rewritten.map_data(LogicalPlan::recompute_schema)
+}
+
+fn offset_of(bound: &WindowFrameBound) -> Option<&str> {
+    match bound {
+        WindowFrameBound::Preceding(offset) | WindowFrameBound::Following(offset) => {
+            offset.try_as_str().flatten()
+        }
+        WindowFrameBound::CurrentRow => None,
+    }
+}
+
+fn offsets_of(call: &WindowFunction) -> impl Iterator<Item = &str> {
+    let WindowFrame { units, start_bound, end_bound, .. } = &call.params.window_frame;
+    let is_range = *units == WindowFrameUnits::Range;
+    [start_bound, end_bound].into_iter().filter(move |_| is_range).filter_map(offset_of)
+}
+
+/// A type that holds the key plus or minus each offset exactly. Invalid offsets are left for type
+/// coercion to report.
+fn key_type_for(key: &DataType, offsets: &[String]) -> Option<DataType> {
+    use DataType::{Date32, Date64, Decimal32, Decimal64, Decimal128, Decimal256, Timestamp, UInt64};
+    match key {
+        Date32 | Date64 => {
+            let is_days = intervals(offsets)?.iter().all(|by| by.nanoseconds % NANOS_PER_DAY == 0);
+            if is_days { None } else { key_type_for(&Timestamp(TimeUnit::Second, None), offsets) }
+        }
+        Timestamp(own, zone) => {
+            let offsets = intervals(offsets)?;
+            let holds = |unit: &TimeUnit| {
+                offsets.iter().all(|by| i128::from(by.nanoseconds) % nanos_per(*unit) == 0)
+            };
+            let unit = [*own, TimeUnit::Microsecond, TimeUnit::Nanosecond].into_iter().find(holds)?;
+            Some(Timestamp(unit, zone.clone()))
+        }
+        Decimal32(precision, scale)
+        | Decimal64(precision, scale)
+        | Decimal128(precision, scale)
+        | Decimal256(precision, scale) => decimal_for(*precision, *scale, offsets),
+        // A bound must not overflow, or stop at zero.
+        integer if integer.is_integer() => {
+            let fits = *integer != UInt64 && offsets.iter().all(|by| by.parse::<i32>().is_ok());
+            if fits { Some(DataType::Int64) } else { decimal_for(20, 0, offsets) }
+        }
+        _ => None,
+    }
+}
+
+fn intervals(offsets: &[String]) -> Option<Vec<IntervalMonthDayNano>> {
+    offsets.iter().map(|offset| parse_interval_month_day_nano(offset).ok()).collect()
+}
+
+/// The decimal type that holds the given one and the offsets.
+fn decimal_for(precision: u8, scale: i8, offsets: &[String]) -> Option<DataType> {
+    let (mut integer_digits, mut scale) = (i64::from(precision) - i64::from(scale), i64::from(scale));
+    for offset in offsets {
+        let (number, exponent) = offset.split_once(['e', 'E']).unwrap_or((offset, "0"));
+        let exponent = i64::from(exponent.parse::<i16>().ok()?);
+        let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
+        integer_digits = integer_digits.max(integer.trim_start_matches('0').len() as i64 + exponent);
+        scale = scale.max(fraction.trim_end_matches('0').len() as i64 - exponent);
+    }
+    let precision = u8::try_from(integer_digits + scale).ok()?;
+    let scale = i8::try_from(scale).ok()?;
+    match precision <= DECIMAL128_MAX_PRECISION {
+        true => Some(DataType::Decimal128(precision, scale)),
+        false => Some(DataType::Decimal256(precision.min(DECIMAL256_MAX_PRECISION), scale)),
+    }
+}
+
+/// The general form of a call whose frames depend on the calendar.
+fn calendar_call(call: &WindowFunction, schema: &DFSchema) -> Option<WindowFunction> {
+    let params = &call.params;
+    let [key] = &params.order_by[..] else { return None };
+    let Ok(DataType::Timestamp(_, zone)) = key.expr.get_type(schema) else { return None };
+    let has_clock_changes = zone.is_some_and(|zone| !is_utc(&zone));
+    let mut offsets = offsets_of(call).filter_map(|by| parse_interval_month_day_nano(by).ok());
+    if !offsets.any(|by| by.months != 0 || by.days != 0 && has_clock_changes) {
+        return None;
+    }
+    let translate = |bound: &WindowFrameBound| {
+        let kind = match bound {
+            WindowFrameBound::CurrentRow => Bound::CurrentRow,
+            _ if bound.is_unbounded() => Bound::Unbounded,
+            WindowFrameBound::Preceding(_) => Bound::Preceding,
+            WindowFrameBound::Following(_) => Bound::Following,
+        };
+        let offset = offset_of(bound).map(parse_interval_month_day_nano).transpose().ok()?;
+        Some((kind, lit(ScalarValue::IntervalMonthDayNano(offset))))
+    };
+    let (start, start_offset) = translate(&params.window_frame.start_bound)?;
+    let (end, end_offset) = translate(&params.window_frame.end_bound)?;
+    let spec = Spec {
+        units: Units::Range,
+        start,
+        end,
+        exclude: Exclude::NoOthers,
+        is_descending: !key.asc,
+        order: Vec::new(),
+        is_distinct: params.distinct,
+        ignores_nulls: params.null_treatment == Some(NullTreatment::IgnoreNulls),
+    };
+    let filter = params.filter.as_deref().cloned().unwrap_or(lit(true));
+    let (keys, no_keys) = (r#struct(vec![key.expr.clone()]), lit(ScalarValue::Null));
+    let mut args = vec![lit(spec.encode()), filter, start_offset, end_offset, keys, no_keys];
+    args.extend(params.args.iter().cloned());
+    let mut general = WindowFunction::new(general::general_form(&call.fun)?, args);
+    general.params.partition_by.clone_from(&params.partition_by);
+    general.params.order_by.clone_from(&params.order_by);
+    Some(general)
+}
