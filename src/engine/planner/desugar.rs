@@ -27,11 +27,13 @@ impl Session {
         attempt: Option<&Attempt>,
     ) -> Result<bool> {
         let Some(sql) = identifiers::sql_of_mut(parsed) else { return Ok(false) };
+        // The tables are already open, so this does not wait.
+        let plan = |query: Query| pollster::block_on(state.statement_to_plan(build::statement(query)));
         let columns_of = |query: Query| {
-            let query = build::statement(query);
-            // The tables are already open, so this does not wait.
-            let plan = pollster::block_on(state.statement_to_plan(query))?;
-            Ok(plan.schema().fields().iter().map(|field| field.name().clone()).collect())
+            Ok(plan(query)?.schema().fields().iter().map(|field| field.name().clone()).collect())
+        };
+        let types_of = |query: Query| {
+            Ok(plan(query)?.schema().fields().iter().map(|field| field.data_type().clone()).collect())
         };
         // Blocking inside a task would never renew the task's cooperative budget.
         let values_of = |query: Query| {
@@ -50,6 +52,7 @@ impl Session {
         };
         let lookups = Lookups {
             columns: &columns_of,
+            types: &types_of,
             is_aggregate: &is_aggregate,
             is_scalar: &is_scalar,
             is_volatile: &is_volatile,

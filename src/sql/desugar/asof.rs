@@ -6,14 +6,18 @@
 //!     ON t.k = u.k AND t.at >= u.at AND (u.next IS NULL OR t.at < u.next)
 //! ```
 //!
-//! Each row of `u` is then valid for an interval, which the range join finds by binary search.
+//! Each row of `u` is then valid for an interval, which the range join finds by binary search. The
+//! window must see the values that the join compares, so a string that is compared with a number,
+//! or a TIMESTAMP that is compared with a TIMESTAMPTZ, is cast first.
 //!
 //! The partner is the nearest row among those that meet all conditions. With a condition such as
 //! `t.v <> u.v` the candidates differ for each row of `t`, so there are no such intervals, and a
 //! LATERAL subquery takes the nearest candidate.
 
+use datafusion::arrow::datatypes::DataType as ArrowType;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, Ident, OrderByExpr, OrderByOptions, TableFactor,
+    BinaryOperator, DataType, ExactNumberInfo, Expr, Ident, OrderByExpr, OrderByOptions,
+    TableFactor, TableWithJoins, TimezoneInfo,
 };
 
 use super::Rewriter;
@@ -44,8 +48,8 @@ struct Inequality<'a> {
 /// The conditions of an ASOF join by their roles.
 #[derive(Default)]
 struct Conditions<'a> {
-    /// The expressions over the right table that equalities compare.
-    keys: Vec<Expr>,
+    /// The expressions over the left and the right table that equalities compare.
+    keys: Vec<(&'a Expr, &'a Expr)>,
     inequalities: Vec<Inequality<'a>>,
     /// The conditions on the right table alone.
     filters: Vec<Expr>,
@@ -80,7 +84,7 @@ impl<'a> Conditions<'a> {
             }
         };
         if op == Eq {
-            self.keys.push(right.clone());
+            self.keys.push((left, right));
         } else {
             let looks_back = matches!(op, Gt | GtEq) != is_swapped;
             let is_strict = matches!(op, Gt | Lt);
@@ -97,10 +101,12 @@ pub(super) struct AsOfJoin {
 }
 
 impl Rewriter<'_> {
-    /// Replaces the right table of an ASOF join. `end` names the helper column that it may get.
+    /// Replaces the right table of an ASOF join. `both` is its cross join with the tables to its
+    /// left, and `end` names the helper column that it may get.
     pub(super) fn rewrite_as_of(
         &self,
         table: &mut TableFactor,
+        both: TableWithJoins,
         conditions: &[Expr],
         end: &str,
     ) -> Result<AsOfJoin> {
@@ -122,7 +128,8 @@ impl Rewriter<'_> {
         let [Inequality { left, right, looks_back, is_strict }] = roles.inequalities[..] else {
             return Err(invalid_condition());
         };
-        let time = build::nested(right.clone());
+        let mut keys = self.as_compared(roles.keys.iter().copied().chain([(left, right)]), both);
+        let time = build::nested(keys.pop().expect("the inequality is the last pair"));
         let alias = Some(build::alias(own.clone()));
         let mut select = build::select([build::wildcard()], [table.clone()]);
         if roles.has_residual {
@@ -140,7 +147,7 @@ impl Rewriter<'_> {
             (false, true) => ("lag", BinaryOperator::GtEq),
         };
         let next = build::function(function, [time.clone()]);
-        let next = build::over(next, roles.keys, vec![build::sort_key(time.clone())]);
+        let next = build::over(next, keys, vec![build::sort_key(time.clone())]);
         select.projection.push(build::item(next, Ident::new(end)));
         let on = conditions.iter().filter(|condition| !roles.filters.contains(condition));
         let mut on: Vec<Expr> = on.cloned().collect();
@@ -152,6 +159,55 @@ impl Rewriter<'_> {
         on.push(build::nested(build::or(is_last, is_within)));
         Ok(AsOfJoin { on: build::conjunction(on), has_end: true })
     }
+
+    /// The right operand of each comparison, with the implicit cast that could change the order of
+    /// its values or make two of them equal.
+    fn as_compared<'a>(
+        &self,
+        pairs: impl Iterator<Item = (&'a Expr, &'a Expr)>,
+        tables: TableWithJoins,
+    ) -> Vec<Expr> {
+        let operands: Vec<&Expr> = pairs.flat_map(|(left, right)| [left, right]).collect();
+        let items = operands.iter().enumerate().map(|(index, operand)| {
+            build::item((*operand).clone(), Ident::new(format!("{HIDDEN}operand{index}")))
+        });
+        let mut select = build::select(items, []);
+        select.from.push(tables);
+        // An invalid condition is left for the planner to report.
+        let types = self.types_of_query(build::select_query(select)).unwrap_or_default();
+        let convert = |index: usize| {
+            let right = operands[index + 1].clone();
+            match types.get(index..index + 2).and_then(|types| reordering_cast(&types[0], &types[1])) {
+                Some(target) => build::cast(build::nested(right), target),
+                None => right,
+            }
+        };
+        (0..operands.len()).step_by(2).map(convert).collect()
+    }
+}
+
+/// The type to which a comparison casts its right operand, if that cast is not strictly increasing.
+fn reordering_cast(left: &ArrowType, right: &ArrowType) -> Option<DataType> {
+    use ArrowType::{Date32, Decimal128, Timestamp, UInt64};
+    let is_string = right.is_string();
+    let decimal = |precision: u8, scale: i8| {
+        DataType::Decimal(ExactNumberInfo::PrecisionAndScale(precision.into(), scale.into()))
+    };
+    Some(match left {
+        Timestamp(_, Some(_)) if is_string || matches!(right, Timestamp(_, None)) => {
+            DataType::Timestamp(None, TimezoneInfo::Tz)
+        }
+        float if float.is_floating() && (is_string || right.is_integer() || right.is_decimal()) => {
+            DataType::Double(ExactNumberInfo::None)
+        }
+        _ if !is_string => return None,
+        Timestamp(..) => DataType::Timestamp(None, TimezoneInfo::None),
+        Date32 => DataType::Date,
+        Decimal128(precision, scale) => decimal(*precision, *scale),
+        UInt64 => decimal(20, 0),
+        integer if integer.is_integer() => DataType::BigInt(None),
+        _ => return None,
+    })
 }
 
 /// Which tables an expression uses, given the name and the columns of the right one.

@@ -91,8 +91,11 @@ impl Rewriter<'_> {
                     split(&match_condition, &mut conditions);
                 }
                 let name = format!("{HIDDEN}end{number}");
+                let mut both = table.clone();
+                both.joins.truncate(idx + 1);
+                both.joins[idx].join_operator = JoinOperator::CrossJoin(JoinConstraint::None);
                 let join = &mut table.joins[idx];
-                let rewritten = self.rewrite_as_of(&mut join.relation, &conditions, &name)?;
+                let rewritten = self.rewrite_as_of(&mut join.relation, both, &conditions, &name)?;
                 let on = JoinConstraint::On(rewritten.on);
                 join.join_operator =
                     if is_inner { JoinOperator::Inner(on) } else { JoinOperator::LeftOuter(on) };

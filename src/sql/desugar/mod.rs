@@ -112,6 +112,8 @@ const EXPR_GROWTH_MAX: usize = 32;
 pub(crate) struct Lookups<'a> {
     /// Gives the names of the columns of a query's result.
     pub columns: &'a dyn Fn(Query) -> Result<Vec<String>>,
+    /// Gives their types.
+    pub types: &'a dyn Fn(Query) -> Result<Vec<datafusion::arrow::datatypes::DataType>>,
     /// Says whether a function of a lower-case name is an aggregate.
     pub is_aggregate: FunctionTest<'a>,
     /// Says whether one is about a single row.

@@ -6,6 +6,7 @@
 
 use std::ops::ControlFlow;
 
+use datafusion::arrow::datatypes::DataType;
 use datafusion::sql::sqlparser::ast::{
     Cte, GroupByExpr, Ident, JoinConstraint, Query, Select, SelectFlavor, SelectItem,
     SelectItemQualifiedWildcardKind, SetExpr, TableFactor, TableWithJoins,
@@ -107,11 +108,18 @@ impl Rewriter<'_> {
 
     /// The columns of a query, which may name some of the queries around it.
     pub(super) fn columns_of_query(&self, query: Query) -> Result<Vec<String>> {
-        match (self.lookups.columns)(self.in_context(query.clone())) {
-            Err(error) if self.around.len() > 1 => {
-                (self.lookups.columns)(self.within(query, true)).map_err(|_| error)
-            }
-            columns => columns,
+        self.describe(query, self.lookups.columns)
+    }
+
+    /// The types of the columns of such a query.
+    pub(super) fn types_of_query(&self, query: Query) -> Result<Vec<DataType>> {
+        self.describe(query, self.lookups.types)
+    }
+
+    fn describe<T>(&self, query: Query, lookup: &dyn Fn(Query) -> Result<T>) -> Result<T> {
+        match lookup(self.in_context(query.clone())) {
+            Err(error) if self.around.len() > 1 => lookup(self.within(query, true)).map_err(|_| error),
+            description => description,
         }
     }
 
