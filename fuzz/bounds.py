@@ -197,7 +197,7 @@ def sizes(bench):
     runs = []
     for name, shape in bench.chosen(shapes):
         for count in (30, *(10**power for power in range(2, 7))):
-            runs.append(done := bench.run(shape(count)))
+            runs.append(done := bench.run(shape(count), "--timeout", "1700ms"))
             bench.judge(done.is_clear() and done.seconds <= 2 and done.peak_bytes <= 512 * MB, f"{name} {count}: {done}")
     worst(runs)
 

@@ -14,7 +14,7 @@ use super::answer::{Handle, Message};
 use super::cancel::Cancellation;
 use super::materialized_view::{Refresh, ViewSummaries};
 use super::planner::column_use::{Inputs, InsertColumns, TypeOverrides};
-use super::planning_timeout::{self, PlanningTimer};
+use super::planning_timeout::PlanningTimer;
 use super::remote::Remote;
 use super::runtime::Lease;
 use super::stored::CatalogUse;
@@ -91,7 +91,7 @@ impl Default for Attempt {
             sorts_partitions: true,
             ties: Ties::OfFirstGroups,
             has_emitted_rows: false,
-            clock: PlanningTimer::new(planning_timeout::LIMIT_DEFAULT, Handle::default()),
+            clock: PlanningTimer::new(None, Handle::default()),
             remote: Remote::default(),
             casts: StatementCasts::default(),
             overrides: None,

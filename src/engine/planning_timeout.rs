@@ -4,8 +4,8 @@
 //! therefore runs outside the async workers, and rules inserted between those of the optimizer stop
 //! it after the timeout or a cancellation. The caller is told immediately.
 //!
-//! The timer counts CPU time where the operating system reports it, so that a small statement on a
-//! busy machine is not rejected.
+//! There is no timeout unless the session sets one, because machine load must not decide whether a
+//! statement succeeds. The timer counts CPU time where the operating system reports it.
 
 use std::fmt;
 use std::sync::Arc;
@@ -30,10 +30,6 @@ use crate::common::commit_gate::interrupted;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::units::show_seconds;
 
-/// How long planning may take unless the session says otherwise; debug builds are slower.
-pub(super) const LIMIT_DEFAULT: Duration =
-    if cfg!(debug_assertions) { Duration::from_secs(30) } else { LIMIT_RELEASE };
-pub(super) const LIMIT_RELEASE: Duration = Duration::from_millis(1_700);
 /// What is asked to stop and can, does so in this time.
 pub(super) const GRACE: Duration = Duration::from_millis(100);
 
@@ -46,9 +42,9 @@ pub(super) struct PlanningTimer(Arc<State>);
 
 struct State {
     state: watch::Sender<TimerState>,
-    limit: Duration,
+    limit: Option<Duration>,
     /// What parsing has left of it.
-    for_planning: Duration,
+    for_planning: Option<Duration>,
     cancel: Handle,
 }
 
@@ -121,13 +117,13 @@ impl fmt::Debug for PlanningTimer {
 }
 
 impl PlanningTimer {
-    pub(super) fn new(limit: Duration, cancel: Handle) -> Self {
+    pub(super) fn new(limit: Option<Duration>, cancel: Handle) -> Self {
         PlanningTimer::after_parsing(Duration::ZERO, limit, cancel)
     }
 
     /// For a statement whose text took so long to parse. Half the limit is left in any case: it may have waited for a processor.
-    pub(super) fn after_parsing(parsed_in: Duration, limit: Duration, cancel: Handle) -> Self {
-        let for_planning = limit - parsed_in.min(limit / 2);
+    pub(super) fn after_parsing(parsed_in: Duration, limit: Option<Duration>, cancel: Handle) -> Self {
+        let for_planning = limit.map(|limit| limit - parsed_in.min(limit / 2));
         PlanningTimer(Arc::new(State {
             state: watch::Sender::new(TimerState::Still),
             limit,
@@ -138,7 +134,9 @@ impl PlanningTimer {
 
     /// Lets it run until the guard is dropped.
     pub(super) fn run(&self) -> Running {
-        self.turn(TimerState::Since(Start::now()));
+        if self.0.limit.is_some() {
+            self.turn(TimerState::Since(Start::now()));
+        }
         Running(self.clone())
     }
 
@@ -171,19 +169,24 @@ impl PlanningTimer {
         }
         match *self.0.state.borrow() {
             TimerState::GivenUp => Err(self.overdue()),
-            TimerState::Since(start) if start.left(self.0.for_planning).is_zero() => {
+            TimerState::Since(start) if self.left(start).is_zero() => {
                 Err(self.overdue())
             }
             _ => Ok(()),
         }
     }
 
+    fn left(&self, start: Start) -> Duration {
+        self.0.for_planning.map_or(Duration::MAX, |limit| start.left(limit))
+    }
+
     fn overdue(&self) -> Error {
-        let minutes = match self.0.limit.as_secs() / 60 {
+        let limit = self.0.limit.unwrap_or_default();
+        let minutes = match limit.as_secs() / 60 {
             0 => 1,
             minutes => minutes * 5,
         };
-        let limit = show_seconds(self.0.limit);
+        let limit = show_seconds(limit);
         Error::new(ErrorKind::Limit, format!("planning the statement took longer than {limit}"))
             .hint(format!(
                 "simplify the statement, or raise the limit: SET swath.planning_limit = '{minutes}min'"
@@ -200,7 +203,7 @@ impl PlanningTimer {
                 let _ = state.changed().await;
                 continue;
             };
-            let left = start.left(self.0.for_planning);
+            let left = self.left(start);
             if !left.is_zero() {
                 tokio::select! {
                     () = tokio::time::sleep(left) => {}
@@ -312,7 +315,7 @@ mod tests {
     /// Whoever was told that a statement is too large must not find its file later.
     #[test]
     fn what_was_given_up_does_nothing_any_more() {
-        let clock = PlanningTimer::new(Duration::ZERO, Handle::default());
+        let clock = PlanningTimer::new(Some(Duration::ZERO), Handle::default());
         let running = clock.run();
         assert_eq!(wait(clock.given_up()).kind(), ErrorKind::Limit);
         drop(running);
@@ -322,8 +325,16 @@ mod tests {
     }
 
     #[test]
+    fn without_a_limit_the_timer_never_runs() {
+        let clock = PlanningTimer::new(None, Handle::default());
+        let _running = clock.run();
+        assert_eq!(*clock.0.state.borrow(), TimerState::Still);
+        assert!(clock.check().is_ok());
+    }
+
+    #[test]
     fn opening_files_does_not_count() {
-        let clock = PlanningTimer::new(Duration::from_secs(3600), Handle::default());
+        let clock = PlanningTimer::new(Some(Duration::from_secs(3600)), Handle::default());
         let running = clock.run();
         let paused = clock.pause();
         assert_eq!(*clock.0.state.borrow(), TimerState::Still);

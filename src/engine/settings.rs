@@ -21,7 +21,7 @@ pub(super) struct Settings {
     /// Whether a statement gives the same rows in the same order whatever the tasks, at the price of time.
     pub(super) repeatable: bool,
     /// How long planning a statement may take.
-    pub(super) planning_limit: Duration,
+    pub(super) planning_limit: Option<Duration>,
     /// What a statement may read from files.
     pub(super) max_scan_bytes: Option<u64>,
     /// The order of sort keys that specify none.
@@ -32,13 +32,12 @@ pub(super) struct Settings {
 
 impl Default for Settings {
     fn default() -> Self {
-        let planning_limit = super::planning_timeout::LIMIT_DEFAULT;
         Settings {
             reuse: false,
             column_cache: true,
             frugal: false,
             repeatable: false,
-            planning_limit,
+            planning_limit: None,
             max_scan_bytes: None,
             default_order: DefaultOrder::default(),
             trace: false,
@@ -98,8 +97,9 @@ impl ExtensionOptions for Settings {
                     _ => self.column_cache = is_on,
                 }
             }
+            ("planning_limit", "off" | "none") => self.planning_limit = None,
             ("planning_limit", text) => match crate::common::units::parse_duration(text) {
-                Ok(limit) => self.planning_limit = limit,
+                Ok(limit) => self.planning_limit = Some(limit),
                 Err(error) => return fail(error),
             },
             ("max_scan_bytes", "off" | "none") => self.max_scan_bytes = None,
@@ -135,7 +135,7 @@ impl ExtensionOptions for Settings {
 
     fn entries(&self) -> Vec<ConfigEntry> {
         let switch = |is_on| if is_on { "on" } else { "off" }.to_string();
-        let planning_limit = format!("{}ms", self.planning_limit.as_millis());
+        let planning_limit = self.planning_limit.map_or("off".to_string(), |limit| format!("{}ms", limit.as_millis()));
         let max_scan_bytes = self.max_scan_bytes.map_or("off".to_string(), |len| len.to_string());
         let descriptions = [
             "Cache the partial aggregates of files, and read only new or changed files",
@@ -190,9 +190,8 @@ mod tests {
 
     #[test]
     fn the_manual_lists_the_settings() {
-        let planning_limit = crate::engine::planning_timeout::LIMIT_RELEASE;
         let rows =
-            Settings { planning_limit, ..Settings::default() }.entries().into_iter().map(|entry| {
+            Settings::default().entries().into_iter().map(|entry| {
                 [
                     format!("`{}`", entry.key),
                     entry.value.unwrap_or_default(),

@@ -8,12 +8,13 @@
 //! tree    check_copies   exponential growth during planning
 //! ```
 //!
-//! The planning timeout covers everything else, but a thread that it abandons still runs to the end
-//! of its current optimizer rule.
+//! These limits count, and never measure time, so that they do not depend on the machine. Planning
+//! a statement within them can still take long. It can be canceled, but its thread runs to the end
+//! of the current optimizer rule.
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use datafusion::sql::sqlparser::ast::{
     Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, ObjectName, Query, Statement,
@@ -37,16 +38,17 @@ const CHAIN_LEN_MAX: usize = 1500;
 const MORE_TIME: &str =
     "or raise the limit, in the shell or in an earlier call: SET swath.planning_limit = '1min'";
 
-fn words_max(planning_limit: Duration) -> usize {
+fn words_max(planning_limit: Option<Duration>) -> usize {
     const WORDS_PER_SECOND: f64 = 200_000.0;
-    (planning_limit.as_secs_f64().max(1.0) * WORDS_PER_SECOND) as usize
+    const WORDS_DEFAULT: usize = 340_000;
+    planning_limit.map_or(WORDS_DEFAULT, |limit| (limit.as_secs_f64().max(1.0) * WORDS_PER_SECOND) as usize)
 }
 
 /// Refuses a statement that could not be planned in so much time, before its tokens take a thousand times its memory.
 ///
 /// # Errors
 /// When there are too many words and signs between two semicolons; a text in quotes is one.
-pub(crate) fn check_len(sql: &str, planning_limit: Duration) -> Result<()> {
+pub(crate) fn check_len(sql: &str, planning_limit: Option<Duration>) -> Result<()> {
     /// What only parts words makes no node of a tree, and counts so much less.
     const WORD_WEIGHT: usize = 4;
     let words_max = words_max(planning_limit);
@@ -172,19 +174,20 @@ fn is_operator(token: &Token, before: &Token) -> bool {
 /// them is met 2^30 times.
 #[derive(Debug, Default)]
 pub(crate) struct Retries {
-    began: Option<Instant>,
+    /// The retries in this statement beyond `COUNT_MAX` at one token.
+    excess_count: u32,
     furthest_idx: usize,
     counts: HashMap<usize, u32>,
     given_up_at: Option<Location>,
 }
 
 impl Retries {
-    /// Sound statements are tried again here and there, and long ones take long: only both together are too much.
+    /// A valid statement is parsed again a few times in places.
     const COUNT_MAX: u32 = 8;
-    const PATIENCE: Duration = Duration::from_millis(500);
+    const EXCESS_MAX: u32 = 100_000;
 
     pub(crate) fn next_statement(&mut self) {
-        self.began = Some(Instant::now());
+        self.excess_count = 0;
     }
 
     /// Counts an expression that begins; false once it has been too much.
@@ -194,8 +197,8 @@ impl Retries {
         } else if self.given_up_at.is_none() {
             let count = self.counts.entry(parser.index()).or_default();
             *count = count.saturating_add(1);
-            let is_late = || self.began.is_some_and(|began| began.elapsed() > Self::PATIENCE);
-            if *count > Self::COUNT_MAX && is_late() {
+            self.excess_count += u32::from(*count > Self::COUNT_MAX);
+            if self.excess_count > Self::EXCESS_MAX {
                 self.given_up_at = Some(parser.peek_token_ref().span.start);
             }
         }
@@ -212,7 +215,7 @@ impl Retries {
 /// # Errors
 /// When tables of WITH use each other twice, or `coalesce`, BETWEEN and the like stand within their own operands, some
 /// twenty times over.
-pub(crate) fn check_copies(statement: &Statement, planning_limit: Duration) -> Result<()> {
+pub(crate) fn check_copies(statement: &Statement, planning_limit: Option<Duration>) -> Result<()> {
     let mut copies = ExpandedSize { open: vec![0], ..ExpandedSize::default() };
     let _ = walk(statement, &mut copies);
     if copies.open[0].saturating_sub(copies.written_count) <= words_max(planning_limit) {
