@@ -130,16 +130,23 @@ fn dynamic_filters_stay_above_limits() {
     let cases = [
         ("SELECT count(*) FROM (FROM t LIMIT 20) JOIN (VALUES (7)) b(k) USING (k)", "2"),
         ("SELECT count(*) FROM (FROM t LIMIT 5000) WHERE k IN (SELECT 7)", "500"),
-        ("SELECT count(*) FROM (FROM t WHERE id > 9 LIMIT 20) SEMI JOIN (VALUES (7)) b(k) USING (k)", "2"),
+        (
+            "SELECT count(*) FROM (FROM t WHERE id > 9 LIMIT 20) SEMI JOIN (VALUES (7)) b(k) USING (k)",
+            "2",
+        ),
         ("SELECT min(id) FROM (FROM t OFFSET 25) JOIN (VALUES (7)) b(k) USING (k)", "27"),
         ("SELECT id FROM (FROM t LIMIT 5000) ORDER BY k DESC, id DESC LIMIT 1", "4999"),
         ("SELECT max(id) FROM (FROM t LIMIT 5000)", "4999"),
-        ("SELECT min(id) FROM (FROM t ORDER BY id DESC LIMIT 20) JOIN (VALUES (7)) b(k) USING (k)", "19987"),
+        (
+            "SELECT min(id) FROM (FROM t ORDER BY id DESC LIMIT 20) JOIN (VALUES (7)) b(k) USING (k)",
+            "19987",
+        ),
         ("SELECT count(*) FROM (FROM t JOIN (VALUES (7)) b(k) USING (k) LIMIT 20)", "20"),
     ];
     for threads in [1, 3] {
         let engine = Engine::builder().threads(threads).build().expect("opens");
-        let rows_of = |sql: &str| rows(&engine.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}")));
+        let rows_of =
+            |sql: &str| rows(&engine.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}")));
         let table = "SELECT i AS id, i % 10 AS k FROM range(20000) t(i) ORDER BY i";
         rows_of(&format!("COPY ({table}) TO {file} (ROW_GROUP_SIZE 1500)"));
         for (sql, expected) in cases {

@@ -122,7 +122,11 @@ impl PlanningTimer {
     }
 
     /// For a statement whose text took so long to parse. Half the limit is left in any case: it may have waited for a processor.
-    pub(super) fn after_parsing(parsed_in: Duration, limit: Option<Duration>, cancel: Handle) -> Self {
+    pub(super) fn after_parsing(
+        parsed_in: Duration,
+        limit: Option<Duration>,
+        cancel: Handle,
+    ) -> Self {
         let for_planning = limit.map(|limit| limit - parsed_in.min(limit / 2));
         PlanningTimer(Arc::new(State {
             state: watch::Sender::new(TimerState::Still),
@@ -169,9 +173,7 @@ impl PlanningTimer {
         }
         match *self.0.state.borrow() {
             TimerState::GivenUp => Err(self.overdue()),
-            TimerState::Since(start) if self.left(start).is_zero() => {
-                Err(self.overdue())
-            }
+            TimerState::Since(start) if self.left(start).is_zero() => Err(self.overdue()),
             _ => Ok(()),
         }
     }

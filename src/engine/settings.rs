@@ -135,7 +135,9 @@ impl ExtensionOptions for Settings {
 
     fn entries(&self) -> Vec<ConfigEntry> {
         let switch = |is_on| if is_on { "on" } else { "off" }.to_string();
-        let planning_limit = self.planning_limit.map_or("off".to_string(), |limit| format!("{}ms", limit.as_millis()));
+        let planning_limit = self
+            .planning_limit
+            .map_or("off".to_string(), |limit| format!("{}ms", limit.as_millis()));
         let max_scan_bytes = self.max_scan_bytes.map_or("off".to_string(), |len| len.to_string());
         let descriptions = [
             "Cache the partial aggregates of files, and read only new or changed files",
@@ -190,14 +192,13 @@ mod tests {
 
     #[test]
     fn the_manual_lists_the_settings() {
-        let rows =
-            Settings::default().entries().into_iter().map(|entry| {
-                [
-                    format!("`{}`", entry.key),
-                    entry.value.unwrap_or_default(),
-                    entry.description.to_string(),
-                ]
-            });
+        let rows = Settings::default().entries().into_iter().map(|entry| {
+            [
+                format!("`{}`", entry.key),
+                entry.value.unwrap_or_default(),
+                entry.description.to_string(),
+            ]
+        });
         check_section(
             "docs/options.md",
             "settings",

@@ -40,10 +40,10 @@ use physical::{
     partitioned_top_n, predicate_reorder, top_n_filter,
 };
 use workarounds::{
-    aggregate_order_by, constant_equivalence, not_in_nulls, disabled_rules,
-    dynamic_filter_deadlock, filter_below_global_aggregate, filter_barriers,
-    functional_dependencies, in_list_simplify, join_literal_order, null_equality, range_ordering,
-    regex_match_all, sort_pushdown, unwrap_lossy_cast, zero_column_sort,
+    aggregate_order_by, constant_equivalence, disabled_rules, dynamic_filter_deadlock,
+    filter_barriers, filter_below_global_aggregate, functional_dependencies, in_list_simplify,
+    join_literal_order, not_in_nulls, null_equality, range_ordering, regex_match_all,
+    sort_pushdown, unwrap_lossy_cast, zero_column_sort,
 };
 
 pub(crate) mod analyzer;

@@ -41,7 +41,8 @@ const MORE_TIME: &str =
 fn words_max(planning_limit: Option<Duration>) -> usize {
     const WORDS_PER_SECOND: f64 = 200_000.0;
     const WORDS_DEFAULT: usize = 340_000;
-    planning_limit.map_or(WORDS_DEFAULT, |limit| (limit.as_secs_f64().max(1.0) * WORDS_PER_SECOND) as usize)
+    planning_limit
+        .map_or(WORDS_DEFAULT, |limit| (limit.as_secs_f64().max(1.0) * WORDS_PER_SECOND) as usize)
 }
 
 /// Refuses a statement that could not be planned in so much time, before its tokens take a thousand times its memory.

@@ -28,12 +28,18 @@ impl Session {
     ) -> Result<bool> {
         let Some(sql) = identifiers::sql_of_mut(parsed) else { return Ok(false) };
         // The tables are already open, so this does not wait.
-        let plan = |query: Query| pollster::block_on(state.statement_to_plan(build::statement(query)));
+        let plan =
+            |query: Query| pollster::block_on(state.statement_to_plan(build::statement(query)));
         let columns_of = |query: Query| {
             Ok(plan(query)?.schema().fields().iter().map(|field| field.name().clone()).collect())
         };
         let types_of = |query: Query| {
-            Ok(plan(query)?.schema().fields().iter().map(|field| field.data_type().clone()).collect())
+            Ok(plan(query)?
+                .schema()
+                .fields()
+                .iter()
+                .map(|field| field.data_type().clone())
+                .collect())
         };
         // Blocking inside a task would never renew the task's cooperative budget.
         let values_of = |query: Query| {

@@ -265,7 +265,9 @@ impl RangeOffset {
             return Ok(keys.iter().map(|key| key.saturating_add(shift)).collect());
         }
         let is_later = self.is_preceding == self.is_descending;
-        if let (DataType::Timestamp(..), ScalarValue::IntervalMonthDayNano(Some(by))) = (values.data_type(), &self.distance) {
+        if let (DataType::Timestamp(..), ScalarValue::IntervalMonthDayNano(Some(by))) =
+            (values.data_type(), &self.distance)
+        {
             return self.ordered_keys(&shift_saturating(values, *by, is_later)?);
         }
         let distance = self.distance.to_scalar()?;

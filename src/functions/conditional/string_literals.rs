@@ -61,11 +61,12 @@ impl WithStringLiterals {
         literals: &[Option<&ScalarValue>],
     ) -> Option<Vec<DataType>> {
         let other = other_than_strings(types).filter(|_| self.coerce(types).is_err())?;
-        let type_of = |(own, literal): (&DataType, &Option<&ScalarValue>)| {
-            match literal.and_then(ScalarValue::try_as_str).flatten() {
-                Some(text) => literal_type(text, other),
-                None => own.clone(),
-            }
+        let type_of = |(own, literal): (&DataType, &Option<&ScalarValue>)| match literal
+            .and_then(ScalarValue::try_as_str)
+            .flatten()
+        {
+            Some(text) => literal_type(text, other),
+            None => own.clone(),
         };
         Some(types.iter().zip(literals).map(type_of).collect())
     }
@@ -130,7 +131,10 @@ impl ScalarUDFImpl for WithStringLiterals {
         &self.signature
     }
 
-    fn conditional_arguments<'a>(&self, args: &'a [Expr]) -> Option<(Vec<&'a Expr>, Vec<&'a Expr>)> {
+    fn conditional_arguments<'a>(
+        &self,
+        args: &'a [Expr],
+    ) -> Option<(Vec<&'a Expr>, Vec<&'a Expr>)> {
         self.inner.conditional_arguments(args)
     }
 
@@ -149,9 +153,12 @@ impl ScalarUDFImpl for WithStringLiterals {
                 .with_code(ErrorCode::UndefinedFunction)
                 .hint("cast the arguments to one type, such as x::VARCHAR")
         })?;
-        let retype = |(field, to): (&FieldRef, DataType)| Arc::new(field.as_ref().clone().with_data_type(to));
+        let retype = |(field, to): (&FieldRef, DataType)| {
+            Arc::new(field.as_ref().clone().with_data_type(to))
+        };
         let arg_fields: Vec<FieldRef> = arg_fields.iter().zip(coerced).map(retype).collect();
-        self.inner.return_field_from_args(ReturnFieldArgs { arg_fields: &arg_fields, scalar_arguments })
+        self.inner
+            .return_field_from_args(ReturnFieldArgs { arg_fields: &arg_fields, scalar_arguments })
     }
 
     /// The arguments of table functions are simplified without the analyzer.

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use chrono::{DateTime, Datelike, Months, NaiveDate, TimeDelta};
 use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::array::{
-    Array, ArrayRef, Int64Array, IntervalMonthDayNanoArray, TimestampMicrosecondArray, TimestampNanosecondArray,
+    Array, ArrayRef, Int64Array, IntervalMonthDayNanoArray, TimestampMicrosecondArray,
+    TimestampNanosecondArray,
 };
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, IntervalMonthDayNano, IntervalUnit, TimeUnit};

@@ -14,7 +14,9 @@ pub(crate) mod to_timestamp;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 
-pub(crate) use arithmetic::{LATER, WITHIN_REACH, age, later, make_timestamp, shift_saturating, within_reach};
+pub(crate) use arithmetic::{
+    LATER, WITHIN_REACH, age, later, make_timestamp, shift_saturating, within_reach,
+};
 pub(crate) use bucket::{date_bin, date_trunc};
 pub(crate) use normalize::{clock_of, date_of, instant_in_zone, time_of};
 pub(crate) use parse::{strptime, try_strptime};

@@ -99,7 +99,9 @@ fn offsets_of(call: &WindowFunction) -> impl Iterator<Item = &str> {
 /// A type that holds the key plus or minus each offset exactly. Invalid offsets are left for type
 /// coercion to report.
 fn key_type_for(key: &DataType, offsets: &[String]) -> Option<DataType> {
-    use DataType::{Date32, Date64, Decimal32, Decimal64, Decimal128, Decimal256, Timestamp, UInt64};
+    use DataType::{
+        Date32, Date64, Decimal32, Decimal64, Decimal128, Decimal256, Timestamp, UInt64,
+    };
     match key {
         Date32 | Date64 => {
             let is_days = intervals(offsets)?.iter().all(|by| by.nanoseconds % NANOS_PER_DAY == 0);
@@ -110,7 +112,8 @@ fn key_type_for(key: &DataType, offsets: &[String]) -> Option<DataType> {
             let holds = |unit: &TimeUnit| {
                 offsets.iter().all(|by| i128::from(by.nanoseconds) % nanos_per(*unit) == 0)
             };
-            let unit = [*own, TimeUnit::Microsecond, TimeUnit::Nanosecond].into_iter().find(holds)?;
+            let unit =
+                [*own, TimeUnit::Microsecond, TimeUnit::Nanosecond].into_iter().find(holds)?;
             Some(Timestamp(unit, zone.clone()))
         }
         Decimal32(precision, scale)
@@ -132,12 +135,14 @@ fn intervals(offsets: &[String]) -> Option<Vec<IntervalMonthDayNano>> {
 
 /// The decimal type that holds the given one and the offsets.
 fn decimal_for(precision: u8, scale: i8, offsets: &[String]) -> Option<DataType> {
-    let (mut integer_digits, mut scale) = (i64::from(precision) - i64::from(scale), i64::from(scale));
+    let (mut integer_digits, mut scale) =
+        (i64::from(precision) - i64::from(scale), i64::from(scale));
     for offset in offsets {
         let (number, exponent) = offset.split_once(['e', 'E']).unwrap_or((offset, "0"));
         let exponent = i64::from(exponent.parse::<i16>().ok()?);
         let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
-        integer_digits = integer_digits.max(integer.trim_start_matches('0').len() as i64 + exponent);
+        integer_digits =
+            integer_digits.max(integer.trim_start_matches('0').len() as i64 + exponent);
         scale = scale.max(fraction.trim_end_matches('0').len() as i64 - exponent);
     }
     let precision = u8::try_from(integer_digits + scale).ok()?;

@@ -38,9 +38,7 @@ fn rewrite_node(
 ) -> Result<Transformed<LogicalPlan>> {
     let LogicalPlan::Filter(own) = &plan else { return rule.rewrite(plan, config) };
     let schema = own.input.schema();
-    let is_affected = |condition: &Expr| {
-        matches!(condition, Expr::InSubquery(test) if is_constant(test) || hides_nulls(test, schema))
-    };
+    let is_affected = |condition: &Expr| matches!(condition, Expr::InSubquery(test) if is_constant(test) || hides_nulls(test, schema));
     if !split_conjunction(&own.predicate).into_iter().any(is_affected) {
         return rule.rewrite(plan, config);
     }
@@ -77,6 +75,7 @@ fn with_nullable_subquery(mut test: InSubquery) -> Result<Expr> {
     let (qualifier, field) = rows.schema().qualified_field(0);
     let column = Expr::Column(Column::new(qualifier.cloned(), field.name()));
     let nullable = try_cast(column, field.data_type().clone()).alias("nullable");
-    test.subquery.subquery = Arc::new(LogicalPlan::Projection(Projection::try_new(vec![nullable], rows)?));
+    test.subquery.subquery =
+        Arc::new(LogicalPlan::Projection(Projection::try_new(vec![nullable], rows)?));
     Ok(Expr::InSubquery(test))
 }

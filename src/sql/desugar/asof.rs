@@ -177,7 +177,10 @@ impl Rewriter<'_> {
         let types = self.types_of_query(build::select_query(select)).unwrap_or_default();
         let convert = |index: usize| {
             let right = operands[index + 1].clone();
-            match types.get(index..index + 2).and_then(|types| reordering_cast(&types[0], &types[1])) {
+            match types
+                .get(index..index + 2)
+                .and_then(|types| reordering_cast(&types[0], &types[1]))
+            {
                 Some(target) => build::cast(build::nested(right), target),
                 None => right,
             }

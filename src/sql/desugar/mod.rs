@@ -96,9 +96,7 @@ pub(crate) use float_literals::double;
 pub(crate) use joins::{exclude, name_of as name_of_table};
 pub(crate) use literals::literal;
 pub(crate) use recursive_unnest::is_recursive_unnest;
-pub(crate) use retry_rewrites::{
-    cast_conditions_to_boolean, negate_by_multiplication,
-};
+pub(crate) use retry_rewrites::{cast_conditions_to_boolean, negate_by_multiplication};
 pub(crate) use syntax::factors;
 pub(crate) use wildcard::has_columns as names_columns;
 

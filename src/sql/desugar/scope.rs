@@ -118,7 +118,9 @@ impl Rewriter<'_> {
 
     fn describe<T>(&self, query: Query, lookup: &dyn Fn(Query) -> Result<T>) -> Result<T> {
         match lookup(self.in_context(query.clone())) {
-            Err(error) if self.around.len() > 1 => lookup(self.within(query, true)).map_err(|_| error),
+            Err(error) if self.around.len() > 1 => {
+                lookup(self.within(query, true)).map_err(|_| error)
+            }
             description => description,
         }
     }

@@ -34,7 +34,8 @@ use datafusion::logical_expr::function::{
 };
 use datafusion::logical_expr::type_coercion::functions::fields_with_udf;
 use datafusion::logical_expr::{
-    AggregateUDF, PartitionEvaluator, Signature, Volatility, WindowFunctionDefinition, WindowUDF, WindowUDFImpl,
+    AggregateUDF, PartitionEvaluator, Signature, Volatility, WindowFunctionDefinition, WindowUDF,
+    WindowUDFImpl,
 };
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Literal;
@@ -83,7 +84,9 @@ pub(crate) fn general_form(definition: &WindowFunctionDefinition) -> Option<Arc<
     let name = definition.name();
     let kind = match (Positional::from_name(name), definition) {
         (Some(positional), _) if positional.reads_frame() => Kind::Positional(positional),
-        (_, WindowFunctionDefinition::AggregateUDF(aggregate)) => Kind::Aggregate(Arc::clone(aggregate)),
+        (_, WindowFunctionDefinition::AggregateUDF(aggregate)) => {
+            Kind::Aggregate(Arc::clone(aggregate))
+        }
         _ => return None,
     };
     Some(Arc::new(function(name, kind)))
