@@ -52,6 +52,57 @@ fn notes_say_what_a_sheet_does_not_show() {
     }
 }
 
+/// The notes of a statement that reads all columns of a sheet. `options` follows the sheet's name.
+fn notes_of(file: &str, sheet: &str, options: &str) -> String {
+    let run =
+        swath(&[&format!("FROM read_xlsx('testdata/excel/{file}', sheet => '{sheet}'{options})")]);
+    assert_eq!(run.code, 0, "{}", run.stderr);
+    run.stderr
+}
+
+#[test]
+fn notes_name_the_option_that_reads_a_sheet_as_it_is_shown() {
+    let cases = [
+        ("cells.xlsx", "codes", "", "as in '02134'; to keep them: types => {'zip': 'VARCHAR'}"),
+        ("cells.xlsx", "codes", "", "'1.1' and '1.10'"),
+        ("cells.xlsx", "percent", ", units => ['%']", "in `share`, so the column holds fractions"),
+        ("cells.xlsx", "percent", ", units => ['%']", "percentages as text in `plain`"),
+        ("cells.xlsx", "breaks", "", "skipped 2 lines"),
+        ("cells.xlsx", "stacked", "", "range => 'A1:B4' or range => 'A7:B9'"),
+        ("cells.xlsx", "beside", "", "range => 'A1:B4' or range => 'D1:E3'"),
+        ("cells.xlsx", "series", "", "range => 'A4:C10', header => true"),
+        ("cells.xlsx", "zeros", "", "4 formulas without a stored result"),
+        ("cells.xlsx", "computed", "", "1 formula stored as 0"),
+        ("formats.xls", "formulas", "", "1 formula without a stored result"),
+        ("formats.ods", "formulas", "", "1 formula without a stored result"),
+        ("cells.xlsx", "merged", "", "fill_merged => true"),
+        ("formats.xls", "formats", "", "merged across rows (first A2:A3)"),
+        ("formats.xlsb", "formats", "", "merged across rows (first A2:A3)"),
+        ("formats.ods", "formats", "", "merged across rows (first A2:A3)"),
+    ];
+    for (file, sheet, options, note) in cases {
+        let notes = notes_of(file, sheet, options);
+        assert!(notes.contains(note), "{file}, {sheet}: {notes}");
+    }
+}
+
+#[test]
+fn notes_are_absent_where_nothing_is_lost() {
+    let cases = [
+        ("codes", "", "`wide`"),
+        ("codes", ", types => {'zip': 'VARCHAR'}", "leading zeros"),
+        ("merged", ", fill_merged => true", "merged across"),
+        ("stacked", "", "as the header"),
+        ("spaced", "", "another table"),
+        ("stacked", ", range => 'A1:B4'", "another table"),
+        ("zeros", ", range => 'A:A'", "formula"),
+    ];
+    for (sheet, options, note) in cases {
+        let notes = notes_of("cells.xlsx", sheet, options);
+        assert!(!notes.contains(note), "{sheet}{options}: {notes}");
+    }
+}
+
 #[test]
 fn a_workbook_that_expands_beyond_the_limit_is_refused() {
     let mut archive = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));

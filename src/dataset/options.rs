@@ -198,7 +198,7 @@ fn own_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub(crate) const OPTIONS: [OptionDoc; 40] = [
+pub(crate) const OPTIONS: [OptionDoc; 41] = [
     csv("delim", "TEXT", "Field delimiter, of one or more characters [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
@@ -248,6 +248,11 @@ pub(crate) const OPTIONS: [OptionDoc; 40] = [
     ),
     some("sheet", "TEXT", "Name of the sheet, or its position from 1 [the first with values]"),
     some("range", "TEXT", "Cells to read, such as B3:F100, B:F or B3 [all]"),
+    some(
+        "fill_merged",
+        "BOOL",
+        "Give the value of merged cells to all of them, not only the first [false]",
+    ),
     any("types", "MAP", "Column types, by name or as a list in column order [detected]"),
     any(
         "schema",
@@ -464,6 +469,7 @@ impl ReadOptions {
                 self.format.excel.range =
                     Some(CellRange::parse(text(name, value)?).ok_or_else(invalid)?);
             }
+            "fill_merged" => self.format.excel.fills_merged = flag(name, value)?,
             "hive_partitioning" => self.no_partitions = !flag(name, value)?,
             // This is how swath always reads; the word is for those who come from DuckDB.
             "union_by_name" => {

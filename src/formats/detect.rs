@@ -1,7 +1,7 @@
 //! Format detection: chooses the format and compression of a file, mainly from its first bytes.
 //!
-//! Well-known binary files that no registered format claims are rejected by name, because they
-//! would otherwise be read as CSV.
+//! Well-known binary files and markup that no registered format claims are rejected by name,
+//! because they would otherwise be read as CSV.
 
 use std::sync::Arc;
 
@@ -50,6 +50,9 @@ pub(crate) fn inspect(
     let compression = Compression::detect(&head);
     let head =
         if compression == Compression::None { head } else { decompress_head(file, compression)? };
+    if let Some(error) = markup_error(&head, &file.name, options.format) {
+        return Err(error);
+    }
     let (found, _) = detect_format(&head, &file.name);
     if let Some(wanted) = options.format
         && wanted != found
@@ -116,6 +119,53 @@ pub(crate) fn database_error(head: &[u8], name: &str) -> Option<Error> {
     Some(error)
 }
 
+/// The error for the HTML or XML that many applications export under the name of a workbook.
+/// Under another name, only a whole document is refused, and not if the user chose a text format.
+fn markup_error(head: &[u8], name: &str, wanted: Option<InputFormat>) -> Option<Error> {
+    let is_workbook = wanted == Some(InputFormat::Excel)
+        || InputFormat::Excel
+            .reader()
+            .has_extension(Compression::strip_extension(&name.to_lowercase()));
+    let what = markup_kind(head, is_workbook).filter(|_| is_workbook || wanted.is_none())?;
+    let error = Error::data(format!("unsupported file format: the file is {what}"))
+        .with_code(ErrorCode::BadFileFormat)
+        .at(Place::file(name))
+        .hint("if it holds a table, open it in a spreadsheet program and save it as .xlsx or CSV");
+    Some(error)
+}
+
+/// The kind of markup that a file starts with. A fragment has no document type declaration.
+fn markup_kind(head: &[u8], allows_fragment: bool) -> Option<&'static str> {
+    let first = head.iter().find(|byte| byte.is_ascii_graphic())?;
+    if !matches!(first, b'<' | b'M' | b'm') {
+        return None;
+    }
+    let text = encoding_rs::UTF_8.decode(head).0.trim_start().to_ascii_lowercase();
+    let has = |part: &str| text.contains(part);
+    let is_xml = text.starts_with("<?xml") || text.starts_with("<workbook");
+    if is_xml
+        && has("urn:schemas-microsoft-com:office:spreadsheet")
+        && has("workbook")
+        && !has("<html")
+    {
+        Some("an XML Spreadsheet 2003 document")
+    } else if is_xml && has("<office:document") {
+        Some("a flat OpenDocument file (XML)")
+    } else if text.starts_with("<!doctype html") {
+        Some("an HTML document")
+    } else if !allows_fragment {
+        None
+    } else if text.starts_with("mime-version:") {
+        Some("an HTML archive (MHTML)")
+    } else if text.starts_with('<')
+        && ["<html", "<table", "<head>", "<meta ", "<style"].into_iter().any(has)
+    {
+        Some("an HTML document")
+    } else {
+        is_xml.then_some("an XML document")
+    }
+}
+
 /// The kind of a binary file that starts with a well-known signature of something else.
 fn unsupported_kind(head: &[u8]) -> Option<&'static str> {
     const KINDS: [(&[u8], &str); 11] = [
@@ -138,6 +188,31 @@ fn unsupported_kind(head: &[u8]) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn markup_is_named() {
+        let utf16: Vec<u8> = "\u{feff}<TABLE>".encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let xml = b"<?xml version='1.0'?><Workbook xmlns='urn:schemas-microsoft-com:office:spreadsheet'><Table>";
+        let (html, csv) = (Some("an HTML document"), Some(InputFormat::Csv));
+        let check =
+            |head: &[u8], name: &str, wanted: Option<InputFormat>, expected: Option<&str>| {
+                let found =
+                    markup_error(head, name, wanted).map(|error| error.message().to_string());
+                let expected =
+                    expected.map(|what| format!("unsupported file format: the file is {what}"));
+                assert_eq!(found, expected, "{name}: {head:?}");
+            };
+        check(b"\xef\xbb\xbf\r\n<html>", "f.XLS", None, html);
+        check(b"<div><table>", "f.xls.gz", csv, html);
+        check(&utf16, "f", Some(InputFormat::Excel), html);
+        check(b"<!DOCTYPE html>", "f.csv", None, html);
+        check(b"MIME-Version: 1.0", "f.xls", None, Some("an HTML archive (MHTML)"));
+        check(xml, "f.xml", None, Some("an XML Spreadsheet 2003 document"));
+        check(b"<!DOCTYPE html>", "f.html", csv, None);
+        check(b"<table>,count\n", "f.csv", None, None);
+        check(b"<TICKER>,<DATE>\n", "f.xls", None, None);
+        check(b"markup,n\n<table>,1\n", "f.xls", None, None);
+    }
 
     #[test]
     fn the_strongest_evidence_decides() {

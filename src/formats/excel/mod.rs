@@ -1,37 +1,60 @@
 //! Spreadsheet reader for Excel (xlsx, xlsm, xlsb, xls) and OpenDocument (ods) workbooks.
 //!
 //! ```text
-//! workbook -> cells of one sheet -> CSV in memory -> CSV sniffer and reader -> batches
+//! workbook -> typed cells of one sheet -> outline (CSV in memory) -> header and data rows
+//!                                      -> type inference and decoding of the cells in those rows
 //! ```
 //!
-//! Cells have types one by one, and sheets have titles and totals just as CSV exports do. Going
-//! through CSV gives both formats the same type inference, header detection and options.
+//! Sheets have titles and totals just as CSV exports do, so the CSV sniffer finds the table. The
+//! values never pass through CSV.
+//!
+//! Invariant: a number, date, time, duration or boolean cell has one reading. Notations, whether
+//! specified or inferred, apply only to text cells.
 
 #[cfg(feature = "excel")]
 mod cells;
+#[cfg(feature = "excel")]
+mod column;
+#[cfg(feature = "excel")]
+mod inspection;
+#[cfg(feature = "excel")]
+mod late_header;
+#[cfg(feature = "excel")]
+mod merged;
+#[cfg(feature = "excel")]
+mod metadata;
+#[cfg(feature = "excel")]
+mod number_format;
+#[cfg(feature = "excel")]
+mod other_tables;
+#[cfg(feature = "excel")]
+mod outline;
 mod range;
-mod sheet_text;
+#[cfg(feature = "excel")]
+mod reader;
+#[cfg(feature = "excel")]
+mod sheet;
 #[cfg(feature = "excel")]
 mod workbook;
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+#[cfg(not(feature = "excel"))]
+use self::disabled::{inspect, open};
 pub(crate) use self::range::CellRange;
-use self::sheet_text::SheetText;
 #[cfg(feature = "excel")]
-use self::workbook::read_sheet;
+use self::{inspection::inspect, reader::open};
 use super::compression::Compression;
-use super::csv::dialect::CsvOptions;
-use super::csv::{self, CsvLayout, Depth};
+use super::csv::Depth;
+use super::csv::reject::OnError;
 use super::source_file::SourceFile;
 use super::{
-    Capabilities, Detection, FileFormat, FileLayout, FilePart, FormatDetails, FormatOptions,
-    InputFormat, ReadRequest, Rows,
+    Capabilities, Detection, FileFormat, FileLayout, FilePart, FormatOptions, ReadRequest, Rows,
 };
-use crate::common::error::{Error, Result};
-use crate::common::notes::FileNote;
+use crate::common::error::Result;
 
 const ZIP_SIGNATURE: &[u8] = b"PK\x03\x04";
 /// The container of xls files and of encrypted workbooks.
@@ -43,6 +66,8 @@ pub(crate) struct ExcelOptions {
     /// By default, the first visible sheet that has cells.
     pub sheet: Option<SheetChoice>,
     pub range: Option<CellRange>,
+    /// Every cell of a merged range gets its value, not only the first.
+    pub fills_merged: bool,
 }
 
 /// The value of the `sheet` option.
@@ -53,13 +78,18 @@ pub(crate) enum SheetChoice {
     Position(usize),
 }
 
-/// The cells of a workbook that hold the table, and their layout as CSV.
+/// Where the data of a workbook is, and how it is read.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct SheetLayout {
-    cells: ExcelOptions,
-    /// The decimal separator that numeric cells are written with.
-    decimal: u8,
-    pub(super) csv: CsvLayout,
+    /// The options, with the sheet given by its name.
+    options: ExcelOptions,
+    /// The runs of rows that are data.
+    rows: Vec<Range<u32>>,
+    /// The columns of the sheet that are the columns of the table.
+    columns: Range<u32>,
+    /// The decimal separator of text cells, if the user specified one.
+    decimal: Option<u8>,
+    on_error: OnError,
 }
 
 /// The spreadsheet format.
@@ -115,25 +145,7 @@ impl FileFormat for ExcelFormat {
         options: &FormatOptions,
         _depth: Depth,
     ) -> Result<FileLayout> {
-        let decimal = options.csv.notation.decimal;
-        let mut notes = Vec::new();
-        let sheet = read_sheet(file, compression, &options.excel, decimal, Some(&mut notes))?;
-        let layout = csv::inspect(&sheet.file(), Compression::None, &as_csv(options), Depth::Deep)
-            .map_err(|error| sheet.locate(error))?;
-        let FormatDetails::Csv(csv) = layout.details else {
-            return Err(Error::internal("a sheet was not inspected as CSV"));
-        };
-        let reword = |note: FileNote| FileNote { message: sheet.reword(&note.message), ..note };
-        notes.extend(layout.notes.into_iter().map(reword));
-        let cells =
-            ExcelOptions { sheet: Some(SheetChoice::Name(sheet.name)), range: options.excel.range };
-        Ok(FileLayout {
-            format: InputFormat::Excel,
-            compression,
-            columns: layout.columns,
-            details: FormatDetails::Excel(SheetLayout { cells, decimal, csv }),
-            notes,
-        })
+        inspect(file, compression, options)
     }
 
     fn open(
@@ -143,14 +155,7 @@ impl FileFormat for ExcelFormat {
         _part: FilePart<'_>,
         request: &Arc<ReadRequest>,
     ) -> Result<Rows> {
-        let FormatDetails::Excel(details) = &layout.details else {
-            return Err(Error::internal("a workbook has no sheet"));
-        };
-        let sheet: SheetText =
-            read_sheet(file, layout.compression, &details.cells, details.decimal, None)?;
-        let layout = FileLayout { compression: Compression::None, ..layout.clone() };
-        let rows = csv::open(&sheet.file(), &layout, &details.csv, None, None, request)?;
-        Ok(Box::new(rows.map(move |batch| batch.map_err(|error| sheet.locate(error)))))
+        open(file, layout, request)
     }
 
     fn no_columns_message(&self) -> Option<&'static str> {
@@ -158,40 +163,26 @@ impl FileFormat for ExcelFormat {
     }
 }
 
-/// The user's options, with the dialect of [`SheetText`].
-fn as_csv(options: &FormatOptions) -> CsvOptions {
-    let given = options.csv.clone();
-    CsvOptions {
-        delimiter: Some(b','),
-        quote: Some(Some(b'"')),
-        escape: Some(None),
-        comment: Some(None),
-        encoding: Some(encoding_rs::UTF_8),
-        header: given.header,
-        skip_lines: given.skip_lines,
-        skip_footer: given.skip_footer,
-        null_words: given.null_words,
-        names: given.names,
-        names_without_header: given.names_without_header,
-        normalizes_names: given.normalizes_names,
-        all_varchar: given.all_varchar,
-        notation: given.notation,
-        on_error: given.on_error,
-        max_rejects: given.max_rejects,
-        record_len_max_bytes: given.record_len_max_bytes,
-        sample_rows: given.sample_rows,
-        ..CsvOptions::default()
-    }
-}
-
+/// Without the feature, workbooks are recognized and then refused.
 #[cfg(not(feature = "excel"))]
-fn read_sheet(
-    file: &Arc<SourceFile>,
-    _compression: Compression,
-    _options: &ExcelOptions,
-    _decimal: u8,
-    _notes: Option<&mut Vec<FileNote>>,
-) -> Result<SheetText> {
-    Err(Error::unsupported("reading workbooks without the `excel` feature")
-        .at(crate::common::error::Place::file(&file.name)))
+mod disabled {
+    use super::{Compression, FileLayout, FormatOptions, ReadRequest, Result, Rows, SourceFile};
+    use crate::common::error::{Error, Place};
+
+    pub(super) fn inspect(
+        file: &SourceFile,
+        _: Compression,
+        _: &FormatOptions,
+    ) -> Result<FileLayout> {
+        Err(unsupported(file))
+    }
+
+    pub(super) fn open(file: &SourceFile, _: &FileLayout, _: &ReadRequest) -> Result<Rows> {
+        Err(unsupported(file))
+    }
+
+    fn unsupported(file: &SourceFile) -> Error {
+        Error::unsupported("reading workbooks without the `excel` feature")
+            .at(Place::file(&file.name))
+    }
 }

@@ -10,6 +10,8 @@ use crate::formats::text::parse::{self, DateOrder, Moment, NamedDate, Notation};
 pub(super) struct DateEvidence {
     /// Values that fit some order.
     count: u64,
+    /// Date cells of a spreadsheet, which agree with any order and are in no other count.
+    typed_count: u64,
     /// Values that fit each of [`DateOrder::ALL`].
     order_counts: [u64; DateOrder::ALL.len()],
     /// Values that fit with the day first and with the month first.
@@ -49,6 +51,15 @@ impl DateEvidence {
         let fits = self.observe_numeric(bytes, notation) || self.observe_named(text) || is_given;
         self.count += u64::from(fits);
         fits
+    }
+
+    /// Observes a date cell in ISO notation; false if it is not a valid date or timestamp.
+    #[cfg(feature = "excel")]
+    pub(super) fn observe_typed(&mut self, text: &[u8]) -> bool {
+        let Some(moment) = Notation::default().moment(text, DateOrder::Iso) else { return false };
+        self.observe_moment(moment, text.contains(&b':'));
+        self.typed_count += 1;
+        true
     }
 
     fn observe_numeric(&mut self, text: &[u8], notation: &Notation) -> bool {
@@ -109,6 +120,7 @@ impl DateEvidence {
 
     pub(super) fn merge(&mut self, other: &DateEvidence) {
         self.count += other.count;
+        self.typed_count += other.typed_count;
         for (count, more) in self.order_counts.iter_mut().zip(other.order_counts) {
             *count += more;
         }
@@ -166,11 +178,13 @@ impl DateEvidence {
 
     /// `None` if there are no dates, or if they contradict each other so that some could be misread.
     pub(super) fn reading(&self) -> Option<DateReading> {
-        let count = self.order_counts.into_iter().max().filter(|count| *count > 0)?;
+        let count =
+            self.order_counts.into_iter().max().filter(|count| count + self.typed_count > 0)?;
         let fits = |order: &DateOrder| self.count_in(*order) == count;
         let preferred =
             [DateOrder::Given, DateOrder::Iso, DateOrder::MonthName, DateOrder::MonthNameShort];
-        let mut order = preferred.into_iter().find(fits);
+        let mut order =
+            if count == 0 { Some(DateOrder::Iso) } else { preferred.into_iter().find(fits) };
         if order.is_none() {
             if self.separators.count_ones() > 1 || count < self.count && self.ambiguous_count > 0 {
                 return None;
@@ -187,6 +201,6 @@ impl DateEvidence {
             false => DataType::Date32,
         };
         let mixes_zones = self.has_zoned && self.has_unzoned;
-        Some(DateReading { count, order, data_type, mixes_zones })
+        Some(DateReading { count: count + self.typed_count, order, data_type, mixes_zones })
     }
 }

@@ -12,6 +12,7 @@
 //! - Evidence is cached on disk. Increase `LAYOUTS_VERSION` in `dataset/metadata_cache.rs`, even if
 //!   no struct changes, or the change has no effect on files that are already cached.
 
+mod cells;
 mod dates;
 mod explain;
 mod numbers;
@@ -56,6 +57,10 @@ pub struct Evidence {
     /// Those of the strings that spell a number, such as `"9.5"` in JSON.
     quoted_number_count: u64,
     time_count: u64,
+    /// Spreadsheet cells that are durations.
+    duration_count: u64,
+    /// Some numeric cells are shown with leading zeros.
+    has_padded_numbers: bool,
     true_count: u64,
     false_count: u64,
     has_boolean_letters: bool,
@@ -331,6 +336,8 @@ impl Evidence {
         self.string_count += other.string_count;
         self.quoted_number_count += other.quoted_number_count;
         self.time_count += other.time_count;
+        self.duration_count += other.duration_count;
+        self.has_padded_numbers |= other.has_padded_numbers;
         self.true_count += other.true_count;
         self.false_count += other.false_count;
         self.has_boolean_letters |= other.has_boolean_letters;
@@ -364,8 +371,8 @@ impl Evidence {
     /// The narrowest type that holds all values without changing one.
     pub fn decide(&self) -> Decision {
         let mut decision = self.decide_for_all().unwrap_or(Decision::plain(DataType::Utf8View));
-        decision.is_converted |=
-            self.has_unusual_null_words && decision.data_type != DataType::Utf8View;
+        decision.is_converted |= (self.has_unusual_null_words || self.has_padded_numbers)
+            && decision.data_type != DataType::Utf8View;
         decision
     }
 
@@ -394,6 +401,9 @@ impl Evidence {
 
     /// The numeric or temporal type that reads at least `count` of the values.
     fn decide_for_at_least(&self, count: u64) -> Option<Decision> {
+        if let Some(decision) = self.decide_for_durations(count) {
+            return Some(decision);
+        }
         let numbers = self.numbers.reading().filter(|reading| {
             reading.tally.count >= count
                 && reading.ambiguity.is_none()

@@ -250,6 +250,20 @@ impl NumberEvidence {
         true
     }
 
+    /// Observes a number that was not stored as text, and so fits either decimal separator.
+    #[cfg(feature = "excel")]
+    pub(super) fn observe_typed(&mut self, text: &[u8]) -> bool {
+        let Some(mut tally) = Tally::of_short(text, b'.').or_else(|| Tally::of(text, b'.')) else {
+            return false;
+        };
+        let sign =
+            if text.starts_with(b"-") { Features::LEADING_MINUS } else { Features::UNSIGNED };
+        tally.features = Features::QUANTITY | sign | Features::CENTS.when(tally.scale_max == 2);
+        self.magnitudes |= tally.magnitude();
+        self.plain.merge(&tally);
+        true
+    }
+
     #[inline]
     fn add_plain(&mut self, text: &[u8], mut tally: Tally, notation: &Notation) {
         let unsigned = text.strip_prefix(b"-").unwrap_or(text);

@@ -1,0 +1,222 @@
+//! The outline of a sheet: its cells as CSV in memory, in which the CSV sniffer finds the header,
+//! titles, totals and footers. No value is read from it.
+//!
+//! Invariant: each row of the sheet is one line, so that `skip` and line numbers count rows.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::ExcelOptions;
+use super::cells::{Cell, Kind, TEXT_LEN_MAX_BYTES, TooLarge};
+use super::range::CellRange;
+use super::sheet::Sheet;
+use crate::common::error::{Error, Place, Result};
+use crate::common::notes::{FileNote, NoteKind};
+use crate::common::units::{quote_literal, show_count};
+use crate::formats::FormatOptions;
+use crate::formats::compression::Compression;
+use crate::formats::csv::dialect::CsvOptions;
+use crate::formats::csv::{self, CsvLayout, Depth};
+use crate::formats::source_file::SourceFile;
+
+/// Line breaks within a cell become these spaces, which XML does not allow in cells.
+const LINE_FEED: char = '\x0b';
+const CARRIAGE_RETURN: char = '\x0c';
+
+/// The table that was found in a sheet.
+pub(super) struct Table {
+    pub(super) names: Vec<String>,
+    /// The runs of rows that are data.
+    pub(super) rows: Vec<Range<u32>>,
+    pub(super) columns: Range<u32>,
+}
+
+/// Finds the names and the data rows of a sheet.
+pub(super) fn find_table(
+    sheet: &Sheet,
+    options: &FormatOptions,
+    notes: &mut Vec<FileNote>,
+) -> Result<Table> {
+    let Some(bounds) = CellRange::around(sheet.cells.iter().map(|cell| cell.position)) else {
+        return Ok(Table { names: Vec::new(), rows: Vec::new(), columns: 0..0 });
+    };
+    let text = Bytes::from(render(sheet, bounds)?);
+    let file: Arc<SourceFile> = SourceFile::from_bytes(sheet.file_name.clone(), text.clone());
+    let reword = |advice: &str| reword(advice, sheet, &options.excel);
+    let layout = csv::inspect(&file, Compression::None, &as_csv(&options.csv), Depth::Head)
+        .map_err(|error| {
+            let message = format!("{} in sheet {}", error.message(), quote_literal(&sheet.name));
+            error.reworded(message, reword).at(Place::file(&sheet.file_name))
+        })?;
+    let csv = layout.csv().ok_or_else(|| Error::internal("a sheet was not inspected as CSV"))?;
+    notes.extend(layout.notes.iter().map(|note| FileNote {
+        message: reword(&note.message),
+        columns: note.columns.iter().map(|name| restore_breaks(name)).collect(),
+        ..note.clone()
+    }));
+    let names: Vec<String> = layout.columns.iter().map(|it| restore_breaks(&it.name)).collect();
+    let first_column = bounds.first().1;
+    let columns = first_column..first_column.saturating_add(names.len() as u32);
+    let rows =
+        if names.is_empty() { Vec::new() } else { find_rows(sheet, bounds, &text, csv, notes) };
+    Ok(Table { names, rows, columns })
+}
+
+/// One line for each row from the top of the sheet. It is empty if the row has no values, and
+/// otherwise has a field for each column of `bounds`.
+fn render(sheet: &Sheet, bounds: CellRange) -> std::result::Result<String, TooLarge> {
+    let ((_, first), (last_row, last)) = (bounds.first(), bounds.last());
+    let delimiter_count = sheet.rows().count().saturating_mul((last - first) as usize);
+    if delimiter_count.saturating_add(last_row as usize) > TEXT_LEN_MAX_BYTES {
+        return Err(TooLarge);
+    }
+    let (mut text, mut line) = (String::new(), 0);
+    for cells in sheet.rows() {
+        let (row, mut previous) = (cells[0].position.0, first);
+        text.extend((line..row).map(|_| '\n'));
+        for cell in cells {
+            text.extend((previous..cell.position.1).map(|_| ','));
+            write_field(&mut text, cell, sheet);
+            previous = cell.position.1;
+        }
+        text.extend((previous..last).map(|_| ','));
+        text.push('\n');
+        line = row + 1;
+    }
+    Ok(text)
+}
+
+fn write_field(out: &mut String, cell: &Cell, sheet: &Sheet) {
+    let text = sheet.strings.unpadded(cell);
+    if cell.kind != Kind::Text {
+        return out.push_str(text);
+    }
+    out.push('"');
+    for character in text.chars() {
+        match character {
+            '"' => out.push_str("\"\""),
+            '\n' => out.push(LINE_FEED),
+            '\r' => out.push(CARRIAGE_RETURN),
+            other => out.push(other),
+        }
+    }
+    out.push('"');
+}
+
+fn restore_breaks(text: &str) -> String {
+    text.replace(LINE_FEED, "\n").replace(CARRIAGE_RETURN, "\r")
+}
+
+/// Makes the calls that a hint or note suggests read the same cells.
+fn reword(advice: &str, sheet: &Sheet, options: &ExcelOptions) -> String {
+    let (file, name) = (quote_literal(&sheet.file_name), quote_literal(&sheet.name));
+    let range = options.range.map_or_else(String::new, |range| format!(", range => '{range}'"));
+    restore_breaks(advice)
+        .replace(&format!("read_csv({file}"), &format!("read_xlsx({file}, sheet => {name}{range}"))
+        .replace("read_csv(", "read_xlsx(")
+}
+
+/// The user's options, with the dialect of the outline.
+fn as_csv(given: &CsvOptions) -> CsvOptions {
+    let given = given.clone();
+    CsvOptions {
+        delimiter: Some(b','),
+        quote: Some(Some(b'"')),
+        escape: Some(None),
+        comment: Some(None),
+        encoding: Some(encoding_rs::UTF_8),
+        header: given.header,
+        skip_lines: given.skip_lines,
+        skip_footer: given.skip_footer,
+        null_words: given.null_words,
+        names: given.names,
+        names_without_header: given.names_without_header,
+        normalizes_names: given.normalizes_names,
+        all_varchar: given.all_varchar,
+        notation: given.notation,
+        record_len_max_bytes: given.record_len_max_bytes,
+        sample_rows: given.sample_rows,
+        ..CsvOptions::default()
+    }
+}
+
+/// The runs of rows that a CSV reader would return from the outline.
+fn find_rows(
+    sheet: &Sheet,
+    bounds: CellRange,
+    text: &[u8],
+    csv: &CsvLayout,
+    notes: &mut Vec<FileNote>,
+) -> Vec<Range<u32>> {
+    let end = csv.shape.footer.offset().map_or(text.len(), |offset| offset as usize);
+    let start = (csv.data_start as usize).min(end);
+    let first_row = memchr::memchr_iter(b'\n', &text[..start]).count() as u32;
+    let body = text[start..end].trim_ascii_end();
+    let ((top, left), (_, right)) = (bounds.first(), bounds.last());
+    let (mut runs, mut skipped) = (Vec::<Range<u32>>::new(), Vec::<(&str, u32, u64)>::new());
+    let (width, mut offset) = ((right - left) as usize + 1, start as u64);
+    for (line, row) in body.split_inclusive(|byte| *byte == b'\n').zip(first_row..) {
+        let reason = csv.shape.filter.classify(line, offset, width);
+        offset += line.len() as u64;
+        // In a single column, an empty cell between values is a NULL.
+        if line == b"\n" && (width > 1 || row < top) {
+            continue;
+        }
+        if let Some(what) = reason.map(|reason| reason.describe()) {
+            match skipped.iter_mut().find(|(known, ..)| *known == what) {
+                Some((.., count)) => *count += 1,
+                None => skipped.push((what, row, 1)),
+            }
+        } else if let Some(run) = runs.last_mut().filter(|run| run.end == row) {
+            run.end += 1;
+        } else {
+            runs.push(row..row + 1);
+        }
+    }
+    notes.extend(skipped.into_iter().map(|(what, row, count)| {
+        let (file, count, line) = (&sheet.file_name, show_count(count), row + 1);
+        let message = format!(
+            "{file}: skipped {what} ({count}, first at line {line}); to keep every row: \
+             skip_footer => 0"
+        );
+        FileNote::new(NoteKind::Dialect, message)
+    }));
+    runs
+}
+
+#[cfg(test)]
+mod tests {
+    use calamine::DataRef;
+
+    use super::*;
+    use crate::formats::excel::number_format::NumberFormat;
+
+    fn render_cells<'a>(values: impl Iterator<Item = ((u32, u32), DataRef<'a>)>) -> Option<String> {
+        let mut sheet = Sheet::default();
+        for (position, value) in values {
+            let cell = sheet.strings.add(position, &value, NumberFormat::Other).expect("fits");
+            sheet.cells.extend(cell);
+        }
+        let bounds = CellRange::around(sheet.cells.iter().map(|cell| cell.position));
+        render(&sheet, bounds.expect("some cells")).ok()
+    }
+
+    #[test]
+    fn each_row_is_one_line() {
+        let values = [
+            ((1, 1), DataRef::Float(3.0)),
+            ((1, 3), DataRef::SharedString("a\n\"b\"")),
+            ((3, 2), DataRef::Bool(true)),
+        ];
+        let expected = "\n3,,\"a\x0b\"\"b\"\"\"\n\n,true,\n";
+        assert_eq!(render_cells(values.into_iter()).as_deref(), Some(expected));
+    }
+
+    #[test]
+    fn a_sparse_sheet_is_refused_before_it_is_padded() {
+        let positions = (0..70_000).map(|row| (row, 0)).chain([(70_000, 16_383)]);
+        assert_eq!(render_cells(positions.map(|position| (position, DataRef::Int(1)))), None);
+    }
+}

@@ -1,0 +1,318 @@
+//! Sheet reader: decodes the data rows of a sheet into record batches.
+//!
+//! Each column has two decoders, one for text cells in the notation of the column and one for
+//! typed cells in SQL notation, and their arrays are merged.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, BooleanArray, Int64Array, RecordBatch, RecordBatchOptions, new_null_array,
+};
+use datafusion::arrow::compute::kernels::zip::zip;
+use datafusion::arrow::compute::{filter_record_batch, is_not_null};
+use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::error::ArrowError;
+
+use super::cells::{Cell, Kind};
+use super::column::{ColumnCells, Value};
+use super::range::cell_name;
+use super::sheet::{Sheet, find_cell};
+use super::workbook::Workbook;
+use super::{SheetLayout, merged};
+use crate::common::error::{Detail, Error, ErrorCode, Place, Result, TypeMismatch};
+use crate::common::notes::{Counts, NoteKind, Notes};
+use crate::common::sql_type::sql_type_name;
+use crate::common::units::quote_literal;
+use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
+use crate::formats::csv::reader::shorten;
+use crate::formats::csv::reject::{OnError, Reject};
+use crate::formats::source_file::SourceFile;
+use crate::formats::text::parse::{Conversion, DateOrder, format_options};
+use crate::formats::{FileLayout, FormatDetails, ReadRequest, Rows, Wanted, rows_of};
+
+/// Opens the sheet that inspection chose.
+pub(super) fn open(
+    file: &Arc<SourceFile>,
+    layout: &FileLayout,
+    request: &Arc<ReadRequest>,
+) -> Result<Rows> {
+    let FormatDetails::Excel(details) = &layout.details else {
+        return Err(Error::internal("a workbook has no sheet"));
+    };
+    let sheet =
+        read_sheet(file, layout, details).map_err(|error| error.at(Place::file(&file.name)))?;
+    let columns = ColumnCells::collect(&sheet, details);
+    let wanted = request.columns.iter().map(|wanted| match wanted {
+        Wanted::Column(spec) => Some(spec),
+        Wanted::RowNumber => None,
+    });
+    let decoders = wanted.chain(request.checked.iter().map(Some)).map(|spec| {
+        let (spec, idx) = (spec?, layout.position_of_column(spec?)?);
+        Some(Decoder::new(spec, details.columns.start + idx as u32, *columns.get(idx)?))
+    });
+    let mut reader = SheetReader {
+        sheet,
+        request: Arc::clone(request),
+        on_error: details.on_error,
+        decoders: decoders.collect(),
+        row_count: 0,
+    };
+    let (mut rows, batch_rows) = (details.rows.clone().into_iter().flatten(), request.batch_rows);
+    Ok(rows_of(move || {
+        let batch: Vec<u32> = rows.by_ref().take(batch_rows).collect();
+        (!batch.is_empty()).then(|| reader.read_batch(&batch)).transpose()
+    }))
+}
+
+fn read_sheet(file: &Arc<SourceFile>, layout: &FileLayout, details: &SheetLayout) -> Result<Sheet> {
+    let options = &details.options;
+    let mut workbook = Workbook::open(file, layout.compression, false)?;
+    let (name, _) = workbook.choose_sheet(options.sheet.as_ref())?;
+    let mut sheet = Sheet::read(&mut workbook, &file.name, &name, options, options.fills_merged)?;
+    if options.fills_merged {
+        merged::fill(&mut sheet, details)?;
+    }
+    Ok(sheet)
+}
+
+struct SheetReader {
+    sheet: Sheet,
+    request: Arc<ReadRequest>,
+    on_error: OnError,
+    /// One for each wanted column, then for each checked one; `None` unless it is in the sheet.
+    decoders: Vec<Option<Decoder>>,
+    /// The rows in earlier batches, including rejected ones.
+    row_count: i64,
+}
+
+impl SheetReader {
+    fn read_batch(&mut self, rows: &[u32]) -> Result<RecordBatch> {
+        let (sheet, request) = (&self.sheet, &*self.request);
+        let mut is_kept = vec![true; rows.len()];
+        for (&row, is_kept) in rows.iter().zip(&mut is_kept) {
+            let cells = sheet.cells_in_rows(row, row);
+            for decoder in self.decoders.iter_mut().flatten() {
+                let cell = find_cell(cells, (row, decoder.column));
+                if let (false, Some(&cell)) = (decoder.push(cell, sheet), cell) {
+                    InvalidCell { sheet, spec: decoder.text.spec(), cell }
+                        .report(self.on_error, request)?;
+                    *is_kept &= self.on_error != OnError::Reject;
+                }
+            }
+        }
+        let batch = self.finish_batch(BooleanArray::from(is_kept));
+        let batch = batch.map_err(|error| {
+            Error::data(error.to_string()).at(Place::file(&self.sheet.file_name))
+        })?;
+        self.row_count += rows.len() as i64;
+        if batch.num_rows() < rows.len() {
+            self.request.rejects.count_rows((rows.len() - batch.num_rows()) as u64)?;
+        }
+        Counts::bump(&self.request.notes.counts().rows_read, batch.num_rows() as u64);
+        Ok(batch)
+    }
+
+    fn finish_batch(
+        &mut self,
+        is_kept: BooleanArray,
+    ) -> std::result::Result<RecordBatch, ArrowError> {
+        let (request, len) = (&self.request, is_kept.len());
+        let mut arrays: Vec<ArrayRef> = Vec::with_capacity(request.columns.len());
+        for (idx, decoder) in self.decoders.iter_mut().enumerate() {
+            let finish = |decoder: &mut Decoder| decoder.finish(&self.sheet, &request.notes);
+            match (request.columns.get(idx), decoder.as_mut().map(finish).transpose()?) {
+                (None, _) => {}
+                (Some(_), Some(array)) => arrays.push(array),
+                (Some(Wanted::RowNumber), None) => {
+                    let numbers = self.row_count..self.row_count + len as i64;
+                    arrays.push(Arc::new(Int64Array::from_iter_values(numbers)));
+                }
+                (Some(Wanted::Column(_)), None) => {
+                    arrays.push(new_null_array(request.schema.field(idx).data_type(), len));
+                }
+            }
+        }
+        let options = RecordBatchOptions::new().with_row_count(Some(len));
+        let batch =
+            RecordBatch::try_new_with_options(Arc::clone(&request.schema), arrays, &options)?;
+        if is_kept.false_count() == 0 { Ok(batch) } else { filter_record_batch(&batch, &is_kept) }
+    }
+}
+
+/// Decodes one column. Each row has its value in one builder and NULL in the other.
+struct Decoder {
+    /// The column in the sheet.
+    column: u32,
+    cells: ColumnCells,
+    text: ColumnBuilder,
+    typed: ColumnBuilder,
+    /// The first cell of the column that lost its leading zeros.
+    padded: Option<Cell>,
+}
+
+impl Decoder {
+    fn new(spec: &ColumnSpec, column: u32, cells: ColumnCells) -> Self {
+        let plain = ColumnSpec {
+            guessed: spec.guessed,
+            null_words: spec.null_words.clone(),
+            conversion: Conversion {
+                assumes_utc: spec.conversion.assumes_utc,
+                ..Conversion::default()
+            },
+            ..ColumnSpec::new(spec.name.clone(), spec.data_type.clone())
+        };
+        let (text, typed) = (ColumnBuilder::new(spec.clone()), ColumnBuilder::new(plain));
+        Decoder { column, cells, text, typed, padded: None }
+    }
+
+    /// Appends a cell. If it does not fit the type of the column, appends NULL and returns false.
+    fn push(&mut self, cell: Option<&Cell>, sheet: &Sheet) -> bool {
+        let (mut has_text, mut has_typed) = (false, false);
+        match cell.map(|cell| self.choose_reading(cell, sheet)) {
+            Some(Value::Text(text)) => has_text = self.text.push(text.as_bytes(), true).is_ok(),
+            Some(Value::Typed(kind, text)) => {
+                has_typed = self.typed.push(text.as_bytes(), false).is_ok();
+                self.padded = self.padded.or(cell.copied().filter(|_| kind == Kind::Padded));
+            }
+            Some(Value::Unreadable) | None => {}
+        }
+        if !has_text {
+            self.text.push_null();
+        }
+        if !has_typed {
+            self.typed.push_null();
+        }
+        has_text || has_typed || cell.is_none()
+    }
+
+    fn choose_reading<'a>(&self, cell: &Cell, sheet: &'a Sheet) -> Value<'a> {
+        let (spec, text) = (self.text.spec(), sheet.strings.text(cell));
+        let is_null =
+            spec.null_words.as_ref().is_some_and(|words| words.iter().any(|word| word == text));
+        // The user may declare that numbers such as 20240131 are dates.
+        let is_coded_date =
+            !spec.guessed && spec.order == DateOrder::Given && cell.kind.is_number();
+        if self.text.is_text() || is_null || is_coded_date {
+            Value::Text(text)
+        } else if matches!(spec.data_type, DataType::Interval(_))
+            && text.trim().parse::<f64>().is_ok()
+        {
+            // SQL would take it for seconds, but it may be days or hours.
+            Value::Unreadable
+        } else {
+            self.cells.value(cell, &sheet.strings)
+        }
+    }
+
+    fn finish(
+        &mut self,
+        sheet: &Sheet,
+        notes: &Notes,
+    ) -> std::result::Result<ArrayRef, ArrowError> {
+        self.report(sheet, notes);
+        let (text, typed) = (self.text.finish()?, self.typed.finish()?);
+        if typed.null_count() == typed.len() {
+            Ok(text)
+        } else if text.null_count() == text.len() {
+            Ok(typed)
+        } else {
+            zip(&is_not_null(&typed)?, &typed, &text)
+        }
+    }
+
+    /// Reports the values that were read as NULL, rounded or read without their leading zeros.
+    fn report(&mut self, sheet: &Sheet, notes: &Notes) {
+        let (file, spec) = (&sheet.file_name, self.text.spec().clone());
+        let (name, type_name) = (&spec.name, sql_type_name(&spec.data_type));
+        if let Some((count, word)) = self.text.null_words_seen.take() {
+            let subject = format!("treated '{word}' and similar values as NULL");
+            notes.tally(NoteKind::NullWord, &subject, count, || format!("{file}, `{name}`"));
+        }
+        let count = std::mem::take(&mut self.text.rounded_count)
+            + std::mem::take(&mut self.typed.rounded_count);
+        if count > 0 {
+            let subject = format!(
+                "rounded values in `{name}` that have more digits than {type_name} can hold"
+            );
+            notes.tally(NoteKind::Rounded, &subject, count, || file.clone());
+        }
+        if let Some(cell) = self.padded.filter(|_| spec.guessed) {
+            let message = format!(
+                "{file}: `{name}` is read as {type_name}, without the leading zeros that the sheet \
+                 shows, as in {}; to keep them: types => {{{}: 'VARCHAR'}}",
+                quote_literal(sheet.strings.text(&cell)),
+                quote_literal(name)
+            );
+            notes.add(NoteKind::Dialect, message);
+        }
+    }
+}
+
+/// A cell that does not fit the type of its column.
+struct InvalidCell<'a> {
+    sheet: &'a Sheet,
+    spec: &'a ColumnSpec,
+    cell: Cell,
+}
+
+impl InvalidCell<'_> {
+    /// Fails, or counts the cell in a note, as `on_error` specifies.
+    fn report(&self, on_error: OnError, request: &ReadRequest) -> Result<()> {
+        let (file, name) = (&self.sheet.file_name, &self.spec.name);
+        let expected = sql_type_name(&self.spec.data_type);
+        match on_error {
+            OnError::Error => return Err(self.to_error(request.dataset)),
+            OnError::Null => {
+                let subject = format!("treated invalid {expected} values in `{name}` as NULL");
+                let first = || format!("{file}, {}", self.describe_position());
+                request.notes.tally(NoteKind::Rejected, &subject, 1, first);
+            }
+            OnError::Reject => {
+                let reject = Reject {
+                    position: Some(u64::from(self.cell.position.1) + 1),
+                    column: Some(name.clone()),
+                    expected: Some(expected),
+                    text: Some(self.sheet.strings.text(&self.cell).to_string()),
+                    ..Reject::of(file, &self.to_error(request.dataset))
+                };
+                let subject = format!("{file}: skipped invalid rows");
+                request.notes.tally(NoteKind::Rejected, &subject, 1, || reject.reason.clone());
+                request.rejects.push(reject);
+            }
+        }
+        Ok(())
+    }
+
+    fn describe_position(&self) -> String {
+        format!(
+            "cell {} of sheet {}",
+            cell_name(self.cell.position),
+            quote_literal(&self.sheet.name)
+        )
+    }
+
+    fn to_error(&self, dataset: u64) -> Error {
+        let (spec, text) = (self.spec, self.sheet.strings.text(&self.cell));
+        let (name, wanted) = (&spec.name, sql_type_name(&spec.data_type));
+        let is_date = matches!(spec.data_type, DataType::Date32 | DataType::Timestamp(..));
+        let formats = format_options(text)
+            .filter(|_| is_date && !spec.guessed && self.cell.kind != Kind::Date);
+        let as_date = formats.map(|it| format!("if all such cells are written like this: {it}"));
+        let as_string =
+            format!("to read it as VARCHAR: types => {{{}: 'VARCHAR'}}", quote_literal(name));
+        let line = Some(u64::from(self.cell.position.0) + 1);
+        let error = Error::data(format!(
+            "cannot read `{name}` as {wanted}: found {:?} in {}",
+            shorten(text),
+            self.describe_position()
+        ))
+        .with_code(ErrorCode::InvalidTextRepresentation)
+        .with_detail(Detail::RejectableRow)
+        .at(Place::File { path: self.sheet.file_name.clone(), line, column: None });
+        let error = as_date.into_iter().chain([as_string]).fold(error, Error::hint);
+        if !spec.guessed {
+            return error;
+        }
+        error.misfit(TypeMismatch { dataset, column: name.clone(), text: text.to_string() })
+    }
+}

@@ -1,0 +1,146 @@
+//! One sheet in memory: its selected cells in row order, and the ranges that are merged.
+
+use std::collections::HashSet;
+
+use calamine::DataRef;
+
+use super::ExcelOptions;
+use super::cells::{Cell, Kind, Strings};
+use super::number_format::NumberFormat;
+use super::range::{CellRange, Position, cell_name};
+use super::workbook::Workbook;
+use crate::common::error::Result;
+use crate::common::notes::{FileNote, NoteKind};
+use crate::common::units::{format_counted, quote_literal};
+use crate::formats::text::type_inference::ValueKind;
+
+/// The cells of one sheet.
+#[derive(Default)]
+pub(super) struct Sheet {
+    pub(super) file_name: String,
+    pub(super) name: String,
+    pub(super) strings: Strings,
+    /// The cells within the `range` option that have values, sorted by position.
+    pub(super) cells: Vec<Cell>,
+    /// The merged ranges that have a value, with their first cell, which need not be selected.
+    pub(super) merged: Vec<(CellRange, Cell)>,
+    formulas: Formulas,
+}
+
+/// The selected formulas whose stored result is missing or doubtful.
+#[derive(Default)]
+struct Formulas {
+    uncomputed: Vec<Position>,
+    /// Those stored as 0 in a workbook that asks to be recalculated.
+    zeros: Vec<Position>,
+}
+
+impl Sheet {
+    /// Reads the sheet with this name. `merged` may stay empty unless `needs_merged` is set.
+    pub(super) fn read(
+        workbook: &mut Workbook,
+        file_name: &str,
+        name: &str,
+        options: &ExcelOptions,
+        needs_merged: bool,
+    ) -> Result<Self> {
+        let metadata = workbook.read_metadata(name, needs_merged)?;
+        let is_selected = |position| options.range.is_none_or(|range| range.contains(position));
+        let origins: HashSet<Position> = metadata.merged.iter().map(CellRange::first).collect();
+        let (mut strings, mut cells) = (Strings::default(), Vec::new());
+        let mut formulas = Formulas { uncomputed: metadata.uncomputed.clone(), zeros: Vec::new() };
+        let (doubts_zeros, mut has_results) = (workbook.asks_for_recalculation, false);
+        workbook.visit_cells(name, |position, value, is_formula| {
+            match value {
+                _ if !is_formula => {}
+                DataRef::Empty => formulas.uncomputed.push(position),
+                _ if doubts_zeros && is_zero(value) => formulas.zeros.push(position),
+                _ => has_results = true,
+            }
+            if is_selected(position) || origins.contains(&position) {
+                let format = match value {
+                    DataRef::SharedString(_) | DataRef::String(_) => NumberFormat::Other,
+                    _ => metadata.format_at(position),
+                };
+                cells.extend(strings.add(position, value, format)?);
+            }
+            Ok(true)
+        })?;
+        cells.sort_by_key(|cell: &Cell| cell.position);
+        cells.dedup_by_key(|cell| cell.position);
+        // A writer that computes nothing stores 0 as the result of every formula.
+        if !has_results {
+            formulas.zeros.sort_unstable();
+            cells.retain(|cell| formulas.zeros.binary_search(&cell.position).is_err());
+            formulas.uncomputed.append(&mut formulas.zeros);
+        }
+        let with_value = |range: &CellRange| Some((*range, *find_cell(&cells, range.first())?));
+        let merged = metadata.merged.iter().filter_map(with_value).collect();
+        cells.retain(|cell| is_selected(cell.position));
+        formulas.uncomputed.retain(|position| is_selected(*position));
+        formulas.zeros.retain(|position| is_selected(*position));
+        let (file_name, name) = (file_name.to_string(), name.to_string());
+        Ok(Sheet { file_name, name, strings, cells, merged, formulas })
+    }
+
+    /// The cells of each row that has some.
+    pub(super) fn rows(&self) -> impl Iterator<Item = &[Cell]> {
+        self.cells.chunk_by(|a, b| a.position.0 == b.position.0)
+    }
+
+    /// The cells in the rows from `first` to `last`.
+    pub(super) fn cells_in_rows(&self, first: u32, last: u32) -> &[Cell] {
+        let rest = &self.cells[self.cells.partition_point(|cell| cell.position.0 < first)..];
+        &rest[..rest.partition_point(|cell| cell.position.0 <= last)]
+    }
+
+    /// What a cell would be as a CSV field: NULL, a string, or a value of another type.
+    pub(super) fn value_kind(&self, cell: &Cell) -> ValueKind {
+        match cell.kind {
+            Kind::Text => ValueKind::of(self.strings.text(cell).trim()),
+            _ => ValueKind::Typed,
+        }
+    }
+
+    /// Whether a cell could be the name of a column.
+    pub(super) fn is_name(&self, cell: &Cell) -> bool {
+        self.value_kind(cell) == ValueKind::Text
+            && self.strings.text(cell).contains(char::is_alphabetic)
+    }
+
+    /// A note that starts with the names of the file and the sheet.
+    pub(super) fn note(&self, kind: NoteKind, predicate: &str) -> FileNote {
+        let sheet = quote_literal(&self.name);
+        FileNote::new(kind, format!("{}: sheet {sheet} {predicate}", self.file_name))
+    }
+
+    pub(super) fn report_formulas(&self, notes: &mut Vec<FileNote>) {
+        let cases = [
+            (&self.formulas.uncomputed, "without a stored result, read as NULL"),
+            (&self.formulas.zeros, "stored as 0, which may not be the result"),
+        ];
+        for (positions, problem) in cases {
+            let Some(first) = positions.iter().min() else { continue };
+            let message = format!(
+                "has {} {problem} (first in cell {}); to compute them, open the workbook in a \
+                 spreadsheet program, recalculate it and save it",
+                format_counted(positions.len() as u64, "formula"),
+                cell_name(*first)
+            );
+            notes.push(self.note(NoteKind::NullWord, &message));
+        }
+    }
+}
+
+/// The cell at a position, among cells that are sorted by position.
+pub(super) fn find_cell(cells: &[Cell], position: Position) -> Option<&Cell> {
+    cells.get(cells.binary_search_by_key(&position, |cell| cell.position).ok()?)
+}
+
+fn is_zero(value: &DataRef) -> bool {
+    match value {
+        DataRef::Float(number) => *number == 0.0,
+        DataRef::DateTime(serial) => serial.as_f64() == 0.0,
+        _ => false,
+    }
+}
