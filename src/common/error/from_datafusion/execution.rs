@@ -22,6 +22,7 @@ const TRANSLATIONS: &[Translation] = &[
     scalar_subquery_rows,
     invalid_timestamp,
     nanosecond_overflow,
+    field_of_scalar,
 ];
 
 pub(super) fn translate(text: &str) -> Error {
@@ -41,6 +42,15 @@ fn division_by_zero(text: &str) -> Option<Error> {
             .with_code(ErrorCode::DivisionByZero)
             .hint("to get NULL instead: TRY(a // b)")
     })
+}
+
+/// DataFusion finds this during planning, but reports it as an error of execution.
+fn field_of_scalar(text: &str) -> Option<Error> {
+    let rest = text.strip_prefix("cannot access field at argument ")?;
+    let given = in_sql(between(rest, ": type ", " is not Struct")?);
+    let error =
+        Error::sql(format!("cannot access a field of {given}: it is not a struct or a map"));
+    Some(error.with_code(ErrorCode::DatatypeMismatch))
 }
 
 fn invalid_cast(text: &str) -> Option<Error> {
