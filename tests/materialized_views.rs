@@ -191,11 +191,8 @@ fn a_volatile_call_anywhere_prevents_a_stored_result() {
 fn a_stored_result_follows_variables() {
     let engine = Engine::open().expect("an engine");
     let session = engine.default_session();
-    for query in [
-        "FROM range(length(getvariable('s')))",
-        "FROM range(10) LIMIT length(getvariable('s'))",
-        "FROM (VALUES (getvariable('s')))",
-    ] {
+    for query in ["FROM range(length($s))", "FROM range(10) LIMIT length($s)", "FROM (VALUES ($s))"]
+    {
         run(session, "SET VARIABLE s = ''");
         run(session, &format!("CREATE OR REPLACE MATERIALIZED VIEW m AS {query}"));
         // The SQL printer writes these two alike.

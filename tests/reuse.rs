@@ -438,3 +438,41 @@ fn every_part_of_a_fragment_is_in_its_key() {
         }
     }
 }
+
+#[test]
+fn a_file_that_gives_a_note_gives_it_every_time() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("f.csv");
+    fs::write(&path, "x\n1\nmany\n2\n").expect("written");
+    age(&path, SystemTime::now() - Duration::from_secs(60));
+    settle();
+    let reusing = engine(|builder| builder.threads(1).reuse(dir.path().join("cache")));
+    let options = "types => {'x': 'BIGINT'}, on_error => 'reject'";
+    let sql = format!("SELECT sum(x) FROM read_csv('{}', {options})", path.display());
+    for _ in 0..2 {
+        let answer = reusing.query(&sql).expect("runs");
+        let notes = answer.notes();
+        assert!(notes.iter().any(|note| note.kind == swath::NoteKind::Rejected), "{notes:?}");
+    }
+}
+
+/// A scan switches off a predicate that keeps most rows, so the filter above it has to stay.
+#[test]
+fn filters_hold_with_the_pushdown_filters_setting() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("f.parquet").display().to_string();
+    for reuses in [false, true] {
+        let engine = engine(|builder| builder.threads(1).reuse(dir.path().join("cache")));
+        let session = engine.default_session();
+        for sql in [
+            format!("COPY (SELECT range % 10 AS m, range AS x FROM range(200000)) TO '{path}'"),
+            format!("SET swath.reuse = {reuses}"),
+            "SET datafusion.execution.parquet.pushdown_filters = true".to_string(),
+        ] {
+            session.query(&sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
+        }
+        let sql = format!("SELECT count(*), max(x) FROM '{path}' WHERE m > 2");
+        assert_eq!(rows(session, &sql).0, ["140000|199999"]);
+        fs::remove_file(&path).expect("removed");
+    }
+}

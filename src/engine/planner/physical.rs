@@ -65,10 +65,16 @@ impl Session {
         logical: &LogicalPlan,
         attempt: &Attempt,
     ) -> Result<Arc<dyn ExecutionPlan>> {
+        let cache = self.aggregate_cache(attempt)?;
+        let environment = match cache {
+            Some(_) => aggregate_cache::environment_key(state.config_options()),
+            None => String::new(),
+        };
         let mut config = state.config().clone();
         let options = config.options_mut();
         options.optimizer.prefer_hash_join &= !attempt.uses_merge_joins;
-        let cache = self.aggregate_cache(attempt)?;
+        // Our rules let a scan return rows that fail its predicate, so the filter must stay above it.
+        options.execution.parquet.pushdown_filters = false;
         let is_local = cache.is_none() && !attempt.remote.is_set();
         let uses_own_operators = is_local && !self.shared.engine.options.plain_plans;
         // Our hash join shares one build side, but a sort-merge join needs partitioned inputs.
@@ -82,7 +88,6 @@ impl Session {
             options.optimizer.repartition_joins &= !options.optimizer.prefer_hash_join;
             options.optimizer.enable_join_dynamic_filter_pushdown = false;
         }
-        let time_zone = format!("{:?}", options.execution.time_zone);
         let paused = attempt.clock.pause();
         let state = attempt.remote.planning(reconfigured(state, config)).await?;
         drop(paused);
@@ -145,7 +150,7 @@ impl Session {
             })?,
         };
         let physical = match &cache {
-            Some(cache) => aggregate_cache::reuse(physical, cache, &time_zone, &attempt.notes)?,
+            Some(cache) => aggregate_cache::reuse(physical, cache, &environment, &attempt.notes)?,
             None => physical,
         };
         if let Some(refresh) = attempt.refresh.as_ref().filter(|_| cache.is_some()) {

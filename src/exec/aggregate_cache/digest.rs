@@ -28,7 +28,7 @@ const RESULTS_VERSION: u32 = 6;
 
 /// The settings that change only how fast a statement runs, or whether it may run. The defaults of
 /// some follow from the number of threads and the memory limit.
-const SETTINGS_IGNORED: [&str; 11] = [
+const SETTINGS_IGNORED: [&str; 12] = [
     "datafusion.execution.batch_size",
     "datafusion.execution.planning_concurrency",
     "datafusion.execution.sort_spill_reservation_bytes",
@@ -40,6 +40,7 @@ const SETTINGS_IGNORED: [&str; 11] = [
     "swath.max_scan_bytes",
     "swath.planning_limit",
     "swath.reuse",
+    "swath.trace",
 ];
 
 /// A hasher of 128 bits that gives the same result in every process.

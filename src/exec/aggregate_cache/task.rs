@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
 use datafusion::arrow::array::RecordBatch;
@@ -186,12 +187,12 @@ impl Task {
     /// The states of files that have to be read.
     async fn computed(&mut self, files: Vec<PartitionedFile>) -> Result<States> {
         if self.refused_count >= REFUSED_MAX {
-            return self.execute(&files, Notes::default());
+            return self.execute(&files, Arc::default());
         }
-        let own_notes = Notes::default();
+        let has_notes = Arc::new(AtomicBool::new(false));
         let work = self.work.clone();
         let _timer = work.timer();
-        let mut rest = self.execute(&files, own_notes.clone())?;
+        let mut rest = self.execute(&files, Arc::clone(&has_notes))?;
         let (mut states, mut len) = (Vec::new(), 0);
         while let Some(batch) = rest.try_next().await? {
             let columns = batch.columns().iter();
@@ -206,7 +207,7 @@ impl Task {
         }
         // Also if they are not kept: one file that gives a note shall not have the others read each time.
         self.enter(&files);
-        let may_keep = own_notes.list().is_empty() && files.iter().all(is_settled);
+        let may_keep = !has_notes.load(Ordering::Relaxed) && files.iter().all(is_settled);
         if may_keep && !self.keep(&files, &states) {
             self.refuse();
         }
@@ -236,13 +237,16 @@ impl Task {
         unread.drain(..count).map(|(file, _)| file).collect()
     }
 
-    /// The states of files as they come; at their end the statement hears what was noted on the way.
-    fn execute(&self, files: &[PartitionedFile], own_notes: Notes) -> Result<States> {
+    /// Computes the states of files. When they end, the notes of the files move to the statement,
+    /// and `has_notes` says whether there were any.
+    fn execute(&self, files: &[PartitionedFile], has_notes: Arc<AtomicBool>) -> Result<States> {
+        let own_notes = Notes::default();
         let plan = with_leaf(&(Arc::clone(&self.fragment.partial) as _), files, &own_notes)?;
         let states = hash_aggregate::partial_states(&plan, Arc::clone(&self.context))?;
         let (notes, read) = (self.fragment.notes.clone(), self.read.clone());
         let end = stream::poll_fn(move |_| {
             read.add(read_bytes(&plan));
+            has_notes.fetch_or(!own_notes.is_empty(), Ordering::Relaxed);
             notes.absorb(&own_notes);
             Poll::Ready(None)
         });
