@@ -129,6 +129,10 @@ fn write_as(out: &mut String, kind: Kind, value: impl std::fmt::Display) -> Kind
 
 fn write_number(out: &mut String, number: f64, format: NumberFormat) -> Kind {
     let kind = if format == NumberFormat::Percent { Kind::Percent } else { Kind::Number };
+    // DECIMAL columns do not read the exponent that `{:?}` gives to small numbers.
+    if (1e-20..1e-4).contains(&number.abs()) {
+        return write_as(out, kind, number);
+    }
     if number.fract() != 0.0 || number.abs() > (1u64 << 53) as f64 {
         return write_as(out, kind, format_args!("{number:?}"));
     }
@@ -156,7 +160,7 @@ fn write_serial(out: &mut String, serial: &ExcelDateTime, format: NumberFormat) 
     }
     let (year, month, day, hour, minute, second, milli) = serial.to_ymd_hms_milli();
     if days < 0.0 {
-        // calamine gives the epoch for these. Programs that write them count from 1899-12-30.
+        // calamine gives the epoch for these. LibreOffice counts them from 1899-12-30.
         let epoch = match year {
             1904 => NaiveDate::from_ymd_opt(1904, 1, 1),
             _ => NaiveDate::from_ymd_opt(1899, 12, 30),
@@ -247,6 +251,7 @@ mod tests {
         let iso = |text: &str| DataRef::DurationIso(text.to_string());
         let cases = [
             (DataRef::Float(3.0), Other, Kind::Number, "3"),
+            (DataRef::Float(1e-7), Other, Kind::Number, "0.0000001"),
             (DataRef::Float(501.0), Padded(5), Kind::Padded, "00501"),
             (DataRef::Float(90210.0), Padded(5), Kind::Number, "90210"),
             (DataRef::Float(1.5), Padded(5), Kind::Number, "1.5"),

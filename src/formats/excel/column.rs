@@ -37,7 +37,13 @@ impl ColumnCells {
         for (idx, cell) in data_cells(sheet, layout) {
             columns[idx].has_percentages |= cell.kind == Kind::Percent;
             columns[idx].has_numbers |= cell.kind.is_number();
-            columns[idx].has_durations |= cell.kind == Kind::Duration;
+        }
+        // A total that is a duration counts too, although its row is skipped.
+        for cell in sheet.cells_in_rows(layout.rows.first().map_or(0, |run| run.start), u32::MAX) {
+            let idx = (cell.position.1 - layout.columns.start) as usize;
+            if let Some(column) = columns.get_mut(idx) {
+                column.has_durations |= cell.kind == Kind::Duration;
+            }
         }
         columns
     }
@@ -55,6 +61,7 @@ impl ColumnCells {
             {
                 Value::Typed(Kind::Duration, text.into())
             }
+            Kind::Time if self.has_durations => Value::Typed(Kind::Duration, text.into()),
             Kind::Text => Value::Text(text),
             kind => Value::Typed(kind, text.into()),
         }

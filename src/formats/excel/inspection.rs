@@ -51,6 +51,9 @@ fn inspect_sheet(
         decimal: options.csv.notation.given_decimal(),
         on_error: options.csv.on_error,
     };
+    if let Some(first) = layout.rows.first().filter(|_| options.csv.skip_lines.is_none()) {
+        notes.extend(other_tables::report_skipped(&sheet, first.start));
+    }
     report_doubtful_rows(&sheet, &layout, notes);
     if options.excel.fills_merged {
         merged::fill(&mut sheet, &layout)?;
@@ -79,7 +82,8 @@ fn report_doubtful_rows(sheet: &Sheet, layout: &SheetLayout, notes: &mut Vec<Fil
     let rows: Vec<&[Cell]> = cells.chunk_by(|a, b| a.position.0 == b.position.0).collect();
     let (header_len, note) = late_header::find(sheet, layout, &rows).unzip();
     notes.extend(note);
-    notes.extend(other_tables::report(sheet, layout, &rows[header_len.unwrap_or(0)..]));
+    let top = header_len.map_or(0, |len| rows[len - 1][0].position.0);
+    notes.extend(other_tables::report(sheet, layout, &rows[header_len.unwrap_or(0)..], top));
 }
 
 fn gather_evidence(

@@ -7,7 +7,7 @@ use super::SheetLayout;
 use super::cells::{Cell, Kind};
 use super::range::CellRange;
 use super::sheet::Sheet;
-use crate::common::notes::{FileNote, NoteKind};
+use crate::common::notes::FileNote;
 
 /// A header is looked for in this many rows.
 const HEADER_ROWS_MAX: usize = 30;
@@ -27,11 +27,18 @@ pub(super) fn find(
         }
     }
     let typed_count = balances.iter().filter(|balance| **balance > 0).count();
+    let is_in_typed = |cell: &&Cell| balances.get(index(cell)).is_some_and(|it| *it > 0);
     // The names and the typed cells that a row has in typed columns.
     let count = |row: &[Cell]| {
-        let cells = row.iter().filter(|cell| balances.get(index(cell)).is_some_and(|it| *it > 0));
+        let cells = row.iter().filter(is_in_typed);
         let name_count = cells.clone().filter(|cell| sheet.is_name(cell)).count();
-        (name_count, cells.filter(|cell| cell.kind != Kind::Text).count())
+        let values = cells.filter(|cell| cell.kind != Kind::Text);
+        let value_count = values.clone().count();
+        // A row of nothing but years names their columns.
+        match value_count > 1 && values.clone().all(|cell| sheet.year(cell).is_some()) {
+            true => (name_count + value_count, 0),
+            false => (name_count, value_count),
+        }
     };
     let is_most = |count: usize| count * 2 >= typed_count.max(1);
     let counts: Vec<(usize, usize)> =
@@ -40,6 +47,8 @@ pub(super) fn find(
     // The sniffer reports a single row of names itself.
     let last = counts[..start].iter().rposition(|&(names, values)| values == 0 && is_most(names));
     let last = last.filter(|last| *last > 0)?;
+    // Years alone may be values.
+    rows[..=last].iter().copied().flatten().filter(is_in_typed).find(|cell| sheet.is_name(cell))?;
     // Remarks are set apart from the last values by an empty row.
     let mut end = rows.iter().rposition(|row| count(row).1 > 0)? + 1;
     while rows.get(end).is_some_and(|row| row[0].position.0 == rows[end - 1][0].position.0 + 1) {
@@ -52,5 +61,5 @@ pub(super) fn find(
          as data; to use it as the header: range => '{range}', header => true",
         range.first().0 + 1
     );
-    Some((last + 1, sheet.note(NoteKind::Layout, &message)))
+    Some((last + 1, sheet.range_note(&message)))
 }

@@ -1,4 +1,4 @@
-//! Other tables on a sheet, below the first or beside it.
+//! Other tables on a sheet, below, beside or above the one that is read.
 //!
 //! Data can look like the header of another table, so no row is skipped. A note gives the range of
 //! each table instead.
@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use super::SheetLayout;
-use super::cells::Cell;
+use super::cells::{Cell, Kind};
 use super::range::CellRange;
 use super::sheet::Sheet;
 use crate::common::notes::{FileNote, NoteKind};
@@ -15,9 +15,14 @@ use crate::formats::text::type_inference::ValueKind;
 /// A note names at most this many ranges.
 const RANGES_SHOWN_MAX: usize = 4;
 
-/// A note if the data `rows` seem to hold several tables.
-pub(super) fn report(sheet: &Sheet, layout: &SheetLayout, rows: &[&[Cell]]) -> Option<FileNote> {
-    let (mut tables, mut effect) = (split_by_rows(sheet, layout, rows), "rows");
+/// A note if the data `rows` seem to hold several tables, of which the first starts in row `top`.
+pub(super) fn report(
+    sheet: &Sheet,
+    layout: &SheetLayout,
+    rows: &[&[Cell]],
+    top: u32,
+) -> Option<FileNote> {
+    let (mut tables, mut effect) = (split_by_rows(sheet, layout, rows, top), "rows");
     if tables.len() < 2 {
         (tables, effect) = (split_by_columns(sheet, layout, rows), "columns");
     }
@@ -28,18 +33,45 @@ pub(super) fn report(sheet: &Sheet, layout: &SheetLayout, rows: &[&[Cell]]) -> O
          read one table: {}",
         options.collect::<Vec<_>>().join(" or ")
     );
+    Some(sheet.range_note(&message))
+}
+
+/// A note if a table was taken for the title of a wider one, whose data starts in row `data_start`.
+pub(super) fn report_skipped(sheet: &Sheet, data_start: u32) -> Option<FileNote> {
+    let rows: Vec<&[Cell]> =
+        sheet.rows().take_while(|row| row[0].position.0 < data_start).collect();
+    let is_table = |window: &[&[Cell]]| {
+        let is_value = |cell: &Cell| sheet.value_kind(cell) == ValueKind::Typed;
+        window[0].len() > 1
+            && window[0].iter().all(|cell| sheet.is_name(cell))
+            && window[1..].iter().all(|row| row.iter().any(is_value))
+    };
+    let mut blocks = rows.chunk_by(|a, b| a[0].position.0 + 1 == b[0].position.0);
+    // The last block ends with the header.
+    blocks.next_back();
+    let block = blocks.find(|block| block.windows(3).any(is_table))?;
+    let range = CellRange::around(block.iter().copied().flatten().map(|cell| cell.position))?;
+    let message = format!(
+        "seems to have another table in {range}, which was skipped as a title; to read it: range \
+         => '{range}'"
+    );
     Some(sheet.note(NoteKind::Layout, &message))
 }
 
 /// The ranges of tables that are below each other. Each later one starts with a row of names
 /// after an empty row, and perhaps a title.
-fn split_by_rows(sheet: &Sheet, layout: &SheetLayout, rows: &[&[Cell]]) -> Vec<CellRange> {
+fn split_by_rows(
+    sheet: &Sheet,
+    layout: &SheetLayout,
+    rows: &[&[Cell]],
+    top: u32,
+) -> Vec<CellRange> {
     let number = |idx: usize| rows[idx][0].position.0;
     let follows_gap = |idx: &usize| number(*idx) > number(*idx - 1) + 1;
     let has_one_gap = (1..rows.len()).filter(follows_gap).count() == 1;
     // Rows with one cell are titles and remarks.
     let wide: Vec<usize> = (0..rows.len()).filter(|idx| rows[*idx].len() > 1).collect();
-    let (mut tables, mut start) = (Vec::new(), 0);
+    let (mut tables, mut start) = (Vec::new(), top);
     let bounds = |first, last| {
         CellRange::around(sheet.cells_in_rows(first, last).iter().map(|cell| cell.position))
     };
@@ -67,9 +99,7 @@ fn is_data_row(layout: &SheetLayout, row: u32) -> bool {
 /// other rows of strings, it must be `is_far` from them.
 fn is_header(sheet: &Sheet, row: &[Cell], neighbors: [&[Cell]; 2], is_far: bool) -> bool {
     let is_name = |cell: &Cell| sheet.is_name(cell);
-    let year = |cell: &Cell| {
-        sheet.strings.text(cell).parse::<u32>().ok().filter(|year| (1900..2100).contains(year))
-    };
+    let year = |cell: &Cell| sheet.year(cell);
     let years: Vec<u32> = row.iter().filter_map(year).collect();
     let is_series = years.len() > 1 && years.windows(2).all(|pair| pair[0].abs_diff(pair[1]) == 1);
     if !row.iter().all(|cell| is_name(cell) || is_series && year(cell).is_some()) {
@@ -107,7 +137,7 @@ fn split_by_columns(sheet: &Sheet, layout: &SheetLayout, rows: &[&[Cell]]) -> Ve
     // Blocks that start with a number are groups of columns, which statistical tables set apart.
     let has_key = |block: &Range<u32>| {
         let first = rows.first().and_then(|row| cells_in_columns(row, block).first());
-        first.is_some_and(|cell| !cell.kind.is_number())
+        first.is_some_and(|cell| cell.kind == Kind::Date || sheet.is_name(cell))
     };
     let last_row =
         |block: &Range<u32>| rows.iter().rposition(|row| cells_in_columns(row, block).len() > 1);

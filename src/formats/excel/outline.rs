@@ -3,6 +3,7 @@
 //!
 //! Invariant: each row of the sheet is one line, so that `skip` and line numbers count rows.
 
+use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -20,6 +21,7 @@ use crate::formats::compression::Compression;
 use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::csv::{self, CsvLayout, Depth};
 use crate::formats::source_file::SourceFile;
+use crate::formats::text::parse::parse_interval;
 
 /// Line breaks within a cell become these spaces, which XML does not allow in cells.
 const LINE_FEED: char = '\x0b';
@@ -72,13 +74,15 @@ fn render(sheet: &Sheet, bounds: CellRange) -> std::result::Result<String, TooLa
     if delimiter_count.saturating_add(last_row as usize) > TEXT_LEN_MAX_BYTES {
         return Err(TooLarge);
     }
+    let durations = sheet.cells.iter().filter(|cell| cell.kind == Kind::Duration);
+    let duration_columns: HashSet<u32> = durations.map(|cell| cell.position.1).collect();
     let (mut text, mut line) = (String::new(), 0);
     for cells in sheet.rows() {
         let (row, mut previous) = (cells[0].position.0, first);
         text.extend((line..row).map(|_| '\n'));
         for cell in cells {
             text.extend((previous..cell.position.1).map(|_| ','));
-            write_field(&mut text, cell, sheet);
+            write_field(&mut text, cell, sheet, &duration_columns);
             previous = cell.position.1;
         }
         text.extend((previous..last).map(|_| ','));
@@ -88,8 +92,16 @@ fn render(sheet: &Sheet, bounds: CellRange) -> std::result::Result<String, TooLa
     Ok(text)
 }
 
-fn write_field(out: &mut String, cell: &Cell, sheet: &Sheet) {
+/// Durations are written as hours: the sniffer takes `38:00:00` for a word, and cannot add it up.
+fn write_field(out: &mut String, cell: &Cell, sheet: &Sheet, duration_columns: &HashSet<u32>) {
+    const NANOS_PER_HOUR: f64 = 3.6e12;
     let text = sheet.strings.unpadded(cell);
+    if matches!(cell.kind, Kind::Time | Kind::Duration)
+        && duration_columns.contains(&cell.position.1)
+        && let Some(interval) = parse_interval(text)
+    {
+        return out.push_str(&format!("{:?}", interval.nanoseconds as f64 / NANOS_PER_HOUR));
+    }
     if cell.kind != Kind::Text {
         return out.push_str(text);
     }

@@ -10,7 +10,7 @@ use super::number_format::NumberFormat;
 use super::range::{CellRange, Position, cell_name};
 use super::workbook::Workbook;
 use crate::common::error::Result;
-use crate::common::notes::{FileNote, NoteKind};
+use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units::{format_counted, quote_literal};
 use crate::formats::text::type_inference::ValueKind;
 
@@ -108,10 +108,20 @@ impl Sheet {
             && self.strings.text(cell).contains(char::is_alphabetic)
     }
 
+    /// The value of a cell that could be a year.
+    pub(super) fn year(&self, cell: &Cell) -> Option<u32> {
+        self.strings.text(cell).parse().ok().filter(|year| (1900..2100).contains(year))
+    }
+
     /// A note that starts with the names of the file and the sheet.
     pub(super) fn note(&self, kind: NoteKind, predicate: &str) -> FileNote {
         let sheet = quote_literal(&self.name);
         FileNote::new(kind, format!("{}: sheet {sheet} {predicate}", self.file_name))
+    }
+
+    /// A note about rows that may not be data. They make columns VARCHAR, so type errors show it.
+    pub(super) fn range_note(&self, predicate: &str) -> FileNote {
+        FileNote { tag: Some(NoteTag::ReadAsString), ..self.note(NoteKind::Layout, predicate) }
     }
 
     pub(super) fn report_formulas(&self, notes: &mut Vec<FileNote>) {
