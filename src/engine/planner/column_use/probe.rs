@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
 use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::Expr as SqlExpr;
 
 use super::overrides::Override;
 use super::{Inference, InferredColumn, Inputs, explain, untyped_sum};
@@ -17,6 +18,7 @@ use crate::engine::attempt::Attempt;
 use crate::engine::planner::logical::plan_with_retries;
 use crate::engine::planner::open::Registered;
 use crate::engine::session::Session;
+use crate::sql::ast::visit::has;
 use crate::sql::binder::identifiers;
 
 /// A column with whose type the statement fails, and another type that works, if there is one.
@@ -176,7 +178,16 @@ impl Inputs {
 
     /// Notes become hints of an error, where those about other columns would mislead.
     fn hide_notes_of_unmentioned_columns(&self) {
-        let mentioned = identifiers::mentioned(&self.statement);
+        let mut mentioned = identifiers::mentioned(&self.statement);
+        if let Some(sql) = identifiers::sql_of(&self.statement) {
+            // Any part of `a.b.c` may be the column, with fields after it.
+            has(sql, |expr| {
+                if let SqlExpr::CompoundIdentifier(parts) = expr {
+                    mentioned.extend(parts.iter().map(|part| part.value.to_lowercase()));
+                }
+                false
+            });
+        }
         for dataset in &self.datasets {
             dataset.notes.use_columns(mentioned.iter().map(String::as_str));
         }
