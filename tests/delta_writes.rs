@@ -318,7 +318,8 @@ impl Table {
         let commits = self.path("_delta_log/*.json").display().to_string();
         let checkpoint = self.directory.path().join("checkpoint.parquet");
         self.run(&format!(
-            "COPY (SELECT protocol,
+            "COPY (SELECT protocol::STRUCT(minReaderVersion INTEGER, minWriterVersion INTEGER,
+                    readerFeatures VARCHAR[], writerFeatures VARCHAR[]) AS protocol,
                 metaData::STRUCT(id VARCHAR, format STRUCT(provider VARCHAR), schemaString VARCHAR,
                     partitionColumns VARCHAR[], configuration MAP(VARCHAR, VARCHAR)) AS metaData,
                 add::STRUCT(path VARCHAR, partitionValues MAP(VARCHAR, VARCHAR), size BIGINT,

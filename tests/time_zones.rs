@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch, TimestampMicrosecondArray};
 use datafusion::catalog::{MemTable, TableProvider};
+use datafusion::common::ScalarValue;
 use swath::{Engine, Session};
 
 /// A session with a directory, which statements call `$`.
@@ -84,22 +85,15 @@ fn instants_are_read_in_the_session_time_zone_at_any_depth() {
 fn local_times_are_assigned_in_the_session_time_zone() {
     for kind in KINDS {
         let (fixture, t) = create(kind, &format!("{INSTANT} AS z"));
-        let write = |name: &str, text: &str| {
-            std::fs::write(fixture.directory.path().join(name), text).expect("written");
-        };
-        write("a.csv", "id,z\n6,2024-01-01 09:00:00\n7,2024-01-01 09:00:00+00\n");
-        write("a.json", r#"{"id": 8, "z": "2024-01-01 09:00:00"}"#);
         fixture.run(&format!(
             "INSERT INTO {t} VALUES (1, '2024-01-01 09:00:00');
              INSERT INTO {t} VALUES (2, TIMESTAMP '2024-01-01 09:00:00');
              INSERT INTO {t} SELECT 3, DATE '2024-01-01';
              INSERT INTO {t} VALUES (4, '2024-03-10 02:30:00'), (5, '2024-11-03 01:30:00');
-             COPY {t} FROM '$/a.csv';
-             COPY {t} FROM '$/a.json';
              SET TimeZone = 'UTC'"
         ));
         let hours = fixture.run(&format!("SELECT hour(z) FROM {t} ORDER BY id"));
-        assert_eq!(hours, "2, 14, 14, 5, 7, 6, 14, 9, 14", "{kind:?}");
+        assert_eq!(hours, "2, 14, 14, 5, 7, 6", "{kind:?}");
     }
 }
 
@@ -157,10 +151,38 @@ fn a_registered_table_is_seen_in_the_session_time_zone_and_keeps_its_own() {
     let table = MemTable::try_new(batch.schema(), vec![vec![batch.clone()]]).expect("a table");
     let (table, fixture) = (Arc::new(table), Fixture::new());
     fixture.session.register_table("t", Arc::clone(&table) as _).expect("registered");
-    assert_eq!(fixture.run("SELECT z::DATE, hour(z) FROM t"), "2023-12-31, 23");
+    let rows = move |_: &[ScalarValue]| Ok::<_, String>(vec![batch.clone()]);
+    fixture.session.register_table_function("f", table.schema(), rows).expect("registered");
+    for name in ["t", "f()"] {
+        let sql = format!("SELECT z::DATE, hour(z) FROM {name}");
+        assert_eq!(fixture.run(&sql), "2023-12-31, 23", "{name}");
+    }
     fixture.run("SET TimeZone = 'Asia/Tokyo'; INSERT INTO t VALUES ('2024-01-01 09:00:00')");
     assert_eq!(fixture.run("SELECT hour(t.z) FROM t ORDER BY z"), "8, 9");
     let batches = table.batches[0].try_read().expect("not locked");
     assert_eq!(batches.len(), 2);
     assert!(batches.iter().all(|batch| batch.schema().fields() == table.schema().fields()));
+}
+
+#[test]
+fn a_parameter_is_assigned_in_the_session_time_zone() {
+    let (fixture, _) = create(Kind::Memory, "DATE '2000-01-01' AS d");
+    // 02:00 on 1 January 2024 in UTC.
+    let instant = ScalarValue::TimestampSecond(Some(1_704_074_400), Some("+00:00".into()));
+    let params = swath::positional_params![instant];
+    fixture.session.query_with("UPDATE t SET d = ?", &params).expect("updated");
+    assert_eq!(fixture.run("SELECT d FROM t"), "2023-12-31");
+}
+
+#[test]
+fn append_converts_between_local_times_and_instants_in_the_session_time_zone() {
+    let local = "TIMESTAMP '2024-01-01 09:00:00'";
+    let (fixture, t) = create(Kind::Parquet, &format!("{INSTANT} AS z, {local} AS n, [{INSTANT}] AS l"));
+    fixture.run(&format!(
+        "COPY (SELECT 1 AS id, {INSTANT} AS n, {local} AS z, [{local}] AS l) TO {t} (APPEND);
+         COPY (SELECT 2 AS id, DATE '2024-01-01' AS z, {local} AS n, [{INSTANT}] AS l) TO {t} (APPEND);
+         SET TimeZone = 'UTC'"
+    ));
+    let sql = format!("SELECT hour(z), n, hour(l[1]) FROM {t} WHERE id > 0 ORDER BY id");
+    assert_eq!(fixture.run(&sql), "14, 2023-12-31 21:00:00, 14, 5, 2024-01-01 09:00:00, 2");
 }

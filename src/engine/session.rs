@@ -92,7 +92,7 @@ impl std::fmt::Debug for Shared {
 impl Session {
     pub(super) fn new(engine: Arc<Inner>, options: SessionOptions) -> Self {
         let context = SessionContext::new_with_state(session_state(&engine, &options));
-        let schema = Arc::new(SessionSchema::default());
+        let schema = Arc::new(SessionSchema::new(&context));
         if let Some(catalog) = context.catalog("datafusion") {
             let _ = catalog.register_schema("public", Arc::clone(&schema) as _);
         }

@@ -14,6 +14,7 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{AggregateUDF, ScalarUDF, WindowUDF};
 
 use super::session::Session;
+use super::zoned_table::ZonedFunction;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::functions::closure::aggregate::{self, AggregateState, AggregateUpdate};
 use crate::functions::closure::scalar::{self, ScalarFunction};
@@ -135,7 +136,9 @@ impl Session {
     /// # Errors
     /// When a built-in function has that name.
     pub fn register_udtf(&self, name: &str, function: Arc<dyn TableFunctionImpl>) -> Result<()> {
-        self.shared.context.register_udtf(&self.claim_name(name)?, function);
+        let name = self.claim_name(name)?;
+        let function = Arc::new(ZonedFunction { name: name.clone(), function });
+        self.shared.context.register_udtf(&name, function);
         Ok(())
     }
 
@@ -174,6 +177,7 @@ impl Session {
     pub(super) fn table_function_columns(&self, name: &str) -> Option<Vec<String>> {
         let table = self.shared.context.table_function(&name.to_lowercase()).ok()?;
         let function: &dyn Any = table.function().as_ref();
+        let function: &dyn Any = function.downcast_ref::<ZonedFunction>()?.function.as_ref();
         function.downcast_ref::<ClosureTable>().map(ClosureTable::column_names)
     }
 }

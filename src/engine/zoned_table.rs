@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use datafusion::arrow::datatypes::SchemaRef;
-use datafusion::catalog::{Session, TableProvider};
+use datafusion::catalog::{Session, TableFunctionArgs, TableFunctionImpl, TableProvider};
 use datafusion::common::{Column, TableReference};
 use datafusion::datasource::{ViewTable, provider_as_source};
 use datafusion::error::Result;
@@ -18,7 +18,7 @@ use datafusion::physical_expr::{PhysicalExpr, expressions};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
 
-use crate::common::time_zone::schema_in_time_zone;
+use crate::common::time_zone::{UTC, schema_in_time_zone};
 
 #[derive(Debug)]
 pub(super) struct ZonedTable {
@@ -108,5 +108,19 @@ impl TableProvider for ZonedTable {
         }
         let rows = Arc::new(ProjectionExec::try_new(columns, input)?);
         self.stored.insert_into(state, rows, insert_op).await
+    }
+}
+
+/// A program's table function, whose tables are wrapped like those that it registers.
+#[derive(Debug)]
+pub(super) struct ZonedFunction {
+    pub(super) name: String,
+    pub(super) function: Arc<dyn TableFunctionImpl>,
+}
+
+impl TableFunctionImpl for ZonedFunction {
+    fn call_with_args(&self, args: TableFunctionArgs<'_, '_>) -> Result<Arc<dyn TableProvider>> {
+        let zone = args.session().config_options().execution.time_zone.as_deref();
+        ZonedTable::wrap(&self.name, self.function.call_with_args(args)?, zone.unwrap_or(UTC))
     }
 }

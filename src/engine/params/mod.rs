@@ -15,6 +15,7 @@ use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{Expr, ExprWithAlias};
 
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::time_zone::{UTC, in_time_zone};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::{flow, result, visit_expressions_mut};
 use crate::sql::binder::identifiers;
@@ -76,6 +77,20 @@ impl Param {
         state.create_logical_expr_from_sql_expr(expr, &schema).ok()?.get_type(&schema).ok()
     }
 
+    /// The same value with its instants in the session time zone, if the session has set one.
+    fn in_session_zone(&self, zone: &str) -> Param {
+        match self {
+            Param::Value(value) if zone != UTC => {
+                let converted = value.cast_to(&in_time_zone(&value.data_type(), zone));
+                Param::Value(converted.unwrap_or_else(|_| value.clone()))
+            }
+            Param::List(items) => {
+                Param::List(items.iter().map(|item| item.in_session_zone(zone)).collect())
+            }
+            other => other.clone(),
+        }
+    }
+
     /// The expression for the value, or the reason why it is invalid.
     fn to_expr(&self) -> std::result::Result<Expr, String> {
         // The string becomes a token of the statement, so anything but a number could inject SQL.
@@ -122,13 +137,14 @@ macro_rules! positional_params {
 pub(super) fn bind(
     statement: &mut Statement,
     params: &Params,
+    zone: &str,
     variable: impl Fn(&str) -> Option<Expr>,
 ) -> Result<()> {
     let Some(statement) = identifiers::sql_of_mut(statement) else { return Ok(()) };
     result(visit_expressions_mut(statement, |expr| {
         let Some(key) = parameter_key(expr) else { return ControlFlow::Continue(()) };
         *expr = flow(match params.get(key) {
-            Some(param) => param.to_expr().map_err(|reason| invalid(expr, param, &reason)),
+            Some(param) => param.in_session_zone(zone).to_expr().map_err(|reason| invalid(expr, param, &reason)),
             None => variable(key).ok_or_else(|| undefined(expr, key)),
         })?;
         ControlFlow::Continue(())

@@ -120,8 +120,9 @@ impl Session {
         params: &Params,
         keeps_placeholders: bool,
     ) -> Result<()> {
+        let zone = self.time_zone();
         let macros = self.shared.macros.lock();
-        params::bind(parsed, params, |name| {
+        params::bind(parsed, params, &zone, |name| {
             let placeholder = || Expr::Value(Value::Placeholder(format!("${name}")).into());
             macros::variable_value(&macros, name).or_else(|| keeps_placeholders.then(placeholder))
         })

@@ -41,7 +41,7 @@ impl Session {
         attempt: &mut Attempt,
     ) -> Result<Planned> {
         let variables = self.shared.macros.lock().clone();
-        params::bind(&mut statement, request.params, |name| {
+        params::bind(&mut statement, request.params, &self.time_zone(), |name| {
             macros::variable_value(&variables, name)
         })?;
         let request = Request { statement: request.statement, params: &Params::new() };

@@ -2,11 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use datafusion::arrow::datatypes::Schema;
+use datafusion::arrow::datatypes::SchemaRef;
 
 use super::options::CopyOptions;
 use super::{Directory, DirectoryKind, Target};
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::time_zone::schema_in_time_zone;
 use crate::dataset::listing::StorageContext;
 use crate::engine::statements::append_check::{self, DirectoryColumn};
 use crate::output::commit::IfExists;
@@ -68,8 +69,9 @@ impl Target {
     /// The target of an INSERT, and its columns. `None` if the location is not a Delta table.
     pub(in crate::engine::statements) fn for_delta_insert(
         path: &Path,
+        zone: &str,
         places: &StorageContext,
-    ) -> Result<Option<(Self, Schema)>> {
+    ) -> Result<Option<(Self, SchemaRef)>> {
         let location = path.to_string_lossy();
         if !has_log(&location, places)? {
             return Ok(None);
@@ -84,7 +86,7 @@ impl Target {
             .with_code(ErrorCode::UndefinedTable)
             .hint("create it with COPY ... TO 'table' (FORMAT delta)"));
         };
-        let schema = storable_schema(&layout.logical)?;
+        let schema = schema_in_time_zone(&storable_schema(&layout.logical)?, zone);
         let columns =
             schema.fields().iter().map(|field| DirectoryColumn::declared(field)).collect();
         let keys = table.partition_columns().to_vec();

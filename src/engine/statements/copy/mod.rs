@@ -7,6 +7,7 @@ mod delta;
 mod options;
 mod refused_value;
 mod shape;
+mod time_zones;
 mod type_guard;
 pub(super) mod writer;
 
@@ -180,11 +181,12 @@ impl Session {
             return Err(Error::sql("only the result of a query can be written to files"));
         }
         attempt.insert_columns.check_numbers(&logical)?;
+        let names = shape::names(&logical, bound.headers.as_deref());
         if target.adds_unchecked_csv() {
-            let names = shape::names(&logical, bound.headers.as_deref());
             self.check_appended_numbers(&target.path, &logical, &names, attempt).await?;
         }
         let logical = tie_break::break_ties(logical, attempt.ties)?;
+        let logical = self.cast_appended_times(&target, logical, &names, attempt).await?;
         if let Some(folder) = &mut target.folder {
             // A statement that reads stdin cannot start again with a sort.
             folder.options.is_sorted = attempt.sorts_partitions || reads_stdin(&attempt.sources);
