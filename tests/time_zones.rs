@@ -177,7 +177,8 @@ fn a_parameter_is_assigned_in_the_session_time_zone() {
 #[test]
 fn append_converts_between_local_times_and_instants_in_the_session_time_zone() {
     let local = "TIMESTAMP '2024-01-01 09:00:00'";
-    let (fixture, t) = create(Kind::Parquet, &format!("{INSTANT} AS z, {local} AS n, [{INSTANT}] AS l"));
+    let (fixture, t) =
+        create(Kind::Parquet, &format!("{INSTANT} AS z, {local} AS n, [{INSTANT}] AS l"));
     fixture.run(&format!(
         "COPY (SELECT 1 AS id, {INSTANT} AS n, {local} AS z, [{local}] AS l) TO {t} (APPEND);
          COPY (SELECT 2 AS id, DATE '2024-01-01' AS z, {local} AS n, [{INSTANT}] AS l) TO {t} (APPEND);

@@ -122,15 +122,17 @@ impl Table {
         Table { format, root: root.display().to_string() }
     }
 
-    /// Finds the table that an object is in. The object need not exist.
+    /// Finds the table that an object is in, or whose root has its name. The object need not exist.
     ///
     /// # Errors
     /// When the store fails. A listing that it refuses is not an error.
     fn enclosing_object(url: &str, objects: &Objects) -> Result<Option<Self>> {
         let (_, key) = object_store::bucket_and_key(url)?;
+        let own = format!("{}/", key.trim_end_matches('/'));
         let candidates = parents(key)
             .take(PREFIXES_MAX)
-            .flat_map(|parent| TableFormat::ALL.map(|format| (parent, format)));
+            .flat_map(|parent| TableFormat::ALL.map(|format| (parent, format)))
+            .chain([(own.as_str(), TableFormat::Delta)]);
         Table::probe(url, candidates.collect(), objects)
     }
 

@@ -108,3 +108,20 @@ fn a_failed_checkpoint_is_a_note() {
         (0..10).map(|_| engine.query(INSERT).expect("committed").notes().len()).sum();
     assert_eq!((notes, bucket.run("SELECT count(*) FROM 's3://b/t'")), (1, "11".into()));
 }
+
+#[test]
+fn a_table_is_found_although_its_name_has_an_extension() {
+    let bucket = Bucket::default();
+    bucket.run("COPY (SELECT 1 AS n) TO 's3://b/t.parquet' (FORMAT delta)");
+    bucket.run("COPY (SELECT 2 AS n) TO 's3://b/t.parquet' (OVERWRITE)");
+    bucket.run("COPY (SELECT 3 AS n) TO 's3://b/t.parquet' (APPEND)");
+    for options in ["", "(FORMAT parquet, OVERWRITE)"] {
+        let sql = format!("COPY (SELECT 4 AS n) TO 's3://b/t.parquet' {options}");
+        let error = bucket.engine(|_| None).query(&sql).expect_err(&sql);
+        assert!(error.message().contains("Delta"), "{sql}: {error}");
+    }
+    assert_eq!(bucket.run("FROM delta_scan('s3://b/t.parquet') ORDER BY n"), "2 3");
+    bucket.run("COPY (SELECT 5 AS n) TO 's3://b/t.parq.parquet'");
+    let objects = bucket.keys().into_iter().filter(|key| !key.contains('/'));
+    assert_eq!(objects.collect::<Vec<_>>(), ["t.parq.parquet"]);
+}

@@ -144,7 +144,10 @@ pub(super) fn bind(
     result(visit_expressions_mut(statement, |expr| {
         let Some(key) = parameter_key(expr) else { return ControlFlow::Continue(()) };
         *expr = flow(match params.get(key) {
-            Some(param) => param.in_session_zone(zone).to_expr().map_err(|reason| invalid(expr, param, &reason)),
+            Some(param) => param
+                .in_session_zone(zone)
+                .to_expr()
+                .map_err(|reason| invalid(expr, param, &reason)),
             None => variable(key).ok_or_else(|| undefined(expr, key)),
         })?;
         ControlFlow::Continue(())

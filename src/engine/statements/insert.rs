@@ -63,7 +63,8 @@ impl Session {
         places.roots.check_target(&path)?;
         let columns: Vec<String> = insert.columns.iter().map(written_name).collect();
         #[cfg(feature = "delta")]
-        if let Some((target, schema)) = Target::for_delta_insert(&path, &self.time_zone(), places)? {
+        if let Some((target, schema)) = Target::for_delta_insert(&path, &self.time_zone(), places)?
+        {
             attempt.insert_columns = insert_columns(&schema, &columns);
             return self.plan_write(query, target, &columns, request, attempt).await;
         }

@@ -20,12 +20,7 @@ use crate::storage::table_format::check_outside_table;
 
 /// Whether a COPY without FORMAT goes to an existing Delta table.
 pub(super) fn is_table(path: &Path, places: &StorageContext) -> Result<bool> {
-    let location = path.to_string_lossy();
-    // This saves a request for each single object.
-    if object_store::is_url(&location) && OutputFormat::of_path(path).is_ok() {
-        return Ok(false);
-    }
-    has_log(&location, places)
+    has_log(&path.to_string_lossy(), places)
 }
 
 fn has_log(location: &str, places: &StorageContext) -> Result<bool> {

@@ -31,7 +31,8 @@ impl Session {
             return Ok(plan);
         }
         let schema = Arc::clone(plan.schema());
-        let given: Vec<DataType> = schema.fields().iter().map(|it| it.data_type().clone()).collect();
+        let given: Vec<DataType> =
+            schema.fields().iter().map(|it| it.data_type().clone()).collect();
         let wanted_in = |stored: &Dataset| -> Vec<DataType> {
             let wanted = |(name, given): (&String, &DataType)| {
                 let mut fields = stored.schema.fields().iter();
@@ -64,7 +65,9 @@ impl Session {
 fn align(given: &DataType, stored: &DataType) -> DataType {
     use DataType::{Date32, List, Map, Struct, Timestamp};
     let align_field = |given: &FieldRef, stored: &FieldRef| -> FieldRef {
-        Arc::new(given.as_ref().clone().with_data_type(align(given.data_type(), stored.data_type())))
+        Arc::new(
+            given.as_ref().clone().with_data_type(align(given.data_type(), stored.data_type())),
+        )
     };
     match (given, stored) {
         (Timestamp(unit, None), Timestamp(_, zone @ Some(_))) => Timestamp(*unit, zone.clone()),
@@ -78,9 +81,8 @@ fn align(given: &DataType, stored: &DataType) -> DataType {
             Struct(aligned.collect())
         }
         (Map(given, is_sorted), Map(stored, _)) => Map(align_field(given, stored), *is_sorted),
-        (List(item), _) => {
-            list_item(stored).map_or_else(|| given.clone(), |stored| List(align_field(item, stored)))
-        }
+        (List(item), _) => list_item(stored)
+            .map_or_else(|| given.clone(), |stored| List(align_field(item, stored))),
         _ => given.clone(),
     }
 }
