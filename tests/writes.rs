@@ -602,6 +602,58 @@ fn a_column_list_creates_an_empty_directory() {
     }
 }
 
+/// The note of the last statement of a script on what it replaced, or an empty string.
+pub(crate) fn replaced_note(engine: &Engine, script: &str) -> String {
+    let answer = engine.query(script).unwrap_or_else(|error| panic!("{script}: {error}"));
+    let notes = answer.notes().iter().filter(|note| note.kind == swath::NoteKind::Replaced);
+    notes.map(|note| note.message.as_str()).collect()
+}
+
+#[test]
+fn a_write_reports_the_rows_that_it_replaces() {
+    let engine = Engine::open().expect("an engine");
+    for format in ["parquet", "csv", "csv, COMPRESSION gzip", "jsonl", "arrow", "delta"] {
+        let dir = tempfile::tempdir().expect("dir");
+        let copy = |rows: &str, mode: &str| {
+            let query = format!("SELECT value % 3 AS k, 'a\nb' AS s, value AS v FROM {rows}");
+            let (path, options) =
+                (dir.path().display(), format!("FORMAT {format}, PARTITION_BY (k)"));
+            replaced_note(&engine, &format!("COPY ({query}) TO '{path}/t' ({options}, {mode})"))
+        };
+        for (rows, mode, expected) in [
+            ("range(0, 30, 3)", "OVERWRITE", ""),
+            ("range(1, 2)", "REPLACE_PARTITIONS", ""),
+            ("range(3)", "APPEND", ""),
+            ("range(1)", "REPLACE_PARTITIONS", "replaced 11 rows in 2 files with 1 row"),
+            ("range(0)", "REPLACE_PARTITIONS", ""),
+            ("range(2)", "OVERWRITE, BATCH 'b'", "replaced 4 rows in 4 files with 2 rows"),
+            ("range(2)", "OVERWRITE, BATCH 'b'", ""),
+        ] {
+            assert_eq!(copy(rows, mode), expected, "{format}: {rows}, {mode}");
+            fs::write(dir.path().join("t/_SUCCESS"), "done").expect("written");
+        }
+    }
+}
+
+#[test]
+fn an_overwritten_file_is_reported_even_if_it_cannot_be_counted() {
+    let (dir, engine) = (tempfile::tempdir().expect("dir"), Engine::open().expect("an engine"));
+    fs::write(dir.path().join("damaged.parquet"), "PAR1").expect("written");
+    let long = fs::File::create(dir.path().join("long.csv")).expect("created");
+    long.set_len(65_000_000).expect("a sparse file");
+    for (name, options, expected) in [
+        ("a.csv", "(OVERWRITE)", ""),
+        ("a.csv", "(OVERWRITE)", "replaced 2 rows in 1 file with 2 rows"),
+        ("a.csv", "", ""),
+        ("damaged.parquet", "(OVERWRITE)", "the old rows were not counted"),
+        ("long.csv", "(OVERWRITE)", "the old rows were not counted"),
+    ] {
+        let copy = format!("COPY (FROM range(2)) TO '{}/{name}' {options}", dir.path().display());
+        let note = replaced_note(&engine, &copy);
+        assert_eq!(note.rsplit("; ").next(), Some(expected), "{copy}");
+    }
+}
+
 #[test]
 fn partitions_are_sorted_by_what_is_not_written() {
     let query = "SELECT i, i % 2 AS p FROM (SELECT i, -i AS x FROM range(6) t(i)) ORDER BY x";

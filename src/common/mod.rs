@@ -11,6 +11,7 @@ pub(crate) mod mutations;
 pub(crate) mod nested_types;
 pub(crate) mod notes;
 pub(crate) mod parallel;
+pub(crate) mod replaced;
 pub(crate) mod sql_type;
 pub(crate) mod string_store;
 pub(crate) mod string_view;

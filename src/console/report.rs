@@ -111,9 +111,11 @@ impl Report {
     /// Records a note as shown. Notes on what a statement did, or on rows it dropped, always count
     /// as new.
     fn is_new(&self, note: &Note) -> bool {
-        use NoteKind::{Lost, NotKept, NotWritten, RanHere, Rejected, Trace, Verified};
-        matches!(note.kind, Rejected | Verified | RanHere | NotWritten | Lost | NotKept | Trace)
-            || self.shown_notes.as_ref().is_none_or(|shown| shown.lock().insert(note.clone()))
+        use NoteKind::{Lost, NotKept, NotWritten, RanHere, Rejected, Replaced, Trace, Verified};
+        matches!(
+            note.kind,
+            Rejected | Verified | RanHere | NotWritten | Lost | NotKept | Trace | Replaced
+        ) || self.shown_notes.as_ref().is_none_or(|shown| shown.lock().insert(note.clone()))
     }
 
     /// Shows the time that something took, where that was asked for.

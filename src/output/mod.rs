@@ -47,5 +47,7 @@ pub(crate) use line::text_lines;
 pub(crate) use parquet_concat::{ParquetConcat, StoredRowGroup};
 pub(crate) use parquet_types::has_nanoseconds;
 pub(crate) use partition_names::{is_code, key_and_value};
-pub(crate) use partitioned_writer::{PartitionedWriteOptions, PartitionedWriter, Written};
+pub(crate) use partitioned_writer::{
+    PartitionedWriteOptions, PartitionedWriter, RemovalObserver, Written,
+};
 pub(crate) use store_directory::StoreDirectory;

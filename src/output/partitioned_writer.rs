@@ -6,7 +6,7 @@
 //! file of each buffer stays open.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -34,6 +34,12 @@ const BUFFER_LEN_MAX_BYTES: usize = 64 << 20;
 /// A file can end only between two slices of a batch, of which it has at least this many.
 const SLICES_PER_FILE: u64 = 16;
 
+/// Sees the plain files that a write removes, just before its commit, while they can be read.
+pub(crate) trait RemovalObserver: std::fmt::Debug + Send + Sync {
+    /// `removed` has absolute paths or URLs, and includes files that hold no data.
+    fn observe(&self, removed: &[PathBuf]);
+}
+
 /// How rows go into a folder.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct PartitionedWriteOptions {
@@ -47,6 +53,8 @@ pub(crate) struct PartitionedWriteOptions {
     pub batch: Option<String>,
     /// The folder as it was read, if rows that replace some of it are made from it.
     pub made_from: Option<Version>,
+    /// Told which files are replaced.
+    pub observer: Option<Arc<dyn RemovalObserver>>,
     /// Files are ended at about this length.
     pub file_len_bytes: Option<u64>,
     /// Whether partition keys are columns of the files, too.

@@ -22,7 +22,9 @@ use super::commit::IfExists;
 use super::destination::{Destination, join};
 use super::format::{FileOptions, OutputFormat};
 use super::partition_names::partition_id;
-use super::partitioned_writer::{PartitionedWriteOptions, PartitionedWriter, Written, run};
+use super::partitioned_writer::{
+    PartitionedWriteOptions, PartitionedWriter, RemovalObserver, Written, run,
+};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::storage::object_store::{self, Objects};
@@ -82,6 +84,7 @@ impl StoreDirectory {
             directory: self.clone(),
             if_exists: options.if_exists,
             gate: options.gate.clone(),
+            observer: options.observer.clone(),
             keys: keys.iter().map(|key| schema.field(*key).clone()).collect(),
             id: uuid::Uuid::now_v7().simple().to_string(),
             stage: stage.map_err(|error| Error::cannot_write(&parent, &error))?,
@@ -125,6 +128,7 @@ struct Upload {
     directory: StoreDirectory,
     if_exists: IfExists,
     gate: CommitGate,
+    observer: Option<Arc<dyn RemovalObserver>>,
     keys: Vec<Field>,
     id: String,
     stage: TempDir,
@@ -147,6 +151,9 @@ impl Destination for Upload {
             file.path.clone_from(url);
         }
         let replaced = self.replaced(files);
+        if let Some(observer) = &self.observer {
+            observer.observe(&replaced.iter().map(PathBuf::from).collect::<Vec<_>>());
+        }
         let (objects, success) = (&self.directory.objects, join(&self.directory.url, SUCCESS));
         // A process that is canceled may exit before it has deleted what it uploaded.
         self.gate.pass()?;

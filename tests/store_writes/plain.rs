@@ -35,6 +35,30 @@ fn each_mode_keeps_the_rows_that_it_should() {
 }
 
 #[test]
+fn a_write_reports_the_rows_that_it_replaces() {
+    let bucket = filled();
+    let single = "COPY (SELECT 1 AS n) TO 's3://b/a.parquet' (OVERWRITE)";
+    for (sql, expected) in [
+        (
+            copy("('a/%', 3), ('a/%', 4)", "REPLACE_PARTITIONS"),
+            "replaced 1 row in 1 file with 2 rows",
+        ),
+        (copy("('c', 3)", "OVERWRITE"), "replaced 3 rows in 2 files with 1 row"),
+        (single.to_string(), ""),
+        (single.to_string(), "replaced 1 row in 1 file with 1 row"),
+    ] {
+        assert_eq!(crate::writes::replaced_note(&bucket.engine(|_| None), &sql), expected, "{sql}");
+    }
+}
+
+#[test]
+fn an_append_does_not_turn_numbers_into_strings() {
+    let error =
+        filled().engine(|_| None).query(&copy("('c', 'x')", "APPEND")).expect_err("a string");
+    assert_eq!(error.code(), ErrorCode::DatatypeMismatch);
+}
+
+#[test]
 fn a_write_that_fails_leaves_the_old_objects() {
     let bucket = filled();
     let before = bucket.keys();

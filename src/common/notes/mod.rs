@@ -61,6 +61,8 @@ pub enum NoteKind {
     NotKept,
     /// The rules or the operators of a plan, which `SET swath.trace = on` asks for.
     Trace,
+    /// How many rows OVERWRITE or REPLACE_PARTITIONS has replaced.
+    Replaced,
 }
 
 impl NoteKind {
@@ -86,6 +88,7 @@ impl NoteKind {
             NoteKind::Lost => "lost",
             NoteKind::NotKept => "not_kept",
             NoteKind::Trace => "trace",
+            NoteKind::Replaced => "replaced",
         }
     }
 

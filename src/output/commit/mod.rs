@@ -18,6 +18,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 
@@ -29,7 +30,7 @@ use self::stage::Stage;
 use super::atomic_file::OutputFile;
 use super::fs_ops::Disk;
 use super::partition_names::{is_code, key_and_value, legacy_name};
-use super::partitioned_writer::PartitionedWriteOptions;
+use super::partitioned_writer::{PartitionedWriteOptions, RemovalObserver};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::storage::catalog::check_no_catalog_below;
@@ -62,6 +63,7 @@ pub(crate) struct Commit {
     if_exists: IfExists,
     batch: Option<String>,
     made_from: Option<Version>,
+    observer: Option<Arc<dyn RemovalObserver>>,
     id: String,
     stage: Stage,
     /// The staged files: folder below the target, and name.
@@ -134,6 +136,7 @@ impl Commit {
             if_exists,
             batch,
             made_from: options.made_from.clone(),
+            observer: options.observer.clone(),
             id,
             stage,
             files: Vec::new(),
@@ -307,6 +310,7 @@ impl Commit {
             }
             let mut replaced = Vec::new();
             files_below(&self.target, Path::new(""), &mut replaced)?;
+            self.announce_removal(&replaced);
             self.check_rewritten_closed(&replaced)?;
             self.seal_stage()?;
             self.disk.exchange(&self.stage.path, &self.target)?;
@@ -317,6 +321,13 @@ impl Commit {
         }
         let _ = split(&self.target).and_then(|(parent, _)| self.disk.sync_folder(parent));
         Ok(true)
+    }
+
+    fn announce_removal(&self, removed: &[PathBuf]) {
+        if let Some(observer) = &self.observer {
+            observer
+                .observe(&removed.iter().map(|path| self.target.join(path)).collect::<Vec<_>>());
+        }
     }
 
     /// Refuses to rewrite a directory from itself while a program adds to a file that is replaced.
@@ -374,6 +385,7 @@ impl Commit {
             }
         }
         journal.check_within(add.iter().chain(&remove))?;
+        self.announce_removal(&remove);
         self.check_rewritten_closed(&remove)?;
         let mut change = Change { add, remove, batch: self.batch.clone() };
         let begin = journal.at(&format!("begin-{}", self.id));

@@ -215,14 +215,19 @@ impl Destination for TableDestination {
             self.files.keep();
         }
         match outcome {
-            Outcome::Committed { checkpoint_error: Some(error) } => {
-                let cause = error.message();
-                let message =
-                    format!("the rows were committed, but the checkpoint was not written: {cause}");
-                self.notes.add(NoteKind::Skipped, message);
+            Outcome::Committed { replaced, checkpoint_error } => {
+                if !matches!(self.transaction.operation, Operation::Optimize(_)) {
+                    replaced.report(files.iter().map(|file| file.row_count).sum(), &self.notes);
+                }
+                if let Some(error) = checkpoint_error {
+                    let cause = error.message();
+                    let message = format!(
+                        "the rows were committed, but the checkpoint was not written: {cause}"
+                    );
+                    self.notes.add(NoteKind::Skipped, message);
+                }
                 Ok(true)
             }
-            Outcome::Committed { checkpoint_error: None } => Ok(true),
             Outcome::Duplicate => Ok(false),
             Outcome::Unknown(error) => Err(error),
         }

@@ -6,6 +6,7 @@
 mod delta;
 mod options;
 mod refused_value;
+mod replaced_rows;
 mod shape;
 mod time_zones;
 mod type_guard;
@@ -52,6 +53,8 @@ pub(crate) struct Target {
     returns_stats: bool,
     /// Whether one file may replace an existing one.
     may_replace: bool,
+    /// Whether the statement says OVERWRITE of one file, so that its old rows are reported.
+    overwrites_file: bool,
     places: StorageContext,
     /// The existing files as an INSERT has opened them, with the options of its view.
     stored: Option<Arc<Dataset>>,
@@ -235,6 +238,7 @@ impl Target {
             folder,
             returns_stats: false,
             may_replace: true,
+            overwrites_file: false,
             places: places.clone(),
             stored: None,
             guard: None,
@@ -322,10 +326,17 @@ impl Target {
         if !is_directory {
             check_extension(&path, format, &file)?;
         }
+        let overwrites_file = !is_directory
+            && options.if_exists == IfExists::Overwrite
+            && (is_object || path.is_file() && !is_stdout(&path));
         let keys = copy.partitioned_by.clone();
         let folder = kind.map(|kind| Directory { kind, options, keys, columns: None });
-        let mut target =
-            Target { file, returns_stats, ..Target::new(path, format, folder, places) };
+        let mut target = Target {
+            file,
+            returns_stats,
+            overwrites_file,
+            ..Target::new(path, format, folder, places)
+        };
         target.check_free(is_directory || !must_be_new)?;
         Ok(target)
     }

@@ -9,6 +9,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 use futures::{Stream, StreamExt, TryStreamExt};
 use tokio::sync::mpsc;
 
+use super::replaced_rows::ReplacedRows;
 use super::shape::positions;
 use super::type_guard::TypeGuard;
 use super::{Directory, DirectoryKind, Target};
@@ -28,7 +29,7 @@ impl Target {
     /// Writes all rows. Returns one batch with their count or with the statistics of each file.
     /// After an error, the target is unchanged.
     pub(crate) async fn write(
-        self,
+        mut self,
         schema: SchemaRef,
         attempt: &Attempt,
         batches: impl Stream<Item = Result<RecordBatch>> + Unpin,
@@ -43,7 +44,18 @@ impl Target {
             }
         });
         let own_notes = notes.clone();
-        let writer = blocking(move || Writer::begin(&self, &schema, gate, &own_notes)).await?;
+        let replaced = Arc::new(ReplacedRows::new(&self.places, self.file.thread_count, &gate));
+        if let Some(folder) = &mut self.folder {
+            folder.options.observer = Some(Arc::clone(&replaced) as _);
+        }
+        let of_file = self.overwrites_file.then(|| Arc::clone(&replaced));
+        let begin = move || {
+            if let Some(replaced) = of_file {
+                replaced.observe_file(&self.path);
+            }
+            Writer::begin(&self, &schema, gate, &own_notes)
+        };
+        let writer = blocking(begin).await?;
         let written = match writer {
             Some(writer) => fill(writer, batches).await?,
             None => None,
@@ -54,10 +66,12 @@ impl Target {
             notes.add(NoteKind::Duplicate, message);
             Vec::new()
         });
+        let row_count: u64 = written.iter().map(|file| file.row_count).sum();
+        replaced.report(row_count, notes);
         if returns_stats {
             return statistics(&written);
         }
-        counted(written.iter().map(|file| file.row_count as i64).sum())
+        counted(row_count as i64)
     }
 }
 

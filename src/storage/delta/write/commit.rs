@@ -18,6 +18,7 @@ use super::actions::now_ms;
 use super::{DeltaTable, Files, LiveFile, Operation, Transaction};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::replaced::Replaced;
 
 /// How many versions a writer tries to get.
 const ATTEMPTS_MAX: u32 = 200;
@@ -30,7 +31,7 @@ const CHECKPOINT_INTERVAL_DEFAULT: u64 = 10;
 #[derive(Debug)]
 pub(crate) enum Outcome {
     /// The change is in the table. A checkpoint that was due may have failed.
-    Committed { checkpoint_error: Option<Error> },
+    Committed { replaced: Replaced, checkpoint_error: Option<Error> },
     /// Another writer committed the same batch.
     Duplicate,
     /// The change may be in the table or may still arrive, so its files must stay.
@@ -75,7 +76,10 @@ impl DeltaTable {
                 && superseded.is_empty()
                 && transaction.batch.is_none()
             {
-                return Ok(Outcome::Committed { checkpoint_error: None });
+                return Ok(Outcome::Committed {
+                    replaced: Replaced::default(),
+                    checkpoint_error: None,
+                });
             }
             let timestamp = latest.next_timestamp()?;
             let text = transaction.serialize(&removed, &superseded, latest.version(), timestamp);
@@ -84,7 +88,7 @@ impl DeltaTable {
             match self.race(&url, text.into()).inspect_err(|_| gate.come_back())? {
                 Race::Won => {
                     let checkpoint_error = latest.checkpoint_if_due(version).err();
-                    return Ok(Outcome::Committed { checkpoint_error });
+                    return Ok(Outcome::Committed { replaced: sum_up(&removed), checkpoint_error });
                 }
                 Race::Unknown(cause) => return Ok(Outcome::Unknown(self.unknown(version, &cause))),
                 Race::Lost => gate.come_back(),
@@ -226,6 +230,14 @@ impl DeltaTable {
             .with_code(ErrorCode::IoError)
             .hint("check history('table') before writing the rows again")
             .hint("a COPY with BATCH 'name' can always be repeated safely")
+    }
+}
+
+fn sum_up(removed: &[LiveFile]) -> Replaced {
+    Replaced {
+        file_count: removed.len() as u64,
+        len_bytes: removed.iter().try_fold(0_u64, |sum, file| sum.checked_add(file.size)),
+        row_count: removed.iter().try_fold(0_u64, |sum, file| sum.checked_add(file.row_count?)),
     }
 }
 

@@ -24,7 +24,6 @@ use datafusion::arrow::json::WriterBuilder;
 use datafusion::arrow::json::writer::JsonArray;
 use delta_kernel::SnapshotRef;
 use delta_kernel::engine::arrow_data::ArrowEngineData;
-use delta_kernel::scan::StatsOptions;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
@@ -67,6 +66,8 @@ pub(crate) struct LiveFile {
     pub(crate) size: u64,
     pub(crate) partition_values: PartitionValues,
     pub(crate) deletion_vector: Option<DeletionVector>,
+    /// Without the deleted rows. `None` if the log has no statistics for the file.
+    row_count: Option<u64>,
 }
 
 /// The reference to the deleted rows of a file.
@@ -88,7 +89,16 @@ struct ScanRow {
     path: String,
     size: u64,
     deletion_vector: Option<DeletionVector>,
+    stats: Option<String>,
     file_constant_values: FileConstants,
+}
+
+impl ScanRow {
+    fn count_rows(&self) -> Option<u64> {
+        let statistics: serde_json::Value = serde_json::from_str(self.stats.as_deref()?).ok()?;
+        let deleted = self.deletion_vector.as_ref().map_or(0, |vector| vector.cardinality);
+        statistics.get("numRecords")?.as_u64()?.checked_sub(deleted.try_into().ok()?)
+    }
 }
 
 #[derive(Deserialize)]
@@ -184,7 +194,7 @@ impl DeltaTable {
     pub(crate) fn files(&self) -> Result<Files> {
         let Some(snapshot) = &self.snapshot else { return Ok(Files::default()) };
         let kernel = |error| self.log.error(error);
-        let scan = Arc::clone(snapshot).scan_builder().with_stats(StatsOptions::none()).build();
+        let scan = Arc::clone(snapshot).scan_builder().build();
         let scan = scan.map_err(kernel)?;
         let mut files: Vec<LiveFile> = Vec::new();
         for part in scan.scan_metadata(self.log.engine()).map_err(kernel)? {
@@ -197,6 +207,7 @@ impl DeltaTable {
             let rows: Vec<ScanRow> =
                 serde_json::from_slice(&json.into_inner()).map_err(|error| self.invalid(error))?;
             files.extend(rows.into_iter().map(|row| LiveFile {
+                row_count: row.count_rows(),
                 path: row.path,
                 size: row.size,
                 partition_values: row.file_constant_values.partition_values.unwrap_or_default(),

@@ -1,0 +1,135 @@
+//! Counts the rows of the plain files that OVERWRITE or REPLACE_PARTITIONS is about to remove.
+//!
+//! Parquet files give their count in the footer; other formats are read. Counting is bounded,
+//! because other writers wait for it, and it never fails the write.
+
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::Schema;
+use parking_lot::Mutex;
+
+use crate::common::commit_gate::CommitGate;
+use crate::common::error::ErrorCode;
+use crate::common::notes::Notes;
+use crate::common::parallel::in_parallel;
+use crate::common::replaced::Replaced;
+use crate::dataset::REQUESTS_MAX;
+use crate::dataset::listing::{self, StorageContext};
+use crate::formats::csv::Depth;
+use crate::formats::csv::reject::Rejects;
+use crate::formats::source_file::SourceFile;
+use crate::formats::{self, FilePart, FormatOptions, InputFormat, ReadRequest};
+use crate::output::RemovalObserver;
+
+/// The most that is read of files that have no row count, on a disk and in an object store.
+const READ_LEN_MAX_BYTES: [u64; 2] = [64_000_000, 8_000_000];
+/// The most files that are opened, in the same places.
+const FILES_MAX: [usize; 2] = [10_000, 256];
+/// Compressed data takes about this much longer to read than its size suggests.
+const COMPRESSED_COST: u64 = 8;
+const BATCH_ROWS: usize = 8192;
+
+/// Counts for one write, and keeps the result until that has committed.
+#[derive(Debug)]
+pub(super) struct ReplacedRows {
+    places: StorageContext,
+    thread_count: usize,
+    gate: CommitGate,
+    replaced: Mutex<Replaced>,
+}
+
+impl ReplacedRows {
+    pub(super) fn new(places: &StorageContext, thread_count: usize, gate: &CommitGate) -> Self {
+        let (places, gate) = (places.clone(), gate.clone());
+        ReplacedRows { places, thread_count, gate, replaced: Mutex::default() }
+    }
+
+    /// Counts the rows of the one file or object that is about to be replaced, if it exists.
+    pub(super) fn observe_file(&self, path: &Path) {
+        if let Ok(listing) = listing::list(&[path.to_string_lossy().into_owned()], &self.places) {
+            self.count(listing.files, &HashSet::from([path]));
+        }
+    }
+
+    pub(super) fn report(&self, written_row_count: u64, notes: &Notes) {
+        self.replaced.lock().report(written_row_count, notes);
+    }
+
+    /// Counts the rows of those `files` that are removed.
+    fn count(&self, mut files: Vec<Arc<SourceFile>>, removed: &HashSet<&Path>) {
+        files.retain(|file| removed.contains(Path::new(&file.outermost().name)));
+        let is_remote = files.iter().any(|file| file.outermost().as_object().is_some());
+        let read_len: u64 = files.iter().map(|file| estimate_read_len(file)).sum();
+        let is_quick = files.len() <= FILES_MAX[usize::from(is_remote)]
+            && read_len <= READ_LEN_MAX_BYTES[usize::from(is_remote)];
+        let thread_count = if is_remote { REQUESTS_MAX } else { self.thread_count };
+        let count_all = || {
+            let count = |idx: usize| self.gate.check().ok().and_then(|()| count_rows(&files[idx]));
+            let counts = in_parallel(files.len(), thread_count, count);
+            counts.into_iter().try_fold(0_u64, |total, count| total.checked_add(count??))
+        };
+        *self.replaced.lock() = Replaced {
+            file_count: files.len() as u64,
+            len_bytes: Some(files.iter().map(|file| file.identity.len).sum()),
+            row_count: is_quick.then(count_all).flatten(),
+        };
+    }
+}
+
+impl RemovalObserver for ReplacedRows {
+    fn observe(&self, removed: &[PathBuf]) {
+        let holds_all = |directory: &&Path| removed.iter().all(|path| path.starts_with(directory));
+        let Some(directory) = removed.first().and_then(|it| it.ancestors().skip(1).find(holds_all))
+        else {
+            return;
+        };
+        // The listing decides which files hold data, as it does for a query.
+        match listing::list(&[format!("{}/", directory.display())], &self.places) {
+            Ok(listing) => {
+                self.count(listing.files, &removed.iter().map(PathBuf::as_path).collect())
+            }
+            Err(error) if error.code() == ErrorCode::UndefinedFile => {}
+            Err(_) => {
+                let file_count = removed.len() as u64;
+                *self.replaced.lock() = Replaced { file_count, ..Replaced::default() };
+            }
+        }
+    }
+}
+
+/// How many bytes of plain text take as long to count as a file.
+fn estimate_read_len(file: &SourceFile) -> u64 {
+    let has_extension = |format: InputFormat| format.reader().has_extension(&file.name);
+    match file.identity.len {
+        len if file.archive_entry().is_some() => len,
+        _ if has_extension(InputFormat::Parquet) => 0,
+        len if [InputFormat::Csv, InputFormat::Json, InputFormat::Arrow]
+            .into_iter()
+            .any(has_extension) =>
+        {
+            len
+        }
+        len => len.saturating_mul(COMPRESSED_COST),
+    }
+}
+
+fn count_rows(file: &Arc<SourceFile>) -> Option<u64> {
+    let layout = formats::inspect(file, &FormatOptions::default(), Depth::Deep).ok()?;
+    if let Some(footer) = layout.parquet() {
+        return Some(footer.row_count());
+    }
+    let request = Arc::new(ReadRequest {
+        dataset: 0,
+        schema: Arc::new(Schema::empty()),
+        columns: Vec::new(),
+        batch_rows: BATCH_ROWS,
+        predicate: None,
+        checked: Vec::new(),
+        rejects: Arc::new(Rejects::counted(None)),
+        notes: Notes::default(),
+    });
+    let batches = layout.format.reader().open(file, &layout, FilePart::default(), &request).ok()?;
+    batches.map(|batch| batch.ok().map(|batch| batch.num_rows() as u64)).sum()
+}
