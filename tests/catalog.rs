@@ -193,6 +193,21 @@ fn an_edit_that_keeps_the_size_and_the_time_is_picked_up() {
 }
 
 #[test]
+fn a_schema_holds_only_views_and_temporary_tables() {
+    let dir = scratch();
+    let session = open(dir.path());
+    let note_count = |session: &Session, sql: &str| session.query(sql).expect(sql).notes().len();
+    assert_eq!(note_count(&session, "CREATE SCHEMA s"), 1);
+    assert_eq!(note_count(&session, "CREATE SCHEMA IF NOT EXISTS public"), 0);
+    assert_eq!(note_count(&Engine::open().expect("an engine").session(), "CREATE SCHEMA s"), 0);
+    let error = session.query("CREATE TABLE s.t AS SELECT 1").expect_err("it cannot be stored");
+    assert!(error.hints()[0].ends_with(": s_t"), "{error}");
+    check(&session, "CREATE TEMP TABLE s.t AS SELECT 1; FROM s.t", "1");
+    rows(&session, "CREATE TABLE s_t AS SELECT 2; CREATE VIEW s.v AS FROM s_t");
+    check(&open(dir.path()), "FROM s.v", "2");
+}
+
+#[test]
 fn concurrent_writers_lose_nothing() {
     let dir = scratch();
     rows(&open(dir.path()), "CREATE TABLE t AS SELECT 0 AS n");

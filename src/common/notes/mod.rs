@@ -53,7 +53,7 @@ pub enum NoteKind {
     Verified,
     /// A statement ran locally although a cluster is connected.
     RanHere,
-    /// EXPLAIN ANALYZE ran the query of a write without writing.
+    /// A statement stored nothing, as when EXPLAIN ANALYZE runs only the query of a write.
     NotWritten,
     /// The output format cannot represent some values.
     Lost,

@@ -105,6 +105,10 @@ impl Session {
             Some(SqlStatement::DropFunction(drop)) if self.drops_macros(drop) => {
                 self.drop_macros(drop, attempt)
             }
+            Some(SqlStatement::CreateSchema { schema_name, .. }) => {
+                self.report_temporary_schema(&schema_name.to_string(), attempt);
+                self.plan_with_datafusion(parsed, request, attempt).await
+            }
             Some(SqlStatement::ShowTables { .. }) => self.show_tables(),
             Some(SqlStatement::ShowVariable { .. } | SqlStatement::ShowCreate { .. }) => {
                 self.plan_show(parsed, request, attempt).await

@@ -10,8 +10,9 @@ use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 
 use super::definitions::{Definitions, Entry, Object, base_line};
 use super::schema::Snapshot;
-use super::table::{StoredTable, format_table};
+use super::table::{StoredTable, format_table, quote_name};
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::notes::NoteKind;
 use crate::engine::attempt::Attempt;
 use crate::engine::session::Session;
 use crate::engine::statement::Statement;
@@ -112,11 +113,13 @@ fn delete(file: &FileId) -> Change {
 
 /// The name under which a catalog stores a table.
 pub(super) fn stored_name(name: &TableReference) -> Result<&str> {
-    match super::is_in_default_schema(name) {
-        true => Ok(name.table()),
-        false => Err(Error::unsupported("a schema in a catalog")
-            .hint(format!("use the name {} without a schema", name.table()))),
+    if super::is_in_default_schema(name) {
+        return Ok(name.table());
     }
+    let joined = quote_name(&format!("{}_{}", name.schema().unwrap_or_default(), name.table()));
+    Err(Error::unsupported("storing a table of a schema in a catalog")
+        .hint(format!("to store it, use a name without a schema: {joined}"))
+        .hint("to keep it for this session only, use CREATE TEMP TABLE"))
 }
 
 /// What a later process would load from this text.
@@ -134,6 +137,16 @@ pub(super) fn not_storable(kind: Kind) -> Error {
 impl Session {
     pub(super) fn open_snapshot(&self) -> Result<Arc<Snapshot>> {
         self.snapshot().ok_or_else(|| Error::internal("no catalog is open"))
+    }
+
+    /// Says that the catalog, if one is open, keeps neither a new schema nor tables in it.
+    pub(in crate::engine) fn report_temporary_schema(&self, name: &str, attempt: &Attempt) {
+        if self.has_catalog() && !name.trim_matches('"').eq_ignore_ascii_case("public") {
+            let message = format!(
+                "schema `{name}` is not stored in the catalog, and can hold only views and TEMP tables; name stored tables without a schema"
+            );
+            attempt.notes.add(NoteKind::NotWritten, message);
+        }
     }
 
     /// The kind of the table or view with this lower-case name, stored or not.
