@@ -68,6 +68,16 @@ fn a_typo_is_refused_with_its_line_and_the_hints_work() {
 }
 
 #[test]
+fn the_error_names_a_parquet_file_and_keeps_the_options_of_a_call() {
+    let dir = Scratch::new(&[("b.csv", "title\nv\n5\n1O\n7\n")]);
+    dir.run("COPY (SELECT 1 AS v) TO '$/d/'; COPY (SELECT 'x' AS v) TO '$/b.parquet'");
+    let error = dir.refuse("COPY (FROM '$/b.parquet') TO '$/d' (APPEND)");
+    assert!(error.to_string().contains("b.parquet"), "{error}");
+    let error = dir.refuse("COPY (FROM read_csv('$/b.csv', skip => 1)) TO '$/d' (APPEND)");
+    assert!(suggestion(&error, 0).ends_with("to the options of read_csv"), "{error}");
+}
+
+#[test]
 fn values_of_another_kind_are_refused() {
     for format in FORMATS {
         for (stored, added) in [
@@ -150,6 +160,10 @@ fn keys_fields_and_notations_are_guarded_too() {
     let dir = Scratch::new(&[]);
     dir.run("COPY (SELECT {'a': [1]} AS s) TO '$/d/'; COPY (SELECT {'a': [1.5]} AS s) TO '$/d' (APPEND)");
     dir.refuse("COPY (SELECT {'a': ['x']} AS s) TO '$/d' (APPEND)");
+
+    let dir = Scratch::new(&[("d/a.csv", "n,day\n1,15/01/2024\n2,16/01/2024\n")]);
+    dir.refuse("COPY (SELECT 3 AS n, DATE '2024-01-17' AS day) TO '$/d' (APPEND)");
+    dir.run("COPY (SELECT 3 AS n, '17/01/2024' AS day) TO '$/d' (APPEND)");
 
     let dir = Scratch::new(&[("d/a.csv", "n,price\n1,\"€1,200\"\n2,€5\n")]);
     dir.run("INSERT INTO '$/d' VALUES (3, '€7')");

@@ -82,9 +82,16 @@ impl Dataset {
         };
         self.files_to_search(column).filter(|file| !file.source.is_stream()).find_map(|file| {
             let layout = file.layout.as_ref().ok().filter(|_| gate.check().is_ok())?;
-            let reader = layout.format.reader();
-            let batches = reader.open(&file.source, layout, FilePart::default(), &request).ok()?;
-            let mut batches = batches.map_while(Result::ok).take_while(|_| gate.check().is_ok());
+            let row_groups: Vec<Option<usize>> = match layout.parquet() {
+                Some(footer) => (0..footer.metadata.num_row_groups()).map(Some).collect(),
+                None => vec![None],
+            };
+            let open = |row_group: Option<usize>| {
+                let part = FilePart { row_group, ..FilePart::default() };
+                layout.format.reader().open(&file.source, layout, part, &request).ok()
+            };
+            let batches = row_groups.into_iter().map_while(open).flatten().map_while(Result::ok);
+            let mut batches = batches.take_while(|_| gate.check().is_ok());
             batches.any(has_text).then(|| {
                 let stray =
                     majority_of(column).and_then(|it| search_file(&file.source, layout, &it));
@@ -102,10 +109,12 @@ impl Dataset {
         files.into_iter()
     }
 
-    /// A call that reads a column of these locations with a type, with more options after it.
+    /// A call that reads a column of these locations with a type, with more options after it. If
+    /// the statement has options of its own, which a new call would lack, it says what to add.
     pub(crate) fn format_read_call(
         &self,
         locations: &[String],
+        has_options: bool,
         column: &str,
         data_type: &DataType,
         more: &str,
@@ -119,7 +128,11 @@ impl Dataset {
             all => format!("[{}]", all.join(", ")),
         };
         let (name, data_type) = (quote_literal(column), sql_type_name(data_type));
-        format!("{function}({locations}, types => {{{name}: '{data_type}'}}{more})")
+        let options = format!("types => {{{name}: '{data_type}'}}{more}");
+        match has_options {
+            true => format!("add {options} to the options of {function}"),
+            false => format!("{function}({locations}, {options})"),
+        }
     }
 }
 

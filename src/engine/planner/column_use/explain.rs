@@ -6,11 +6,8 @@ use super::{Inference, InferredColumn, Inputs};
 use crate::common::error::{Detail, Error, ErrorCode, Place};
 use crate::common::notes::NoteKind;
 use crate::common::sql_type::sql_type_name;
-use crate::common::units::quote_literal;
 use crate::dataset::stray_value::StrayValue;
 use crate::engine::planner::lineage::{Usage, Use};
-use crate::formats::FORMATS;
-use crate::storage::object_store::shown;
 
 impl InferredColumn {
     /// Reads files the first time.
@@ -26,23 +23,9 @@ impl InferredColumn {
         format!("`{}` was read as VARCHAR because of {cause}", self.name())
     }
 
-    /// A call that reads the column with this type, with more options after it. If the statement
-    /// has options of its own, which a new call would lack, it says what to add to them.
     fn read_call(&self, data_type: &DataType, more: &str) -> String {
-        let layout = self.dataset.files.iter().find_map(|file| file.layout.as_ref().ok());
-        let entry = FORMATS.iter().find(|entry| layout.is_some_and(|it| it.format == entry.0));
-        let function = entry.map_or("read_csv", |(_, function, _)| *function);
-        let locations: Vec<_> = self.locations.iter().map(|it| quote_literal(&shown(it))).collect();
-        let locations = match &locations[..] {
-            [only] => only.clone(),
-            all => format!("[{}]", all.join(", ")),
-        };
-        let (name, data_type) = (quote_literal(self.name()), sql_type_name(data_type));
-        let options = format!("types => {{{name}: '{data_type}'}}{more}");
-        match self.has_options {
-            true => format!("add {options} to the options of {function}"),
-            false => format!("{function}({locations}, {options})"),
-        }
+        let InferredColumn { dataset, locations, has_options, .. } = self;
+        dataset.format_read_call(locations, *has_options, self.name(), data_type, more)
     }
 
     fn hint_stray_values(&self, majority: &DataType) -> String {

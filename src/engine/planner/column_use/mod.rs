@@ -311,7 +311,8 @@ impl Inputs {
     }
 }
 
-fn has_options(options: &ReadOptions) -> bool {
+/// Whether a source has options that decide which rows and values it has.
+pub(in crate::engine) fn has_options(options: &ReadOptions) -> bool {
     options.format.csv != CsvOptions::default()
         || options.format.excel != ExcelOptions::default()
         || !options.types.is_empty()

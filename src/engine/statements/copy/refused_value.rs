@@ -13,6 +13,7 @@ use crate::common::error::{Error, ErrorCode, Place};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::dataset::stray_value::StrayValue;
+use crate::engine::planner::column_use::has_options;
 use crate::engine::read_set::{ReadDataset, ReadSet};
 use crate::engine::stored::quote_name;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
@@ -186,6 +187,7 @@ fn suggest_conversion(
         let wanted = wanted.as_ref().unwrap_or(stored);
         let call = input.dataset.format_read_call(
             &input.locations,
+            has_options(&input.dataset.options),
             &column.name,
             wanted,
             ", on_error => 'null'",

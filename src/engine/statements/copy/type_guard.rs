@@ -27,9 +27,10 @@ use crate::engine::session::Session;
 use crate::formats::Found;
 use crate::formats::convert::list_item;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
-use crate::formats::text::parse::Notation;
+use crate::formats::text::parse::{DateOrder, Notation};
 use crate::formats::text::type_inference::Evidence;
 use crate::output::OutputFormat;
+use crate::output::partition_names::is_varchar_key;
 
 /// Checks the rows of one write. Only columns whose type in the query is in doubt are looked at.
 #[derive(Debug, Clone)]
@@ -118,6 +119,12 @@ fn compare(given: &Field, stored: &Dataset, directory: &Directory, format: Outpu
         widen(stored, given_type).is_some_and(|common| becomes_string(stored, &common))
     };
     if directory.keys.iter().any(is_named) {
+        // A key that was written from strings is a number only for as long as its values allow.
+        let layouts = stored.files.iter().filter_map(|file| file.layout.as_ref().ok());
+        let mut footers = layouts.filter_map(|layout| layout.parquet());
+        if footers.next().is_some_and(|first| is_varchar_key(&first.schema, given.name())) {
+            return Fit::Safe;
+        }
         return match stored.partitions.fields.iter().find(|key| is_named(key.name())) {
             Some(key) if conflicts(key.data_type()) => {
                 Fit::Guarded(key.clone(), Check::Key(HashSet::new()))
@@ -145,7 +152,8 @@ fn compare(given: &Field, stored: &Dataset, directory: &Directory, format: Outpu
         }
     };
     // A standard value can conflict with the notation of the stored ones.
-    let has_other_notation = is_inferred && column.is_converted;
+    let has_other_notation = is_inferred
+        && (column.is_converted || stored_type.is_temporal() && column.order != DateOrder::Iso);
     if !conflicts(stored_type) && !has_other_notation {
         return Fit::Safe;
     }
