@@ -320,7 +320,8 @@ impl Table {
         self.run(&format!(
             "COPY (SELECT protocol::STRUCT(minReaderVersion INTEGER, minWriterVersion INTEGER,
                     readerFeatures VARCHAR[], writerFeatures VARCHAR[]) AS protocol,
-                metaData::STRUCT(id VARCHAR, format STRUCT(provider VARCHAR), schemaString VARCHAR,
+                metaData::STRUCT(id VARCHAR, schemaString VARCHAR,
+                    format STRUCT(provider VARCHAR, options MAP(VARCHAR, VARCHAR)),
                     partitionColumns VARCHAR[], configuration MAP(VARCHAR, VARCHAR)) AS metaData,
                 add::STRUCT(path VARCHAR, partitionValues MAP(VARCHAR, VARCHAR), size BIGINT,
                     modificationTime BIGINT, dataChange BOOLEAN) AS add,

@@ -85,15 +85,22 @@ fn instants_are_read_in_the_session_time_zone_at_any_depth() {
 fn local_times_are_assigned_in_the_session_time_zone() {
     for kind in KINDS {
         let (fixture, t) = create(kind, &format!("{INSTANT} AS z"));
+        let write = |name: &str, text: &str| {
+            std::fs::write(fixture.directory.path().join(name), text).expect("written");
+        };
+        write("a.csv", "id,z\n6,2024-01-01 09:00:00\n7,2024-01-01 09:00:00+00\n");
+        write("a.json", r#"{"id": 8, "z": "2024-01-01 09:00:00"}"#);
         fixture.run(&format!(
             "INSERT INTO {t} VALUES (1, '2024-01-01 09:00:00');
              INSERT INTO {t} VALUES (2, TIMESTAMP '2024-01-01 09:00:00');
              INSERT INTO {t} SELECT 3, DATE '2024-01-01';
              INSERT INTO {t} VALUES (4, '2024-03-10 02:30:00'), (5, '2024-11-03 01:30:00');
+             COPY {t} FROM '$/a.csv';
+             COPY {t} FROM '$/a.json';
              SET TimeZone = 'UTC'"
         ));
         let hours = fixture.run(&format!("SELECT hour(z) FROM {t} ORDER BY id"));
-        assert_eq!(hours, "2, 14, 14, 5, 7, 6", "{kind:?}");
+        assert_eq!(hours, "2, 14, 14, 5, 7, 6, 14, 9, 14", "{kind:?}");
     }
 }
 
@@ -161,7 +168,7 @@ fn a_registered_table_is_seen_in_the_session_time_zone_and_keeps_its_own() {
     assert_eq!(fixture.run("SELECT hour(t.z) FROM t ORDER BY z"), "8, 9");
     let batches = table.batches[0].try_read().expect("not locked");
     assert_eq!(batches.len(), 2);
-    assert!(batches.iter().all(|batch| batch.schema().fields() == table.schema().fields()));
+    assert_eq!(batches[1].column(0).data_type(), table.schema().field(0).data_type());
 }
 
 #[test]

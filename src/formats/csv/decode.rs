@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::array::{
     Array, ArrayRef, ArrowPrimitiveType, AsArray, BooleanBuilder, Date32Builder, Decimal128Builder,
     Float64Builder, Int64Builder, IntervalMonthDayNanoArray, PrimitiveBuilder, StringArray,
@@ -17,6 +18,7 @@ use super::simd::fields::{ColumnFields, Lanes, STRIDE, Span};
 use super::simd::numbers;
 use super::simd::strings::TextBuilder;
 use super::tokenizer::Field;
+use crate::common::time_zone::local_to_utc;
 use crate::common::units::quote_literal;
 use crate::formats::text::parse::{self, Conversion, DUMP_NULL, DateOrder, Notation};
 
@@ -99,7 +101,16 @@ impl ColumnSpec {
         if !is_usual && self.data_type != DataType::Utf8View {
             name += &format!("\n{:?} {} {:?}", self.order, self.guessed, self.conversion);
         }
+        if let Some(zone) = self.local_zone() {
+            name += &format!("\n{zone}");
+        }
         name
+    }
+
+    /// The time zone of the values without an offset in a declared TIMESTAMPTZ column.
+    fn local_zone(&self) -> Option<&str> {
+        let DataType::Timestamp(_, zone) = &self.data_type else { return None };
+        zone.as_deref().filter(|_| !self.guessed && !self.conversion.assumes_utc)
     }
 }
 
@@ -125,6 +136,7 @@ pub(crate) struct ColumnBuilder {
     pub(crate) respelled_seen: Option<(u64, String)>,
     /// Whether values need more than being read as their type.
     has_rules: bool,
+    local_zone: Option<Tz>,
 }
 
 enum Values {
@@ -179,6 +191,7 @@ impl ColumnBuilder {
         );
         let has_null_words = spec.null_words.as_ref().is_some_and(|words| !words.is_empty());
         let has_rules = has_null_words || spec.notation.adorns_numbers() || is_narrow;
+        let local_zone = spec.local_zone().and_then(|zone| zone.parse().ok());
         ColumnBuilder {
             spec,
             values,
@@ -186,6 +199,7 @@ impl ColumnBuilder {
             rounded_count: 0,
             respelled_seen: None,
             has_rules,
+            local_zone,
         }
     }
 
@@ -443,7 +457,10 @@ impl ColumnBuilder {
                         (false, true) => !guessed || conversion.assumes_utc,
                         _ => true,
                     })
-                    .and_then(|moment| moment.in_unit(*unit));
+                    .and_then(|moment| match self.local_zone.filter(|_| !moment.zoned) {
+                        Some(zone) => local_to_utc(moment.in_unit(*unit)?, *unit, &zone),
+                        None => moment.in_unit(*unit),
+                    });
                 match moment {
                     Some(moment) => builder.append_value(moment),
                     None => return false,
