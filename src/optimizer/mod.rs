@@ -43,7 +43,7 @@ use workarounds::{
     aggregate_order_by, constant_equivalence, disabled_rules, dynamic_filter_deadlock,
     filter_barriers, filter_below_global_aggregate, functional_dependencies, in_list_simplify,
     join_literal_order, not_in_nulls, null_equality, range_ordering, regex_match_all,
-    sort_pushdown, unwrap_lossy_cast, zero_column_sort,
+    shadowed_columns, sort_pushdown, unwrap_lossy_cast, zero_column_sort,
 };
 
 pub(crate) mod analyzer;
@@ -111,6 +111,7 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
             "simplify_expressions" => in_list_simplify::rewrite,
             "optimize_projections" => zero_column_sort::rewrite,
             "push_down_filter" => filter_below_global_aggregate::rewrite,
+            "push_down_leaf_projections" => shadowed_columns::rewrite,
             "replace_distinct_aggregate" => functional_dependencies::distinct,
             "eliminate_cross_join" | "extract_equijoin_predicate" => null_equality::rewrite,
             "decorrelate_predicate_subquery" => not_in_nulls::rewrite,

@@ -20,6 +20,7 @@ pub(crate) mod not_in_nulls;
 pub(crate) mod null_equality;
 pub(crate) mod range_ordering;
 pub(crate) mod regex_match_all;
+pub(crate) mod shadowed_columns;
 pub(crate) mod sort_pushdown;
 pub(crate) mod unwrap_lossy_cast;
 pub(crate) mod window_string_view;

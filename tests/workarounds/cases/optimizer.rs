@@ -112,6 +112,16 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "shadowed_columns",
+        files: &["src/optimizer/workarounds/shadowed_columns.rs"],
+        defect: "Moving a field access below `x + 1 AS x` drops the computation.",
+        sql: "SELECT column1, column2['a'] FROM (SELECT column1 + 1 AS column1, column2 FROM \
+              (VALUES (1, named_struct('a', 5))) WHERE column1 > 0) u",
+        plain: Gives(Rows("1 5")),
+        right: Rows("2 5"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "lead_ignore_nulls_unordered",
         files: &["src/functions/window/shift.rs"],
         defect: "The streaming evaluator of `lead` with IGNORE NULLS loses the rows after a \

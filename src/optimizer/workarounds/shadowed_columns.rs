@@ -1,0 +1,30 @@
+//! Workaround: `push_down_leaf_projections` drops a computed column that has the name of an input.
+//!
+//! After it has moved a field access below a projection, DataFusion 55 keeps that projection only if
+//! its column names differ from those of the new input. With `x + 1 AS x` they do not, and `x` is
+//! returned unchanged. Field accesses therefore stay in such a projection.
+
+use datafusion::common::Result;
+use datafusion::common::tree_node::Transformed;
+use datafusion::logical_expr::{Expr, LogicalPlan, Projection};
+use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+
+/// Applies the rule to any other node.
+pub(crate) fn rewrite(
+    rule: &dyn OptimizerRule,
+    plan: LogicalPlan,
+    config: &dyn OptimizerConfig,
+) -> Result<Transformed<LogicalPlan>> {
+    if matches!(&plan, LogicalPlan::Projection(projection) if shadows_input(projection)) {
+        crate::optimizer::trace::record_rule("shadowed_columns");
+        return Ok(Transformed::no(plan));
+    }
+    rule.rewrite(plan, config)
+}
+
+fn shadows_input(projection: &Projection) -> bool {
+    let input = projection.input.schema();
+    projection.expr.iter().zip(projection.schema.fields().iter()).any(|(expr, field)| {
+        !matches!(expr, Expr::Column(_)) && input.has_column_with_unqualified_name(field.name())
+    })
+}
