@@ -73,8 +73,9 @@ fn a_provisional_layout_gives_the_outcome_of_a_complete_inspection() {
     for late_row in late_rows {
         std::fs::write(&path, rows_ending_with(late_row)).expect("written");
         for query in queries {
-            let inspected = query.replace("{}", &format!("read_json('{path}', sample_size => -1)"));
-            let sampled = query.replace("{}", &format!("read_json('{path}')"));
+            // Both calls have an option, because hints depend on that.
+            let [inspected, sampled] = ["sample_size => -1", "max_line_size => 1000000"]
+                .map(|option| query.replace("{}", &format!("read_json('{path}', {option})")));
             assert_eq!(outcome(&sampled), outcome(&inspected), "{query} with {late_row}");
         }
     }

@@ -123,7 +123,7 @@ fn quoted_values_do_not_merge() {
         let files = [("a.csv", a.as_str()), ("b.csv", b.as_str())];
         assert_eq!(run(&files, "SELECT count(DISTINCT x) FROM '$'").0, "2", "{phrase}");
     }
-    check("id,x\n1,\"1.5\"\n2,\"1.50\"\n", "sum(x)", "3.0", "");
+    check("id,x\n1,\"1.5\"\n2,\"1.50\"\n", "sum(x)", "3.0", "'1.5' and '1.50' are equal");
     check("id,x\n1,\"1.9\"\n2,\"1.10\"\n", "x", "1.9 1.1", "does not keep their spelling");
 }
 
@@ -205,8 +205,8 @@ fn hints_on_null_words_keep_the_other_columns_typed() {
         ("t.csv", text.as_str()),
         "",
         "nullstr => ['NA', 'none']",
-        "sum(n), sum(m)",
-        "12 12",
+        "max(n), sum(m)",
+        "2 12",
     );
 }
 
@@ -232,6 +232,8 @@ fn hints_on_dates_give_the_right_result() {
             check_hint(file, declared, hint, select, expected);
         }
     }
+    let (_, hints) = run(&[("t.csv", "id,x\n1,24/03/11\n")], "SELECT year(x) FROM '$/t.csv'");
+    assert!(hints.contains("'%d/%m/%y'") && hints.contains("'%y/%m/%d'"), "{hints}");
     // The format for one column must not put the dates of another into the first century.
     let file = ("t.csv", "x,y\n01/02/2024,31/12/99\n");
     check_hint(file, "", "dateformat => '%d/%m/%Y'", "x, y", "2024-02-01 1999-12-31");

@@ -93,7 +93,13 @@ impl Column {
         let csv = &options.format.csv;
         let lower = self.name.to_lowercase();
         let mut spec = match options.types.get(&lower) {
-            Some(data_type) => self.spec_for_type(data_type, csv, notes),
+            Some(data_type) => {
+                if data_type.is_numeric() {
+                    self.evidence.compare_spellings();
+                    self.notes(notes).report_merged_spellings(data_type);
+                }
+                self.spec_for_type(data_type, csv, notes)
+            }
             None => {
                 let mismatches = misfits.get(&lower).map_or(&[][..], Vec::as_slice);
                 self.observe_mismatches(mismatches, csv, notes);

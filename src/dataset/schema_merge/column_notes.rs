@@ -107,6 +107,21 @@ impl ColumnNotes<'_> {
         self.add(NoteKind::Dialect, Some(NoteTag::ReadAsString), &message);
     }
 
+    /// Says that quoted values become equal in the numeric type that the statement needs.
+    pub(super) fn report_merged_spellings(&self, data_type: &DataType) {
+        let effect = match self.evidence.spelling_risk() {
+            Some(SpellingRisk::Collision(first, second)) => {
+                format!("{} and {} are equal", quote_literal(first), quote_literal(second))
+            }
+            Some(SpellingRisk::LikelyCollision(example)) => {
+                format!("{} may equal a value with another spelling", quote_literal(example))
+            }
+            Some(SpellingRisk::LostSpelling(_)) | None => return,
+        };
+        let message = format!("is read as {}, in which {effect}", sql_type_name(data_type));
+        self.add(NoteKind::Dialect, Some(NoteTag::Routine), &message);
+    }
+
     /// Says that values such as `="007"` keep their equals sign and their quotes.
     pub(super) fn report_text_formulas(&self, spec: &ColumnSpec) {
         if let Some(example) = self.evidence.text_formula().filter(|_| spec.data_type.is_string()) {

@@ -100,16 +100,20 @@ pub(super) fn timestamp_hint(value: &str) -> String {
         [format] => format!(
             "use strptime(x, '{format}'), or for a column of a file: dateformat => '{format}'"
         ),
-        [day_first, month_first, ..] => format!(
-            "use strptime(x, '{day_first}') if the day comes first, or strptime(x, \
-             '{month_first}') if the month does; for a column of a file, set dateformat"
-        ),
+        formats => {
+            let calls = formats.iter().map(|format| format!("strptime(x, '{format}')"));
+            format!(
+                "the order of day, month and year is ambiguous; use {}; for a column of a file, \
+                 set dateformat",
+                calls.collect::<Vec<_>>().join(" or ")
+            )
+        }
     }
 }
 
 /// The common formats in which a string is a valid date.
 fn date_formats(value: &str) -> Vec<&'static str> {
-    const FORMATS: [&str; 12] = [
+    const FORMATS: [&str; 13] = [
         "%d/%m/%Y",
         "%m/%d/%Y",
         "%d.%m.%Y",
@@ -118,6 +122,7 @@ fn date_formats(value: &str) -> Vec<&'static str> {
         "%Y/%m/%d",
         "%d/%m/%y",
         "%m/%d/%y",
+        "%y/%m/%d",
         "%d %b %Y",
         "%d-%b-%Y",
         "%b %d, %Y",
@@ -130,6 +135,7 @@ fn date_formats(value: &str) -> Vec<&'static str> {
         .into_iter()
         .filter(|format| !is_short || !format.ends_with("%Y"))
         .filter(|format| format.starts_with("%Y") == starts_with_year)
+        .filter(|format| !format.starts_with("%y") || value.trim().find('/') == Some(2))
         .filter(|format| chrono::NaiveDate::parse_from_str(value.trim(), format).is_ok())
         .collect()
 }
