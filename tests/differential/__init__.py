@@ -1,0 +1,17 @@
+"""Compares swath with DuckDB on generated queries. docs/testing.md says how to run it.
+
+| Module | Job |
+|---|---|
+| `tables` | The columns and rows of the tables, in three sizes |
+| `storage`, `object_store` | The tables as Parquet, CSV and Delta files, and behind an S3 endpoint |
+| `workspace` | The tables and files of one run |
+| `model` | Columns, relations and the random choices from which queries are built |
+| `expressions`, `aggregates`, `windows`, `queries` | The random grammar |
+| `shapes` | Templates for rules and edge cases that the grammar rarely reaches |
+| `cases` | Query number n of a seed, with its settings and DuckDB's result |
+| `settings`, `runner` | The ways to run swath, and its processes |
+| `comparison`, `coverage` | Whether a result is right; which rules and operators ran |
+
+Every generated query has exactly one right result: whatever depends on the order of rows gets an order
+in which only equal rows tie, and sums of doubles are exact.
+"""

@@ -1,0 +1,54 @@
+"""The ways to run swath. None of them may change a result."""
+
+import dataclasses
+
+
+@dataclasses.dataclass(frozen=True)
+class Setting:
+    """`weight` says how often it is chosen.
+
+    To find the caches warm, a query runs `repeats` times in one process, and in each of `passes` processes.
+    """
+
+    name: str
+    weight: int
+    flags: str
+    statements: tuple[str, ...] = ()
+    format: str = "parquet"
+    passes: int = 1
+    repeats: int = 1
+    is_in_store: bool = False
+    is_on_cluster: bool = False
+    # Whether a LIMIT without ORDER BY takes the first rows of the first files.
+    has_file_order: bool = True
+
+    def allows(self, needs_file_order: bool) -> bool:
+        return self.has_file_order or not needs_file_order
+
+    def __str__(self) -> str:
+        return f"{self.name} ({'; '.join([self.flags, *self.statements])})"
+
+
+JOIN_THRESHOLD = "SET datafusion.optimizer.hash_join_single_partition_threshold"
+
+# Every query runs under one of these, which use our own operators on local Parquet files,
+LOCAL = [
+    Setting("threads-1", 2, "--threads 1 --no-cache"),
+    Setting("threads-3", 3, "--threads 3 --no-cache"),
+    Setting("threads-8", 1, "--threads 8 --no-cache"),
+    Setting("small-batches", 2, "--threads 2 --no-cache", ("SET datafusion.execution.batch_size = 1000",)),
+]
+# and under one of these, which get other plans.
+SPECIAL = [
+    Setting("spill", 4, "--threads 3 --no-cache", ("SET swath.frugal = on",)),
+    Setting("memory", 3, "--threads 2 --no-cache --memory 100MB"),
+    Setting("csv", 2, "--threads 3", format="csv"),
+    Setting("csv-cached", 1, "--threads 2", format="csv", repeats=3),
+    Setting("delta", 3, "--threads 2", format="delta", has_file_order=False),
+    Setting("reuse", 2, "--threads 2 --reuse", passes=2),
+    # Without our hash join, DataFusion's partitions its inputs above these sizes.
+    Setting("partitioned-joins", 1, "--threads 3 --reuse", (f"{JOIN_THRESHOLD} = 1000", f"{JOIN_THRESHOLD}_rows = 100")),
+    Setting("store", 2, "--threads 2", is_in_store=True),
+    Setting("cluster", 1, "--threads 2 --no-cache", is_on_cluster=True, has_file_order=False),
+]
+BY_NAME = {setting.name: setting for setting in LOCAL + SPECIAL}

@@ -1,0 +1,137 @@
+"""Templates for the rules, operators and edge cases that random queries reach too rarely.
+
+The shapes take turns, so that even a short run has each of them. In a template:
+
+    «a|b|c»               one of the alternatives; they may nest
+    $sales                the table of that name, in the size of the query
+    $where(t:sales)       a random predicate on the table `sales` with the alias `t`
+    $aggregate(t:sales)   a random aggregate call
+    $frame(5)             a random RANGE frame with this offset
+    $first(20)            a LIMIT that takes the first rows of the files
+
+The result is compared without regard to order, and must be exact. A table name is never an alias.
+"""
+
+import dataclasses
+import re
+
+from . import tables
+from .aggregates import aggregate
+from .expressions import predicate
+from .model import LARGE, SMALL, Draw, Relation, Size, for_oracle
+from .windows import frame
+
+
+@dataclasses.dataclass(frozen=True)
+class Shape:
+    """`size` is random if it is not given; `setting` is one under which the shape always runs."""
+
+    template: str
+    size: Size | None = None
+    setting: str | None = None
+
+
+INTERVAL = "«INTERVAL 1 MONTH|INTERVAL 1 MONTH|INTERVAL 1 DAY|INTERVAL 36 HOUR|INTERVAL '1 month 1 day'|INTERVAL 1 YEAR»"
+CALL = "«count(*)|sum(price)|min(price)|max(code)»"
+ZERO = "«odd * 0|-odd * 0|round(odd / 20)»"
+
+SHAPES = {
+    # LIMIT inside subqueries
+    "head_under_join": Shape("SELECT s.id, i.item FROM (SELECT * FROM $sales $first(«20|700|40000»)) s «JOIN|RIGHT JOIN» $items i ON s.item = i.item WHERE i.item % «3|5» = 1"),
+    "head_under_in": Shape("SELECT id FROM (SELECT * FROM $events e «|WHERE $where(e:events)» $first(«30|900»)) WHERE store IN (SELECT «1|7»)"),
+    "head_under_top_n": Shape("SELECT id FROM (SELECT id, price FROM $sales $first(«50000|90000»)) ORDER BY «id|price DESC, id» DESC LIMIT «1|9|600»", size=LARGE),
+    "head_under_min": Shape("SELECT «min|max»(«id|price|day») FROM (SELECT * FROM «$sales|$returns» $first(«9|2500»))"),
+    "first_groups": Shape(f"SELECT item, store, count(*) AS n FROM $sales s WHERE $where(s:sales) GROUP BY item, store ORDER BY n «|DESC» {for_oracle(', item, store')} LIMIT «5|70»"),
+    # Calendars and time zones
+    "range_timestamp": Shape(f"SELECT id, {CALL} OVER («|PARTITION BY flag» ORDER BY clock «|DESC» $frame({INTERVAL})) FROM $returns", setting="spill"),
+    "range_timestamptz": Shape(f"SELECT id, {CALL} OVER («|PARTITION BY store» ORDER BY moment «|DESC» $frame({INTERVAL})) FROM $events"),
+    "range_date": Shape(f"SELECT id, {CALL} OVER (ORDER BY due «|DESC» RANGE BETWEEN INTERVAL «36 HOUR|1 MONTH» PRECEDING AND INTERVAL 12 HOUR «PRECEDING|FOLLOWING») FROM $sales"),
+    "range_fraction": Shape(f"SELECT id, {CALL} OVER (ORDER BY price «|DESC» $frame(«0.015|0.007|1.995»)) FROM $sales"),
+    "asof_converted": Shape("SELECT e.id, r.clock, r.price FROM $events e ASOF «|LEFT» JOIN $rates r ON «||e.store = r.store AND» e.moment «>=|>|<=|<» r.clock", size=LARGE),
+    "asof_date": Shape("SELECT s.id, r.clock FROM $sales s ASOF «|LEFT» JOIN $rates r ON «|s.store = r.store AND» s.due «>=|<=» r.clock"),
+    "zone_casts": Shape("SELECT cust, moment::«DATE|TIMESTAMP», clock::TIMESTAMPTZ, due < moment, clock >= moment FROM $customers c WHERE $where(c:customers)"),
+    "far_dates": Shape("SELECT id FROM $events WHERE moment < CASE WHEN qty > «0|20» THEN DATE '9999-12-31' ELSE DATE '2024-03-31' END"),
+    "other_zone": Shape("SELECT cust, «clock AT TIME ZONE 'Asia/Kolkata'|hour(clock AT TIME ZONE 'America/New_York')», clock AT TIME ZONE 'Pacific/Auckland' FROM $customers"),
+    "durations": Shape("SELECT cust, extract(«day|hour|minute» FROM clock - ts) FROM $customers"),
+    "interval_keys": Shape("SELECT count(*), min(id) FROM $sales GROUP BY to_days(store) + to_hours(qty * «6|24»)"),
+    # NULL, NaN and -0.0
+    "not_in_nullable": Shape("SELECT count(*) FROM (SELECT coalesce(qty, 0) AS n FROM $sales) WHERE «nullif(n, 1)|CASE WHEN n > 2 THEN n END» NOT IN (SELECT m FROM range(«7|20», 23) r(m))"),
+    "not_in_small": Shape("SELECT count(*), sum(qty) FROM $sales WHERE «item|nullif(item, 8)» NOT IN (SELECT «item|item|nullif(item, 1500)» FROM $items i WHERE $where(i:items))", size=LARGE),
+    "not_in_constant": Shape("SELECT store FROM $stores WHERE coalesce(«9|99», qty) NOT IN (SELECT qty FROM $items i WHERE $where(i:items))"),
+    "in_lists": Shape("SELECT id, «qty IN (1, 2) AND qty IN (4, 5)|qty NOT IN (1, 2) OR qty NOT IN (4, 5)|qty IN (store, 1) AND qty IN (item, 1)» FROM $sales"),
+    "null_keys": Shape("SELECT count(*) FROM $customers c JOIN $stores s ON c.flag IS NOT DISTINCT FROM s.flag JOIN $stores o ON c.tag = o.tag"),
+    "zero_join": Shape(f"SELECT count(*) FROM (SELECT {ZERO} AS x, item FROM $sales) a «|LEFT|FULL» JOIN (SELECT {ZERO} AS x, item FROM $items) b ON a.x = b.x AND a.item = b.item", size=SMALL, setting="spill"),
+    "odd_in": Shape("SELECT count(*) FROM $sales WHERE odd «|NOT» IN (SELECT DISTINCT odd FROM $items «|WHERE odd IS NOT NULL»)", size=LARGE, setting="spill"),
+    "zero_order": Shape(f"SELECT store, first(id ORDER BY x, id), last(id ORDER BY x DESC, id), list(id ORDER BY x, id)[3] FROM (SELECT store, id, {ZERO} AS x FROM $sales) GROUP BY store"),
+    "nan_pruning": Shape("SELECT id FROM $sales WHERE «odd|weight»::DOUBLE «<|<=|=» «-30|0»::DOUBLE"),
+    # Types and functions
+    "string_literals": Shape("SELECT cust, coalesce(«due|day|clock», '1900-01-01'), «coalesce(zip, '00000')|greatest(zip, '00500')|nullif(zip, '00041')» FROM $customers"),
+    "string_casts": Shape("SELECT cust, zip::«INTEGER|DOUBLE», clock::VARCHAR::TIMESTAMP, due::VARCHAR FROM $customers"),
+    "lossy_cast": Shape("SELECT id FROM $sales WHERE «price::INTEGER = 2|price::INTEGER <= 0|price::DECIMAL(9, 1) = 2.5»"),
+    "nested_order": Shape("SELECT id, parts «<|>=» [«3|7», 2], parts IS DISTINCT FROM [store] FROM $sales WHERE list_count(parts) = len(parts)"),
+    "map_lookup": Shape("SELECT id, m[«1|7»] FROM (SELECT id, map([item], [«tag|price»]) AS m FROM $sales WHERE item IS NOT NULL)"),
+    "decimal_arithmetic": Shape("SELECT id, price * (1 - price) + «2|300», total - 1 FROM $sales"),
+    "match_all": Shape("SELECT id, regexp_matches(«tag|code», '.*'), tag ~ '.*' FROM $returns"),
+    "volatile": Shape("SELECT count(*) FROM $returns r WHERE random() BETWEEN -1 AND 2 AND $where(r:returns)"),
+    "random_head": Shape("SELECT count(*) FROM (SELECT * FROM $items ORDER BY random() LIMIT «3|700»)"),
+    # Aggregates
+    "shared_cte": Shape("WITH g AS (SELECT «cust|item» AS k, $aggregate(s:sales) AS x, count(*) AS n FROM $sales s GROUP BY k) SELECT a.k, a.x, b.x FROM g a «|LEFT» JOIN g b ON a.k = b.k + 1 WHERE a.n > (SELECT min(n) FROM g)"),
+    "eager_aggregate": Shape("SELECT i.code, i.tag, «sum(s.price)|count(s.qty)|max(s.day)», count(*) FROM $sales s JOIN $items i ON s.item = i.item GROUP BY ALL", size=LARGE),
+    "rollup": Shape("SELECT store, tag, sum(«price|qty»), count(*), min(day) FROM $sales GROUP BY «ROLLUP|CUBE» (store, tag)", size=LARGE),
+    "partition_keys": Shape("SELECT year, region, «tag|flag», $aggregate(r:returns) FROM $returns r GROUP BY ALL", size=SMALL, setting="threads-3"),
+    "cached_aggregate": Shape("SELECT «store|tag|due», sum(«price|qty|weight»), «min|max|count»(odd) FROM $sales GROUP BY ALL", size=SMALL, setting="reuse"),
+    "cached_columns": Shape("SELECT «tag|store», max(«ts|price|code») FROM $customers GROUP BY ALL", size=LARGE, setting="csv-cached"),
+    "distinct_count": Shape("SELECT store, count(DISTINCT «cust|code»), count(*), «sum(price)|max(odd)» FROM $sales GROUP BY store"),
+    "pivot": Shape("SELECT tag, " + ", ".join(f"sum(CASE WHEN store = {store} THEN price END)" for store in range(6)) + " FROM $sales GROUP BY tag"),
+    "derived_keys": Shape("SELECT due, CASE WHEN due > DATE '2024-03-30' THEN «year|month»(due) END, $aggregate(s:sales) FROM $sales s GROUP BY ALL"),
+    "list_head": Shape("SELECT store, list(id ORDER BY «price|code|day DESC», id)[1:3] FROM $sales GROUP BY store", size=SMALL),
+    "needless_order": Shape("SELECT store, count(qty ORDER BY «tag|day»), sum(price ORDER BY code) FROM $sales GROUP BY store"),
+    "keys_over_join": Shape("SELECT store, count(*) FROM (SELECT x.store, i.tag FROM $items i, (SELECT store FROM $stores GROUP BY store) x GROUP BY x.store, i.tag) GROUP BY store"),
+    "constant_having": Shape("SELECT count(*), max(abs(qty)), min(price) FROM $sales HAVING (SELECT max(store) FROM $stores) > «5|50»"),
+    "outer_aggregate": Shape("SELECT s.store, (SELECT count(*) FROM $items i WHERE i.qty = «min|max»(s.qty)) FROM $sales s GROUP BY s.store"),
+    # Joins
+    "least_of_group": Shape("SELECT i.item, i.price FROM $items i JOIN (SELECT cust, «min|max»(qty) AS qty FROM $sales GROUP BY cust) g ON i.item = g.cust AND i.qty = g.qty WHERE i.store = «1|2»", size=LARGE),
+    "left_then_inner": Shape("SELECT i.tag, count(*), sum(r.qty) FROM $sales s LEFT JOIN $returns r ON s.id = r.id JOIN $items i ON s.item = i.item WHERE i.store = «2|4» GROUP BY ALL", size=LARGE),
+    "star": Shape("SELECT o.tag, count(*), sum(s.qty) FROM $sales s JOIN $customers c ON s.cust = c.cust JOIN $items i ON s.item = i.item JOIN $stores o ON i.store = o.store WHERE o.store = «2|4» GROUP BY ALL", size=SMALL),
+    "outer_then_inner": Shape("SELECT s.id, i.tag FROM $sales s LEFT JOIN $returns r ON s.id = r.id JOIN $items i ON r.item = i.item WHERE $where(i:items)", size=SMALL),
+    "band_join": Shape("SELECT i.item, count(r.id) FROM $items i «|LEFT» JOIN $returns r ON r.price >= i.price AND r.price < i.price + «0.05|0.015» GROUP BY ALL", size=SMALL, setting="spill"),
+    "literal_first": Shape("SELECT i.item, o.tag FROM $items i JOIN $stores o ON «3|4» = o.store AND i.store = o.store WHERE o.store IN (3, 4)"),
+    "constant_outer": Shape("SELECT i.item, o.store FROM $items i LEFT JOIN $stores o ON i.store = o.store AND o.store = «1|2» ORDER BY o.store «|DESC», i.item LIMIT 30"),
+    "empty_branch": Shape("SELECT count(*), sum(qty) FROM (SELECT 'a' AS kind, qty FROM $sales UNION ALL SELECT 'b', qty FROM $returns) WHERE kind = '«a|b»'"),
+    "partitioned_over_broadcast": Shape("SELECT count(*), count(o.tag) FROM (SELECT id, «count(*)|max(qty)::BIGINT» AS n FROM $sales GROUP BY id) s LEFT JOIN $stores o ON s.n = o.store FULL JOIN $events e ON s.id = e.id", size=SMALL, setting="partitioned-joins"),
+    "recursive": Shape("WITH RECURSIVE r(k, n) AS (SELECT store::BIGINT, 0::BIGINT FROM $stores UNION ALL SELECT i.qty::BIGINT, n + 1 FROM r JOIN $items i ON i.item = r.k WHERE n < «3|6») SELECT k, n FROM r"),
+    "recursive_window": Shape("WITH RECURSIVE r AS (SELECT 1 AS n, 1::BIGINT AS k UNION ALL SELECT n + 1, row_number() OVER () FROM r WHERE n < «4|9») SELECT * FROM r"),
+    # Sorts and windows
+    "wide_top_n": Shape("SELECT * FROM $sales s «|WHERE qty > 0» ORDER BY «price|odd DESC|code|day DESC NULLS FIRST», id LIMIT «1|20|256»", size=LARGE),
+    "long_top_n": Shape("SELECT id, code FROM $sales ORDER BY «qty|odd DESC|day NULLS FIRST», id LIMIT «500|3000»", size=SMALL, setting="spill"),
+    "group_top_n": Shape("SELECT id FROM $sales QUALIFY «row_number|rank»() OVER (PARTITION BY «store|code» ORDER BY «price|odd DESC», id) <= «1|3»", size=SMALL),
+    "string_window": Shape("SELECT id, code, «lag|lead»(tag) OVER (ORDER BY id) FROM $events", size=SMALL),
+    "unnest": Shape("SELECT id, unnest(parts) FROM $sales s WHERE $where(s:sales)"),
+}  # fmt: skip
+
+
+def expand(draw: Draw, shape: Shape) -> Relation:
+    def aliased(argument: str) -> Relation:
+        alias, name = argument.split(":")
+        whole = tables.relation(draw.size.prefix + name)
+        columns = [dataclasses.replace(it, sql=f"{alias}.{it.sql}") for it in whole.columns]
+        return Relation(name, columns, whole.rows, columns[:1])
+
+    def first(count: str) -> str:
+        draw.needs_file_order = True
+        return f"{for_oracle('ORDER BY rowid')} LIMIT {count}"
+
+    functions = {
+        "where": lambda argument: predicate(draw, aliased(argument)),
+        "aggregate": lambda argument: aggregate(draw, aliased(argument), is_final=False).sql,
+        "frame": lambda argument: frame(draw, "RANGE", argument),
+        "first": first,
+    }
+    def choose(found: re.Match[str]) -> str:
+        return draw.pick(*found[1].split("|"))
+
+    sql, count = shape.template, 1
+    while count:
+        sql, count = re.subn(r"«([^«»]*)»", choose, sql)
+    sql = re.sub(r"\$(\w+)\(([^)]*)\)", lambda found: functions[found[1]](found[2]), sql)
+    return Relation(re.sub(r" +", " ", sql.replace("$", draw.size.prefix)), [], 0, [])
