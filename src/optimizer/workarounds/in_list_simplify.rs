@@ -6,12 +6,12 @@
 //! runs, x is wrapped in a numbered identity function in each list but the first, which makes the
 //! lists look unrelated. Lists that OR combines into one are still merged.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, LazyLock};
 
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::common::{Result, internal_err};
+use datafusion::common::{Column, Result, internal_err};
 use datafusion::logical_expr::expr::{InList, ScalarFunction};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{
@@ -78,14 +78,15 @@ fn unnamed(expr: Expr) -> Expr {
     }
 }
 
-/// The lists of an expression so far, by what is looked for in them.
+/// The number of lists so far, by the columns of their operand. Operands that differ, such as `x`
+/// and `CAST(x AS BIGINT)`, can become equal during simplification.
 #[derive(Default)]
-struct ListCounts(HashMap<Expr, i64>);
+struct ListCounts(HashMap<BTreeSet<Column>, i64>);
 
 impl ListCounts {
-    /// How many lists of an expression came before.
+    /// How many lists over the columns of an operand came before.
     fn next(&mut self, of: &Expr) -> i64 {
-        let count = self.0.entry(of.clone()).or_default();
+        let count = self.0.entry(of.column_refs().into_iter().cloned().collect()).or_default();
         *count += 1;
         *count - 1
     }
@@ -124,9 +125,9 @@ impl ListCounts {
             Ok(match expr {
                 Expr::InList(list) => sealed_list(list, nth),
                 Expr::BinaryExpr(BinaryExpr { left, op, right }) if nth > 0 => {
-                    let (left, right) = match left.as_ref() {
-                        Expr::Column(_) => (Box::new(sealed_by(*left, nth)), right),
-                        _ => (left, Box::new(sealed_by(*right, nth))),
+                    let (left, right) = match left.any_column_refs() {
+                        true => (Box::new(sealed_by(*left, nth)), right),
+                        false => (left, Box::new(sealed_by(*right, nth))),
                     };
                     Transformed::yes(Expr::BinaryExpr(BinaryExpr { left, op, right }))
                 }
@@ -154,9 +155,13 @@ fn listed(expr: &Expr) -> Option<&Expr> {
     match expr {
         Expr::InList(InList { expr, negated: false, .. }) => Some(expr),
         Expr::BinaryExpr(BinaryExpr { left, op: Operator::Eq, right }) => {
-            match (left.as_ref(), right.as_ref()) {
-                (Expr::Column(_), Expr::Literal(..)) => Some(left),
-                (Expr::Literal(..), Expr::Column(_)) => Some(right),
+            let is_column = |side: &Expr| match side {
+                Expr::Cast(cast) => matches!(*cast.expr, Expr::Column(_)),
+                other => matches!(other, Expr::Column(_)),
+            };
+            match (left.any_column_refs(), right.any_column_refs()) {
+                (true, false) if is_column(left) => Some(left),
+                (false, true) if is_column(right) => Some(right),
                 _ => None,
             }
         }
