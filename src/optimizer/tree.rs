@@ -39,9 +39,14 @@ pub(super) fn with_expressions(
     change: impl Fn(Expr) -> Result<Transformed<Expr>>,
 ) -> Result<Transformed<LogicalPlan>> {
     let names = NamePreserver::new(&plan);
-    plan.map_expressions(|expr| {
+    let rewrite = |expr: Expr| -> Result<Transformed<Expr>> {
         let name = names.save(&expr);
         Ok(expr.transform_up(&change)?.update_data(|expr| name.restore(expr)))
+    };
+    plan.map_expressions(|expr| match expr {
+        // Each of its keys is a column.
+        sets @ Expr::GroupingSet(_) => sets.map_children(rewrite),
+        other => rewrite(other),
     })
 }
 

@@ -15,12 +15,11 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, IntervalUnit};
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::functions_aggregate::expr_fn::first_value;
 use datafusion::functions_nested::expr_fn::{array_element, array_position};
 use datafusion::logical_expr::expr::{AggregateFunction, Case, Sort as SortKey};
-use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::grouping_set_to_exprlist;
 use datafusion::logical_expr::{
     Aggregate, Distinct, Expr, ExprSchemable, LogicalPlan, Projection, cast, lit, when,
@@ -31,7 +30,7 @@ use crate::common::error::Error;
 use crate::common::units::HIDDEN;
 use crate::functions::operators::length_of_interval;
 use crate::functions::registry::{Property, has_property};
-use crate::optimizer::{any_expr, compares, schema_within};
+use crate::optimizer::{any_expr, compares, schema_within, with_expressions};
 
 /// The rule. It runs before type coercion, which looks for a frame's type at what a window is ordered by.
 #[derive(Debug)]
@@ -110,14 +109,7 @@ fn normalize_plan(plan: LogicalPlan, schema: &DFSchema) -> Result<Transformed<Lo
         })
     };
     let changed = match any_expr(&plan, is_about)? {
-        true => {
-            let names = NamePreserver::new(&plan);
-            plan.map_expressions(|expr| {
-                let name = names.save(&expr);
-                let expr = expr.transform_up(|part| normalize_expr(part, schema))?;
-                Ok(expr.update_data(|expr| name.restore(expr)))
-            })?
-        }
+        true => with_expressions(plan, |part| normalize_expr(part, schema))?,
         false => Transformed::no(plan),
     };
     let is_changed = changed.transformed;
