@@ -43,7 +43,7 @@ use workarounds::{
     aggregate_order_by, constant_equivalence, disabled_rules, dynamic_filter_deadlock,
     filter_barriers, filter_below_global_aggregate, functional_dependencies, in_list_simplify,
     join_literal_order, not_in_nulls, null_equality, range_ordering, regex_match_all,
-    shadowed_columns, sort_pushdown, unwrap_lossy_cast, zero_column_sort,
+    shadowed_columns, sort_pushdown, unwrap_lossy_cast, window_key_aliases, zero_column_sort,
 };
 
 pub(crate) mod analyzer;
@@ -115,6 +115,7 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
             "replace_distinct_aggregate" => functional_dependencies::distinct,
             "eliminate_cross_join" | "extract_equijoin_predicate" => null_equality::rewrite,
             "decorrelate_predicate_subquery" => not_in_nulls::rewrite,
+            "common_sub_expression_eliminate" => window_key_aliases::rewrite,
             _ => continue,
         };
         *rule = Arc::new(rule::GuardedRule { rule: Arc::clone(rule), rewrite });
@@ -251,7 +252,7 @@ mod tests {
         let guarded = |rule: &&Arc<dyn OptimizerRule + Send + Sync>| {
             format!("{rule:?}").starts_with("GuardedRule")
         };
-        assert_eq!(logical.iter().filter(guarded).count(), 7);
+        assert_eq!(logical.iter().filter(guarded).count(), 9);
         let physical = physical(PlanTarget::Local);
         let names: Vec<&str> = physical.iter().map(|rule| rule.name()).collect();
         let pushed = |name: &&&str| name.starts_with("FilterPushdown");

@@ -23,5 +23,6 @@ pub(crate) mod regex_match_all;
 pub(crate) mod shadowed_columns;
 pub(crate) mod sort_pushdown;
 pub(crate) mod unwrap_lossy_cast;
+pub(crate) mod window_key_aliases;
 pub(crate) mod window_string_view;
 pub(crate) mod zero_column_sort;

@@ -70,6 +70,17 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "window_key_aliases",
+        files: &["src/optimizer/workarounds/window_key_aliases.rs"],
+        defect: "A common key gets an alias in only some calls of a window, which fails an \
+                 assertion.",
+        sql: "SELECT sum(a + (1 + 1)) OVER (PARTITION BY -a ORDER BY a), max(a) OVER (PARTITION BY \
+              -a ORDER BY a) FROM range(1) t(a)",
+        plain: Gives(Error(&["same sort keys"])),
+        right: Rows("2 0"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "sort_below_limit",
         files: &["src/optimizer/workarounds/sort_pushdown.rs"],
         defect: "A sort is pushed below a LIMIT, and then keeps too few rows for its OFFSET.",
