@@ -201,13 +201,7 @@ fn hints_on_null_words_keep_the_other_columns_typed() {
     let select = "sum(n), sum(m), count(s)";
     check_hint(("t.csv", text), "", "nullstr => ['#DIV/0!', 'NA']", select, "4 6 2");
     let text = format!("n,m\n{}none,2\n2,NA\n", "1,1\n".repeat(10));
-    check_hint(
-        ("t.csv", text.as_str()),
-        "",
-        "nullstr => ['NA', 'none']",
-        "max(n), sum(m)",
-        "2 12",
-    );
+    check_hint(("t.csv", text.as_str()), "", "nullstr => ['NA', 'none']", "max(n), sum(m)", "2 12");
 }
 
 #[test]
