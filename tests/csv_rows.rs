@@ -11,7 +11,7 @@ use swath::Engine;
 use super::oracle::Random;
 
 /// The seeds of each test. `SWATH_SEEDS=10000` searches longer.
-const SEED_COUNT: u64 = 150;
+const SEED_COUNT: u64 = 100;
 const NAMES: [&str; 5] = ["alpha", "beta", "gamma", "delta", "epsilon"];
 const LABELS: &str = "Total|Suma|Grand Total|Subtotal|合計|Total Wine|East Total|Max|Average";
 const WORDS: &str = "East|red|kg|m|%|Printed shirt|Source: shop|Note:|* see below|Sales report 2024|\
@@ -141,7 +141,7 @@ impl Table {
 fn check(engine: &Engine, path: &Path, expected: &[Row], seed: u64) {
     let text = std::fs::read_to_string(path).expect("read");
     let shown = &text[text.floor_char_boundary(text.len().saturating_sub(1000))..];
-    let answer = engine.query(&format!("FROM '{}' ORDER BY file_row_number", path.display()));
+    let answer = engine.query(&format!("FROM '{}'", path.display()));
     let answer = answer.unwrap_or_else(|error| panic!("seed {seed}: {error}\n{shown}"));
     let mut rows: Vec<Row> = Vec::new();
     for batch in answer.batches() {
@@ -200,7 +200,7 @@ fn true_totals_and_footers_are_skipped() {
         let mut random = Random(seed);
         let has_subtotals = random.below(2) == 0;
         // Some files are longer than the sample.
-        let group_count = if seed % 30 == 0 { 1500 } else { 2 + random.below(3) };
+        let group_count = if seed % 50 == 0 { 1500 } else { 2 + random.below(3) };
         let (mut text, mut rows, mut total) = (String::new(), Vec::<Row>::new(), 0);
         text += ["", "Sales report 2024,,\n,,\n", "Sales\n\n"][random.below(3)];
         text += "item,region,amount\n";

@@ -68,6 +68,7 @@ fn rows_that_may_be_data_are_kept() {
         ("size,n/M,/38,4/40,5", "header => false"),
         ("size,n/XL,few/38,4/40,5", "line 2"),
         ("a,b/--,/1,2/3,4", "line 2"),
+        ("size,k/XL,a/40,b/,/42,c", "line 4"),
         ("a,b/x,y/,/z,w", "WHERE \"a\" IS NOT NULL"),
         ("town,2023,2024/Ash,1620,1710/Elm,940,1010/Oak,2480,2530", ""),
         ("a,b/1,/,x/,/2,y", "line 4 (',') has only empty fields"),
@@ -99,6 +100,7 @@ fn rows_above_and_below_the_data() {
         ("id,n/,kg/1,5/2,7/", rows, "skipped line 2"),
         ("Report,/,/id,n/1,5/2,7//Source: shop, 2024/* provisional/", rows, "line 7"),
         ("id,n/1,5/\u{feff}id,n/2,7/", rows, "repeated header"),
+        ("k,c/a,x/b,y/,/,/", "k,c/a,x/b,y", "skipped line 4"),
         ("id,n/1,5/,/2,7/,/", rows, "2 times, first at line 3"),
         ("d,n/13.01.2024,5/", "d,n/2024-01-13,5", "day first"),
         ("sep=;/id;n/1;5/2;7/", rows, ""),
@@ -131,6 +133,7 @@ fn read_with(text: &str, options: &str) -> Run {
 #[test]
 fn options_win() {
     for (text, options, count) in [
+        ("Account:,12/Balance,1250//Payments/Day,Text,Out/1,a,16/,card/2,b,9/,x/", "ragged => 'pad'", 4),
         ("Ana,,/Bo,blue,north/Cy,red,south/", "header => false", 3),
         ("Ana/Bo,blue,1/Cy,red,2/", "header => false, ragged => 'pad'", 3),
         ("Sales 2024//1,2,3/4,5,7/", "header => false", 2),
@@ -146,7 +149,7 @@ fn options_win() {
 #[test]
 fn hints_give_the_right_rows() {
     let bank =
-        "Account:,12-345/Balance,1250//Transactions/Day,Text,Out,In/1,a,16,/,card/2,b,,9/,x/";
+        "Account,12-345/Balance,1250//Transactions/Day,Text,Out,In/1,a,16,/,card/2,b,,9/,x/";
     for (text, given, hint, count) in [
         (bank, "", "skip => 4", None),
         (bank, ", skip => 4", "ragged => 'pad'", Some(4)),
@@ -274,6 +277,20 @@ fn a_long_result_that_ends_like_a_report_reads_back() {
         let all = format!("SELECT k, n FROM ({rows} UNION ALL SELECT {last}, 20000) ORDER BY i");
         query(&format!("COPY ({all}) TO '{path}'"));
         assert_eq!(query(&format!("SELECT count(*) AS c FROM '{path}'")).stdout, "c\n20001\n");
+    }
+}
+
+#[test]
+fn null_strings_at_the_end_read_back() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("t.csv").display().to_string();
+    let nullable = "CASE WHEN range < 8192 THEN 'x' END";
+    // The rows of NULLs start inside a batch, and then with a new one.
+    for range in ["8190, 8194", "8194"] {
+        let rows = format!("SELECT {nullable} AS a, {nullable} AS b FROM range({range})");
+        query(&format!("COPY ({rows}) TO '{path}'"));
+        let run = query(&format!("SELECT count(*) - count(a) AS c FROM '{path}'"));
+        assert_eq!(run.stdout, "c\n2\n", "{range}");
     }
 }
 

@@ -2,13 +2,14 @@
 
 use std::io::{self, Write};
 use std::ops::Range;
+use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringViewArray};
 use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, SchemaRef};
+use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
 
-use super::csv_marks::{Mark, Marker, is_scalar, is_typed};
+use super::csv_marks::{Mark, Marker, Marks, is_scalar, is_typed};
 use super::digits::append_prefix;
 use super::format::{FileOptions, RowWriter};
 use super::parallel_encoder::ParallelEncoder;
@@ -26,6 +27,8 @@ pub(super) struct CsvWriter<W> {
     dialect: Dialect,
     /// Finds the rows that a reader of the file might skip.
     marker: Option<Marker>,
+    /// The last row without and with a mark, until the next batch decides between them.
+    undecided: Option<(Vec<u8>, Vec<u8>)>,
 }
 
 impl<W: Write> CsvWriter<W> {
@@ -67,15 +70,35 @@ impl<W: Write> CsvWriter<W> {
         let shared = dialect.clone();
         let encode = move |batch: &RecordBatch, out: &mut Vec<u8>| shared.write_rows(batch, out);
         let encoder = ParallelEncoder::new(options.thread_count, encode);
-        Ok(CsvWriter { out, encoder, dialect, marker })
+        Ok(CsvWriter { out, encoder, dialect, marker, undecided: None })
+    }
+
+    fn write_undecided(&mut self, needs_mark: bool) -> io::Result<()> {
+        let Some((plain, marked)) = self.undecided.take() else { return Ok(()) };
+        let text = if needs_mark { marked } else { plain };
+        let no_rows = RecordBatch::new_empty(Arc::new(Schema::empty()));
+        let encode = move |_: &RecordBatch, out: &mut Vec<u8>| out.write_all(&text);
+        let CsvWriter { out, encoder, .. } = self;
+        encoder.push_with(&no_rows, encode, &mut |text| out.write_all(text))
     }
 }
 
 impl<W: Write + Send> RowWriter for CsvWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
-        let CsvWriter { out, encoder, dialect, marker } = self;
-        let marks = marker.as_mut().map(|marker| marker.find_marks(batch)).transpose()?;
-        let marks = marks.unwrap_or_default();
+        let Some(marker) = self.marker.as_mut().filter(|_| batch.num_rows() > 0) else {
+            return self.encoder.push(batch, &mut |text| self.out.write_all(text));
+        };
+        let Marks { rows: marks, is_void, is_last_undecided } = marker.find_marks(batch)?;
+        self.write_undecided(is_void)?;
+        let decided_count = batch.num_rows() - usize::from(is_last_undecided);
+        if is_last_undecided {
+            let (last, mut plain, mut marked) = (batch.slice(decided_count, 1), Vec::new(), Vec::new());
+            self.dialect.write_rows(&last, &mut plain)?;
+            self.dialect.write_marked(&last, &[Mark { row: 0, null_column: None }], &mut marked)?;
+            self.undecided = Some((plain, marked));
+        }
+        let batch = &batch.slice(0, decided_count);
+        let CsvWriter { out, encoder, dialect, .. } = self;
         if marks.is_empty() {
             return encoder.push(batch, &mut |text| out.write_all(text));
         }
@@ -86,6 +109,7 @@ impl<W: Write + Send> RowWriter for CsvWriter<W> {
     }
 
     fn finish(mut self: Box<Self>) -> io::Result<()> {
+        self.write_undecided(false)?;
         let CsvWriter { out, encoder, .. } = &mut *self;
         encoder.finish(&mut |text| out.write_all(text))?;
         out.flush()

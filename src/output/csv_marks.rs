@@ -29,18 +29,28 @@ pub(super) struct Mark {
     pub(super) null_column: Option<usize>,
 }
 
+/// What a batch needs in order to be read back.
+pub(super) struct Marks {
+    pub(super) rows: Vec<Mark>,
+    /// Whether all its values are NULL.
+    pub(super) is_void: bool,
+    /// Whether its last row needs a mark if the next batch is void.
+    pub(super) is_last_undecided: bool,
+}
+
 /// Finds the rows to mark, batch by batch.
 #[derive(Default)]
 pub(super) struct Marker {
     row_count: usize,
     /// A lower bound of what has been written, until it exceeds the head.
     len_bytes: usize,
-    /// The first column that had a number or a date. Without one, the reader keeps empty rows.
+    /// The first column that had a number or a date. Without one, an empty row cannot be
+    /// marked. The reader then skips it only at the end, so the last other row gets the mark.
     typed_column: Option<usize>,
 }
 
 impl Marker {
-    pub(super) fn find_marks(&mut self, batch: &RecordBatch) -> io::Result<Vec<Mark>> {
+    pub(super) fn find_marks(&mut self, batch: &RecordBatch) -> io::Result<Marks> {
         let rows = Rows::new(batch)?;
         self.typed_column = self.typed_column.or_else(|| rows.find_typed_column());
         let has_nulls = batch.columns().iter().all(|array| array.logical_null_count() > 0);
@@ -50,7 +60,10 @@ impl Marker {
         let null_column = self.typed_column.or(declared);
         let has_only_strings = rows.strings.len() == batch.num_columns();
         let tail_start = batch.num_rows().saturating_sub(TAIL_ROWS);
-        let (mut marks, mut row) = (Vec::new(), 0);
+        let is_unmarkable = null_column.is_none() && batch.num_columns() > 1;
+        let last_filled = (0..batch.num_rows()).rfind(|row| !rows.is_empty(*row));
+        let last_filled = last_filled.filter(|_| is_unmarkable);
+        let (mut marks, mut row) = (Vec::<Mark>::new(), 0);
         while row < batch.num_rows() {
             let position = self.row_count + row;
             let is_head = self.len_bytes <= HEAD_LEN_BYTES || position < HEAD_ROWS_MIN;
@@ -63,6 +76,7 @@ impl Marker {
             let is_marked = has_nulls && null_column.is_some() && rows.is_empty(row)
                 || has_only_strings && rows.repeats_header(row)
                 || (is_head || row >= tail_start) && rows.is_like_total(row)
+                || last_filled == Some(row) && row + 1 < batch.num_rows()
                 || position == 0 && rows.is_like_subheader()
                 || row + 1 == batch.num_rows() && rows.is_like_remark(row);
             if is_marked {
@@ -74,7 +88,10 @@ impl Marker {
             row += 1;
         }
         self.row_count += batch.num_rows();
-        Ok(marks)
+        let is_last_undecided = last_filled.is_some_and(|last| {
+            last + 1 == batch.num_rows() && marks.last().is_none_or(|mark| mark.row != last)
+        });
+        Ok(Marks { rows: marks, is_void, is_last_undecided })
     }
 }
 

@@ -6,6 +6,7 @@ use super::row_filter::{EmptyRows, RowFilter};
 use super::totals::{TotalScan, Totals, find_label, may_be_total};
 use super::{Excerpt, Shape, Verdict, columns, quote_name, subheader, trim_line_ending};
 use crate::common::notes::FileNote;
+use crate::common::table_words::{is_dashes, is_sentence};
 use crate::common::units::quote_literal;
 use crate::formats::csv::dialect::{CsvOptions, Dialect};
 use crate::formats::csv::sniff::sample::Record;
@@ -154,15 +155,23 @@ impl Sample<'_> {
         let empty_count = body.iter().filter(|row| row.is_empty()).count();
         let is_rare = empty_count <= SPACER_ROWS_MAX || empty_count * 4 <= body.len();
         // A program cannot write a row of NULL strings in any other way, so in a table of strings
-        // only the line endings or the title of a spreadsheet show that such a row is spacing.
-        let is_export = text[..first.end].ends_with(b"\r\n") || self.dialect.skip_lines > 0;
-        let has_key = keys.iter().any(|idx| is_export || columns::is_mostly_typed(records, *idx));
+        // only the line endings, byte order mark or title of an export show that it is spacing.
+        let is_export = text[..first.end].ends_with(b"\r\n") || self.excerpt.offset > 0;
+        let is_typed = |idx: &usize| {
+            let is_value = |row: &&Record<'_>| {
+                let cell = row.cell(*idx);
+                find_label(row).is_none() && !is_sentence(cell) && !is_dashes(cell)
+            };
+            columns::is_typed(&rows.iter().copied().filter(is_value).collect::<Vec<_>>(), *idx)
+        };
+        let has_key = keys.iter().any(|idx| is_export || is_typed(idx))
+            && !rows.iter().any(|row| table.quoting.is_marked(row, text));
         if has_key && is_rare && rows.iter().any(|row| !row.is_empty()) {
             let quotes_all =
                 !table.quoting.can_mark() && text.get(first.start) == self.dialect.quote.as_ref();
             filter.empty_rows = Some(EmptyRows::new(self.dialect, width, quotes_all));
         } else if let Some(row) =
-            rows.iter().find(|row| row.is_empty() && !table.quoting.is_marked(row, text))
+            body.iter().find(|row| row.is_empty() && !table.quoting.is_marked(row, text))
         {
             let condition = match keys.first() {
                 Some(idx) => format!("{} IS NOT NULL", quote_name(&self.names[*idx])),

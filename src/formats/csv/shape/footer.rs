@@ -133,7 +133,7 @@ impl Ending {
         });
         let kept = self.doubtful.map(|at| {
             format!(
-                "{} may be a total or a footnote, but was read as data; to skip it: skip_footer \
+                "{} may be a total or a footer, but was read as data; to skip it: skip_footer \
                  => {}",
                 excerpt.describe_line(at),
                 excerpt.count_lines_from(at)
@@ -310,10 +310,19 @@ impl Table<'_> {
                 }
             }
         }
-        // A last drawn line that fits the columns may also be a row of missing values.
-        let last_rule =
-            lead.filter(|_| footer.is_none() && rows.last().is_some_and(|row| !row.is_empty()));
-        Ending { footer, doubtful: doubtful.or(last_rule), specified_data_end: None }
+        // Empty rows and drawn lines at the very end may also be rows of missing values.
+        let Some(lead) = lead.filter(|_| footer.is_none()) else {
+            return Ending { footer, doubtful, specified_data_end: None };
+        };
+        let (above, trailing) = rows.split_at(rows.partition_point(|row| row.start < lead));
+        let is_spacing = trailing.iter().all(|row| row.is_empty())
+            && above.iter().all(|row| !row.is_empty())
+            && above.last().is_some_and(|row| self.quoting.lacks_mark(row, excerpt.text))
+            && has_gap(trailing[0], above);
+        match is_spacing {
+            true => Ending { footer: Some(lead), doubtful, specified_data_end: None },
+            false => Ending { doubtful: doubtful.or(Some(lead)), ..Ending::default() },
+        }
     }
 
     /// Decides whether a lone cell after the data is a remark. A sparse data row must stay, and so

@@ -50,17 +50,25 @@ impl Quoting {
             || line.split(|byte| *byte == delimiter).any(|field| field == b"\"\"")
     }
 
+    /// Whether the writer would have marked a row in a way that shows, if it had reason to.
+    pub(super) fn lacks_mark(self, row: &Record<'_>, text: &[u8]) -> bool {
+        let Some(delimiter) = self.delimiter else { return true };
+        row.values.iter().any(|value| is_plain_word(value, delimiter)) && !self.is_marked(row, text)
+    }
+
     fn has_quoted_word(self, row: &Record<'_>, text: &[u8]) -> bool {
         let line = &text[row.start..row.end];
         let Some(delimiter) = self.delimiter.filter(|_| line.contains(&b'"')) else { return false };
-        let needs_quotes = |value: &str| {
-            matches!(value.as_bytes(), [] | [b' ' | b'#', ..] | [.., b' '])
-                || value.bytes().any(|byte| [delimiter, b'"', b'\n', b'\r'].contains(&byte))
-        };
         row.values.iter().any(|value| {
-            !needs_quotes(value)
-                && memchr::memmem::find(line, format!("\"{value}\"").as_bytes()).is_some()
-                && !is_typed_value(value)
+            memchr::memmem::find(line, format!("\"{value}\"").as_bytes()).is_some()
+                && is_plain_word(value, delimiter)
         })
     }
+}
+
+/// Whether a value is a string that needs no quotes.
+fn is_plain_word(value: &str, delimiter: u8) -> bool {
+    let needs_quotes = matches!(value.as_bytes(), [] | [b' ' | b'#', ..] | [.., b' '])
+        || value.bytes().any(|byte| [delimiter, b'"', b'\n', b'\r'].contains(&byte));
+    !needs_quotes && !is_typed_value(value)
 }

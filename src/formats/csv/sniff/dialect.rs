@@ -9,7 +9,7 @@ use super::delimiter::{Usual, detect_padding};
 use super::directives::Directives;
 use super::header::begins_with_names;
 use super::header_rows::{
-    PREAMBLE_RECORDS_MAX, count_title_rows, is_followed_by_blank_line, is_preamble,
+    PREAMBLE_RECORDS_MAX, count_detail_rows, count_title_rows, is_followed_by_blank_line, is_preamble,
 };
 use super::row_names;
 use super::sample::{is_text_value, read_records, skip_lines, walk_records};
@@ -109,7 +109,10 @@ pub(super) fn sniff_dialect(
         _ if options.skip_lines.is_some() => 0,
         // A line with the fields of a row can only be a title if it is above a header.
         0 if options.header == Some(false) => 0,
-        0 => count_title_rows(&dialect, &body[start..], cut),
+        0 => match count_title_rows(&dialect, &body[start..], cut) {
+            0 if score.even < 1.0 => count_detail_rows(&dialect, &body[start..], cut),
+            count => count,
+        },
         count if is_preamble(&dialect, &body[start..], cut, count, options) => count,
         _ => 0,
     };

@@ -80,8 +80,11 @@ pub(super) fn has_header(records: &[Record<'_>]) -> bool {
     if is_line_of_data(records) {
         return false;
     }
-    if !has_names || first.values.iter().any(|value| is_no_name(value)) || is_alike(records) {
+    if !has_names || first.values.iter().any(|value| is_no_name(value)) {
         return false;
+    }
+    if is_alike(records) {
+        return are_consecutive_years(first) && judge_years(records) == Some(true);
     }
     if records.len() == 1 {
         let years: Vec<u32> = first.values.iter().filter_map(|it| it.trim().parse().ok()).collect();
@@ -129,6 +132,12 @@ pub(super) fn has_header(records: &[Record<'_>]) -> bool {
     judge_years(records) == Some(true)
 }
 
+/// Whether a record has several integers, each of which differs from the last by one.
+fn are_consecutive_years(record: &Record<'_>) -> bool {
+    let years: Vec<u32> = record.filled().filter_map(|(_, cell)| cell.parse().ok()).collect();
+    years.len() > 1 && years.windows(2).all(|pair| pair[0].abs_diff(pair[1]) == 1)
+}
+
 /// Whether the numbers in the first record are years that name their columns. `None` unless they
 /// are all different years.
 fn judge_years(records: &[Record<'_>]) -> Option<bool> {
@@ -141,8 +150,7 @@ fn judge_years(records: &[Record<'_>]) -> Option<bool> {
     if years.is_empty() || distinct.len() < years.len() {
         return None;
     }
-    let are_consecutive =
-        years.len() > 1 && years.windows(2).all(|pair| pair[0].1.abs_diff(pair[1].1) == 1);
+    let are_consecutive = are_consecutive_years(first);
     let are_recent = distinct.iter().all(|year| RECENT_YEARS.contains(year));
     // Some values look like years by chance.
     let differs = |&(idx, _): &(usize, u32)| {

@@ -81,6 +81,18 @@ pub(super) fn is_preamble(
         || above.iter().all(is_title)
 }
 
+/// The number of records before a wider table that are set apart from it and have details such as
+/// `Account:,12-345`. Records that may be a table of their own do not count.
+pub(super) fn count_detail_rows(dialect: &Dialect, body: &[u8], cut: bool) -> usize {
+    let records = read_records(dialect, body, cut, PREAMBLE_RECORDS_MAX + TITLED_RECORDS_MAX);
+    let Some(header) = find_later_header(&records) else { return 0 };
+    let count = records.partition_point(|row| row.start < header.start);
+    let caption_count = records[..count].iter().rev().take_while(|row| row.filled().count() <= 1).count();
+    let is_apart = has_break(&records[count.saturating_sub(caption_count + 1)..=count]);
+    let has_label = records[..count].iter().any(|row| row.cell(0).ends_with(':'));
+    if is_apart && has_label { count } else { 0 }
+}
+
 /// Whether an empty line or row comes before the last record.
 fn has_break(records: &[Record<'_>]) -> bool {
     records.windows(2).any(|pair| pair[0].is_empty() || pair[0].end < pair[1].start)

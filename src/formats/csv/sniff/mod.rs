@@ -35,7 +35,7 @@ use self::notes::{
 };
 use self::sample::{Record, gather_evidence, read_records, skip_lines, walk_records};
 pub(crate) use self::sample::{sniff_piece, sniff_records};
-use super::dialect::{CsvOptions, Dialect, Padding};
+use super::dialect::{CsvOptions, Dialect, Padding, Ragged};
 use super::reader::too_wide;
 use super::shape::body::{Body, Sample};
 use super::shape::totals::Totals;
@@ -136,6 +136,10 @@ pub(super) fn sniff_with(
     }
     let later_header = find_later_header(&header).filter(|_| options.header != Some(false));
     let later_header = later_header.and_then(|row| excerpt.line_number(row.start));
+    // These options would hide the error that names the line.
+    if let Some(line) = later_header.filter(|_| options.lenient || options.ragged == Ragged::Reject) {
+        notes.push(excerpt.note(&format!("if line {line} is the header: skip => {}", line - 1)));
+    }
     let has_empty_lines = header.windows(2).any(|pair| pair[0].end < pair[1].start);
     let merged_names = read_header(&header, &mut dialect, options, &excerpt, &mut notes);
     let width = count_columns(&header, dialect.header);
