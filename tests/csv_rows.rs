@@ -149,7 +149,9 @@ fn check(engine: &Engine, path: &Path, expected: &[Row], seed: u64) {
             let cells = batch.columns().iter().map(|column| {
                 column.is_valid(row).then(|| array_value_to_string(column, row).expect("printable"))
             });
-            rows.push(cells.collect());
+            // In a single column of strings, COPY writes NULL as an empty string, with a note.
+            let is_value = |text: &String| !text.is_empty() || batch.num_columns() > 1;
+            rows.push(cells.map(|cell| cell.filter(is_value)).collect());
         }
     }
     assert!(rows == expected, "seed {seed}: {} rows of {}\n{shown}", rows.len(), expected.len());

@@ -133,7 +133,11 @@ fn read_with(text: &str, options: &str) -> Run {
 #[test]
 fn options_win() {
     for (text, options, count) in [
-        ("Account:,12/Balance,1250//Payments/Day,Text,Out/1,a,16/,card/2,b,9/,x/", "ragged => 'pad'", 4),
+        (
+            "Account:,12/Balance,1250//Payments/Day,Text,Out/1,a,16/,card/2,b,9/,x/",
+            "ragged => 'pad'",
+            4,
+        ),
         ("Ana,,/Bo,blue,north/Cy,red,south/", "header => false", 3),
         ("Ana/Bo,blue,1/Cy,red,2/", "header => false, ragged => 'pad'", 3),
         ("Sales 2024//1,2,3/4,5,7/", "header => false", 2),
@@ -148,8 +152,7 @@ fn options_win() {
 
 #[test]
 fn hints_give_the_right_rows() {
-    let bank =
-        "Account,12-345/Balance,1250//Transactions/Day,Text,Out,In/1,a,16,/,card/2,b,,9/,x/";
+    let bank = "Account,12-345/Balance,1250//Transactions/Day,Text,Out,In/1,a,16,/,card/2,b,,9/,x/";
     for (text, given, hint, count) in [
         (bank, "", "skip => 4", None),
         (bank, ", skip => 4", "ragged => 'pad'", Some(4)),

@@ -92,7 +92,8 @@ impl<W: Write + Send> RowWriter for CsvWriter<W> {
         self.write_undecided(is_void)?;
         let decided_count = batch.num_rows() - usize::from(is_last_undecided);
         if is_last_undecided {
-            let (last, mut plain, mut marked) = (batch.slice(decided_count, 1), Vec::new(), Vec::new());
+            let (last, mut plain, mut marked) =
+                (batch.slice(decided_count, 1), Vec::new(), Vec::new());
             self.dialect.write_rows(&last, &mut plain)?;
             self.dialect.write_marked(&last, &[Mark { row: 0, null_column: None }], &mut marked)?;
             self.undecided = Some((plain, marked));

@@ -552,8 +552,6 @@ impl CsvReader {
                 return Ok(false);
             }
             self.fields[0].end = self.fields[0].start;
-        } else if self.input.shape.quotes_nulls && self.fields[0].start == self.fields[0].end {
-            self.fields[0].quoted = false;
         }
         let row_number = self.row_number;
         self.row_number += 1;

@@ -41,8 +41,6 @@ pub(crate) struct Shape {
     pub(crate) quoting: Quoting,
     /// Whether all rows were compared with their totals, and not only those of the sample.
     pub(crate) has_checked_totals: bool,
-    /// Whether `""` is NULL, as in a file of one column that has no empty lines.
-    pub(crate) quotes_nulls: bool,
     /// The value of `skip` for a later line that may be the real header.
     pub(crate) later_header: Option<usize>,
     /// The list of a `#Fields:` line, which later ones must repeat.

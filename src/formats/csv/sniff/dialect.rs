@@ -9,7 +9,8 @@ use super::delimiter::{Usual, detect_padding};
 use super::directives::Directives;
 use super::header::begins_with_names;
 use super::header_rows::{
-    PREAMBLE_RECORDS_MAX, count_detail_rows, count_title_rows, is_followed_by_blank_line, is_preamble,
+    PREAMBLE_RECORDS_MAX, count_detail_rows, count_title_rows, is_followed_by_blank_line,
+    is_preamble,
 };
 use super::row_names;
 use super::sample::{is_text_value, read_records, skip_lines, walk_records};

@@ -87,7 +87,8 @@ pub(super) fn count_detail_rows(dialect: &Dialect, body: &[u8], cut: bool) -> us
     let records = read_records(dialect, body, cut, PREAMBLE_RECORDS_MAX + TITLED_RECORDS_MAX);
     let Some(header) = find_later_header(&records) else { return 0 };
     let count = records.partition_point(|row| row.start < header.start);
-    let caption_count = records[..count].iter().rev().take_while(|row| row.filled().count() <= 1).count();
+    let caption_count =
+        records[..count].iter().rev().take_while(|row| row.filled().count() <= 1).count();
     let is_apart = has_break(&records[count.saturating_sub(caption_count + 1)..=count]);
     let has_label = records[..count].iter().any(|row| row.cell(0).ends_with(':'));
     if is_apart && has_label { count } else { 0 }

@@ -137,10 +137,10 @@ pub(super) fn sniff_with(
     let later_header = find_later_header(&header).filter(|_| options.header != Some(false));
     let later_header = later_header.and_then(|row| excerpt.line_number(row.start));
     // These options would hide the error that names the line.
-    if let Some(line) = later_header.filter(|_| options.lenient || options.ragged == Ragged::Reject) {
+    if let Some(line) = later_header.filter(|_| options.lenient || options.ragged == Ragged::Reject)
+    {
         notes.push(excerpt.note(&format!("if line {line} is the header: skip => {}", line - 1)));
     }
-    let has_empty_lines = header.windows(2).any(|pair| pair[0].end < pair[1].start);
     let merged_names = read_header(&header, &mut dialect, options, &excerpt, &mut notes);
     let width = count_columns(&header, dialect.header);
     let header_len = usize::from(dialect.header) + usize::from(merged_names.is_some());
@@ -170,7 +170,6 @@ pub(super) fn sniff_with(
     let Body { rows, start, mut shape, needs_totals } =
         sample.find_body(records, options, &mut notes);
     shape.later_header = later_header.map(|line| line as usize - 1);
-    shape.quotes_nulls = names.len() == 1 && !has_empty_lines && options.null_words.is_none();
     let data = &rows[..];
     let mut evidence = gather_evidence(data, names.len(), options);
     if let Some((line_number, list)) = &directives.fields_line {
