@@ -2,24 +2,32 @@
 //!
 //! After it has moved a field access below a projection, DataFusion 55 keeps that projection only if
 //! its column names differ from those of the new input. With `x + 1 AS x` they do not, and `x` is
-//! returned unchanged. Field accesses therefore stay in such a projection.
+//! returned unchanged. The rule goes on into the projections below by itself, so field accesses stay
+//! above such a projection at any depth.
 
 use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
-/// Applies the rule to any other node.
+/// Applies the rule unless there is such a projection at or below the node.
 pub(crate) fn rewrite(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,
 ) -> Result<Transformed<LogicalPlan>> {
-    if matches!(&plan, LogicalPlan::Projection(projection) if shadows_input(projection)) {
+    if !matches!(plan, LogicalPlan::Projection(_)) {
+        return rule.rewrite(plan, config);
+    }
+    let rewritten = rule.rewrite(plan.clone(), config)?;
+    let is_affected = |node: &LogicalPlan| {
+        Ok(matches!(node, LogicalPlan::Projection(projection) if shadows_input(projection)))
+    };
+    if rewritten.transformed && crate::optimizer::any_node(&plan, is_affected)? {
         crate::optimizer::trace::record_rule("shadowed_columns");
         return Ok(Transformed::no(plan));
     }
-    rule.rewrite(plan, config)
+    Ok(rewritten)
 }
 
 fn shadows_input(projection: &Projection) -> bool {
