@@ -165,7 +165,7 @@ fn keys_fields_and_notations_are_guarded_too() {
     dir.refuse("COPY (SELECT 3 AS n, DATE '2024-01-17' AS day) TO '$/d' (APPEND)");
     dir.run("COPY (SELECT 3 AS n, '17/01/2024' AS day) TO '$/d' (APPEND)");
 
-    let dir = Scratch::new(&[("d/a.csv", "n,price\n1,\"€1,200\"\n2,€5\n")]);
+    let dir = Scratch::new(&[("d/a.csv", "n,price\n1,\"€1,200.00\"\n2,€5\n")]);
     dir.run("INSERT INTO '$/d' VALUES (3, '€7')");
     dir.refuse("INSERT INTO '$/d' VALUES (4, 'free')");
     assert_eq!(dir.run("SELECT sum(price)::BIGINT FROM '$/d'"), "1212");

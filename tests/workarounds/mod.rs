@@ -214,7 +214,10 @@ fn run_plain(case: &Workaround) -> Actual {
     };
     match block_on(AssertUnwindSafe(run).catch_unwind()) {
         Ok(result) => result.map_err(|error| error.to_string()),
-        Err(panic) => Err(panic.downcast_ref::<String>().cloned().unwrap_or_default()),
+        Err(panic) => Err(match panic.downcast_ref::<&str>() {
+            Some(message) => message.to_string(),
+            None => panic.downcast_ref::<String>().cloned().unwrap_or_default(),
+        }),
     }
 }
 

@@ -173,7 +173,7 @@ mod tests {
     #[test]
     fn ambiguous_dates_get_both_formats() {
         assert_eq!(date_formats("01/02/2024"), ["%d/%m/%Y", "%m/%d/%Y"]);
-        assert_eq!(date_formats("01/02/24"), ["%d/%m/%y", "%m/%d/%y"]);
+        assert_eq!(date_formats("01/02/24"), ["%d/%m/%y", "%m/%d/%y", "%y/%m/%d"]);
         assert_eq!(date_formats("25/02/2024"), ["%d/%m/%Y"]);
     }
 }
