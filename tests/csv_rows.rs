@@ -8,6 +8,7 @@ use datafusion::arrow::array::Array;
 use datafusion::arrow::util::display::array_value_to_string;
 use swath::Engine;
 
+use super::cli::swath;
 use super::oracle::Random;
 
 /// The seeds of each test. `SWATH_SEEDS=10000` searches longer.
@@ -149,9 +150,7 @@ fn check(engine: &Engine, path: &Path, expected: &[Row], seed: u64) {
             let cells = batch.columns().iter().map(|column| {
                 column.is_valid(row).then(|| array_value_to_string(column, row).expect("printable"))
             });
-            // In a single column of strings, COPY writes NULL as an empty string, with a note.
-            let is_value = |text: &String| !text.is_empty() || batch.num_columns() > 1;
-            rows.push(cells.map(|cell| cell.filter(is_value)).collect());
+            rows.push(cells.collect());
         }
     }
     assert!(rows == expected, "seed {seed}: {} rows of {}\n{shown}", rows.len(), expected.len());
@@ -191,6 +190,13 @@ fn copied_files_keep_every_row() {
         let path = dir.path().join(format!("{seed}.csv"));
         let copy = format!("COPY ({}) TO '{}'", table.to_query(), path.display());
         engine.query(&copy).expect("copied");
+        // In a single column of strings, COPY writes NULL as an empty string, with a note.
+        let is_word = |cell: &String| cell.contains(|c: char| !c.is_ascii_digit());
+        if matches!(table.kinds[..], [Kind::Words | Kind::Size])
+            && table.rows.iter().flatten().flatten().any(is_word)
+        {
+            table.rows.iter_mut().for_each(|row| _ = row[0].get_or_insert_default());
+        }
         check(&engine, &path, &table.rows, seed);
     }
 }
@@ -225,5 +231,35 @@ fn true_totals_and_footers_are_skipped() {
         let path = dir.path().join(format!("{seed}.csv"));
         std::fs::write(&path, text).expect("written");
         check(&engine, &path, &rows, seed);
+    }
+}
+
+#[test]
+fn standard_output_has_quotes_only_where_a_row_would_be_lost() {
+    let with_total =
+        |total: u32| format!("FROM (VALUES ('a', 120), ('b', 233), ('Total', {total})) t(k, n)");
+    for (flag, query, expected) in [
+        ("-header", with_total(353), "k,n\na,120\nb,233\n\"Total\",353\n"),
+        ("-header", with_total(7), "k,n\na,120\nb,233\nTotal,7\n"),
+        ("-noheader", with_total(353), "a,120\nb,233\nTotal,353\n"),
+        ("-header", "SELECT NULL::INT AS a, NULL::INT AS b".into(), "a,b\n,\n"),
+    ] {
+        assert_eq!(swath(&["--format", "csv", flag, &query]).stdout, expected);
+    }
+}
+
+#[test]
+fn a_long_rollup_reads_back_with_its_totals() {
+    let (engine, dir) = (engine(), tempfile::tempdir().expect("dir"));
+    for nulls in ["FIRST", "LAST"] {
+        let query = format!(
+            "SELECT coalesce('r' || a, 'Total') AS region, coalesce('s' || b, 'Subtotal') AS shop, sum(i) AS n \
+             FROM (SELECT i, i // 9 AS a, i % 9 AS b FROM range(9000) t(i)) \
+             GROUP BY ROLLUP (a, b) ORDER BY a NULLS {nulls}, b NULLS {nulls}"
+        );
+        let path = dir.path().join(format!("{nulls}.csv"));
+        std::fs::write(&path, swath(&["--format", "csv", &query]).stdout).expect("written");
+        let read = engine.query(&format!("FROM '{}'", path.display())).expect("read");
+        assert_eq!(read.row_count(), 10_001, "NULLS {nulls}");
     }
 }

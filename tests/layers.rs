@@ -2,10 +2,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The layers from the bottom up. A module may use only those in lower layers.
-const LAYERS: [&[&str]; 14] = [
+const LAYERS: [&[&str]; 15] = [
     &["common"],
     &["storage"],
-    &["formats", "output"],
+    &["formats"],
+    &["output"],
     &["dataset"],
     &["functions"],
     &["exec"],

@@ -10,6 +10,7 @@ use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
 
 use super::csv_marks::{Mark, Marker, Marks, is_scalar, is_typed};
+use super::csv_short_result::ShortResult;
 use super::digits::append_prefix;
 use super::format::{FileOptions, RowWriter};
 use super::parallel_encoder::ParallelEncoder;
@@ -22,7 +23,7 @@ const SCALAR_PUNCTUATION: &[u8] = b"+-.: ";
 
 /// Writes delimited text with a header.
 pub(super) struct CsvWriter<W> {
-    out: W,
+    out: ShortResult<W>,
     encoder: ParallelEncoder,
     dialect: Dialect,
     /// Finds the rows that a reader of the file might skip.
@@ -32,41 +33,42 @@ pub(super) struct CsvWriter<W> {
 }
 
 impl<W: Write> CsvWriter<W> {
-    /// Writes quotes only where the syntax needs them.
+    /// Quotes the rows that the reader would skip, unless there is no header: scripts ask for that
+    /// to get bare values.
     pub(super) fn new(
         out: W,
         delimiter: u8,
         schema: &SchemaRef,
         options: &FileOptions,
     ) -> io::Result<Self> {
-        CsvWriter::start(out, delimiter, schema, options, None)
+        CsvWriter::start(out, delimiter, schema, options, false)
     }
 
-    /// Also quotes the names and rows that would be read back as something else.
+    /// Always quotes such rows, and also the names that would be read back as values.
     pub(super) fn for_file(
         out: W,
         delimiter: u8,
         schema: &SchemaRef,
         options: &FileOptions,
     ) -> io::Result<Self> {
-        CsvWriter::start(out, delimiter, schema, options, Some(Marker::default()))
+        CsvWriter::start(out, delimiter, schema, options, true)
     }
 
     fn start(
-        mut out: W,
+        out: W,
         delimiter: u8,
         schema: &SchemaRef,
         options: &FileOptions,
-        marker: Option<Marker>,
+        is_file: bool,
     ) -> io::Result<Self> {
         let dialect = Dialect {
             delimiter: options.delimiter.unwrap_or(delimiter),
             null_text: options.null_text.clone(),
             escapes_formulas: options.escapes_formulas,
         };
-        if !options.no_header {
-            out.write_all(&dialect.header(schema, marker.is_some()))?;
-        }
+        let header = (!options.no_header).then(|| dialect.header(schema, is_file));
+        let marker = (is_file || header.is_some()).then(Marker::default);
+        let out = ShortResult::new(out, header, schema.fields().len())?;
         let shared = dialect.clone();
         let encode = move |batch: &RecordBatch, out: &mut Vec<u8>| shared.write_rows(batch, out);
         let encoder = ParallelEncoder::new(options.thread_count, encode);
@@ -79,15 +81,16 @@ impl<W: Write> CsvWriter<W> {
         let no_rows = RecordBatch::new_empty(Arc::new(Schema::empty()));
         let encode = move |_: &RecordBatch, out: &mut Vec<u8>| out.write_all(&text);
         let CsvWriter { out, encoder, .. } = self;
-        encoder.push_with(&no_rows, encode, &mut |text| out.write_all(text))
+        encoder.push_with(&no_rows, encode, &mut |text| out.write_marked(text))
     }
 }
 
 impl<W: Write + Send> RowWriter for CsvWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
         let Some(marker) = self.marker.as_mut().filter(|_| batch.num_rows() > 0) else {
-            return self.encoder.push(batch, &mut |text| self.out.write_all(text));
+            return self.encoder.push(batch, &mut |text| self.out.write_marked(text));
         };
+        self.out.add_plain(batch.num_rows(), |text| self.dialect.write_rows(batch, text))?;
         let Marks { rows: marks, is_void, is_last_undecided } = marker.find_marks(batch)?;
         self.write_undecided(is_void)?;
         let decided_count = batch.num_rows() - usize::from(is_last_undecided);
@@ -101,19 +104,19 @@ impl<W: Write + Send> RowWriter for CsvWriter<W> {
         let batch = &batch.slice(0, decided_count);
         let CsvWriter { out, encoder, dialect, .. } = self;
         if marks.is_empty() {
-            return encoder.push(batch, &mut |text| out.write_all(text));
+            return encoder.push(batch, &mut |text| out.write_marked(text));
         }
         let dialect = dialect.clone();
         let encode =
             move |batch: &RecordBatch, out: &mut Vec<u8>| dialect.write_marked(batch, &marks, out);
-        encoder.push_with(batch, encode, &mut |text| out.write_all(text))
+        encoder.push_with(batch, encode, &mut |text| out.write_marked(text))
     }
 
     fn finish(mut self: Box<Self>) -> io::Result<()> {
         self.write_undecided(false)?;
         let CsvWriter { out, encoder, .. } = &mut *self;
-        encoder.finish(&mut |text| out.write_all(text))?;
-        out.flush()
+        encoder.finish(&mut |text| out.write_marked(text))?;
+        out.finish()
     }
 }
 

@@ -7,6 +7,7 @@ mod atomic_file;
 pub(crate) mod commit;
 mod csv;
 mod csv_marks;
+mod csv_short_result;
 #[cfg(feature = "delta")]
 pub(crate) mod delta;
 mod destination;

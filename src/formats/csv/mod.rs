@@ -46,7 +46,7 @@ use crate::common::error::{Error, Place, Result};
 use zone_map::{RANGE_LEN_BYTES, ZoneMapBuilder};
 
 /// Bytes of one sample.
-const SAMPLE_LEN_BYTES: usize = 64 * 1024;
+pub(crate) const SAMPLE_LEN_BYTES: usize = 64 * 1024;
 /// A sample has so many records, with the header, ...
 const RECORDS_MIN: usize = 8;
 /// ... unless it is as long as this, and has one behind the header: a stray quote may make one of all that follows.

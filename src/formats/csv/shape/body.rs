@@ -64,8 +64,9 @@ impl Sample<'_> {
         start = subheaders.last().map_or(start, |row| row.end);
         let mut rows = filter.select(&records, text);
         let totals = self.totals.cloned().unwrap_or_else(|| self.find_totals(&rows, quoting));
+        let has_leading_total = || starts_with_total(&rows) && !quoting.is_marked(rows[0], text);
         let needs_totals =
-            self.cut && self.totals.is_none() && (totals.has_matches || starts_with_total(&rows));
+            self.cut && self.totals.is_none() && (totals.has_matches || has_leading_total());
         let offset_of = |row: &Record<'_>| excerpt.offset + row.start as u64;
         if let Some(&first) =
             rows.first().filter(|first| !needs_totals && totals.contains(offset_of(first)))

@@ -58,6 +58,8 @@ pub struct Sniffed {
     pub evidence: Vec<Evidence>,
     /// Records of the sample, with the header.
     pub record_count: usize,
+    /// Those of them that are data.
+    pub(crate) row_count: usize,
     /// Where the first data record begins, in decoded bytes (a byte order mark counts).
     pub data_start: u64,
     /// Whether the names come from a `#Fields:` line or from two header rows.
@@ -226,6 +228,7 @@ pub(super) fn sniff_with(
         names,
         evidence,
         record_count,
+        row_count: data.len(),
         data_start: excerpt.offset + start as u64,
         has_derived_names,
         shape,
