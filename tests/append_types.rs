@@ -170,3 +170,21 @@ fn keys_fields_and_notations_are_guarded_too() {
     dir.refuse("INSERT INTO '$/d' VALUES (4, 'free')");
     assert_eq!(dir.run("SELECT sum(price)::BIGINT FROM '$/d'"), "1212");
 }
+
+#[test]
+fn a_copy_into_one_partition_is_checked_against_the_others() {
+    for format in FORMATS {
+        let dir = Scratch::new(&[]);
+        dir.run(&format!(
+            "COPY (SELECT 1 AS k, 1 AS m, 9 AS v) TO '$/d' (FORMAT {format}, PARTITION_BY (k, m))"
+        ));
+        let append = |value: &str, to: &str| {
+            format!("COPY (SELECT '{value}' AS v) TO '$/{to}/' (FORMAT {format}, APPEND)")
+        };
+        dir.refuse(&append("1O", "d/k=2/m=1"));
+        dir.run(&append("10", "d/k=2/m=1"));
+        assert_eq!(dir.run("SELECT max(v) FROM '$/d'"), "10", "{format}");
+        // `d` lies beside this directory, but is not another partition.
+        dir.run(&append("1O", "k=2"));
+    }
+}

@@ -4,6 +4,7 @@
 
 #[cfg(feature = "delta")]
 mod delta;
+mod existing_files;
 mod options;
 mod refused_value;
 mod replaced_rows;
@@ -17,6 +18,7 @@ use std::sync::Arc;
 
 use datafusion::sql::parser::{CopyToStatement, Statement as DfStatement};
 
+use self::existing_files::ExistingFiles;
 use self::options::CopyOptions;
 #[cfg(feature = "shell")]
 pub(crate) use self::options::OPTION_DOCS;
@@ -58,6 +60,7 @@ pub(crate) struct Target {
     places: StorageContext,
     /// The existing files as an INSERT has opened them, with the options of its view.
     stored: Option<Arc<Dataset>>,
+    existing: Option<ExistingFiles>,
     guard: Option<TypeGuard>,
 }
 
@@ -185,8 +188,9 @@ impl Session {
         }
         attempt.insert_columns.check_numbers(&logical)?;
         let names = shape::names(&logical, bound.headers.as_deref());
-        if target.adds_unchecked_csv() {
-            self.check_appended_numbers(&target.path, &logical, &names, attempt).await?;
+        target.existing = target.find_existing_files();
+        if let Some(existing) = target.existing.as_ref().filter(|_| target.adds_unchecked_csv()) {
+            self.check_appended_numbers(&existing.directory, &logical, &names, attempt).await?;
         }
         let logical = tie_break::break_ties(logical, attempt.ties)?;
         let logical = self.cast_appended_times(&target, logical, &names, attempt).await?;
@@ -241,6 +245,7 @@ impl Target {
             overwrites_file: false,
             places: places.clone(),
             stored: None,
+            existing: None,
             guard: None,
         }
     }
@@ -424,24 +429,9 @@ impl Target {
                 && self.path.metadata().is_ok_and(|there| !there.is_file() && !there.is_dir())
     }
 
-    /// Whether the rows join plain files that exist already.
-    fn adds_to_plain_files(&self) -> bool {
-        self.folder.as_ref().is_some_and(|folder| {
-            folder.options.if_exists.adds()
-                && match &folder.kind {
-                    DirectoryKind::Local => self.path.is_dir(),
-                    DirectoryKind::Store(directory) => !directory.names().is_empty(),
-                    #[cfg(feature = "delta")]
-                    DirectoryKind::Delta(_) => false,
-                }
-        })
-    }
-
     /// Whether COPY adds CSV files to a directory whose columns it has not looked at.
     fn adds_unchecked_csv(&self) -> bool {
-        matches!(self.format, OutputFormat::Csv | OutputFormat::Tsv)
-            && self.adds_to_plain_files()
-            && !self.has_columns()
+        matches!(self.format, OutputFormat::Csv | OutputFormat::Tsv) && !self.has_columns()
     }
 
     /// Whether rows are cast to the columns of an existing directory.

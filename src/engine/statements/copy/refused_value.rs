@@ -63,8 +63,9 @@ impl RefusedValues {
                 }
             }
         }
-        let is_plain_append =
-            directory.options.if_exists == IfExists::Append && directory.columns.is_none();
+        let is_plain_append = directory.options.if_exists == IfExists::Append
+            && directory.columns.is_none()
+            && target.existing.as_ref().is_some_and(|it| it.directory == target.path);
         RefusedValues {
             target: shown(&target.path.to_string_lossy()),
             rewrite_options: is_plain_append

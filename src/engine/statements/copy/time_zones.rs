@@ -26,8 +26,8 @@ impl Session {
         names: &[String],
         attempt: &Attempt,
     ) -> Result<LogicalPlan> {
-        let Some(directory) = &target.folder else { return Ok(plan) };
-        if !target.adds_to_plain_files() || target.has_columns() || self.time_zone() == UTC {
+        let Some(existing) = &target.existing else { return Ok(plan) };
+        if target.has_columns() || self.time_zone() == UTC {
             return Ok(plan);
         }
         let schema = Arc::clone(plan.schema());
@@ -42,13 +42,15 @@ impl Session {
             names.iter().zip(&given).map(wanted).collect()
         };
         // The first file settles most writes.
-        if let Some(first) = directory.kind.first_file(&target.path)
-            && let Some(first) = self.open_stored(&first, attempt).await
+        if let Some(first) = &existing.first
+            && let Some(first) = self.open_stored(first, attempt).await
             && wanted_in(&first) == given
         {
             return Ok(plan);
         }
-        let Some(stored) = self.open_stored(&target.path, attempt).await else { return Ok(plan) };
+        let Some(stored) = self.open_stored(&existing.directory, attempt).await else {
+            return Ok(plan);
+        };
         let mut columns = Vec::with_capacity(given.len());
         for ((qualifier, field), wanted) in schema.iter().zip(wanted_in(&stored)) {
             let column = Expr::Column(Column::from((qualifier, field)));

@@ -77,20 +77,20 @@ impl Session {
         read_set: &ReadSet,
         attempt: &Attempt,
     ) -> Option<TypeGuard> {
-        let directory = target.folder.as_ref().filter(|_| target.adds_to_plain_files())?;
+        let (directory, existing) = target.folder.as_ref().zip(target.existing.as_ref())?;
         let fit =
             |stored: &Dataset, field: &Field| compare(field, stored, directory, target.format);
         let stored = match &target.stored {
             Some(opened) => Arc::clone(opened),
             None => {
                 // Types only widen, so the first file settles most writes.
-                if let Some(first) = directory.kind.first_file(&target.path)
-                    && let Some(first) = self.open_stored(&first, attempt).await
+                if let Some(first) = &existing.first
+                    && let Some(first) = self.open_stored(first, attempt).await
                     && given.fields().iter().all(|field| matches!(fit(&first, field), Fit::Safe))
                 {
                     return None;
                 }
-                self.open_stored(&target.path, attempt).await?
+                self.open_stored(&existing.directory, attempt).await?
             }
         };
         let mut columns = Vec::new();
@@ -255,10 +255,10 @@ impl GuardedColumn {
                 None => Ok(new_null_array(stored, given.len())),
             });
         }
-        let texts = cast(given, &DataType::Utf8View)?;
-        let texts = texts.as_string_view();
+        let strings = cast(given, &DataType::Utf8View)?;
+        let strings = strings.as_string_view();
         let refused = match &mut self.check {
-            Check::Convert => return convert(texts.iter(), stored),
+            Check::Convert => return convert(strings.iter(), stored),
             Check::Infer { evidence, notation, are_quoted } => {
                 let observe = |evidence: &mut Evidence, text: &str| match *are_quoted {
                     true => evidence.observe_text(text, notation),
@@ -269,14 +269,14 @@ impl GuardedColumn {
                         || widen_without_strings(stored, &evidence.decide().data_type).is_some()
                 };
                 let mut before = Evidence::clone(evidence);
-                texts.iter().flatten().for_each(|text| observe(evidence, text));
-                let suspects = (!is_typed(evidence)).then(|| texts.iter().flatten());
+                strings.iter().flatten().for_each(|text| observe(evidence, text));
+                let suspects = (!is_typed(evidence)).then(|| strings.iter().flatten());
                 suspects.into_iter().flatten().find(|text| {
                     observe(&mut before, text);
                     !is_typed(&before)
                 })
             }
-            Check::Key(passed) => texts.iter().flatten().find(|text| {
+            Check::Key(passed) => strings.iter().flatten().find(|text| {
                 if passed.contains(*text) {
                     return false;
                 }
@@ -290,13 +290,13 @@ impl GuardedColumn {
 
 /// Parses strings by the rules of type inference, which change no value: `007` is not a number.
 fn convert<'a>(
-    texts: impl Iterator<Item = Option<&'a str>>,
+    strings: impl Iterator<Item = Option<&'a str>>,
     stored: &DataType,
 ) -> Result<Result<ArrayRef, String>, ArrowError> {
     let spec = ColumnSpec::new("", stored.clone());
     let mut column =
         ColumnBuilder::new(ColumnSpec { guessed: true, null_words: Some([].into()), ..spec });
-    for text in texts {
+    for text in strings {
         let Some(text) = text else {
             column.push_null();
             continue;
