@@ -7,6 +7,9 @@
 //! intervals: a month before March 30 23:00 is later than a month before March 31 01:00, and a day
 //! varies in length when clocks change. Such calls become [`general`] window calls.
 //!
+//! A bound that overflows becomes the edge of the partition in DataFusion, beyond the NULLs that
+//! sort there. The same two remedies apply to BIGINT and to timestamps in nanoseconds.
+//!
 //! Runs before type coercion, while offsets are still strings.
 
 use datafusion::arrow::compute::kernels::cast_utils::parse_interval_month_day_nano;
@@ -48,10 +51,12 @@ fn rewrite_window(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     let LogicalPlan::Window(window) = &plan else { return Ok(Transformed::no(plan)) };
     // The offsets that apply to each sort key.
     let mut offsets: Vec<(Expr, Vec<String>)> = Vec::new();
+    let (schema, mut may_reach_nulls) = (window.input.schema().clone(), false);
     for expr in &window.window_expr {
         let Expr::WindowFunction(call) = expr.clone().unalias_nested().data else { continue };
         let own: Vec<String> = offsets_of(&call).map(String::from).collect();
         let ([key], false) = (&call.params.order_by[..], own.is_empty()) else { continue };
+        may_reach_nulls |= has_offset_towards_nulls(&call, &schema);
         match offsets.iter_mut().find(|(known, _)| *known == key.expr) {
             Some((_, all)) => all.extend(own),
             None => offsets.push((key.expr.clone(), own)),
@@ -60,11 +65,14 @@ fn rewrite_window(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     if offsets.is_empty() {
         return Ok(Transformed::no(plan));
     }
-    let schema = window.input.schema().clone();
     let mut wider = Vec::new();
     for (key, offsets) in offsets {
         let own = key.get_type(&schema)?;
-        wider.extend(key_type_for(&own, &offsets).filter(|to| *to != own).map(|to| (key, to)));
+        let to = match own {
+            DataType::Int64 if may_reach_nulls => decimal_for(20, 0, &offsets),
+            _ => key_type_for(&own, &offsets),
+        };
+        wider.extend(to.filter(|to| *to != own).map(|to| (key, to)));
     }
     let rewritten = with_expressions(plan, |expr| {
         let Expr::WindowFunction(mut call) = expr else { return Ok(Transformed::no(expr)) };
@@ -94,6 +102,15 @@ fn offsets_of(call: &WindowFunction) -> impl Iterator<Item = &str> {
     let WindowFrame { units, start_bound, end_bound, .. } = &call.params.window_frame;
     let is_range = *units == WindowFrameUnits::Range;
     [start_bound, end_bound].into_iter().filter(move |_| is_range).filter_map(offset_of)
+}
+
+/// Whether an offset points to the end of the partition at which the key may have NULLs.
+fn has_offset_towards_nulls(call: &WindowFunction, schema: &DFSchema) -> bool {
+    let [key] = &call.params.order_by[..] else { return false };
+    let WindowFrame { start_bound, end_bound, .. } = &call.params.window_frame;
+    let mut bounds = [start_bound, end_bound].into_iter().filter(|it| offset_of(it).is_some());
+    bounds.any(|bound| matches!(bound, WindowFrameBound::Preceding(_)) == key.nulls_first)
+        && key.expr.nullable(schema).unwrap_or(true)
 }
 
 /// A type that holds the key plus or minus each offset exactly. Invalid offsets are left for type
@@ -153,14 +170,15 @@ fn decimal_for(precision: u8, scale: i8, offsets: &[String]) -> Option<DataType>
     }
 }
 
-/// The general form of a call whose frames depend on the calendar.
+/// The general form of a call whose frames depend on the calendar, or may pass its end.
 fn calendar_call(call: &WindowFunction, schema: &DFSchema) -> Option<WindowFunction> {
     let params = &call.params;
     let [key] = &params.order_by[..] else { return None };
-    let Ok(DataType::Timestamp(_, zone)) = key.expr.get_type(schema) else { return None };
+    let Ok(DataType::Timestamp(unit, zone)) = key.expr.get_type(schema) else { return None };
     let has_clock_changes = zone.is_some_and(|zone| !is_utc(&zone));
     let mut offsets = offsets_of(call).filter_map(|by| parse_interval_month_day_nano(by).ok());
-    if !offsets.any(|by| by.months != 0 || by.days != 0 && has_clock_changes) {
+    let may_overflow = unit == TimeUnit::Nanosecond && has_offset_towards_nulls(call, schema);
+    if !offsets.any(|by| may_overflow || by.months != 0 || by.days != 0 && has_clock_changes) {
         return None;
     }
     let translate = |bound: &WindowFrameBound| {
