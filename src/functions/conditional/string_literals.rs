@@ -148,10 +148,15 @@ impl ScalarUDFImpl for WithStringLiterals {
         let types: Vec<_> = arg_fields.iter().map(|field| field.data_type().clone()).collect();
         let wanted = self.literal_types(&types, scalar_arguments);
         let coerced = self.coerce(wanted.as_ref().unwrap_or(&types)).map_err(|_| {
+            // With one type for all arguments, only their number can be wrong.
+            if let Err(error) = self.coerce(&vec![DataType::Int64; types.len()]) {
+                return error;
+            }
             let names = types.iter().map(sql_type_name).collect::<Vec<_>>().join(", ");
             Error::sql(format!("`{}` does not accept the argument types ({names})", self.name()))
                 .with_code(ErrorCode::UndefinedFunction)
                 .hint("cast the arguments to one type, such as x::VARCHAR")
+                .into()
         })?;
         let retype = |(field, to): (&FieldRef, DataType)| {
             Arc::new(field.as_ref().clone().with_data_type(to))

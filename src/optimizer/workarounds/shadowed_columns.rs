@@ -19,15 +19,17 @@ pub(crate) fn rewrite(
     if !matches!(plan, LogicalPlan::Projection(_)) {
         return rule.rewrite(plan, config);
     }
-    let rewritten = rule.rewrite(plan.clone(), config)?;
+    let rewritten = rule.rewrite(plan.clone(), config);
     let is_affected = |node: &LogicalPlan| {
         Ok(matches!(node, LogicalPlan::Projection(projection) if shadows_input(projection)))
     };
-    if rewritten.transformed && crate::optimizer::any_node(&plan, is_affected)? {
+    // The rule fails if it puts the computed column and its input into one schema.
+    let is_unchanged = rewritten.as_ref().is_ok_and(|plan| !plan.transformed);
+    if !is_unchanged && crate::optimizer::any_node(&plan, is_affected)? {
         crate::optimizer::trace::record_rule("shadowed_columns");
         return Ok(Transformed::no(plan));
     }
-    Ok(rewritten)
+    rewritten
 }
 
 fn shadows_input(projection: &Projection) -> bool {
