@@ -128,6 +128,16 @@ fn quoted_values_do_not_merge() {
 }
 
 #[test]
+fn a_comparison_with_a_number_reads_possible_codes_as_numbers() {
+    let prices = "id,x\n1,\"1.5\"\n2,\"1.50\"\n3,\"10\"\n";
+    check(prices, "x > 2", "false false true", "'1.5' and '1.50' are equal");
+    check(prices, "x = '1.5'", "true false false", "read as VARCHAR");
+    check("id,x\n1,EUR 10\n2,EUR 25\n", "x BETWEEN 20 AND 30", "false true", "the currency EUR");
+    let ids = [("t.json", "{\"x\":\"9007199254740992\"}\n{\"x\":\"9007199254740993\"}\n")];
+    assert_eq!(run(&ids, "FROM '$/t.json' WHERE x = 9007199254740993").0, "9007199254740993");
+}
+
+#[test]
 fn quoted_amounts_are_numbers() {
     check("\"x\"\n\"1.10\"\n\"2.5\"\n\"10\"\n", "max(x)", "10.0", "");
     check("\"x\"\n\"0\"\n\"0.00\"\n\"12.50\"\n", "max(x)", "12.5", "");

@@ -88,6 +88,13 @@ fn notes_name_the_option_that_reads_a_sheet_as_it_is_shown() {
 }
 
 #[test]
+fn a_sum_over_two_tables_suggests_their_ranges() {
+    let table = "read_xlsx('testdata/excel/cells.xlsx', sheet => 'stacked') t(name, amount)";
+    let hints = swath(&[&format!("SELECT sum(amount) FROM {table}")]).stderr;
+    assert!(hints.contains("range => 'A1:B4'") && !hints.contains("on_error"), "{hints}");
+}
+
+#[test]
 fn notes_are_absent_where_nothing_is_lost() {
     let cases = [
         ("codes", "", "`wide`"),

@@ -225,7 +225,9 @@ fn with_string_column_hints(error: Error, notes: &Notes) -> Error {
     let has_string = error.kind() == ErrorKind::Sql
         && error.has_detail(&Detail::StringOperand)
         && !matches!(error.place(), Some(Place::File { .. }));
-    let readings = if has_string { notes.tagged(&NoteTag::ReadAsString) } else { Vec::new() };
+    let tags = [NoteTag::OtherRange, NoteTag::ReadAsString];
+    let mut readings = tags.iter().filter(|_| has_string).map(|tag| notes.tagged(tag));
+    let readings = readings.find(|found| !found.is_empty()).unwrap_or_default();
     readings.into_iter().take(2).fold(error, |error, note| error.hint(note.message))
 }
 

@@ -146,20 +146,20 @@ impl Column {
     }
 
     /// Adds the values beyond the sample that did not fit the type in an earlier scan.
-    fn observe_mismatches(&mut self, texts: &[String], csv: &CsvOptions, notes: &Notes) {
-        let Some(first) = texts.first() else { return };
+    fn observe_mismatches(&mut self, strings: &[String], csv: &CsvOptions, notes: &Notes) {
+        let Some(first) = strings.first() else { return };
         self.has_mismatches = true;
         // The statement that met the value has already reported its position.
         if notes.tagged(&NoteTag::TypeMismatch(self.name.to_lowercase())).is_empty() {
             let note = FileNote::new(NoteKind::Widened, format_widening_note(&self.name, first));
             notes.add_file_note(&note.about([self.name.as_str()]));
         }
-        texts.iter().for_each(|text| self.evidence.observe_mismatch(text, &csv.notation));
+        strings.iter().for_each(|text| self.evidence.observe_mismatch(text, &csv.notation));
         // The scan took these for values, even if they look like NULL words.
         let spec = self.evidence.decide().column_spec(&self.name, &csv.notation);
         let mut column = ColumnBuilder::new(ColumnSpec { null_words: Some([].into()), ..spec });
         let fits = |text: &String| !text.is_empty() && column.push(text.as_bytes(), true).is_ok();
-        if self.evidence.is_empty() || !texts.iter().all(fits) {
+        if self.evidence.is_empty() || !strings.iter().all(fits) {
             self.evidence.force_text();
         }
     }

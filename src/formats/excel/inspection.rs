@@ -43,6 +43,7 @@ fn inspect_sheet(
     drop(workbook);
     notes.extend(report_other_sheets(&sheet, &others));
     sheet.report_formulas(notes);
+    notes.extend(sheet.report_early_dates());
     let Table { names, rows, columns } = find_table(&sheet, options, notes)?;
     let layout = SheetLayout {
         options: ExcelOptions { sheet: Some(SheetChoice::Name(name)), ..options.excel.clone() },

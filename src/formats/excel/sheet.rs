@@ -25,6 +25,8 @@ pub(super) struct Sheet {
     /// The merged ranges that have a value, with their first cell, which need not be selected.
     pub(super) merged: Vec<(CellRange, Cell)>,
     formulas: Formulas,
+    /// The first selected date that is stored as a negative number of days since 1900.
+    early_date: Option<Position>,
 }
 
 /// The selected formulas whose stored result is missing or doubtful.
@@ -50,6 +52,7 @@ impl Sheet {
         let (mut strings, mut cells) = (Strings::default(), Vec::new());
         let mut formulas = Formulas { uncomputed: metadata.uncomputed.clone(), zeros: Vec::new() };
         let (doubts_zeros, mut has_results) = (workbook.asks_for_recalculation, false);
+        let mut early_date = None;
         workbook.visit_cells(name, |position, value, is_formula| {
             match value {
                 _ if !is_formula => {}
@@ -62,7 +65,11 @@ impl Sheet {
                     DataRef::SharedString(_) | DataRef::String(_) => NumberFormat::Other,
                     _ => metadata.format_at(position),
                 };
-                cells.extend(strings.add(position, value, format)?);
+                let cell = strings.add(position, value, format)?;
+                if is_before_1900(value) && cell.is_some_and(|cell| cell.kind == Kind::Date) {
+                    early_date.get_or_insert(position);
+                }
+                cells.extend(cell);
             }
             Ok(true)
         })?;
@@ -80,7 +87,7 @@ impl Sheet {
         formulas.uncomputed.retain(|position| is_selected(*position));
         formulas.zeros.retain(|position| is_selected(*position));
         let (file_name, name) = (file_name.to_string(), name.to_string());
-        Ok(Sheet { file_name, name, strings, cells, merged, formulas })
+        Ok(Sheet { file_name, name, strings, cells, merged, formulas, early_date })
     }
 
     /// The cells of each row that has some.
@@ -121,7 +128,16 @@ impl Sheet {
 
     /// A note about rows that may not be data. They make columns VARCHAR, so type errors show it.
     pub(super) fn range_note(&self, predicate: &str) -> FileNote {
-        FileNote { tag: Some(NoteTag::ReadAsString), ..self.note(NoteKind::Layout, predicate) }
+        FileNote { tag: Some(NoteTag::OtherRange), ..self.note(NoteKind::Layout, predicate) }
+    }
+
+    pub(super) fn report_early_dates(&self) -> Option<FileNote> {
+        let message = format!(
+            "has dates before 1900 (first in cell {}), which Excel does not support; they are read \
+             as LibreOffice writes them, so those that XlsxWriter wrote are one day early",
+            cell_name(self.early_date?)
+        );
+        Some(self.note(NoteKind::DateOrder, &message))
     }
 
     pub(super) fn report_formulas(&self, notes: &mut Vec<FileNote>) {
@@ -145,6 +161,12 @@ impl Sheet {
 /// The cell at a position, among cells that are sorted by position.
 pub(super) fn find_cell(cells: &[Cell], position: Position) -> Option<&Cell> {
     cells.get(cells.binary_search_by_key(&position, |cell| cell.position).ok()?)
+}
+
+fn is_before_1900(value: &DataRef) -> bool {
+    // For a negative number, calamine gives the epoch of the workbook.
+    matches!(value, DataRef::DateTime(serial)
+        if serial.as_f64() < 0.0 && serial.to_ymd_hms_milli().0 != 1904)
 }
 
 fn is_zero(value: &DataRef) -> bool {

@@ -4,7 +4,7 @@ use datafusion::arrow::datatypes::DataType;
 
 use super::{Inference, InferredColumn, Inputs};
 use crate::common::error::{Detail, Error, ErrorCode, Place};
-use crate::common::notes::NoteKind;
+use crate::common::notes::{NoteKind, NoteTag};
 use crate::common::sql_type::sql_type_name;
 use crate::dataset::stray_value::StrayValue;
 use crate::engine::planner::lineage::{Usage, Use};
@@ -29,6 +29,12 @@ impl InferredColumn {
     }
 
     fn hint_stray_values(&self, majority: &DataType) -> String {
+        // Reading the header of another table as NULL would keep its rows.
+        let layouts = self.dataset.files.iter().filter_map(|file| file.layout.as_ref().ok());
+        let mut notes = layouts.flat_map(|layout| &layout.notes);
+        if let Some(note) = notes.find(|note| note.tag == Some(NoteTag::OtherRange)) {
+            return note.message.clone();
+        }
         format!("to read such values as NULL: {}", self.read_call(majority, ", on_error => 'null'"))
     }
 

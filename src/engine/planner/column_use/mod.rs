@@ -199,6 +199,16 @@ impl InferredColumn {
             && usage.uses(self.origin).next().is_none()
     }
 
+    /// Whether it has fields that may be codes or numbers, and the statement says which: `x > 2`.
+    /// JSON declares its strings, so those are cast like any others.
+    fn is_used_as_number(&self, usage: &Usage) -> bool {
+        let mut layouts = self.dataset.files.iter().filter_map(|file| file.layout.as_ref().ok());
+        self.inference == Inference::QuotedNumbers
+            && usage.has(self.origin, &Use::Typed)
+            && !usage.uses(self.origin).any(|how| matches!(how, Use::ComparedWithLiteral(_)))
+            && layouts.all(|layout| layout.json().is_none())
+    }
+
     /// The override that makes the next attempt read the strings.
     fn as_written(&self) -> Override {
         let inferred = self.field().data_type().clone();
@@ -263,11 +273,13 @@ impl Inputs {
         let respelled = key_spellings::restore_spellings(&plan, &self.columns, &usage)?;
         for column in &self.columns {
             self.check_string_uses(column, &usage, respelled.is_some());
+            if column.is_used_as_number(&usage) {
+                let numbers = Override::Assumed(DataType::Float64);
+                self.overrides.set(column.source, column.name(), numbers);
+            }
         }
         if self.overrides.has_changed() {
-            return Err(Error::internal(
-                "the statement needs columns that were not read as VARCHAR",
-            ));
+            return Err(Error::internal("the statement needs other column types"));
         }
         for dataset in &self.datasets {
             let used = usage.used.iter().filter(|origin| origin.dataset == dataset.id);
