@@ -113,7 +113,18 @@ impl ExecutionPlan for PropertyBarrierExec {
             Ok([input]) => Ok(Arc::new(match &self.says {
                 Reported::Nothing => PropertyBarrierExec::new(input),
                 Reported::Order(order) => PropertyBarrierExec::in_order(input, order.clone()),
-                Reported::All(properties) => PropertyBarrierExec::like(input, properties),
+                Reported::All(properties)
+                    if properties.partitioning.partition_count()
+                        == input.output_partitioning().partition_count() =>
+                {
+                    PropertyBarrierExec::like(input, properties)
+                }
+                Reported::All(properties) => {
+                    // An exchange below has been removed.
+                    let partitioning = input.output_partitioning().clone();
+                    let properties = properties.as_ref().clone().with_partitioning(partitioning);
+                    PropertyBarrierExec::like(input, &Arc::new(properties))
+                }
             })),
             Err(_) => internal_err!("PropertyBarrierExec requires one input"),
         }

@@ -51,6 +51,7 @@ pub(crate) mod operators;
 mod polymorphic_function;
 pub(crate) mod registry;
 pub(crate) mod single_row_check;
+pub(crate) mod sort_key;
 pub(crate) mod string;
 pub(crate) mod struct_map;
 pub(crate) mod table;
@@ -180,6 +181,7 @@ pub(crate) fn internal_function(name: &str) -> Option<ScalarUDF> {
         lookup::NAME => Some(lookup::function()),
         datetime::WITHIN_REACH => Some(datetime::within_reach()),
         shift_right::NAME => Some(shift_right::function()),
+        sort_key::NAME => Some(sort_key::function()),
         lossless::NAME => Some(lossless::function()),
         canonical_nan::NAME => Some(canonical_nan::function().as_ref().clone()),
         name => range_check::by_name(name)

@@ -27,7 +27,9 @@ use crate::optimizer::physical::hash_window::{move_filters_into_arguments, use_h
 use crate::optimizer::physical::range_join::use_range_joins;
 use crate::optimizer::physical::spill_plan::{make_spilling_plan, replace_top_n_with_sorts};
 use crate::optimizer::workarounds::window_string_view::Windows;
-use crate::optimizer::workarounds::{aggregate_dynamic_filter, window_string_view};
+use crate::optimizer::workarounds::{
+    aggregate_dynamic_filter, merge_join_keys, window_string_view,
+};
 use crate::optimizer::{self, cardinality, trace};
 
 impl Session {
@@ -111,8 +113,9 @@ impl Session {
             optimizer.enable_join_dynamic_filter_pushdown &= !joins_doubles;
             state = reconfigured(state, config);
         }
-        if joins_doubles && !state.config().options().optimizer.prefer_hash_join {
+        if !state.config().options().optimizer.prefer_hash_join {
             logical = normalize_zero::normalize_join_keys(logical)?;
+            logical = trace::logical("merge_join_keys", logical, merge_join_keys::encode_keys)?;
         }
         // Shared subplans are kept in memory.
         if uses_own_operators && !attempt.uses_spill_plan {

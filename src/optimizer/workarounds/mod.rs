@@ -16,6 +16,7 @@ pub(crate) mod functional_dependencies;
 pub(crate) mod in_list_simplify;
 pub(crate) mod join_literal_order;
 pub(crate) mod map_key_type;
+pub(crate) mod merge_join_keys;
 pub(crate) mod not_in_nulls;
 pub(crate) mod null_equality;
 pub(crate) mod range_ordering;

@@ -70,6 +70,41 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "range_bound_overflow",
+        files: &["src/optimizer/analyzer/range_frames.rs"],
+        defect: "A RANGE frame whose bound overflows includes the rows whose key is NULL.",
+        sql: "SELECT count(*) OVER (ORDER BY x RANGE BETWEEN CURRENT ROW AND 5 FOLLOWING) FROM \
+              (VALUES (9223372036854775807), (NULL)) t(x)",
+        plain: Gives(Rows("2; 1")),
+        right: Rows("1; 1"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "merge_join_keys",
+        files: &["src/optimizer/workarounds/merge_join_keys.rs"],
+        defect: "A semi or anti sort-merge join panics on NaN and rejects TIMESTAMPTZ, if equal \
+                 keys span two batches.",
+        setup: &[
+            "SET datafusion.optimizer.prefer_hash_join = false",
+            "CREATE TABLE t AS SELECT 'NaN'::DOUBLE + i AS x FROM range(20000) r(i)",
+        ],
+        sql: "SELECT count(*) FROM t WHERE x IN (SELECT x FROM t LIMIT 1)",
+        plain: Gives(Error(&["on a `None` value"])),
+        right: Rows("20000"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "correlation_through_cast",
+        files: &["src/optimizer/analyzer/decorrelate/outer_refs.rs"],
+        defect: "An aggregate that is correlated through the cast of a column is grouped by the \
+                 column, so outer rows are repeated.",
+        sql: "SELECT (SELECT count(*) FROM (VALUES (TIMESTAMP '2024-01-01 01:00:00'), (TIMESTAMP \
+              '2024-01-01 02:00:00')) u(t) WHERE t::DATE = d) FROM (VALUES (DATE '2024-01-01')) v(d)",
+        plain: Gives(Rows("1; 1")),
+        right: Rows("2"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "window_key_aliases",
         files: &["src/optimizer/workarounds/window_key_aliases.rs"],
         defect: "A common key gets an alias in only some calls of a window, which fails an \

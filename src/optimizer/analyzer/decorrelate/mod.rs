@@ -246,7 +246,7 @@ impl Decorrelator {
         if given.is_empty() || given.iter().filter(own).count() == 0 {
             return Ok(subquery);
         }
-        if given.iter().all(|given| own(&given)) && has_plain_filters(plan, &|_| true)? {
+        if given.iter().all(|given| own(&given)) && has_plain_filters(plan, &|_, _| true)? {
             return Ok(subquery_from(plan.clone()));
         }
         let domain = self.domain(&given, base)?;
@@ -275,7 +275,7 @@ impl Decorrelator {
         let is_plain = matches!(join.join_type, JoinType::Inner | JoinType::Left)
             && !given.is_empty()
             && given.iter().all(|given| left.has_column(given))
-            && has_plain_filters(plan, &|_| true)?;
+            && has_plain_filters(plan, &|_, _| true)?;
         let is_asking = join.filter.as_ref().map(asks).transpose()?.unwrap_or(false);
         if is_plain && !is_forced && !is_asking {
             return Ok(Transformed::no(LogicalPlan::Join(join)));

@@ -3,12 +3,13 @@
 
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
-use datafusion::common::{Column, Result, TableReference};
+use datafusion::common::{Column, DFSchema, Result, TableReference};
 use datafusion::logical_expr::expr::{Exists, InSubquery};
 use datafusion::logical_expr::logical_plan::Subquery;
 use datafusion::logical_expr::utils::split_conjunction;
-use datafusion::logical_expr::{Expr, JoinType, LogicalPlan, Operator};
+use datafusion::logical_expr::{Expr, ExprSchemable, JoinType, LogicalPlan, Operator};
 
 use crate::optimizer::{any_expr, schema_within};
 
@@ -63,7 +64,7 @@ pub(super) fn outside(plan: &LogicalPlan) -> Result<Vec<Column>> {
 /// Whether only filters above inner joins name columns from outside, in conditions of a kind.
 pub(super) fn has_plain_filters(
     plan: &LogicalPlan,
-    is_plain: &dyn Fn(&Expr) -> bool,
+    is_plain: &dyn Fn(&Expr, &DFSchema) -> bool,
 ) -> Result<bool> {
     if outside(plan)?.is_empty() {
         return Ok(true);
@@ -80,7 +81,9 @@ pub(super) fn has_plain_filters(
             })?;
             let conditions = split_conjunction(&filter.predicate);
             !is_nested
-                && conditions.into_iter().all(|part| !part.contains_outer() || is_plain(part))
+                && conditions
+                    .into_iter()
+                    .all(|part| !part.contains_outer() || is_plain(part, within))
                 && has_plain_filters(&filter.input, is_plain)?
         }
         LogicalPlan::Join(join) => {
@@ -109,10 +112,17 @@ pub(super) fn names_outside(node: &LogicalPlan) -> Result<bool> {
 
 /// Whether DataFusion joins a subquery of one row rightly: an aggregate of all rows for which columns are equal to those outside.
 pub(super) fn is_plain_value(plan: &LogicalPlan) -> Result<bool> {
-    let is_equality = |condition: &Expr| {
+    let is_equality = |condition: &Expr, schema: &DFSchema| {
         let Expr::BinaryExpr(both) = condition else { return false };
         let is_column = |expr: &Expr| match expr {
-            Expr::Cast(cast) => matches!(*cast.expr, Expr::Column(_)),
+            // DataFusion groups by the column, so a cast that merges values would repeat rows.
+            Expr::Cast(cast) => {
+                matches!(*cast.expr, Expr::Column(_))
+                    && cast
+                        .expr
+                        .get_type(schema)
+                        .is_ok_and(|from| is_widening(&from, cast.field.data_type()))
+            }
             other => matches!(other, Expr::Column(_)),
         };
         let (left, right) = (&both.left, &both.right);
@@ -133,6 +143,13 @@ pub(super) fn is_plain_value(plan: &LogicalPlan) -> Result<bool> {
             && has_plain_filters(&aggregate.input, &is_equality)?),
         _ => Ok(false),
     }
+}
+
+fn is_widening(from: &DataType, to: &DataType) -> bool {
+    from.is_string() && to.is_string()
+        || from.is_integer()
+            && to.is_signed_integer()
+            && from.primitive_width() < to.primitive_width()
 }
 
 pub(super) fn subquery_of(expr: &Expr) -> Option<&Subquery> {
