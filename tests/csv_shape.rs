@@ -313,3 +313,51 @@ fn tasks_that_share_a_file_skip_the_same_rows() {
     let run = swath(&["--format", "csv", "--threads", "4", &sql]);
     assert_eq!(run.stdout, "c,m\n20000,19999\n", "{}", run.stderr);
 }
+
+#[test]
+fn rows_without_a_label_are_kept_with_a_hint_that_excludes_them() {
+    let months: String = (1..=12).map(|month| format!("2024-{month:02},{month}0,1/")).collect();
+    let places: String = (1..=20).map(|n| format!("p{n},{n},1/")).collect();
+    let names = "header => false, names => ['k', 'n', 'm']";
+    let dir = tempfile::tempdir().expect("dir");
+    for (rows, hint, expected) in [
+        (format!("id,000436,/updated,1 May,/{months}"), format!("skip => 3, {names}"), "12,780"),
+        (format!(",first,second/,now,before/{places}"), format!("skip => 3, {names}"), "20,210"),
+        ("a,1201,3/b,2302,4/c,4105,5/England,7609,1/".into(), "skip_footer => 1".into(), "3,7608"),
+        ("a,1,1/b,–,1/c,5,1/d,–,1/".into(), "nullstr => '–'".into(), "4,6"),
+        (
+            format!("Mobile,5,1/x,Mobile,1/{places}"),
+            "types => {'n': 'BIGINT'}, on_error => 'null'".into(),
+            "22,215",
+        ),
+        (
+            "a,1201,3/b,2302,4/North,3503,7//c,5,1/".into(),
+            "WHERE coalesce(\"k\", '') NOT IN ('North')".into(),
+            "3,3508",
+        ),
+    ] {
+        let path =
+            write(dir.path(), "t.csv", format!("k,n,m/{rows}").replace('/', "\n").as_bytes());
+        let all = query(&format!("FROM '{path}'"));
+        assert_eq!(
+            all.stdout.lines().count(),
+            rows.replace("//", "/").split('/').count(),
+            "{rows}"
+        );
+        assert!(all.stderr.contains(&hint), "{rows}: {}", all.stderr);
+        let from = match hint.starts_with("WHERE") {
+            true => format!("'{path}' {hint}"),
+            false => format!("read_csv('{path}', {hint})"),
+        };
+        let totals = query(&format!("SELECT count(k), sum(n) FROM {from}")).stdout;
+        assert_eq!(totals.lines().last(), Some(expected), "{rows}");
+    }
+    // Words above periods with ordinary values, and a block that does not add up.
+    for rows in
+        [format!("older,7,1/unknown,9,1/{months}"), "a,1201,3/b,2302,4/d,3403,7//c,5,1/".into()]
+    {
+        let path =
+            write(dir.path(), "u.csv", format!("k,n,m/{rows}").replace('/', "\n").as_bytes());
+        assert_eq!(query(&format!("FROM '{path}'")).stderr, "", "{rows}");
+    }
+}

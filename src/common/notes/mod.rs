@@ -131,7 +131,7 @@ pub(crate) enum NoteTag {
     OtherDelimiter(Option<u8>),
     /// A workbook has sheets that were not read. Like `Routine`, this is not a problem.
     OtherSheets,
-    /// Rows of a sheet seem to belong to its header or to another table, and make columns VARCHAR.
+    /// Rows seem to belong to the header or to another table, and make columns VARCHAR.
     OtherRange,
 }
 

@@ -8,6 +8,8 @@ use std::collections::BTreeSet;
 use super::column::Column;
 use super::shown_names;
 use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
+use crate::common::sql_type::sql_type_name;
+use crate::common::table_words::is_missing;
 use crate::common::units::quote_literal;
 use crate::dataset::options::ReadOptions;
 use crate::formats::csv::decode::ColumnSpec;
@@ -42,6 +44,24 @@ impl<'a> NullWordNotes<'a> {
             [only] => format!("nullstr => {only}"),
             all => format!("nullstr => [{}]", all.join(", ")),
         }
+    }
+
+    /// Whether `nullstr` could erase real values, in a VARCHAR column other than those named.
+    fn may_be_values(&self, words: &[&str], names: &[&str]) -> bool {
+        words.iter().any(|word| word.contains(char::is_alphanumeric) && !is_missing(word))
+            && self.columns.iter().any(|(column, spec)| {
+                spec.data_type.is_string() && !names.contains(&column.name.as_str())
+            })
+    }
+
+    /// The option that gives these columns the type of most of their values.
+    fn types_option(&self, names: &[&str]) -> Option<String> {
+        let named = self.columns.iter().filter(|(column, _)| names.contains(&column.name.as_str()));
+        let entries = named.map(|(column, spec)| {
+            let type_name = sql_type_name(&spec.majority.as_ref()?.data_type);
+            Some(format!("{}: '{type_name}'", quote_literal(&column.name)))
+        });
+        Some(format!("types => {{{}}}", entries.collect::<Option<Vec<_>>>()?.join(", ")))
     }
 
     /// Says which VARCHAR columns keep words such as `NA`, if other columns read them as NULL.
@@ -102,6 +122,10 @@ impl<'a> NullWordNotes<'a> {
             )
         } else if words.len() > WORDS_SHOWN_MAX {
             " and others".to_string()
+        } else if let Some(types) =
+            self.types_option(&names).filter(|_| self.may_be_values(&words, &names))
+        {
+            format!("; to read such values as NULL: {types}, on_error => 'null'")
         } else {
             let option = self.nullstr_option(words.iter().copied().chain(null_words));
             format!("; {option} reads {} as NULL", if words.len() > 1 { "them" } else { "it" })

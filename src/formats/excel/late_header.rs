@@ -6,7 +6,7 @@
 use super::SheetLayout;
 use super::cells::{Cell, Kind};
 use super::range::CellRange;
-use super::sheet::Sheet;
+use super::sheet::{Sheet, without_remarks};
 use crate::common::notes::FileNote;
 
 /// A header is looked for in this many rows.
@@ -54,8 +54,8 @@ pub(super) fn find(
     while rows.get(end).is_some_and(|row| row[0].position.0 == rows[end - 1][0].position.0 + 1) {
         end += 1;
     }
-    let range =
-        CellRange::around(rows[last..end].iter().copied().flatten().map(|cell| cell.position))?;
+    let table = without_remarks(&rows[last..end]);
+    let range = CellRange::around(table.iter().copied().flatten().map(|cell| cell.position))?;
     let message = format!(
         "has names above numbers or dates in row {}, but that row and those before it were read \
          as data; to use it as the header: range => '{range}', header => true",

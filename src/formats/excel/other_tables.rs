@@ -8,12 +8,12 @@ use std::ops::Range;
 use super::SheetLayout;
 use super::cells::{Cell, Kind};
 use super::range::CellRange;
-use super::sheet::Sheet;
+use super::sheet::{Sheet, without_remarks};
 use crate::common::notes::{FileNote, NoteKind};
 use crate::formats::text::type_inference::ValueKind;
 
 /// A note names at most this many ranges.
-const RANGES_SHOWN_MAX: usize = 4;
+const RANGES_SHOWN_MAX: usize = 12;
 
 /// A note if the data `rows` seem to hold several tables, of which the first starts in row `top`.
 pub(super) fn report(
@@ -27,10 +27,13 @@ pub(super) fn report(
         (tables, effect) = (split_by_columns(sheet, layout, rows), "columns");
     }
     let second = tables.get(1)?;
+    let more =
+        tables.get(RANGES_SHOWN_MAX).map(|next| format!("; more tables follow from {next} on"));
+    let more = more.unwrap_or_default();
     let options = tables.iter().take(RANGES_SHOWN_MAX).map(|range| format!("range => '{range}'"));
     let message = format!(
         "seems to have another table in {second}, which was read as {effect} of the first; to \
-         read one table: {}",
+         read one table: {}{more}",
         options.collect::<Vec<_>>().join(" or ")
     );
     Some(sheet.range_note(&message))
@@ -86,7 +89,8 @@ fn split_by_rows(
             start = number(idx);
         }
     }
-    tables.extend(bounds(start, u32::MAX));
+    let rest = without_remarks(&rows[rows.partition_point(|row| row[0].position.0 < start)..]);
+    tables.extend(rest.last().and_then(|last| bounds(start, last[0].position.0)));
     tables
 }
 

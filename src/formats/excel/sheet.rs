@@ -115,9 +115,14 @@ impl Sheet {
             && self.strings.text(cell).contains(char::is_alphabetic)
     }
 
-    /// The value of a cell that could be a year.
+    /// The value of a cell that could be a year, perhaps with a footnote mark.
     pub(super) fn year(&self, cell: &Cell) -> Option<u32> {
-        self.strings.text(cell).parse().ok().filter(|year| (1900..2100).contains(year))
+        self.strings
+            .text(cell)
+            .trim_end_matches('*')
+            .parse()
+            .ok()
+            .filter(|year| (1900..2100).contains(year))
     }
 
     /// A note that starts with the names of the file and the sheet.
@@ -158,6 +163,19 @@ impl Sheet {
     }
 }
 
+/// The rows of a table without the remarks and stray cells below its last values.
+pub(super) fn without_remarks<'r, 'c>(rows: &'r [&'c [Cell]]) -> &'r [&'c [Cell]] {
+    // The first cell of a footnote may be its number.
+    let has_values = |row: &&[Cell]| row[1..].iter().any(|cell| cell.kind != Kind::Text);
+    let Some(last) = rows.iter().rposition(has_values) else { return rows };
+    let starts_remarks = |idx: &usize| {
+        let ((above, left), (row, column)) = (rows[*idx - 1][0].position, rows[*idx][0].position);
+        let is_at_end = rows.get(*idx + 1).is_none_or(|next| next[0].position.0 > row + 1);
+        row > above + 1 && rows[*idx].len() == 1 || column > left && is_at_end
+    };
+    &rows[..(last + 1..rows.len()).find(starts_remarks).unwrap_or(rows.len())]
+}
+
 /// The cell at a position, among cells that are sorted by position.
 pub(super) fn find_cell(cells: &[Cell], position: Position) -> Option<&Cell> {
     cells.get(cells.binary_search_by_key(&position, |cell| cell.position).ok()?)
@@ -174,5 +192,31 @@ fn is_zero(value: &DataRef) -> bool {
         DataRef::Float(number) => *number == 0.0,
         DataRef::DateTime(serial) => serial.as_f64() == 0.0,
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each line is a row, in which `s` is a string, `1` a number and a period an empty cell.
+    fn count_table_rows(layout: &str) -> usize {
+        let mut sheet = Sheet::default();
+        for (line, row) in layout.split('/').zip(0..) {
+            for (kind, column) in line.chars().zip(0..).filter(|(kind, _)| *kind != '.') {
+                let value = if kind == 's' { DataRef::SharedString("s") } else { DataRef::Int(1) };
+                let cell = sheet.strings.add((row, column), &value, NumberFormat::Other);
+                sheet.cells.extend(cell.expect("fits"));
+            }
+        }
+        without_remarks(&sheet.rows().collect::<Vec<_>>()).len()
+    }
+
+    #[test]
+    fn a_suggested_range_ends_before_remarks_and_not_before_sparse_rows() {
+        assert_eq!(count_table_rows("ss/s1/s1//s/1s/1s"), 3);
+        assert_eq!(count_table_rows("sss/111/.ss//...1"), 2);
+        assert_eq!(count_table_rows("ss/s1/s/ss//ss"), 5);
+        assert_eq!(count_table_rows("ss/1s//s/1s"), 4);
     }
 }

@@ -35,7 +35,13 @@ impl InferredColumn {
         if let Some(note) = notes.find(|note| note.tag == Some(NoteTag::OtherRange)) {
             return note.message.clone();
         }
-        format!("to read such values as NULL: {}", self.read_call(majority, ", on_error => 'null'"))
+        let call = self.read_call(majority, ", on_error => 'null'");
+        // A declared type accepts numbers such as `007`, which inference keeps as strings.
+        let is_number = |stray: &StrayValue| stray.text.trim().parse::<i64>().is_ok();
+        match majority.is_numeric() && self.stray_value().is_some_and(is_number) {
+            true => format!("to read such values as numbers, and other strings as NULL: {call}"),
+            false => format!("to read such values as NULL: {call}"),
+        }
     }
 
     fn hint_both_ways(&self, inferred: &DataType) -> String {

@@ -4,8 +4,8 @@ use super::footer::{self, Ending, Footer, Table};
 use super::quoting::Quoting;
 use super::row_filter::{EmptyRows, RowFilter};
 use super::totals::{TotalScan, Totals, find_label, may_be_total};
-use super::{Excerpt, Shape, Verdict, columns, quote_name, subheader, trim_line_ending};
-use crate::common::notes::FileNote;
+use super::{Excerpt, Shape, Verdict, columns, quote_name, subheader, trim_line_ending, unlabeled};
+use crate::common::notes::{FileNote, NoteTag};
 use crate::common::table_words::{is_dashes, is_sentence};
 use crate::common::units::quote_literal;
 use crate::formats::csv::dialect::{CsvOptions, Dialect};
@@ -109,7 +109,42 @@ impl Sample<'_> {
                 shape.filter.classify(&text[row.start..row.end], offset_of(row), row.values.len());
             (start..end).contains(&row.start) && skipped.is_none()
         });
+        self.report_unlabeled_rows(&records, notes);
         Body { rows: records, start, shape, needs_totals }
+    }
+
+    fn report_unlabeled_rows(&self, rows: &[Record<'_>], notes: &mut Vec<FileNote>) {
+        if let [first, .., last] = &rows[..unlabeled::count_detail_rows(rows)] {
+            notes.push(self.note_other_range(&format!(
+                "{} to {} may describe the table, but were read as data; to skip them: {}",
+                self.excerpt.describe_line(first.start),
+                self.excerpt.describe_line(last.start),
+                self.format_skip_options(last)
+            )));
+        }
+        if let Some((row, column)) = unlabeled::find_subtotal(rows)
+            && let Some(name) = self.names.get(column)
+        {
+            notes.push(self.excerpt.note(&format!(
+                "{} has the sums of the rows above it, but was read as data, as are later \
+                 subtotals; to exclude them, list their names: WHERE coalesce({}, '') NOT IN ({})",
+                self.excerpt.describe_line(row.start),
+                quote_name(name),
+                quote_literal(&row.values[column])
+            )));
+        }
+    }
+
+    /// A note about rows that make columns VARCHAR, which type errors show as their hint.
+    fn note_other_range(&self, message: &str) -> FileNote {
+        FileNote { tag: Some(NoteTag::OtherRange), ..self.excerpt.note(message) }
+    }
+
+    /// The options that keep the names, and start the data after a row.
+    fn format_skip_options(&self, last: &Record<'_>) -> String {
+        let count = self.excerpt.line_number(last.end).unwrap_or(1) - 1;
+        let names: Vec<String> = self.names.iter().map(|name| quote_literal(name)).collect();
+        format!("skip => {count}, header => false, names => [{}]", names.join(", "))
     }
 
     fn line_of(&self, record: &Record<'_>) -> Vec<u8> {
@@ -211,20 +246,22 @@ impl Sample<'_> {
             data.truncate(body_len);
             data.retain(|row| find_label(row).is_none() && !row.is_empty());
         }
-        let is_subheader = |row: &&&Record<'_>| self.report_subheader(row, &data, table, notes);
-        let count = candidates.iter().take_while(is_subheader).count();
+        let is_subheader =
+            |idx: &usize| self.report_subheader(&candidates[*idx..], &data, table, notes);
+        let count = (0..candidates.len()).take_while(is_subheader).count();
         candidates.truncate(count);
         candidates
     }
 
-    /// Returns whether a row is a subheader, and adds a note unless it is clearly data.
+    /// Returns whether the first of `rows` is a subheader, and adds a note unless it is clearly data.
     fn report_subheader(
         &self,
-        row: &Record<'_>,
+        rows: &[&Record<'_>],
         data: &[&Record<'_>],
         table: Table<'_>,
         notes: &mut Vec<FileNote>,
     ) -> bool {
+        let row = rows[0];
         let verdict = subheader::judge_subheader(row, data);
         if verdict == Verdict::Data || table.quoting.is_marked(row, self.excerpt.text) {
             return false;
@@ -240,12 +277,14 @@ impl Sample<'_> {
                 "skipped {line} below the header{as_header}; to keep every row: skip_footer => 0"
             )
         } else {
-            let names: Vec<String> = self.names.iter().map(|name| quote_literal(name)).collect();
+            let is_doubtful =
+                |row: &&&Record<'_>| subheader::judge_subheader(row, data) != Verdict::Data;
+            let count = rows.iter().take_while(is_doubtful).count();
             format!(
                 "{line} may be a row of units or labels, but was read as data{as_header}; to skip \
-                 it: skip => {}, header => false, names => [{}]",
-                lines_before(row.end),
-                names.join(", ")
+                 {}: {}",
+                if count == 1 { "it".to_string() } else { format!("{count} such rows") },
+                self.format_skip_options(rows[count - 1])
             )
         };
         notes.push(self.excerpt.note(&message));

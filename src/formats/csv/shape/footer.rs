@@ -399,8 +399,9 @@ fn may_be_unlabeled_total(row: &Record<'_>, others: &[&Record<'_>], is_complete:
     let sums = add_up(others);
     let is_sum =
         |(idx, cell): &(usize, &str)| sums.count_terms(*idx, cell).is_some_and(|it| it > 1);
+    let is_near = |cell: &(usize, &str)| is_sum(cell) || sums.is_rounded_sum(cell.0, cell.1);
     let digit_count: usize =
-        amounts().filter(is_sum).map(|(_, it)| count_significant_digits(it)).sum();
+        amounts().filter(is_near).map(|(_, it)| count_significant_digits(it)).sum();
     let has_only_sums = row.filled().all(|cell| is_sum(&cell));
     let breaks_type =
         || row.filled().any(|(idx, cell)| !is_typed_value(cell) && is_typed(others, idx));

@@ -21,6 +21,7 @@ mod subheader;
 mod sums;
 pub(super) mod tail;
 pub(super) mod totals;
+mod unlabeled;
 
 use serde::{Deserialize, Serialize};
 

@@ -56,7 +56,13 @@ impl Evidence {
     pub fn words_among_others(&self) -> &[String] {
         let other_count = self.number_count().max(self.date_count());
         let word_count = self.value_count - other_count;
-        if other_count >= word_count * VALUES_PER_EXCEPTION { &self.words } else { &[] }
+        // Statistical tables have many cells such as `–` or `...` where a value is missing.
+        let are_symbols = self.words.iter().all(|word| !word.contains(char::is_alphanumeric));
+        if other_count >= word_count * VALUES_PER_EXCEPTION || are_symbols && other_count > 0 {
+            &self.words
+        } else {
+            &[]
+        }
     }
 
     /// What the column holds besides [`Evidence::words_among_others`].
