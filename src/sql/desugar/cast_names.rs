@@ -45,7 +45,7 @@ pub(crate) fn disambiguate_casts(select: &mut Select, order_by: Option<&mut Orde
     if alike.is_empty() {
         return;
     }
-    let casts = keys.iter().filter(|key| matches!(key, Expr::Cast { .. }));
+    let casts = keys.iter().filter(|key| !matches!(key, Expr::Function(_)) && has(*key, is_cast));
     let casts = casts.filter(|key| alike.contains(&name(key))).map(text).collect();
     let mut apart = Apart { alike, casts, marks: Vec::new() };
     let written: Vec<String> = select.projection.iter().map(ToString::to_string).collect();
@@ -72,6 +72,11 @@ fn keys(select: &Select, order_by: Option<&OrderBy>) -> Vec<Expr> {
     }
     if let Some(OrderBy { kind: OrderByKind::Expressions(exprs), .. }) = order_by {
         keys.extend(exprs.iter().map(|key| key.expr.clone()));
+    }
+    for key in &mut keys {
+        while let Expr::Nested(inner) = key {
+            *key = inner.as_ref().clone();
+        }
     }
     keys
 }
@@ -120,7 +125,7 @@ fn text(expr: &Expr) -> String {
 struct Apart {
     /// What calls and keys are called that are not to be confused.
     alike: HashSet<String>,
-    /// Casts that are keys among them.
+    /// The keys among them that have a cast and are not calls.
     casts: HashSet<String>,
     /// The mark that each of the expressions around is to get.
     marks: Vec<Option<String>>,
@@ -130,7 +135,7 @@ impl VisitorMut for Apart {
     type Break = ();
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
-        let is_key = matches!(expr, Expr::Cast { .. }) && self.casts.contains(&text(expr));
+        let is_key = !self.casts.is_empty() && self.casts.contains(&text(expr));
         self.marks.push(is_key.then(|| text(expr)));
         if matches!(expr, Expr::Function(_))
             && self.alike.contains(&name(expr))
