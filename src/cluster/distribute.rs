@@ -13,12 +13,13 @@ use datafusion::datasource::source::DataSourceExec;
 use datafusion::logical_expr::JoinType;
 use datafusion::logical_expr::physical_planning_context::ScalarSubqueryResults;
 use datafusion::physical_expr::expressions::UnKnownColumn;
-use datafusion::physical_expr::{Partitioning, PhysicalExpr, ScalarFunctionExpr};
+use datafusion::physical_expr::{LexOrdering, Partitioning, PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, PartitionMode};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::scalar_subquery::{ScalarSubqueryExec, ScalarSubqueryLink};
 use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary,
 };
@@ -136,9 +137,12 @@ pub(super) fn distribute(plan: &Arc<dyn ExecutionPlan>) -> Result<Placement> {
     })
 }
 
-/// The plan with its joins in a form that stays correct when Ballista splits it into stages.
+/// The plan with joins and windows that stay correct when Ballista splits it into stages.
 pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let shaped = Arc::clone(plan).transform_up(|node| {
+        if let Some(window) = sort_by_all_partition_keys(&node)? {
+            return Ok(Transformed::yes(window));
+        }
         let mode = node.downcast_ref::<HashJoinExec>().map(|join| *join.partition_mode());
         if mode == Some(PartitionMode::CollectLeft) {
             return restore_properties(node).map(Transformed::yes);
@@ -157,6 +161,31 @@ pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
         Ok(Transformed::yes(replace_children_if_necessary(node, children)?))
     });
     shaped.data()
+}
+
+/// A sort omits the keys that are constant or equal to others. A stage does not know what earlier
+/// ones have filtered, and its window would reject that order. The added sort costs nothing where
+/// the stage knows that its input is in order.
+fn sort_by_all_partition_keys(
+    node: &Arc<dyn ExecutionPlan>,
+) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+    let calls = node.downcast_ref::<BoundedWindowAggExec>().map(|it| it.window_expr());
+    let calls = calls.or_else(|| node.downcast_ref::<WindowAggExec>().map(|it| it.window_expr()));
+    let (Some([call, ..]), &[input]) = (calls, &node.children()[..]) else { return Ok(None) };
+    let keys = call.partition_by();
+    let is_explicit = input.downcast_ref::<SortExec>().is_some_and(|sort| {
+        keys.iter().all(|key| sort.expr().iter().take(keys.len()).any(|own| own.expr.eq(key)))
+    });
+    if keys.is_empty() || is_explicit {
+        return Ok(None);
+    }
+    let (mut order, _) = input.equivalence_properties().find_longest_permutation(keys)?;
+    order.extend(
+        call.order_by().iter().chain(input.output_ordering().into_iter().flatten()).cloned(),
+    );
+    let Some(order) = LexOrdering::new(order) else { return Ok(None) };
+    let sort = SortExec::new(order, Arc::clone(input)).with_preserve_partitioning(true);
+    replace_children_if_necessary(Arc::clone(node), vec![Arc::new(sort)]).map(Some)
 }
 
 /// Adds the operators that give a broadcast join the partitioning and the order that it declares.

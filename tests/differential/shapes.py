@@ -41,6 +41,7 @@ SHAPES = {
     "head_under_in": Shape("SELECT id FROM (SELECT * FROM $events e «|WHERE $where(e:events)» $first(«30|900»)) WHERE store IN (SELECT «1|7»)"),
     "head_under_top_n": Shape("SELECT id FROM (SELECT id, price FROM $sales $first(«50000|90000»)) ORDER BY «id|price DESC, id» DESC LIMIT «1|9|600»", size=LARGE),
     "head_under_min": Shape("SELECT «min|max»(«id|price|day») FROM (SELECT * FROM «$sales|$returns» $first(«9|2500»))"),
+    "head_of_one_file": Shape("SELECT o.store, e.id FROM (SELECT * FROM $stores WHERE qty > 0 AND year > 2021 AND flag = «true|false» $first(5)) o JOIN $events e ON o.store = e.store", setting="small-batches"),
     "first_groups": Shape(f"SELECT item, store, count(*) AS n FROM $sales s WHERE $where(s:sales) GROUP BY item, store ORDER BY n «|DESC» {for_oracle(', item, store')} LIMIT «5|70»"),
     # Calendars and time zones
     "range_timestamp": Shape(f"SELECT id, {CALL} OVER («|PARTITION BY flag» ORDER BY clock «|DESC» $frame({INTERVAL})) FROM $returns", setting="spill"),
@@ -62,6 +63,7 @@ SHAPES = {
     "null_keys": Shape("SELECT count(*) FROM $customers c JOIN $stores s ON c.flag IS NOT DISTINCT FROM s.flag JOIN $stores o ON c.tag = o.tag"),
     "zero_join": Shape(f"SELECT count(*) FROM (SELECT {ZERO} AS x, item FROM $sales) a «|LEFT|FULL» JOIN (SELECT {ZERO} AS x, item FROM $items) b ON a.x = b.x AND a.item = b.item", size=SMALL, setting="spill"),
     "odd_in": Shape("SELECT count(*) FROM $sales WHERE odd «|NOT» IN (SELECT DISTINCT odd FROM $items «|WHERE odd IS NOT NULL»)", size=LARGE, setting="spill"),
+    "zoned_in": Shape("SELECT count(*) FROM $events e WHERE «|NOT» EXISTS (SELECT 1 FROM $customers c WHERE c.moment = e.moment)", size=LARGE, setting="spill"),
     "zero_order": Shape(f"SELECT store, first(id ORDER BY x, id), last(id ORDER BY x DESC, id), list(id ORDER BY x, id)[3] FROM (SELECT store, id, {ZERO} AS x FROM $sales) GROUP BY store"),
     "nan_pruning": Shape("SELECT id FROM $sales WHERE «odd|weight»::DOUBLE «<|<=|=» «-30|0»::DOUBLE"),
     # Types and functions
@@ -72,6 +74,7 @@ SHAPES = {
     "map_lookup": Shape("SELECT id, m[«1|7»] FROM (SELECT id, map([item], [«tag|price»]) AS m FROM $sales WHERE item IS NOT NULL)"),
     "decimal_arithmetic": Shape("SELECT id, price * (1 - price) + «2|300», total - 1 FROM $sales"),
     "match_all": Shape("SELECT id, regexp_matches(«tag|code», '.*'), tag ~ '.*' FROM $returns"),
+    "shadowed_field": Shape("SELECT id, qty, s['a'] FROM (SELECT id, «qty + 1|-qty» AS qty, s FROM (SELECT id, qty, {'a': price} AS s FROM $sales ORDER BY id LIMIT 900) WHERE qty > 0)"),
     "volatile": Shape("SELECT count(*) FROM $returns r WHERE random() BETWEEN -1 AND 2 AND $where(r:returns)"),
     "random_head": Shape("SELECT count(*) FROM (SELECT * FROM $items ORDER BY random() LIMIT «3|700»)"),
     # Aggregates
@@ -89,6 +92,7 @@ SHAPES = {
     "keys_over_join": Shape("SELECT store, count(*) FROM (SELECT x.store, i.tag FROM $items i, (SELECT store FROM $stores GROUP BY store) x GROUP BY x.store, i.tag) GROUP BY store"),
     "constant_having": Shape("SELECT count(*), max(abs(qty)), min(price) FROM $sales HAVING (SELECT max(store) FROM $stores) > «5|50»"),
     "outer_aggregate": Shape("SELECT s.store, (SELECT count(*) FROM $items i WHERE i.qty = «min|max»(s.qty)) FROM $sales s GROUP BY s.store"),
+    "correlated_cast": Shape("SELECT o.store, (SELECT «count(*)|sum(r.qty)» FROM $returns r WHERE «r.clock::DATE = o.due|r.price::INTEGER = o.qty|r.qty = o.year - 2020») FROM $stores o"),
     # Joins
     "least_of_group": Shape("SELECT i.item, i.price FROM $items i JOIN (SELECT cust, «min|max»(qty) AS qty FROM $sales GROUP BY cust) g ON i.item = g.cust AND i.qty = g.qty WHERE i.store = «1|2»", size=LARGE),
     "left_then_inner": Shape("SELECT i.tag, count(*), sum(r.qty) FROM $sales s LEFT JOIN $returns r ON s.id = r.id JOIN $items i ON s.item = i.item WHERE i.store = «2|4» GROUP BY ALL", size=LARGE),
@@ -106,6 +110,8 @@ SHAPES = {
     "long_top_n": Shape("SELECT id, code FROM $sales ORDER BY «qty|odd DESC|day NULLS FIRST», id LIMIT «500|3000»", size=SMALL, setting="spill"),
     "group_top_n": Shape("SELECT id FROM $sales QUALIFY «row_number|rank»() OVER (PARTITION BY «store|code» ORDER BY «price|odd DESC», id) <= «1|3»", size=SMALL),
     "string_window": Shape("SELECT id, code, «lag|lead»(tag) OVER (ORDER BY id) FROM $events", size=SMALL),
+    "constant_partition": Shape("SELECT id, «lag(id)|sum(qty)|rank()» OVER (PARTITION BY store ORDER BY id) FROM $sales WHERE store = «1|2»", setting="cluster"),
+    "sorted_union": Shape("SELECT u.item, i.tag FROM (SELECT item FROM $sales UNION SELECT item FROM $returns) u LEFT JOIN $items i ON u.item = i.item UNION ALL SELECT qty, tag FROM $stores ORDER BY 1, 2", setting="cluster"),
     "unnest": Shape("SELECT id, unnest(parts) FROM $sales s WHERE $where(s:sales)"),
 }  # fmt: skip
 

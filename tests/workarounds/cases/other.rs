@@ -78,6 +78,18 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "constants_across_stages",
+        dependency: "ballista-core",
+        files: &["src/cluster/distribute.rs"],
+        defect: "A shuffle forgets which columns are constant, so a window rejects a sort that \
+                 omits such a partition key.",
+        plain: ByHand {
+            version: "55.0.0",
+            how: "remove `sort_by_all_partition_keys` and run .ci/differential",
+        },
+        ..DEFAULT
+    },
+    Workaround {
         name: "shuffle_key_codec",
         dependency: "ballista-core",
         files: &["src/cluster/codec.rs"],
