@@ -113,6 +113,11 @@ fn exchanges_and_repartitioned_joins_give_the_local_result() {
         "SELECT count(*) FROM (FROM 'DIR/a' WHERE k % 2 = 7) a FULL JOIN 'DIR/b.parquet' b USING (k)",
         "SELECT k FROM (FROM 'DIR/a' WHERE k % 2 = 0) a FULL JOIN 'DIR/b.parquet' b USING (k) ORDER BY k",
         "SELECT k, sum(k) OVER (PARTITION BY (k + 1) % 4) FROM 'DIR/a' ORDER BY k",
+        "SELECT k, sum(k) FILTER (k % 2 = 0) OVER (ORDER BY k) FROM 'DIR/a' ORDER BY k",
+        "SELECT k, list(k) FILTER (k % 2 = 0) OVER (ORDER BY k) FROM 'DIR/a' ORDER BY k",
+        "SELECT k, last_value(nullif(p, 0) IGNORE NULLS) OVER (ORDER BY k) FROM 'DIR/a' ORDER BY k",
+        "SELECT k, nth_value(k, 2) OVER (ORDER BY k), nth_value(k, 2) OVER (ORDER BY k DESC) FROM 'DIR/a' ORDER BY k",
+        "SELECT rank() OVER (PARTITION BY k ORDER BY p) FROM 'DIR/a' WHERE k = 1",
     ] {
         let rows = |engine: &Engine| engine.query(&in_dir(sql)).expect(sql).to_string();
         assert_eq!(rows(&there), rows(&here), "{sql}");

@@ -19,12 +19,12 @@ use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, Partiti
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::scalar_subquery::{ScalarSubqueryExec, ScalarSubqueryLink};
 use datafusion::physical_plan::sorts::sort::SortExec;
-use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary,
 };
 
 use super::{functions, scan_codec};
+use crate::exec::window::calls::window_calls;
 
 /// Operators that were looked at: what a task gives of its partitions does not depend on others.
 const KNOWN: [&str; 28] = [
@@ -111,6 +111,9 @@ pub(super) fn distribute(plan: &Arc<dyn ExecutionPlan>) -> Result<Placement> {
         if let Some(name) = functions::unknown_aggregate_or_window(node.as_ref()) {
             found = Some(format!("function `{name}` is only registered locally"));
         }
+        if let Some(option) = functions::find_lost_window_option(node.as_ref()) {
+            found = Some(format!("a window function with {option} cannot be distributed"));
+        }
         reason = reason.take().or(found);
         Ok(TreeNodeRecursion::Continue)
     })?;
@@ -169,9 +172,9 @@ pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
 fn sort_by_all_partition_keys(
     node: &Arc<dyn ExecutionPlan>,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
-    let calls = node.downcast_ref::<BoundedWindowAggExec>().map(|it| it.window_expr());
-    let calls = calls.or_else(|| node.downcast_ref::<WindowAggExec>().map(|it| it.window_expr()));
-    let (Some([call, ..]), &[input]) = (calls, &node.children()[..]) else { return Ok(None) };
+    let ([call, ..], &[input]) = (window_calls(node.as_ref()), &node.children()[..]) else {
+        return Ok(None);
+    };
     let keys = call.partition_by();
     let is_explicit = input.downcast_ref::<SortExec>().is_some_and(|sort| {
         keys.iter().all(|key| sort.expr().iter().take(keys.len()).any(|own| own.expr.eq(key)))

@@ -12,10 +12,11 @@ use datafusion::physical_expr::window::{
 use datafusion::physical_expr::{Partitioning, ScalarFunctionExpr};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::AggregateExec;
-use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec, WindowUDFExpr};
+use datafusion::physical_plan::windows::WindowUDFExpr;
 use datafusion::prelude::{SessionConfig, SessionContext};
 
 use crate::exec::resources::hide_local_filesystem;
+use crate::exec::window::calls::{function_flags, has_filter, window_calls};
 use crate::functions;
 
 /// What a session without functions of its own has.
@@ -72,16 +73,27 @@ pub(super) fn with_internal(context: &TaskContext, names: Vec<String>) -> TaskCo
     )
 }
 
+/// An option of a window call that DataFusion silently omits when it serializes a plan.
+pub(super) fn find_lost_window_option(node: &dyn ExecutionPlan) -> Option<&'static str> {
+    window_calls(node).iter().find_map(|call| {
+        let Some(standard) = call.as_any().downcast_ref::<StandardWindowExpr>() else {
+            return has_filter(call.as_ref()).then_some("FILTER");
+        };
+        match function_flags(standard.get_standard_func_expr().as_any().downcast_ref()?) {
+            Some((false, false)) => None,
+            Some((true, false)) => Some("the opposite order of another window"),
+            _ => Some("IGNORE NULLS"),
+        }
+    })
+}
+
 /// An aggregate or window function of an operator that is not one of them.
 pub(super) fn unknown_aggregate_or_window(node: &dyn ExecutionPlan) -> Option<&str> {
     let mut names: Vec<&str> = Vec::new();
     if let Some(aggregate) = node.downcast_ref::<AggregateExec>() {
         names.extend(aggregate.aggr_expr().iter().map(|call| call.fun().name()));
-    } else if let Some(window) = node.downcast_ref::<WindowAggExec>() {
-        names.extend(window.window_expr().iter().filter_map(window_function_name));
-    } else if let Some(window) = node.downcast_ref::<BoundedWindowAggExec>() {
-        names.extend(window.window_expr().iter().filter_map(window_function_name));
     }
+    names.extend(window_calls(node).iter().filter_map(window_function_name));
     names.into_iter().find(|name| {
         !KNOWN.aggregate_functions.contains_key(*name)
             && !KNOWN.window_functions.contains_key(*name)

@@ -117,6 +117,9 @@ impl Session {
             logical = normalize_zero::normalize_join_keys(logical)?;
             logical = trace::logical("merge_join_keys", logical, merge_join_keys::encode_keys)?;
         }
+        if attempt.remote.is_set() {
+            logical = move_filters_into_arguments(logical)?;
+        }
         // Shared subplans are kept in memory.
         if uses_own_operators && !attempt.uses_spill_plan {
             let shared = with_shared_aggregates(&state, logical).await;

@@ -17,6 +17,7 @@ use datafusion::physical_expr::window::{
 use datafusion::physical_plan::windows::WindowUDFExpr;
 
 use super::aggregate::Aggregate;
+use super::calls::{function_flags, has_filter};
 use super::frame::{Bound, Frame};
 use super::kernels::Ranking;
 use crate::functions::registry::{Property, has_property};
@@ -82,11 +83,8 @@ fn window_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function> {
     if let Some(name) = call.fun().name().strip_prefix(general::PREFIX) {
         return calendar_function(name, call.args(), expr, schema);
     }
-    let debug = format!("{call:?}");
-    let flags = debug.rsplit_once(", is_reversed: ")?.1.strip_suffix(" }")?;
-    let (is_reversed, ignores_nulls) = flags.split_once(", ignore_nulls: ")?;
-    let direction: i64 = if is_reversed.parse::<bool>().ok()? { -1 } else { 1 };
-    let ignores_nulls: bool = ignores_nulls.parse().ok()?;
+    let (is_reversed, ignores_nulls) = function_flags(call)?;
+    let direction: i64 = if is_reversed { -1 } else { 1 };
 
     let literal = |index: usize| Some(call.args().get(index)?.downcast_ref::<Literal>()?.value());
     let integer = |index: usize| -> Option<i64> {
@@ -166,14 +164,11 @@ fn calendar_function(
 }
 
 fn aggregate_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function> {
-    let (call, debug) = match expr.as_any().downcast_ref::<PlainAggregateWindowExpr>() {
-        Some(plain) => (plain.get_aggregate_expr(), format!("{plain:?}")),
-        None => {
-            let sliding = expr.as_any().downcast_ref::<SlidingAggregateWindowExpr>()?;
-            (sliding.get_aggregate_expr(), format!("{sliding:?}"))
-        }
+    let call = match expr.as_any().downcast_ref::<PlainAggregateWindowExpr>() {
+        Some(plain) => plain.get_aggregate_expr(),
+        None => expr.as_any().downcast_ref::<SlidingAggregateWindowExpr>()?.get_aggregate_expr(),
     };
-    if call.is_distinct() || !debug.ends_with(", filter: None }") {
+    if call.is_distinct() || has_filter(expr) {
         return None;
     }
     let (name, frame) = (call.fun().name(), Frame::new(expr, schema)?);

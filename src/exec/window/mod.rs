@@ -15,6 +15,7 @@
 //! fit in memory continues with an external sort and DataFusion's operator (`spill`).
 
 mod aggregate;
+pub(crate) mod calls;
 mod evaluate;
 mod frame;
 mod function;
