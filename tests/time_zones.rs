@@ -194,3 +194,14 @@ fn append_converts_between_local_times_and_instants_in_the_session_time_zone() {
     let sql = format!("SELECT hour(z), n, hour(l[1]) FROM {t} WHERE id > 0 ORDER BY id");
     assert_eq!(fixture.run(&sql), "14, 2023-12-31 21:00:00, 14, 5, 2024-01-01 09:00:00, 2");
 }
+
+#[test]
+fn a_date_whose_midnight_is_skipped_starts_an_hour_later() {
+    let fixture = Fixture::new();
+    let found = fixture.run(
+        "SET TimeZone = 'America/Santiago';
+         CREATE TABLE t AS SELECT DATE '2024-09-08' AS d, TIMESTAMPTZ '2024-09-08 04:00:00+00' AS z;
+         SELECT hour(d::TIMESTAMPTZ), d = z, d < z, z IN (SELECT d FROM t), z < DATE '9999-12-31' FROM t",
+    );
+    assert_eq!(found, "1, true, false, true, true");
+}

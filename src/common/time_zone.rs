@@ -4,11 +4,13 @@
 //! zone. So a statement must see every such column, of any table and at any depth, with the session
 //! time zone in its type. An assignment is then an ordinary cast to the type of the column.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use chrono::{DateTime, LocalResult, Offset, TimeDelta, TimeZone};
+use chrono::{DateTime, Datelike, LocalResult, NaiveDate, Offset, TimeDelta, TimeZone};
 use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef, TimeUnit};
+use parking_lot::Mutex;
 
 use super::nested_types::map_scalar_types;
 
@@ -56,6 +58,17 @@ pub(crate) fn local_to_utc(time: i64, unit: TimeUnit, zone: &Tz) -> Option<i64> 
         }
     };
     time.checked_sub(i64::from(offset.fix().local_minus_utc()) * per_second)
+}
+
+/// Whether a day between 1900 and 2100 starts later than at midnight in a zone.
+pub(crate) fn skips_midnight(zone: &str) -> bool {
+    static KNOWN: Mutex<BTreeMap<String, bool>> = Mutex::new(BTreeMap::new());
+    let Ok(parsed) = zone.parse::<Tz>() else { return false };
+    *KNOWN.lock().entry(zone.to_string()).or_insert_with(|| {
+        let first = NaiveDate::from_ymd_opt(1900, 1, 1).unwrap_or_default();
+        let mut days = first.iter_days().take_while(|day| day.year() < 2100);
+        days.any(|day| parsed.offset_from_local_datetime(&day.into()).earliest().is_none())
+    })
 }
 
 fn ticks_per_second(unit: TimeUnit) -> i64 {

@@ -43,7 +43,8 @@ use workarounds::{
     aggregate_order_by, constant_equivalence, disabled_rules, dynamic_filter_deadlock,
     filter_barriers, filter_below_global_aggregate, functional_dependencies, in_list_simplify,
     join_literal_order, not_in_nulls, null_equality, range_ordering, regex_match_all,
-    shadowed_columns, sort_pushdown, unwrap_lossy_cast, window_key_aliases, zero_column_sort,
+    shadowed_columns, sort_properties, sort_pushdown, unwrap_lossy_cast, window_key_aliases,
+    zero_column_sort,
 };
 
 pub(crate) mod analyzer;
@@ -116,6 +117,7 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
             "eliminate_cross_join" | "extract_equijoin_predicate" => null_equality::rewrite,
             "decorrelate_predicate_subquery" => not_in_nulls::rewrite,
             "common_sub_expression_eliminate" => window_key_aliases::rewrite,
+            "single_distinct_aggregation_to_group_by" => distinct_to_group_by::keep_types,
             _ => continue,
         };
         *rule = Arc::new(rule::GuardedRule { rule: Arc::clone(rule), rewrite });
@@ -166,6 +168,7 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
         rules.insert(position, Arc::new(late_materialization::RULE));
     }
     // The rules before this one do not depend on orderings.
+    rules.insert(0, Arc::new(sort_properties::RULE));
     rules.insert(0, Arc::new(sort_pushdown::RULE));
     rules.insert(0, Arc::new(constant_equivalence::RULE));
     rules.insert(0, Arc::new(range_ordering::RULE));
@@ -252,7 +255,7 @@ mod tests {
         let guarded = |rule: &&Arc<dyn OptimizerRule + Send + Sync>| {
             format!("{rule:?}").starts_with("GuardedRule")
         };
-        assert_eq!(logical.iter().filter(guarded).count(), 9);
+        assert_eq!(logical.iter().filter(guarded).count(), 10);
         let physical = physical(PlanTarget::Local);
         let names: Vec<&str> = physical.iter().map(|rule| rule.name()).collect();
         let pushed = |name: &&&str| name.starts_with("FilterPushdown");

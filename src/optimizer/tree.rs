@@ -43,9 +43,16 @@ pub(super) fn with_expressions(
         let name = names.save(&expr);
         Ok(expr.transform_up(&change)?.update_data(|expr| name.restore(expr)))
     };
+    map_named_expressions(plan, rewrite)
+}
+
+/// Maps the expressions of a node, and of grouping sets their keys, each of which names a column.
+pub(super) fn map_named_expressions(
+    plan: LogicalPlan,
+    mut rewrite: impl FnMut(Expr) -> Result<Transformed<Expr>>,
+) -> Result<Transformed<LogicalPlan>> {
     plan.map_expressions(|expr| match expr {
-        // Each of its keys is a column.
-        sets @ Expr::GroupingSet(_) => sets.map_children(rewrite),
+        sets @ Expr::GroupingSet(_) => sets.map_children(&mut rewrite),
         other => rewrite(other),
     })
 }

@@ -75,7 +75,7 @@ def surplus_rows(duck: duckdb.DuckDBPyConnection) -> str:
 
 def first_wrong_row(duck: duckdb.DuckDBPyConnection, names: list[str], inexact: list[str], is_ordered: bool) -> str | None:
     # The offset keeps ordinary values away from the points at which rounding changes.
-    keys = [name for name in names if name not in inexact] + [f"round({name} + 1.23e-7, 4)::FLOAT" for name in inexact]
+    keys = [name for name in names if name not in inexact] + [f"TRY_CAST(round({name} + 1.23e-7, 4) AS FLOAT)" for name in inexact] + inexact
     order = "" if is_ordered else f"ORDER BY {', '.join(keys)}"
     same = [
         f"(e.{name} IS NOT DISTINCT FROM f.{name}"

@@ -133,12 +133,14 @@ def subquery_predicate(draw: Draw, outer_rows: Relation, depth: int) -> str:
     ]
     # Except for IN and EXISTS on integers, swath takes time for each pair of equal keys.
     has_few_pairs = outer_rows.rows * inner.rows / max(outer.distinct, own.distinct) < 10 * JOIN_ROWS_MAX
+    # Unlike its `=`, DuckDB's IN ignores the session time zone when it compares a date with an instant.
+    cast = for_oracle("::TIMESTAMPTZ") if {outer.kind, own.kind} == {"date", "timestamptz"} else ""
     if has_few_pairs or outer.kind == "int":
-        forms += [f"{outer.sql} IN (SELECT {own.sql} {rest})", f"{draw.pick('', 'NOT ')}EXISTS (SELECT 1 {correlated})"]
+        forms += [f"{outer.sql}{cast} IN (SELECT {own.sql}{cast} {rest})", f"{draw.pick('', 'NOT ')}EXISTS (SELECT 1 {correlated})"]
     if has_few_pairs:
         operand = value(draw, dataclasses.replace(outer_rows, columns=[outer]), [outer.kind]).sql
         nulls = draw.pick("", f" AND {own.sql} IS NOT NULL", f" AND {own.sql} IS NOT NULL")
-        forms += [f"{operand} NOT IN (SELECT {own.sql} {rest}{nulls})"] * 2
+        forms += [f"{operand}{cast} NOT IN (SELECT {own.sql}{cast} {rest}{nulls})"] * 2
     left, right = draw.pick(*pairs)
     if left != outer:
         forms.append(f"{left.sql} = (SELECT max({right.sql}) {correlated})")

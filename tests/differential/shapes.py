@@ -112,6 +112,8 @@ SHAPES = {
     "string_window": Shape("SELECT id, code, «lag|lead»(tag) OVER (ORDER BY id) FROM $events", size=SMALL),
     "constant_partition": Shape("SELECT id, «lag(id)|sum(qty)|rank()» OVER (PARTITION BY store ORDER BY id) FROM $sales WHERE store = «1|2»", setting="cluster"),
     "sorted_union": Shape("SELECT u.item, i.tag FROM (SELECT item FROM $sales UNION SELECT item FROM $returns) u LEFT JOIN $items i ON u.item = i.item UNION ALL SELECT qty, tag FROM $stores ORDER BY 1, 2", setting="cluster"),
+    "ranked_groups": Shape("SELECT n, item, r FROM (SELECT count(*) AS n, item, «rank|dense_rank»() OVER (ORDER BY count(*)) AS r FROM $sales GROUP BY item ORDER BY n, item «|DESC» LIMIT «3|12»)"),
+    "equal_partition_keys": Shape("SELECT a.id, row_number() OVER (ORDER BY a.id DESC, b.id), sum(b.id) OVER (PARTITION BY CASE WHEN b.qty > 0 THEN b.id END, a.id ORDER BY a.id DESC) FROM $sales a JOIN $events b ON a.id = b.id", setting="spill"),
     "unnest": Shape("SELECT id, unnest(parts) FROM $sales s WHERE $where(s:sales)"),
 }  # fmt: skip
 

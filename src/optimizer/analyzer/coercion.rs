@@ -22,6 +22,7 @@ use datafusion::logical_expr::{
 };
 use datafusion::optimizer::AnalyzerRule;
 
+use super::time_zones::compare_dates_as_instants;
 use crate::functions::conditional::string_literals::cast_literals;
 use crate::functions::operators;
 use crate::functions::registry::{Property, has_property};
@@ -61,6 +62,7 @@ impl AnalyzerRule for CoerceTypes {
 
 /// Makes the parts of one expression agree.
 fn coerce_expr(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    let has_cast_dates = compare_dates_as_instants(&mut expr, schema)?;
     let changed = match &mut expr {
         Expr::BinaryExpr(BinaryExpr { left, op, right }) => match crate::optimizer::compares(*op) {
             true => agree(&mut [left, right], schema),
@@ -100,7 +102,7 @@ fn coerce_expr(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         }
         _ => false,
     };
-    Ok(if changed { Transformed::yes(expr) } else { Transformed::no(expr) })
+    Ok(Transformed::new_transformed(expr, changed || has_cast_dates))
 }
 
 /// Turns literals into values of the type that they are compared with; says whether there were any.

@@ -9,6 +9,7 @@
 //! epoch seconds are the same in every zone. DataFusion computes them from the wall-clock time of
 //! the zone, as it does the difference between a TIMESTAMPTZ and a TIMESTAMP.
 
+use std::iter::once;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
@@ -16,11 +17,15 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::expr::ScalarFunction;
-use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Operator, cast, lit};
+use datafusion::logical_expr::{
+    Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Operator, cast, lit,
+};
 use datafusion::optimizer::AnalyzerRule;
 
+use crate::common::time_zone::skips_midnight;
 use crate::functions::cast::from_string;
 use crate::functions::datetime;
+use crate::optimizer::compares;
 use crate::optimizer::rule::ExprRule;
 
 /// The rule.
@@ -189,11 +194,46 @@ fn convert_local_times(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<
     from_string::call(std::mem::take(inner), target, is_try).map(Transformed::yes)
 }
 
+/// Casts the dates that are compared with a TIMESTAMPTZ, and returns whether there were any.
+/// DataFusion would compare local times, which differ on a day whose midnight a clock change skips.
+pub(super) fn compare_dates_as_instants(expr: &mut Expr, schema: &DFSchema) -> Result<bool> {
+    let (mut operands, subquery): (Vec<&mut Expr>, _) = match expr {
+        Expr::BinaryExpr(it) if compares(it.op) => (vec![&mut it.left, &mut it.right], None),
+        Expr::Between(it) => (vec![&mut it.expr, &mut it.low, &mut it.high], None),
+        Expr::InList(it) => (once(&mut *it.expr).chain(&mut it.list).collect(), None),
+        Expr::InSubquery(it) => (vec![&mut it.expr], Some(&mut it.subquery.subquery)),
+        _ => return Ok(false),
+    };
+    let type_of = |operand: &Expr| operand.get_type(schema).unwrap_or(DataType::Null);
+    if !type_of(operands[0]).is_temporal() {
+        return Ok(false);
+    }
+    let mut types: Vec<DataType> = operands.iter().map(|operand| type_of(operand)).collect();
+    types.extend(subquery.iter().map(|rows| rows.schema().field(0).data_type().clone()));
+    let zoned =
+        types.iter().find(|it| matches!(it, DataType::Timestamp(_, Some(zone)) if !is_utc(zone)));
+    let Some(zoned @ DataType::Timestamp(_, Some(zone))) = zoned else { return Ok(false) };
+    // Elsewhere the dates stay as they are, so that the statistics of files still apply to them.
+    if !types.contains(&DataType::Date32) || !skips_midnight(zone) {
+        return Ok(false);
+    }
+    for (operand, own) in operands.iter_mut().zip(&types) {
+        if *own == DataType::Date32 {
+            **operand = cast(std::mem::take(*operand), zoned.clone());
+        }
+    }
+    if let Some(rows) = subquery.filter(|_| types[1] == DataType::Date32) {
+        let instant = cast(Expr::Column(rows.schema().qualified_field(0).into()), zoned.clone());
+        *rows = Arc::new(LogicalPlanBuilder::from(Arc::clone(rows)).project([instant])?.build()?);
+    }
+    Ok(true)
+}
+
 /// Whether a cast is between local times and instants in a zone other than UTC.
 fn applies_offset(source: &DataType, target: &DataType) -> bool {
     use DataType::{FixedSizeList, LargeList, List, Timestamp};
     match (source, target) {
-        (Timestamp(_, None), Timestamp(_, Some(zone)))
+        (DataType::Date32 | Timestamp(_, None), Timestamp(_, Some(zone)))
         | (Timestamp(_, Some(zone)), Timestamp(_, None)) => !is_utc(zone),
         (
             List(source) | LargeList(source) | FixedSizeList(source, _),

@@ -13,6 +13,7 @@
 use std::sync::{Arc, LazyLock};
 
 use datafusion::arrow::datatypes::DataType;
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Column, DFSchema, Result};
 use datafusion::functions::core::expr_fn::coalesce;
 use datafusion::functions_aggregate::count::count;
@@ -20,6 +21,7 @@ use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{
     Aggregate, AggregateUDF, Expr, ExprSchemable, LogicalPlan, Projection, cast, lit,
 };
+use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use crate::functions::aggregate::sum;
 use crate::optimizer::rule::AggregateRule;
@@ -78,10 +80,28 @@ fn split_aggregate(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
     let outer = Aggregate::try_new(inner, groups.clone(), steps.totals)?;
     let given = groups.into_iter().chain(results).zip(aggregate.schema.iter());
     let given = given.map(|(expr, (relation, field))| {
-        expr.alias_qualified(relation.cloned(), field.name().as_str())
+        // A sum of decimal sums has more digits than the operators above were planned for.
+        let expr = expr.cast_to(field.data_type(), &outer.schema)?;
+        Ok(expr.alias_qualified(relation.cloned(), field.name().as_str()))
     });
+    let given = given.collect::<Result<_>>()?;
     let outer = Arc::new(LogicalPlan::Aggregate(outer));
-    Ok(Some(LogicalPlan::Projection(Projection::try_new(given.collect(), outer)?)))
+    Ok(Some(LogicalPlan::Projection(Projection::try_new(given, outer)?)))
+}
+
+/// Applies DataFusion's form of the rule, unless that would change the type of a decimal sum.
+pub(crate) fn keep_types(
+    rule: &dyn OptimizerRule,
+    plan: LogicalPlan,
+    config: &dyn OptimizerConfig,
+) -> Result<Transformed<LogicalPlan>> {
+    if !matches!(plan, LogicalPlan::Aggregate(_)) {
+        return Ok(Transformed::no(plan));
+    }
+    let rewritten = rule.rewrite(plan.clone(), config)?;
+    let mut fields = plan.schema().fields().iter().zip(rewritten.data.schema().fields());
+    let has_same_types = fields.all(|(old, new)| old.data_type() == new.data_type());
+    Ok(if has_same_types { rewritten } else { Transformed::no(plan) })
 }
 
 fn column(name: impl Into<String>) -> Expr {

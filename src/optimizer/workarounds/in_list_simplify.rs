@@ -20,6 +20,8 @@ use datafusion::logical_expr::{
 };
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
+use crate::optimizer::tree::map_named_expressions;
+
 /// The name of the function; it stands in no plan that is run.
 const NAME: &str = "swath_apart";
 /// Stack that is left when more is taken, and how much more.
@@ -41,7 +43,7 @@ pub(crate) fn rewrite(
         return rule.rewrite(plan, config);
     }
     let (preserver, mut names) = (NamePreserver::new(&plan), Vec::new());
-    let sealed = plan.map_expressions(|expr| {
+    let sealed = map_named_expressions(plan, |expr| {
         names.push(preserver.save(&expr));
         ListCounts::default().sealed(expr)
     })?;
@@ -52,7 +54,7 @@ pub(crate) fn rewrite(
     let simplified = rule.rewrite(sealed.data, config)?;
     let is_changed = simplified.transformed;
     let mut names = names.into_iter();
-    let plan = simplified.data.map_expressions(|expr| {
+    let plan = map_named_expressions(simplified.data, |expr| {
         let opened = unnamed(expr).transform_up(|expr| Ok(open(expr)))?;
         Ok(match names.next() {
             Some(name) => opened.update_data(|expr| name.restore(expr)),

@@ -22,6 +22,7 @@ pub(crate) mod null_equality;
 pub(crate) mod range_ordering;
 pub(crate) mod regex_match_all;
 pub(crate) mod shadowed_columns;
+pub(crate) mod sort_properties;
 pub(crate) mod sort_pushdown;
 pub(crate) mod unwrap_lossy_cast;
 pub(crate) mod window_key_aliases;

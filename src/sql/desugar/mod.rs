@@ -234,6 +234,9 @@ impl VisitorMut for Rewriter<'_> {
         flow(self.propagate_subquery_orders(query))?;
         flow(self.resolve_order_by(query))?;
         self.around.pop();
+        if !self.around.is_empty() {
+            order_by::qualify_output_keys(query);
+        }
         // Behind a set operation, ORDER BY names columns of its result.
         let is_select = matches!(query.body.as_ref(), SetExpr::Select(_));
         let mut order_by = query.order_by.as_mut().filter(|_| is_select);

@@ -213,3 +213,31 @@ fn of_result(key: &mut Expr, select: &mut Select) {
         ControlFlow::<()>::Continue(())
     });
 }
+
+/// Writes the key of `SELECT a.id FROM a, b ORDER BY id` as `a.id`. If both tables have the name,
+/// DataFusion looks for it in the outer query before it looks in the select list.
+pub(super) fn qualify_output_keys(query: &mut Query) {
+    let (SetExpr::Select(select), Some(OrderByKind::Expressions(keys))) =
+        (query.body.as_ref(), query.order_by.as_mut().map(|order| &mut order.kind))
+    else {
+        return;
+    };
+    if factors(&select.from).count() < 2 {
+        return;
+    }
+    for key in keys {
+        let Expr::Identifier(name) = &key.expr else { continue };
+        let column = select.projection.iter().find_map(|item| {
+            let expr = match item {
+                SelectItem::UnnamedExpr(expr) => expr,
+                SelectItem::ExprWithAlias { expr, alias } if alias.value == name.value => expr,
+                _ => return None,
+            };
+            let Expr::CompoundIdentifier(parts) = expr else { return None };
+            (parts.last()?.value == name.value).then(|| expr.clone())
+        });
+        if let Some(column) = column {
+            key.expr = column;
+        }
+    }
+}

@@ -90,6 +90,17 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "serialized_window_options",
+        dependency: "datafusion-proto",
+        files: &["src/cluster/functions.rs"],
+        defect: "A serialized window call loses its FILTER, its IGNORE NULLS and its reversal.",
+        plain: ByHand {
+            version: "55.2.0",
+            how: "remove `find_lost_window_option` and run the tests in tests/cluster.rs",
+        },
+        ..DEFAULT
+    },
+    Workaround {
         name: "shuffle_key_codec",
         dependency: "ballista-core",
         files: &["src/cluster/codec.rs"],
