@@ -353,6 +353,16 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "topk_aggregation_nan_key",
+        files: &["src/optimizer/workarounds/disabled_rules/topk_aggregation.rs"],
+        defect: "`TopKAggregation` compares keys with `==`, and panics when it evicts a NaN.",
+        sql: "SELECT DISTINCT x FROM (VALUES ('nan'::DOUBLE), (1.5::DOUBLE), (2.5::DOUBLE)) t(x) \
+              ORDER BY x LIMIT 1",
+        plain: Plan("lim=[1]"),
+        right: Rows("1.5"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "projection_through_merge_join",
         files: &["src/optimizer/workarounds/disabled_rules/projection_pushdown.rs"],
         defect: "`ProjectionPushdown` removes columns below a sort-merge join without \
