@@ -13,14 +13,16 @@ use std::sync::Arc;
 use datafusion::arrow::array::types::{Decimal128Type, Decimal256Type, DecimalType};
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TransformedResult};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{Column, DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::expr::{InList, InSubquery};
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{
     Between, BinaryExpr, Case, Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Subquery,
     Union, cast, lit,
 };
 use datafusion::optimizer::AnalyzerRule;
+use datafusion::optimizer::analyzer::type_coercion::TypeCoercionRewriter;
 
 use super::time_zones::compare_dates_as_instants;
 use crate::functions::conditional::string_literals::cast_literals;
@@ -53,11 +55,35 @@ impl AnalyzerRule for CoerceTypes {
                     }
                     Ok(Transformed::yes(LogicalPlan::Join(join)))
                 }
-                plan => Ok(Transformed::yes(plan)),
+                plan => coerce_grouping_sets(plan, &schema).map(Transformed::yes),
             }
         })
         .data()
     }
+}
+
+/// Applies DataFusion's coercion to the keys of grouping sets whose names it changes, as it does for
+/// `date + 30`. Its own rule would put an alias on the grouping sets as a whole, which hides the keys.
+fn coerce_grouping_sets(plan: LogicalPlan, schema: &DFSchema) -> Result<LogicalPlan> {
+    let LogicalPlan::Aggregate(aggregate) = &plan else { return Ok(plan) };
+    if !matches!(aggregate.group_expr[..], [Expr::GroupingSet(_)]) {
+        return Ok(plan);
+    }
+    let names = NamePreserver::new(&plan);
+    let coerce_key = |key: Expr| {
+        // DataFusion's rule reports any error, once the types of the input are final.
+        Ok(match key.clone().rewrite(&mut TypeCoercionRewriter::new(schema)) {
+            Ok(coerced) if coerced.data.qualified_name() != key.qualified_name() => {
+                Transformed::yes(names.save(&key).restore(coerced.data))
+            }
+            _ => Transformed::no(key),
+        })
+    };
+    plan.map_expressions(|expr| match expr {
+        sets @ Expr::GroupingSet(_) => sets.map_children(coerce_key),
+        other => Ok(Transformed::no(other)),
+    })
+    .data()
 }
 
 /// Makes the parts of one expression agree.
