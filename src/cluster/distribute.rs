@@ -15,10 +15,13 @@ use datafusion::logical_expr::physical_planning_context::ScalarSubqueryResults;
 use datafusion::physical_expr::expressions::UnKnownColumn;
 use datafusion::physical_expr::{LexOrdering, Partitioning, PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
+use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, PartitionMode};
+use datafusion::physical_plan::placeholder_row::PlaceholderRowExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::scalar_subquery::{ScalarSubqueryExec, ScalarSubqueryLink};
 use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::union::UnionExec;
 use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary,
 };
@@ -146,6 +149,9 @@ pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
         if let Some(window) = sort_by_all_partition_keys(&node)? {
             return Ok(Transformed::yes(window));
         }
+        if node.is::<UnionExec>() {
+            return node.map_children(isolate_constant_inputs);
+        }
         let mode = node.downcast_ref::<HashJoinExec>().map(|join| *join.partition_mode());
         if mode == Some(PartitionMode::CollectLeft) {
             return restore_properties(node).map(Transformed::yes);
@@ -164,6 +170,21 @@ pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
         Ok(Transformed::yes(replace_children_if_necessary(node, children)?))
     });
     shaped.data()
+}
+
+/// Gives the inputs without a table in a branch of a union their own stage. In the tasks of other
+/// branches Ballista replaces them with empty scans, which have metrics. It then discards the status
+/// of a task that reports a different number of metrics than the first, and the job stalls.
+fn isolate_constant_inputs(
+    branch: Arc<dyn ExecutionPlan>,
+) -> Result<Transformed<Arc<dyn ExecutionPlan>>> {
+    if branch.is::<PlaceholderRowExec>() || branch.is::<EmptyExec>() {
+        Ok(Transformed::yes(Arc::new(CoalescePartitionsExec::new(branch))))
+    } else if branch.is::<CoalescePartitionsExec>() {
+        Ok(Transformed::no(branch))
+    } else {
+        branch.map_children(isolate_constant_inputs)
+    }
 }
 
 /// A sort omits the keys that are constant or equal to others. A stage does not know what earlier

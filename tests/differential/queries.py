@@ -133,8 +133,8 @@ def subquery_predicate(draw: Draw, outer_rows: Relation, depth: int) -> str:
     ]
     # Except for IN and EXISTS on integers, swath takes time for each pair of equal keys.
     has_few_pairs = outer_rows.rows * inner.rows / max(outer.distinct, own.distinct) < 10 * JOIN_ROWS_MAX
-    # Unlike its `=`, DuckDB's IN ignores the session time zone when it compares a date with an instant.
-    cast = for_oracle("::TIMESTAMPTZ") if {outer.kind, own.kind} == {"date", "timestamptz"} else ""
+    # Unlike its `=`, DuckDB's IN ignores the session time zone when it compares a date or timestamp with an instant.
+    cast = for_oracle("::TIMESTAMPTZ") if (outer.kind == "timestamptz") != (own.kind == "timestamptz") else ""
     if has_few_pairs or outer.kind == "int":
         forms += [f"{outer.sql}{cast} IN (SELECT {own.sql}{cast} {rest})", f"{draw.pick('', 'NOT ')}EXISTS (SELECT 1 {correlated})"]
     if has_few_pairs:
