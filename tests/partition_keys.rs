@@ -91,3 +91,19 @@ fn a_partition_in_two_directories_is_not_replaced_in_part() {
     let error = Engine::open().expect("opens").query(&sql).expect_err("ambiguous");
     assert!(error.to_string().contains("stored in both"), "{error}");
 }
+
+#[test]
+fn rows_of_the_null_partition_combine_with_those_of_others() {
+    let engine = Engine::open().expect("opens");
+    let directory = tempfile::tempdir().expect("a directory");
+    for (value, n) in [("A", 1), ("__HIVE_DEFAULT_PARTITION__", 2), ("b", 3)] {
+        let partition = directory.path().join(format!("k={value}"));
+        fs::create_dir(&partition).expect("created");
+        fs::write(partition.join("a.csv"), format!("g,n\n{n},1\n{n},2\n")).expect("written");
+    }
+    let sql = format!(
+        "SELECT k FROM '{}' QUALIFY rank() OVER (PARTITION BY g ORDER BY n) = 1 ORDER BY g",
+        directory.path().display()
+    );
+    assert_eq!(query(&engine, &sql), ["A", "NULL", "b"]);
+}

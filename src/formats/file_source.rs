@@ -36,6 +36,7 @@ use super::csv::dialect::CsvOptions;
 use super::csv::filter_pushdown::Prefilter;
 use super::csv::reject::{OnError, Rejects};
 use super::csv::zone_map::ZoneMapBuilder;
+use super::declared_schema::DeclaredSchemaOpener;
 use super::parquet::RowGroup;
 use super::source_file::SourceFile;
 use super::{FileLayout, FilePart, ReadRequest, Wanted};
@@ -245,14 +246,16 @@ impl FileSource for RowSource {
     fn create_file_opener(
         &self,
         _object_store: Arc<dyn ObjectStore>,
-        _base_config: &FileScanConfig,
+        base_config: &FileScanConfig,
         partition: usize,
     ) -> Result<Arc<dyn FileOpener>> {
         let constants = self.table_schema.table_partition_cols().clone();
         let read = MetricBuilder::new(&self.metrics).counter(READ_BYTES, partition);
         let opener = RowOpener::new(self.request()?, self.predicate.clone(), constants, read);
         let opener = Arc::new(RowOpener { columns: self.columns.clone(), ..opener });
-        ProjectionOpener::try_new(self.projection.clone(), opener, self.table_schema.file_schema())
+        let file_schema = self.table_schema.file_schema();
+        let inner = ProjectionOpener::try_new(self.projection.clone(), opener, file_schema)?;
+        Ok(Arc::new(DeclaredSchemaOpener { inner, schema: base_config.projected_schema()? }))
     }
 
     fn table_schema(&self) -> &TableSchema {

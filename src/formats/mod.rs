@@ -12,6 +12,7 @@ pub(crate) mod column_cache;
 pub(crate) mod compression;
 pub(crate) mod convert;
 pub mod csv;
+mod declared_schema;
 mod detect;
 pub(crate) mod dictionary_codes;
 pub(crate) mod excel;
