@@ -317,7 +317,7 @@ async fn share(
         let (own_state, inner) = finish_joins(state.clone(), inner)?;
         let inner = own_state.query_planner().create_physical_plan(&inner, &own_state).await?;
         let inner = use_range_joins(use_hash_windows(inner)?, false)?;
-        let inner = optimizer::use_own_operators(inner)?;
+        let inner = preserve_order_where_observable(optimizer::use_own_operators(inner)?)?;
         trace::record_operators(&inner);
         let table =
             Arc::new(SharedTable::new(first_id + idx, inner, cardinality::statistics(aggregate)));
