@@ -33,9 +33,9 @@ fn replacement(plan: &Plan, _: &ConfigOptions) -> Result<Option<Plan>> {
     let has_computed_key = keys.any(|key| !key.is::<Column>());
     let guarded = Arc::clone(plan).map_children(|input| {
         let known = input.equivalence_properties();
-        let is_unsafe = has_computed_key && !known.eq_group().is_empty()
+        let is_affected = has_computed_key && !known.eq_group().is_empty()
             || !known.constraints().is_empty() && may_be_ordered(&input);
-        Ok(match is_unsafe {
+        Ok(match is_affected {
             true => Transformed::yes(Arc::new(PropertyBarrierExec::new(input)) as Plan),
             false => Transformed::no(input),
         })
