@@ -1,7 +1,8 @@
 //! Job monitoring: status polling, progress, and stall detection.
 //!
 //! Ballista can lose a task together with its executor and then never finish the job. A job that
-//! makes no progress while no executor works on it fails with a transient error.
+//! makes no progress while no executor works on it fails with a transient error, unless it is
+//! waiting for other jobs.
 
 use std::time::{Duration, Instant};
 
@@ -142,7 +143,8 @@ impl StallDetector {
         }
     }
 
-    /// Whether the job stands still, and no executor has a task of it, twice in a row.
+    /// Whether, twice in a row, the job has made no progress and has no task although an executor
+    /// is idle.
     async fn is_stuck(
         &mut self,
         cluster: &Cluster,
@@ -159,11 +161,12 @@ impl StallDetector {
         }
         self.since = Instant::now();
         let members = cluster.members_now().await?;
-        let question = Question::Busy(Some(job.to_string()));
-        let answers = cluster.ask_members(&members, &question).await;
-        let is_busy = answers
-            .iter()
-            .any(|answer| matches!(answer, Answer::Busy(Busy { task_count: 1.., .. })));
+        let has_tasks =
+            |answer: &Answer| matches!(answer, Answer::Busy(Busy { task_count: 1.., .. }));
+        let of_job = cluster.ask_members(&members, &Question::Busy(Some(job.to_string()))).await;
+        let of_all_jobs = cluster.ask_members(&members, &Question::Busy(None)).await;
+        let is_queued = !of_all_jobs.is_empty() && of_all_jobs.iter().all(has_tasks);
+        let is_busy = is_queued || of_job.iter().any(has_tasks);
         let was_idle = std::mem::replace(&mut self.was_idle, !is_busy);
         if !members.is_empty() {
             self.has_members_at = Instant::now();
