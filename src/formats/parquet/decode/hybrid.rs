@@ -54,6 +54,10 @@ impl HybridDecoder {
         if header >> (32 - 3 * (header & 1)) != 0 {
             return Err(Failure::Malformed("a run of values is too long"));
         }
+        // Zeros can only be padding after the last run.
+        if header == 0 {
+            return Err(TRUNCATED);
+        }
         let count = (header >> 1) as usize;
         let (start, width) = (self.position, self.width as usize);
         if header & 1 == 0 {

@@ -137,4 +137,10 @@ mod tests {
             .collect();
         check_mutations(check_parquet_pages, &inputs, 15);
     }
+
+    #[test]
+    fn a_zeroed_run_header_in_the_levels_is_an_error() {
+        let sample = sample(350);
+        assert!(sample.read(apply_edits(sample, &[0, 26, 0, 0])).is_err());
+    }
 }
