@@ -187,19 +187,28 @@ fn parse_header(bytes: &[u8], offset: u64) -> Option<PageHeader> {
             (2, _) => header.len = size(thrift)?,
             (3, _) => stored_len = Some(size(thrift)?),
             (4, _) => header.checksum = Some(thrift.int()?.cast_unsigned()),
+            // A page is of one kind.
+            (5..=8, _) if details != PageKind::Other => return None,
             // As in the `parquet` crate, a field is what its number says, whatever its type.
-            (5 | 7 | 8, _) => {
-                details = match id {
-                    5 => PageKind::Data,
-                    7 => PageKind::Dictionary,
-                    _ => PageKind::DataV2,
+            (5..=8, _) => {
+                // A bit for the number of each required field.
+                let mut missing: u8;
+                (details, missing) = match id {
+                    5 => (PageKind::Data, 0b1_1110),
+                    6 => (PageKind::Other, 0),
+                    7 => (PageKind::Dictionary, 0b110),
+                    _ => (PageKind::DataV2, 0b111_1110),
                 };
                 thrift.fields(|thrift, field, kind| {
+                    if (1..8).contains(&field) {
+                        missing &= !(1 << field);
+                    }
                     match (id, field) {
-                        (_, 1) => header.value_count = size(thrift)?,
+                        (5 | 7 | 8, 1) => header.value_count = size(thrift)?,
                         (5 | 7, 2) | (8, 4) => header.encoding = thrift.int()?,
                         (5, 3) => header.level_encodings[1] = thrift.int()?,
                         (5, 4) => header.level_encodings[0] = thrift.int()?,
+                        (8, 2 | 3) => _ = thrift.int()?,
                         (8, 5) => header.level_lens[1] = size(thrift)?,
                         (8, 6) => header.level_lens[0] = size(thrift)?,
                         (8, 7) => header.is_stored_raw = kind == FALSE,
@@ -207,6 +216,9 @@ fn parse_header(bytes: &[u8], offset: u64) -> Option<PageHeader> {
                     }
                     Some(())
                 })?;
+                if missing != 0 {
+                    return None;
+                }
             }
             _ => thrift.skip(kind, 0)?,
         }

@@ -139,6 +139,19 @@ mod tests {
     }
 
     #[test]
+    fn a_wrong_field_type_in_a_header_does_not_shift_the_values() {
+        let sample = sample(765);
+        let damaged = sample.read(apply_edits(sample, &[0, 11, 0, 0x17]));
+        assert_eq!(damaged.ok(), sample.read_with_reference(sample.bytes.clone()));
+    }
+
+    #[test]
+    fn a_data_page_with_the_header_of_an_index_page_is_an_error() {
+        let sample = sample(554);
+        assert!(sample.read(apply_edits(sample, &[0xa0, 15, 0, 0, 0x1c, 0, 0])).is_err());
+    }
+
+    #[test]
     fn a_zeroed_run_header_in_the_levels_is_an_error() {
         let sample = sample(350);
         assert!(sample.read(apply_edits(sample, &[0, 26, 0, 0])).is_err());
