@@ -7,7 +7,7 @@ use std::sync::{Arc, LazyLock};
 
 use serde::Deserialize;
 use swath::arrow::array::{
-    ArrayRef, Int64Array, RecordBatch, RecordBatchIterator, RecordBatchReader,
+    ArrayRef, Int64Array, RecordBatch, RecordBatchIterator, RecordBatchReader, StringViewArray,
 };
 use swath::arrow::error::ArrowError;
 use swath::arrow::ffi_stream::{ArrowArrayStreamReader, FFI_ArrowArrayStream};
@@ -247,6 +247,19 @@ fn readers_pass_through_the_c_stream_interface_and_replace_tables() {
 
     session.register_reader("t", reader("FROM range(0) t(x)")).expect("registers");
     assert_eq!(sum().expect("a sum"), None);
+}
+
+#[test]
+fn arrow_output_omits_unused_string_data() {
+    let strings = StringViewArray::from_iter_values((0..1000).map(|n| format!("{n:0100}")));
+    let batch =
+        RecordBatch::try_from_iter([("s", Arc::new(strings) as ArrayRef)]).expect("a batch");
+    let session = ENGINE.session();
+    let reader = RecordBatchIterator::new([Ok(batch.clone())], batch.schema());
+    session.register_reader("strings", reader).expect("registers");
+    let (answer, mut bytes) = (session.query("FROM strings LIMIT 2").expect("runs"), Vec::new());
+    assert_eq!(answer.write_to(&mut bytes, OutputFormat::Arrow).expect("writes").row_count, 2);
+    assert!(bytes.len() < 2000, "{} bytes", bytes.len());
 }
 
 #[test]

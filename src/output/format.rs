@@ -25,6 +25,7 @@ use super::parquet_types::has_duration;
 use super::table::{TableOptions, TableStyle, TableWriter};
 use super::value::{has_empty_string, is_finite};
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::string_view::compact;
 
 /// A format that results can be written in. It parses from the names that `--format` takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -480,7 +481,8 @@ struct Arrow<W>(W, SchemaRef);
 impl<W: RecordBatchWriter + Send> RowWriter for Arrow<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
         let columns = batch.columns().iter().zip(self.1.fields());
-        let columns = columns.map(|(column, field)| cast(column, field.data_type()));
+        // IPC writes every buffer of a string view array, however little of it the batch uses.
+        let columns = columns.map(|(column, field)| cast(&compact(column, 2.0), field.data_type()));
         let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
         columns
             .collect::<Result<_, _>>()
