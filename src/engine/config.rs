@@ -12,6 +12,7 @@ use super::settings::Settings;
 use crate::functions::operators;
 use crate::functions::string::slice;
 use crate::optimizer::PlanTarget;
+use crate::optimizer::RelationSchemaPlanner;
 use crate::sql::type_planner;
 use crate::{functions, optimizer};
 
@@ -68,6 +69,7 @@ pub(super) fn session_state(engine: &Inner, session: &SessionOptions) -> Session
         .with_runtime_env(session.environment(engine))
         .with_default_features()
         .with_type_planner(Arc::new(type_planner::SqlTypePlanner))
+        .with_relation_planners(vec![Arc::new(RelationSchemaPlanner)])
         .with_analyzer_rules(optimizer::analyzers())
         .with_optimizer_rules(optimizer::logical(purpose))
         .with_physical_optimizer_rules(optimizer::physical(purpose));

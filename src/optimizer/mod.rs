@@ -60,11 +60,11 @@ use rule::{ExprRule, OperatorRule};
 use tree::replace_operators;
 use tree::{Plan, cast_parts, has_windows, is_cast, with_expressions};
 pub(crate) use tree::{any_expr, any_node, compares, schema_within};
+pub(crate) use workarounds::relation_schemas::RelationSchemaPlanner;
 
 /// The analyzer rules: DataFusion's, with ours before and after its type coercion.
 pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
     let mut rules = Analyzer::new().rules;
-    rules.insert(0, Arc::new(functional_dependencies::DropDeclaredKeys));
     rules.insert(0, Arc::new(decorrelate::BindOuterAggregates));
     rules.insert(1, Arc::new(volatile_calls::VolatileCalls));
     let position = rules.iter().position(|rule| rule.name() == "type_coercion").unwrap_or(0);
@@ -140,7 +140,8 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
     }
     rules.push(Arc::new(aggregate_order_by::RULE));
     rules.push(Arc::new(recursive_nullability::RecursiveNullability));
-    const BY_KEYS: [&str; 2] = ["eliminate_join", "optimize_projections"];
+    const BY_KEYS: [&str; 3] =
+        ["eliminate_join", "eliminate_duplicated_expr", "optimize_projections"];
     let mut all: Vec<Arc<dyn OptimizerRule + Send + Sync>> = Vec::new();
     for rule in rules {
         if BY_KEYS.contains(&rule.name()) {

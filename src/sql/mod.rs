@@ -17,3 +17,4 @@ pub(crate) mod parser;
 pub(crate) mod statement;
 pub(crate) mod type_planner;
 pub(crate) mod unsupported;
+pub(crate) mod window_frames;

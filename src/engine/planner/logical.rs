@@ -14,7 +14,7 @@ use crate::common::error::Result;
 use crate::engine::attempt::Attempt;
 use crate::engine::session::Session;
 use crate::sql::binder::{ambiguous_columns, identifiers};
-use crate::sql::{desugar, unsupported};
+use crate::sql::{desugar, unsupported, window_frames};
 
 impl Session {
     /// The logical plan of a bound statement, checked for what swath does not support.
@@ -65,6 +65,9 @@ pub(super) async fn plan_with_retries(
     state: &SessionState,
     mut parsed: DfStatement,
 ) -> Result<LogicalPlan> {
+    if let Some(sql) = identifiers::sql_of_mut(&mut parsed) {
+        window_frames::add_default_frames(sql);
+    }
     let rewrite = match state.statement_to_plan(parsed.clone()).await {
         Ok(plan) if unsupported::misses_fields(&plan)? => desugar::name_outer,
         Ok(plan) => return ambiguous_columns::check(state, parsed, &plan).await.map(|()| plan),

@@ -39,15 +39,27 @@ impl AnalyzerRule for CoerceTypes {
     }
 
     fn analyze(&self, plan: LogicalPlan, _config: &ConfigOptions) -> Result<LogicalPlan> {
+        let mut has_changed = false;
         plan.transform_up_with_subqueries(|plan| {
             let plan = match plan {
-                LogicalPlan::Union(union) => together(union)?,
+                LogicalPlan::Union(union) => {
+                    let before = Arc::clone(&union.schema);
+                    let union = if has_changed {
+                        Union::try_new_with_loose_types(union.inputs)?
+                    } else {
+                        union
+                    };
+                    let union = together(union)?;
+                    has_changed |= *union.schema() != before;
+                    union
+                }
                 plan => plan,
             };
             let schema = crate::optimizer::schema_within(&plan)?;
             let met = crate::optimizer::with_expressions(plan, |expr| coerce_expr(expr, &schema))?;
             // What is above must see the types that the columns have now.
-            let plan = if met.transformed { met.data.recompute_schema()? } else { met.data };
+            has_changed |= met.transformed;
+            let plan = if has_changed { met.data.recompute_schema()? } else { met.data };
             match plan {
                 LogicalPlan::Join(mut join) => {
                     for (left, right) in &mut join.on {

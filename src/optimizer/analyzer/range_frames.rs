@@ -43,8 +43,32 @@ impl AnalyzerRule for RangeFrames {
     }
 
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
-        plan.transform_up_with_subqueries(rewrite_window).data()
+        plan.transform_up_with_subqueries(|node| use_groups(node)?.transform_data(rewrite_window))
+            .data()
     }
+}
+
+/// DataFusion rejects RANGE for some key types. Without offsets, GROUPS is the same frame.
+fn use_groups(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    use DataType::{Binary, BinaryView, Duration, FixedSizeBinary, LargeBinary, Map, Struct};
+    let LogicalPlan::Window(window) = &plan else { return Ok(Transformed::no(plan)) };
+    let schema = window.input.schema().clone();
+    let is_rejected = |key: DataType| {
+        matches!(key, Binary | LargeBinary | BinaryView | FixedSizeBinary(_))
+            || matches!(key, Duration(_) | Struct(_) | Map(..))
+    };
+    with_expressions(plan, |mut expr| {
+        if let Expr::WindowFunction(call) = &mut expr
+            && call.params.window_frame.units == WindowFrameUnits::Range
+            && offsets_of(call).next().is_none()
+            && let Some(key) = call.params.order_by.first()
+            && key.expr.get_type(&schema).is_ok_and(is_rejected)
+        {
+            call.params.window_frame.units = WindowFrameUnits::Groups;
+            return Ok(Transformed::yes(expr));
+        }
+        Ok(Transformed::no(expr))
+    })
 }
 
 fn rewrite_window(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {

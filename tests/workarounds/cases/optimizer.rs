@@ -458,8 +458,41 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
-        name: "implicit_group_keys",
+        name: "functional_dependency_over_unnest",
         files: &["src/optimizer/workarounds/functional_dependencies.rs"],
+        defect: "UNNEST keeps the keys of its input, so DISTINCT, group keys and sort keys above \
+                 it are dropped.",
+        sql: "SELECT DISTINCT k FROM (SELECT k, unnest([1, 2]) FROM (SELECT k FROM (VALUES (1)) \
+              v(k) GROUP BY k))",
+        plain: Gives(Rows("1; 1")),
+        right: Rows("1"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "default_window_frame",
+        files: &["src/sql/window_frames.rs"],
+        defect: "The default window frame excludes peers if the sort key is wrongly believed to be \
+                 unique.",
+        sql: "SELECT count(*) OVER (ORDER BY k) FROM (SELECT k, count(*) AS n FROM (VALUES (1)) \
+              v(k) GROUP BY k) GROUP BY GROUPING SETS ((k), (k, n))",
+        plain: Gives(Rows("1; 2")),
+        right: Rows("2; 2"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "correlated_column_names",
+        files: &["src/optimizer/analyzer/decorrelate/outer_refs.rs"],
+        defect: "Decorrelation confuses columns of the same name from two tables of a subquery.",
+        setup: &["CREATE TABLE d AS SELECT * FROM (VALUES (1, 2), (2, 1)) v(a, b)"],
+        sql: "SELECT count(*) FROM d WHERE EXISTS (SELECT 1 FROM d x, d y WHERE x.a = d.a AND y.a \
+              = d.b)",
+        plain: Gives(Rows("0")),
+        right: Rows("2"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "implicit_group_keys",
+        files: &["src/optimizer/workarounds/relation_schemas.rs"],
         defect: "The planner adds columns to GROUP BY that it wrongly believes to depend on the \
                  written keys.",
         setup: &[
@@ -649,6 +682,17 @@ pub(super) const CASES: &[Workaround] = &[
         sql: "SELECT [1, NULL] < [1, 2]",
         plain: Gives(Rows("true")),
         right: Rows("false"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "coerced_grouping_set_key",
+        files: &["src/optimizer/analyzer/coercion.rs"],
+        defect: "When type coercion renames a key of grouping sets, the alias that restores the \
+                 name goes on the sets as a whole.",
+        sql: "SELECT d + 30 FROM (VALUES (DATE '2024-01-01')) t(d) GROUP BY ROLLUP (d + 30) \
+              ORDER BY 1",
+        plain: Gives(Error(&["No field named"])),
+        right: Rows("2024-01-31; NULL"),
         ..DEFAULT
     },
     Workaround {

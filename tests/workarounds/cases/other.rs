@@ -90,6 +90,29 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "constant_union_branch",
+        dependency: "ballista-scheduler",
+        files: &["src/cluster/distribute.rs"],
+        defect: "The tasks of a union with a branch without a table report different numbers of \
+                 metrics. The scheduler discards their status, and the job stalls.",
+        plain: ByHand {
+            version: "55.0.0",
+            how: "remove `isolate_constant_inputs` and run the tests in tests/cluster.rs",
+        },
+        ..DEFAULT
+    },
+    Workaround {
+        name: "partition_column_nullability",
+        files: &["src/formats/declared_schema.rs"],
+        defect: "`ProjectionOpener` returns a nullable partition column as NOT NULL, except in the \
+                 NULL partition.",
+        plain: ByHand {
+            version: "55.2.0",
+            how: "remove `DeclaredSchemaOpener` and run .ci/differential with 10,000 queries",
+        },
+        ..DEFAULT
+    },
+    Workaround {
         name: "serialized_window_options",
         dependency: "datafusion-proto",
         files: &["src/cluster/functions.rs"],

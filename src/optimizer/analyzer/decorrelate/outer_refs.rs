@@ -71,7 +71,9 @@ pub(super) fn has_plain_filters(
     }
     Ok(match plan {
         LogicalPlan::Projection(projection) => {
-            !names_outside(plan)? && has_plain_filters(&projection.input, is_plain)?
+            !names_outside(plan)?
+                && !has_name_clash(plan)?
+                && has_plain_filters(&projection.input, is_plain)?
         }
         LogicalPlan::Filter(filter) => {
             let within = filter.input.schema();
@@ -95,6 +97,24 @@ pub(super) fn has_plain_filters(
         }
         _ => false,
     })
+}
+
+/// Whether a column of a correlated predicate has the name of another such column, or of an output
+/// column. DataFusion adds them to the output and then finds them by name, without their tables.
+fn has_name_clash(plan: &LogicalPlan) -> Result<bool> {
+    let mut correlated: Vec<&Column> = Vec::new();
+    plan.apply(|node| {
+        if let LogicalPlan::Filter(filter) = node {
+            let parts = split_conjunction(&filter.predicate).into_iter();
+            correlated
+                .extend(parts.filter(|part| part.contains_outer()).flat_map(Expr::column_refs));
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    let output = plan.schema().columns();
+    Ok(output.iter().chain(correlated.iter().copied()).any(|one| {
+        correlated.iter().any(|other| one.name == other.name && one.relation != other.relation)
+    }))
 }
 
 /// Whether expressions of a node itself name columns from outside it, those of subqueries included.
@@ -135,11 +155,13 @@ pub(super) fn is_plain_value(plan: &LogicalPlan) -> Result<bool> {
             // Of what a value is without rows it knows too little.
             let is_tested = |part: &Expr| Ok(matches!(part, Expr::IsNull(_) | Expr::IsNotNull(_)));
             Ok(!names_outside(plan)?
+                && !has_name_clash(plan)?
                 && !any_expr(plan, is_tested)?
                 && is_plain_value(&projection.input)?)
         }
         LogicalPlan::Aggregate(aggregate) => Ok(aggregate.group_expr.is_empty()
             && !names_outside(plan)?
+            && !has_name_clash(plan)?
             && has_plain_filters(&aggregate.input, &is_equality)?),
         _ => Ok(false),
     }

@@ -29,6 +29,16 @@ impl TokenRewriter<'_> {
             self.add(&format!(" {number}"));
             return Some(at + 1);
         }
+        // The tokenizer ends `1e1_0` at the underscore, which would make `_0` an alias.
+        if let Some(Token::Number(number, _)) = self.token(at)
+            && number.contains(['e', 'E'])
+            && let Some(Token::Word(rest)) = self.token(at + 1)
+            && self.sql[self.tokens[at].1.end..].starts_with('_')
+            && rest.value.split('_').skip(1).all(|digits| digits.parse::<u32>().is_ok())
+        {
+            self.add(&format!(" {number}{}", rest.value.replace('_', "")));
+            return Some(at + 2);
+        }
         if self.token(at) == Some(&Token::Mul)
             && self.token(at + 1) == Some(&Token::Mul)
             && self.tokens[at].1.end == self.tokens[at + 1].1.start
