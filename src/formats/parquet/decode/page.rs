@@ -52,7 +52,7 @@ pub(super) struct PageHeader {
     is_stored_raw: bool,
     len: usize,
     checksum: Option<u32>,
-    body: Range<u64>,
+    pub(super) body: Range<u64>,
 }
 
 pub(super) struct PageReader {

@@ -18,6 +18,7 @@ use parquet::basic::Compression;
 use super::super::page::{PageKind, PageReader};
 use super::super::transcode::{BIT_PACKED, DELTA_BYTE_ARRAY, DELTA_LENGTH_BYTE_ARRAY};
 use super::sample::{Random, Sample, codecs};
+use crate::formats::parquet::thrift::{LIST, STRUCT, Thrift};
 
 const SAMPLE_COUNT: usize = 1024;
 
@@ -83,6 +84,7 @@ fn can_compare(sample: &Sample, mut bytes: Bytes, rows: &ArrayRef) -> bool {
     let entry_count = chunk.num_values() as usize;
     let missing_count = entry_count - (values.len() - values.null_count());
     let (mut pages, mut seen_count) = (PageReader::new(chunk), 0);
+    let mut header_start = chunk.byte_range().0;
     while let Ok(header) = pages.next_header(&mut bytes) {
         let is_data = matches!(header.kind, PageKind::Data | PageKind::DataV2);
         // We do not look at the values of a page that has only NULLs.
@@ -91,14 +93,31 @@ fn can_compare(sample: &Sample, mut bytes: Bytes, rows: &ArrayRef) -> bool {
         // The crate reads BIT_PACKED levels from the lowest bit on, unlike the specification.
         if header.level_encodings[1] == BIT_PACKED
             || has_unchecked_lengths
+            || has_collection(&mut Thrift(&bytes[header_start as usize..]), true)
             || header.value_count > entry_count
             || pages.read_body(&mut bytes, &header, &mut Vec::new()).is_err()
         {
             return false;
         }
+        header_start = header.body.end;
         seen_count += if is_data { header.value_count } else { 0 };
     }
     seen_count == entry_count
+}
+
+/// Whether damage has put a list, set or map into a page header. The `parquet` crate skips their
+/// Boolean elements as if they took no bytes, and then looks for the values in the wrong place.
+fn has_collection(thrift: &mut Thrift<'_>, is_top_level: bool) -> bool {
+    let mut is_found = false;
+    thrift.fields(|thrift, id, kind| {
+        match if is_top_level && (5..=8).contains(&id) { STRUCT } else { kind } {
+            STRUCT => is_found = has_collection(thrift, false),
+            LIST..STRUCT => is_found = true,
+            _ => thrift.skip(kind, 0)?,
+        }
+        (!is_found).then_some(())
+    });
+    is_found
 }
 
 /// Catches a panic without calling the panic hook, which under libFuzzer ends the process.
