@@ -51,16 +51,17 @@ pub(crate) mod analyzer;
 pub(crate) mod cardinality;
 pub(crate) mod logical;
 pub(crate) mod physical;
+mod relation_schemas;
 mod rule;
 pub(crate) mod trace;
 mod tree;
 pub(crate) mod workarounds;
 
+pub(crate) use relation_schemas::RelationSchemaPlanner;
 use rule::{ExprRule, OperatorRule};
 use tree::replace_operators;
 use tree::{Plan, cast_parts, has_windows, is_cast, with_expressions};
 pub(crate) use tree::{any_expr, any_node, compares, schema_within};
-pub(crate) use workarounds::relation_schemas::RelationSchemaPlanner;
 
 /// The analyzer rules: DataFusion's, with ours before and after its type coercion.
 pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {

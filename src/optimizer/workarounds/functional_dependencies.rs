@@ -40,7 +40,7 @@ impl OptimizerRule for RecomputeDependencies {
 }
 
 /// Recomputes the dependencies of a plan if any of them may be wrong.
-pub(super) fn recompute(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+pub(crate) fn recompute(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     let is_unsound = |node: &LogicalPlan| {
         if let LogicalPlan::Unnest(unnest) = node {
             return Ok(!unnest.input.schema().functional_dependencies().is_empty());

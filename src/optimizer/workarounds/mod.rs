@@ -21,7 +21,6 @@ pub(crate) mod not_in_nulls;
 pub(crate) mod null_equality;
 pub(crate) mod range_ordering;
 pub(crate) mod regex_match_all;
-pub(crate) mod relation_schemas;
 pub(crate) mod shadowed_columns;
 pub(crate) mod sort_properties;
 pub(crate) mod sort_pushdown;

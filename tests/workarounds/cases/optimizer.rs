@@ -492,7 +492,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "implicit_group_keys",
-        files: &["src/optimizer/workarounds/relation_schemas.rs"],
+        files: &["src/optimizer/relation_schemas.rs"],
         defect: "The planner adds columns to GROUP BY that it wrongly believes to depend on the \
                  written keys.",
         setup: &[

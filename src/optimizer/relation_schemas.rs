@@ -4,7 +4,7 @@
 //! before that, so in a query over `SELECT NULL AS a UNION ALL SELECT 3`, `a / 2` would truncate.
 //!
 //! Its planner also adds to GROUP BY the columns that depend on the written keys, so wrong
-//! [functional dependencies](super::functional_dependencies) would split groups.
+//! functional dependencies would split groups.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use datafusion::logical_expr::planner::{
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection, Union, cast};
 use datafusion::sql::sqlparser::ast::TableFactor;
 
-use super::functional_dependencies;
+use super::workarounds::functional_dependencies;
 
 thread_local! {
     /// DataFusion's own planning of a table starts by offering it to this planner again.
