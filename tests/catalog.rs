@@ -434,3 +434,22 @@ fn computed_enums_and_qualified_macros_are_stored() {
         .expect("written");
     check(&open(dir.path()), "SELECT k::e, 'a'::e, f(1), main.f(2) FROM t", "it's a 2 3");
 }
+
+#[test]
+fn logical_types_survive() {
+    let dir = scratch();
+    rows(
+        &open(dir.path()),
+        "CREATE TABLE t (size ENUM('small', 'large'), doc JSON);
+         INSERT INTO t VALUES ('large', '[7]'), ('small', '[8]');
+         CREATE VIEW v AS FROM t; CREATE MATERIALIZED VIEW m AS FROM t",
+    );
+    let session = open(dir.path());
+    for name in ["t", "v", "m"] {
+        check(
+            &session,
+            &format!("SELECT size, doc[0] FROM {name} ORDER BY size"),
+            "small 8; large 7",
+        );
+    }
+}

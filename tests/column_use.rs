@@ -101,3 +101,18 @@ fn an_insert_adds_converted_columns_as_written() {
     let added = format!("SELECT price::VARCHAR AS p FROM {target} WHERE id = 2");
     assert_eq!(swath(&["--format", "csv", &added]).stdout, "p\n$3.00\n");
 }
+
+#[test]
+fn an_inferred_column_does_not_turn_a_boolean_into_an_integer() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("flags.csv");
+    std::fs::write(&file, "id,flag,empty\n1,t,\n2,f,\n").expect("a file");
+    for (query, expected) in [
+        ("SELECT coalesce(empty, true) FROM $", "true\ntrue\n"),
+        ("SELECT flag FROM $ UNION SELECT 5 ORDER BY 1", "5\nf\nt\n"),
+        ("SELECT id > 1 FROM $ UNION SELECT 5 ORDER BY 1", "0\n1\n5\n"),
+    ] {
+        let sql = query.replace('$', &format!("'{}'", file.display()));
+        assert_eq!(swath(&["--format", "csv", "--no-header", &sql]).stdout, expected, "{query}");
+    }
+}

@@ -71,14 +71,17 @@ fn marker_id(node: &LogicalPlan) -> Option<usize> {
 pub(crate) fn next_repeated(plan: &LogicalPlan) -> Result<Option<(usize, LogicalPlan)>> {
     let (mut copies, mut has_loop) = (BTreeMap::new(), false);
     plan.apply_with_subqueries(|node| {
-        has_loop |=
-            matches!(node, LogicalPlan::RecursiveQuery(_)) || node.contains_outer_reference();
+        has_loop |= matches!(node, LogicalPlan::RecursiveQuery(_))
+            || node.contains_outer_reference()
+            || any_expr(node, |expr| {
+                Ok(matches!(expr, Expr::InSubquery(_) | Expr::SetComparison(_)))
+            })?;
         let Some(id) = marker_id(node) else { return Ok(TreeNodeRecursion::Continue) };
         let (count, _) = copies.entry(id).or_insert_with(|| (0, node.clone()));
         *count += 1;
         Ok(if *count > 1 { TreeNodeRecursion::Jump } else { TreeNodeRecursion::Continue })
     })?;
-    // Recursion and decorrelation also evaluate a single reference repeatedly.
+    // Recursion, decorrelation and IN also evaluate a single reference repeatedly.
     let mut repeated =
         copies.into_iter().filter(|(_, (count, cte))| *count > 1 || has_loop && is_volatile(cte));
     Ok(repeated.next().map(|(id, (_, cte))| (id, cte)))

@@ -14,6 +14,7 @@ use datafusion::sql::sqlparser::ast;
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::engine::session::Session;
+use crate::optimizer::{any_expr, any_node};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::args_of_call;
 use crate::sql::ast::visit::has;
@@ -53,7 +54,8 @@ impl Session {
         };
         unsupported::check_plan(&plan)?;
         let allowed = if is_view { Volatility::Immutable } else { Volatility::Stable };
-        if plan.exists(|node| Ok(exceeds_volatility(node, allowed)))? {
+        let varies = |expr: &Expr| matches!(expr, Expr::ScalarFunction(call) if call.func.signature().volatility > allowed);
+        if any_node(&plan, |node| any_expr(node, |expr| Ok(varies(expr))))? {
             return Err(not_constant());
         }
         let optimized = state.optimize(&plan)?;
@@ -68,11 +70,6 @@ impl Session {
         let value = state.create_physical_expr(value.clone(), &DFSchema::empty())?;
         desugar::literal(&ScalarValue::try_from_array(&value.evaluate(&row)?.into_array(1)?, 0)?)
     }
-}
-
-fn exceeds_volatility(node: &LogicalPlan, allowed: Volatility) -> bool {
-    let exceeds = |part: &Expr| matches!(part, Expr::ScalarFunction(call) if call.func.signature().volatility > allowed);
-    node.expressions().iter().any(|expr| expr.exists(|part| Ok(exceeds(part))).unwrap_or(true))
 }
 
 fn not_constant() -> Error {

@@ -125,13 +125,13 @@ impl ScalarUDFImpl for ConvertEnum {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let mut texts = args.args[1..].iter().filter_map(|text| match text {
+        let mut strings = args.args[1..].iter().filter_map(|text| match text {
             ColumnarValue::Scalar(text) => text.try_as_str().flatten(),
             ColumnarValue::Array(_) => None,
         });
         let path: Vec<String> =
-            texts.next().and_then(|path| serde_json::from_str(path).ok()).unwrap_or_default();
+            strings.next().and_then(|path| serde_json::from_str(path).ok()).unwrap_or_default();
         let values = args.args[0].to_array(args.number_rows)?;
-        self.conversion.convert(&values, &path, &Vec::from_iter(texts)).map(ColumnarValue::Array)
+        self.conversion.convert(&values, &path, &Vec::from_iter(strings)).map(ColumnarValue::Array)
     }
 }

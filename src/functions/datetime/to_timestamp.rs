@@ -83,8 +83,8 @@ fn find_far_value(args: &[ColumnarValue]) -> Result<Option<String>> {
     }
     let strings = args.iter().map(|arg| arg.cast_to(&DataType::Utf8View, None));
     let strings = ColumnarValue::values_to_arrays(&strings.collect::<Result<Vec<_>>>()?)?;
-    let Some((texts, formats)) = strings.split_first() else { return Ok(None) };
-    Ok(texts.as_string_view().iter().enumerate().find_map(|(row, text)| {
+    let Some((strings, formats)) = strings.split_first() else { return Ok(None) };
+    Ok(strings.as_string_view().iter().enumerate().find_map(|(row, text)| {
         let text = text?;
         let time = formats.iter().find_map(|formats| {
             let format = formats.as_string_view().value(row);

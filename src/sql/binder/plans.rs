@@ -133,7 +133,7 @@ pub(super) fn with_name(expr: Expr, name: &str) -> Expr {
 }
 
 /// Whether a part of an expression matches. Subqueries are not searched.
-pub(super) fn contains(expr: &Expr, is_wanted: fn(&Expr) -> bool) -> bool {
+pub(super) fn contains(expr: &Expr, is_wanted: impl Fn(&Expr) -> bool) -> bool {
     expr.exists(|part| Ok(is_wanted(part))).unwrap_or_default()
 }
 

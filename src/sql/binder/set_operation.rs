@@ -49,7 +49,7 @@ impl Binder<'_> {
         let columns =
             (0..left.columns.len()).map(|position| merge_column(&left, &right, position)).collect();
         let plan = if is_union {
-            let union = union_all(left.into_result()?, right.into_result()?)?;
+            let union = union_all(self, left.into_result()?, right.into_result()?)?;
             if is_all { union } else { LogicalPlan::Distinct(Distinct::All(Arc::new(union))) }
         } else {
             let kind = if operator == ast::SetOperator::Intersect {
@@ -127,11 +127,22 @@ fn merge_column(left: &Relation, right: &Relation, position: usize) -> ResultCol
 
 /// Both sides get the same names and, for numbers and NULL, the same types. The expressions
 /// above are bound for these types.
-fn union_all(left: LogicalPlan, right: LogicalPlan) -> Result<LogicalPlan> {
+fn union_all(binder: &Binder<'_>, left: LogicalPlan, right: LogicalPlan) -> Result<LogicalPlan> {
     let pairs = left.schema().fields().iter().zip(right.schema().fields().iter());
     let types: Vec<_> = pairs
         .enumerate()
         .map(|(position, (own, other))| {
+            // Beside an integer, the `t` and `f` of a file are read as strings.
+            let is_word = |side: &LogicalPlan, own: &DataType, other: &DataType| {
+                *own == DataType::Boolean
+                    && other.is_integer()
+                    && binder.can_be_string(side, position)
+            };
+            if is_word(&left, own.data_type(), other.data_type())
+                || is_word(&right, other.data_type(), own.data_type())
+            {
+                return Some(DataType::Utf8View);
+            }
             let has_label = is_label(&left, position, other.data_type())
                 || is_label(&right, position, own.data_type());
             implicit_casts::common_type(own.data_type(), other.data_type())

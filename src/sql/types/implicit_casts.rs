@@ -211,7 +211,7 @@ pub(crate) fn type_operand(literal: &mut Expr, other: &Expr, schema: &DFSchema) 
 
 /// Casts values that need one type, where DataFusion finds none: a BOOLEAN beside an integer, and a row
 /// beside a struct.
-pub(crate) fn match_kinds(values: &mut [&mut Expr], schema: &DFSchema) {
+pub(crate) fn unify_booleans_and_rows(values: &mut [&mut Expr], schema: &DFSchema) {
     let types: Vec<DataType> =
         values.iter().map(|value| value.get_type(schema).unwrap_or(DataType::Null)).collect();
     let is_row = |fields: &Fields| {
@@ -263,14 +263,14 @@ pub(crate) fn with_final_type(mut expr: Expr, schema: &DFSchema) -> Expr {
             // The first argument of `nvl2` is only tested.
             let skipped = usize::from(call.name() == "nvl2");
             let mut values = Vec::from_iter(call.args.iter_mut().skip(skipped));
-            match_kinds(&mut values, schema);
+            unify_booleans_and_rows(&mut values, schema);
             coercion::agree(&mut values, schema);
             widen_timestamps(&mut values, schema);
         }
         Expr::Case(Case { when_then_expr, else_expr, .. }) => {
             let results = when_then_expr.iter_mut().map(|(_, result)| result).chain(else_expr);
             let mut results: Vec<&mut Expr> = results.map(Box::as_mut).collect();
-            match_kinds(&mut results, schema);
+            unify_booleans_and_rows(&mut results, schema);
             coercion::agree(&mut results, schema);
             widen_timestamps(&mut results, schema);
             let mut types = results
@@ -337,7 +337,7 @@ pub(crate) fn common_type(left: &DataType, right: &DataType) -> Option<DataType>
 /// Prepares a column of VALUES. Decimals become doubles wherever another row has one, because DataFusion
 /// would choose DECIMAL(30, 15), which holds neither 1e-20 nor 1e30.
 pub(crate) fn unify_values(cells: &mut [&mut Expr], schema: &DFSchema) -> Result<()> {
-    match_kinds(cells, schema);
+    unify_booleans_and_rows(cells, schema);
     let needs_literals =
         |own: &DataType| own.is_temporal() || own.is_nested() || *own == DataType::Boolean;
     if let Some(target) =

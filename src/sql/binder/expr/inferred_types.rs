@@ -11,6 +11,7 @@ use datafusion::sql::sqlparser::ast;
 
 use crate::common::error::{Error, ErrorCode};
 use crate::optimizer::analyzer::coercion::check_operands;
+use crate::sql::binder::plans::{column_at, contains};
 use crate::sql::binder::scope::{Input, Scope};
 use crate::sql::binder::{Binder, Interrupt, Result};
 
@@ -169,6 +170,19 @@ impl Binder<'_> {
         value
     }
 
+    /// Whether a column of a plan comes from inferred columns that can also be read as strings.
+    pub(in crate::sql::binder) fn can_be_string(
+        &self,
+        plan: &LogicalPlan,
+        position: usize,
+    ) -> bool {
+        let context = Context { inputs: vec![plan], anchors: &self.anchors };
+        let (value, own) = (column_at(plan, position), plan.schema().field(position).data_type());
+        self.environment.inferred.is_some_and(|inferred| {
+            inferred.alternatives(&value, own, &context).1.iter().any(DataType::is_string)
+        })
+    }
+
     /// Binds an operation, with `given` in place of its first operands.
     fn bind_over(
         &mut self,
@@ -200,9 +214,13 @@ impl Binder<'_> {
         }
         let environment = self.environment;
         (self.environment.inferred, self.environment.values) = (None, &[]);
-        let (bound, _) = self.bind_over(syntax, operands, scope);
+        let (bound, _) = self.bind_over(syntax, operands.clone(), scope);
         self.environment = environment;
-        bound.ok().filter(|expr| check_operands(expr, scope.schema()).is_ok())
+        // Beside a BOOLEAN, a column is not read as an integer only because the BOOLEAN can become one.
+        let converts_boolean = |part: &Expr| matches!(part, Expr::Cast(converted) if converted.field.data_type().is_integer() && operands.contains(&converted.expr) && scope.type_of(&converted.expr).is_ok_and(|own| own == DataType::Boolean));
+        bound.ok().filter(|expr| {
+            check_operands(expr, scope.schema()).is_ok() && !contains(expr, converts_boolean)
+        })
     }
 
     fn request(&mut self, columns: &[usize], data_type: &DataType, error: &Error) {

@@ -33,7 +33,10 @@ impl Binder<'_> {
                 .iter()
                 .all(|side| side.as_literal().is_none_or(|own| !own.data_type().is_integer()))
             {
-                implicit_casts::match_kinds(&mut [&mut left, &mut right], scope.schema());
+                implicit_casts::unify_booleans_and_rows(
+                    &mut [&mut left, &mut right],
+                    scope.schema(),
+                );
             }
         }
         if compares(op) && !matches!(op, ast::BinaryOperator::Eq | ast::BinaryOperator::NotEq) {
@@ -180,7 +183,7 @@ impl Binder<'_> {
                     .map(|item| self.bind_compared(item, &value, scope))
                     .collect::<Result<_>>()?;
                 if scope.type_of(&value).is_ok_and(|own| own.is_nested()) {
-                    implicit_casts::match_kinds(
+                    implicit_casts::unify_booleans_and_rows(
                         &mut Vec::from_iter(list.iter_mut().chain([&mut value])),
                         scope.schema(),
                     );

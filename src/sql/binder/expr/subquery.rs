@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use datafusion::common::ScalarValue;
 use datafusion::execution::FunctionRegistry;
+use datafusion::logical_expr::Subquery;
 use datafusion::logical_expr::expr::{
     AggregateFunction, Exists, InSubquery, SetComparison, SetQuantifier,
 };
@@ -16,6 +17,8 @@ use super::searched_case;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::HIDDEN;
 use crate::functions::operators::compares;
+use crate::optimizer::analyzer::decorrelate::outer_refs::outer_columns;
+use crate::optimizer::cte_marker;
 use crate::sql::binder::plans::{as_subquery, column_at, project};
 use crate::sql::binder::relation::Relation;
 use crate::sql::binder::scope::Scope;
@@ -28,6 +31,19 @@ impl Binder<'_> {
         let rows = self.bind_query(query, Some(scope))?;
         check_one_column(rows.columns.len())?;
         Ok(rows)
+    }
+
+    /// The subquery of IN, ANY or ALL. It is read again to tell false from NULL, so a volatile one is
+    /// computed once.
+    fn bind_members(&mut self, query: &ast::Query, scope: &Scope<'_>) -> Result<Subquery> {
+        let mut rows = self.bind_column_subquery(query, scope)?.into_rows()?;
+        if cte_marker::is_volatile(&rows)
+            && !cte_marker::reads_work_table(&rows)
+            && outer_columns(&rows)?.is_empty()
+        {
+            rows = cte_marker::mark(rows, self.next_id())?;
+        }
+        Ok(as_subquery(rows))
     }
 
     pub(super) fn bind_scalar_subquery(
@@ -59,7 +75,7 @@ impl Binder<'_> {
         scope: &Scope<'_>,
     ) -> Result<Expr> {
         let expr = Box::new(self.bind_expr(value, scope)?);
-        let subquery = as_subquery(self.bind_column_subquery(query, scope)?.into_rows()?);
+        let subquery = self.bind_members(query, scope)?;
         Ok(Expr::InSubquery(InSubquery { expr, subquery, negated }))
     }
 
@@ -108,7 +124,7 @@ impl Binder<'_> {
             .ok_or_else(|| Error::unsupported(format!("`{op}` with ANY or ALL")))?;
         let value = self.bind_expr(value, scope)?;
         if let ast::Expr::Subquery(query) = set {
-            let rows = as_subquery(self.bind_column_subquery(query, scope)?.into_rows()?);
+            let rows = self.bind_members(query, scope)?;
             return Ok(Expr::SetComparison(SetComparison::new(
                 Box::new(value),
                 rows,
