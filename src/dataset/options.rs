@@ -199,7 +199,7 @@ fn own_name(lower: &str) -> &str {
 
 /// All options.
 pub(crate) const OPTIONS: [OptionDoc; 42] = [
-    csv("delim", "TEXT", "Field delimiter, of one or more characters [detected]"),
+    csv("delim", "TEXT", "Field delimiter, of one or more characters; '' for none [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
         "escape",

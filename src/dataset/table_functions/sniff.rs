@@ -90,7 +90,7 @@ fn why(layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> String {
         _ => "detected from the first bytes",
     };
     let delimiter = match layout.columns.len() {
-        _ if given.delimiter.is_some() => "specified".to_string(),
+        _ if given.delimiter.is_some() || given.reads_lines => "specified".to_string(),
         0 | 1 => "no candidate splits the records consistently".to_string(),
         width => format!("splits the records most consistently, into {width} fields"),
     };

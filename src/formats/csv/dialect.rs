@@ -37,6 +37,8 @@ pub struct Dialect {
     pub header: bool,
     /// Whether quotes that do not pair are an error; text, if not.
     pub strict: bool,
+    /// Whether spaces alone are a value, and empty lines at the end are rows: `delim => ''`.
+    pub keeps_blank_lines: bool,
     /// The encoding of the bytes.
     pub encoding: &'static Encoding,
 }
@@ -69,6 +71,7 @@ impl Default for Dialect {
             skip_lines: 0,
             header: true,
             strict: true,
+            keeps_blank_lines: false,
             encoding: encoding_rs::UTF_8,
         }
     }
@@ -95,7 +98,7 @@ impl Dialect {
 
     /// Whether the CSV writer, which takes a single byte, can write files with this delimiter.
     pub(crate) fn is_writable(&self) -> bool {
-        self.has_plain_delimiter()
+        self.has_plain_delimiter() && !self.keeps_blank_lines
             || self.delimiter_rest.is_empty() && self.delimiter.is_some_and(|it| it != b' ')
     }
 
@@ -140,6 +143,8 @@ pub struct CsvOptions {
     pub delimiter_rest: Vec<u8>,
     /// The spaces that `delim` starts or ends with.
     pub padding: Padding,
+    /// Whether `delim` is empty, so that each line is one value.
+    pub reads_lines: bool,
     /// `quote`; the inner `None` switches quoting off.
     pub quote: Option<Option<u8>>,
     /// `escape`.
@@ -183,6 +188,11 @@ pub struct CsvOptions {
 impl CsvOptions {
     /// Sets the delimiter from the value of the option called `option`.
     pub(crate) fn set_delimiter(&mut self, option: &str, written: &str) -> Result<()> {
+        self.reads_lines = written.is_empty();
+        if self.reads_lines {
+            (self.delimiter, self.delimiter_rest, self.padding) = (None, Vec::new(), Padding::None);
+            return Ok(());
+        }
         let text = unescape(written);
         let (bare, padding) = match text.trim_matches(' ') {
             SPACE_RUNS => (" ", Padding::Around),

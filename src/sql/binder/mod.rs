@@ -122,6 +122,7 @@ pub(crate) fn bind(
         query_depth: 0,
         outer_aggregates: Vec::new(),
         outer_reference_count: 0,
+        uses_column0: false,
         alias_uses: AliasUses::default(),
         call_sites: HashMap::new(),
         last_id: 0,
@@ -179,6 +180,8 @@ struct Binder<'a> {
     outer_aggregates: Vec<OuterAggregate>,
     /// While this does not change, nothing that is bound is correlated.
     outer_reference_count: usize,
+    /// Whether `column0` is a synonym in this statement; see `expr/numbered_columns.rs`.
+    uses_column0: bool,
     alias_uses: AliasUses,
     /// The id of each written call of a volatile function.
     call_sites: HashMap<Span, usize>,

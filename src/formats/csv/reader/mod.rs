@@ -547,7 +547,7 @@ impl CsvReader {
         if self.fields.len() != self.input.width && !self.handle_ragged_row()? {
             return Ok(false);
         }
-        if self.input.width == 1 && self.is_blank() {
+        if self.input.width == 1 && !self.input.dialect.keeps_blank_lines && self.is_blank() {
             if self.rest_is_blank()? {
                 return Ok(false);
             }

@@ -12,8 +12,8 @@ use super::header_rows::{
     PREAMBLE_RECORDS_MAX, count_detail_rows, count_title_rows, is_followed_by_blank_line,
     is_preamble,
 };
-use super::row_names;
 use super::sample::{is_text_value, read_records, skip_lines, walk_records};
+use super::{lines, row_names};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units;
 use crate::formats::csv::dialect::{CsvOptions, Dialect, Padding};
@@ -33,7 +33,7 @@ pub(super) struct Score {
     pub(super) width: usize,
     pub(super) preamble: usize,
     /// Whether the quote is ever used.
-    quoted: bool,
+    pub(super) quoted: bool,
 }
 
 pub(super) fn sniff_dialect(
@@ -63,6 +63,11 @@ pub(super) fn sniff_dialect(
         strict: !options.lenient,
         ..usual
     };
+    if options.reads_lines {
+        let dialect = lines::find_dialect(base, body, cut, options);
+        report_dialect(&dialect, None, directives, notes, file_name);
+        return dialect;
+    }
     let start = skip_lines(body, base.skip_lines, newline);
     if options.delimiter.is_none() && is_log(&body[start..]) {
         notes.push(FileNote::new(

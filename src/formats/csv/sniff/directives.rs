@@ -29,7 +29,11 @@ pub(super) fn read_directives(body: &[u8], cut: bool, options: &CsvOptions) -> D
         fields_line: None,
     };
     let first = lines(body).next().unwrap_or_default();
-    if let Some(delimiter) = parse_separator(first) {
+    if options.reads_lines {
+        // No line is a directive, a comment or a footer unless the user says so.
+        directives.options.comment.get_or_insert(None);
+        directives.options.skip_footer.get_or_insert(0);
+    } else if let Some(delimiter) = parse_separator(first) {
         directives.line_count = 1;
         directives.options.delimiter.get_or_insert(delimiter);
     } else if first.starts_with(b"+-") && first.iter().all(|byte| matches!(byte, b'+' | b'-')) {

@@ -14,6 +14,7 @@ mod dialect;
 pub(super) mod directives;
 mod header;
 mod header_rows;
+mod lines;
 mod normalize;
 mod notes;
 mod row_names;
@@ -145,6 +146,11 @@ pub(super) fn sniff_with(
     }
     let merged_names = read_header(&header, &mut dialect, options, &excerpt, &mut notes);
     let width = count_columns(&header, dialect.header);
+    // With a header, `columns` may give the type of a partition key or of another file's column.
+    if width > 1 && !dialect.header && lines::expects_one_column(options) {
+        let options = CsvOptions { reads_lines: true, header: Some(false), ..options.clone() };
+        return sniff_with(file_name, text, cut, encoding, &options, totals);
+    }
     let header_len = usize::from(dialect.header) + usize::from(merged_names.is_some());
     let records = header.split_off(header_len.min(record_count));
     let first = header.last();

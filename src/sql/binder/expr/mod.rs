@@ -11,6 +11,7 @@ pub(crate) mod inferred_types;
 mod json;
 mod lambda;
 mod names;
+mod numbered_columns;
 mod operators;
 mod subquery;
 mod window;

@@ -6,6 +6,7 @@ use datafusion::common::{Column, DataFusionError, SchemaError, TableReference};
 use datafusion::logical_expr::{Expr, lit};
 use datafusion::sql::sqlparser::ast::Ident;
 
+use super::numbered_columns::{find_for_column0, numbering_error};
 use crate::common::error::{Detail, Error, ErrorCode};
 use crate::formats::text::nested::find_field;
 use crate::sql::binder::identifiers::{is_same_name, normalize};
@@ -119,12 +120,20 @@ impl Binder<'_> {
                     || owner.items.iter().any(|item| item.is_alias() && item.name == name.value)
             });
         }
+        let means_numbered_column = |owner: &Scope<'_>| {
+            (0..parts.len())
+                .any(|len| !find_for_column0(owner.input, &parts[..len], &parts[len]).is_empty())
+        };
         for owner in &owners {
             if let Some(found) = self.resolve_in(parts, owner)? {
                 return Ok(Some(Resolved {
                     expr: self.seen_from(found.expr, owner, scope)?,
                     ..found
                 }));
+            }
+            // An outer `column0` must not stand in for the first of several numbered columns.
+            if self.uses_column0 && means_numbered_column(owner) {
+                return Ok(None);
             }
         }
         for owner in owners.iter().filter(|_| parts.len() == 1) {
@@ -140,7 +149,15 @@ impl Binder<'_> {
                 }));
             }
         }
-        Ok(parameter(true).or_else(|| resolve_position(first, scope)))
+        let found = parameter(true).or_else(|| resolve_position(first, scope));
+        if found.is_none()
+            && !self.uses_column0
+            && owners.iter().copied().any(means_numbered_column)
+        {
+            self.uses_column0 = true;
+            return self.resolve_start(parts, scope);
+        }
+        Ok(found)
     }
 
     /// Looks among the columns and aliases of one query. `a.b` is a column of the table `a` if it can be.
@@ -150,8 +167,15 @@ impl Binder<'_> {
             let fits = |value: &Expr| qualifier_len + 1 == parts.len() || has_fields(value, owner);
             let columns =
                 owner.input.find(qualifier, name).into_iter().map(|at| &owner.input.columns()[at]);
-            let mut columns: Vec<&ScopeColumn> =
-                columns.filter(|column| fits(&column.expr)).collect();
+            let column0 = match find_for_column0(owner.input, qualifier, name)[..] {
+                [only] if self.uses_column0 => {
+                    Some(ScopeColumn { name: name.value.to_lowercase(), ..only.clone() })
+                }
+                _ => None,
+            };
+            let mut columns: Vec<&ScopeColumn> = columns.collect();
+            columns.extend(column0.as_ref());
+            columns.retain(|column| fits(&column.expr));
             let is_hidden = |column: &&ScopeColumn| {
                 owner
                     .aliases_hide_all_but
@@ -300,6 +324,9 @@ fn unresolved(parts: &[Ident], scope: &Scope<'_>) -> Interrupt {
             error = error.with_detail(Detail::StringOperand);
         }
         return error_at(error.with_code(ErrorCode::DatatypeMismatch), name);
+    }
+    if let Some(error) = inputs().find_map(|input| numbering_error(input, qualifier, &rest[0])) {
+        return error_at(error, &rest[0]);
     }
     let known = inputs().flat_map(|input| {
         if qualifier.is_empty() { input.visible().collect() } else { input.columns_in(qualifier) }
