@@ -76,7 +76,7 @@ use datetime::to_timestamp;
 use json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT};
 use json::{contains, strict};
 use list::{compare, higher_order, range, set_ops};
-use math::{bit_count, checked_arithmetic, random, range_check, round, shift_right};
+use math::{bit_count, checked_arithmetic, finite, random, range_check, round, shift_right};
 use operators::{cast_to_bigint_if, is_integer_decimal};
 use registry::{Property, has_property};
 use string::{format, regexp, slice};
@@ -126,6 +126,8 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
     let single = [
         bit_count::function(),
         contains::json_contains(),
+        finite::isfinite(),
+        finite::isinf(),
         higher_order::numbered(),
         slice::type_of(),
         slice::slice(),

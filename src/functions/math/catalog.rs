@@ -41,12 +41,12 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT gcd(12, 18)")
         .aliases(&["greatest_common_divisor"])
         .macros(&["greatest_common_divisor(a, b) AS gcd(a, b)"]),
-    function("isfinite(x)", "Tests whether a number is neither infinite nor NaN.",
-        "SELECT isfinite(1.5::DOUBLE)")
-        .macros(&["isfinite(x) AS NOT (isnan(x) OR abs(x) = CAST('inf' AS DOUBLE))"]),
-    function("isinf(x)", "Tests whether a number is positive or negative infinity.",
-        "SELECT isinf('-inf'::DOUBLE)")
-        .macros(&["isinf(x) AS abs(x) = CAST('inf' AS DOUBLE)"]),
+    function("isfinite(x)",
+        "Tests whether a number, date or timestamp is neither infinite nor NaN.",
+        "SELECT isfinite(1.5::DOUBLE)"),
+    function("isinf(x)",
+        "Tests whether a number, date or timestamp is positive or negative infinity.",
+        "SELECT isinf('-inf'::DOUBLE)"),
     function("isnan(x)", "Tests whether a number is NaN.", "SELECT isnan('nan'::DOUBLE)"),
     function("iszero(x)", "Tests whether a number is zero, of either sign.", "SELECT iszero(0.0)"),
     function("lcm(a, b)", "Returns the least common multiple of two integers.", "SELECT lcm(4, 6)")

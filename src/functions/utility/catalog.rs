@@ -26,6 +26,56 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[ScanMetadata]),
     function("getvariable(name)", "Returns the value that SET VARIABLE gave to a variable.",
         "SET VARIABLE n = 4; SELECT getvariable('n')"),
+    function("has_column_privilege([user,] table, column, privilege)",
+        "Returns true, because there are no privileges to grant; a sandbox or read-only mode still \
+         applies.",
+        "SELECT has_column_privilege('orders', 'id', 'SELECT')")
+        .macros(&[
+            "has_column_privilege(t, c, p) AS true",
+            "has_column_privilege(u, t, c, p) AS true",
+        ])
+        .properties(&[Property::Replaceable]),
+    function("has_table_privilege([user,] object, privilege)",
+        "Returns true, because there are no privileges to grant; a sandbox or read-only mode still \
+         applies.",
+        "SELECT has_table_privilege('orders', 'SELECT')")
+        .aliases(&[
+            "has_any_column_privilege",
+            "has_database_privilege",
+            "has_foreign_data_wrapper_privilege",
+            "has_function_privilege",
+            "has_language_privilege",
+            "has_schema_privilege",
+            "has_sequence_privilege",
+            "has_server_privilege",
+            "has_tablespace_privilege",
+            "pg_has_role",
+        ])
+        .macros(&[
+            "has_any_column_privilege(o, p) AS true",
+            "has_any_column_privilege(u, o, p) AS true",
+            "has_database_privilege(o, p) AS true",
+            "has_database_privilege(u, o, p) AS true",
+            "has_foreign_data_wrapper_privilege(o, p) AS true",
+            "has_foreign_data_wrapper_privilege(u, o, p) AS true",
+            "has_function_privilege(o, p) AS true",
+            "has_function_privilege(u, o, p) AS true",
+            "has_language_privilege(o, p) AS true",
+            "has_language_privilege(u, o, p) AS true",
+            "has_schema_privilege(o, p) AS true",
+            "has_schema_privilege(u, o, p) AS true",
+            "has_sequence_privilege(o, p) AS true",
+            "has_sequence_privilege(u, o, p) AS true",
+            "has_server_privilege(o, p) AS true",
+            "has_server_privilege(u, o, p) AS true",
+            "has_table_privilege(o, p) AS true",
+            "has_table_privilege(u, o, p) AS true",
+            "has_tablespace_privilege(o, p) AS true",
+            "has_tablespace_privilege(u, o, p) AS true",
+            "pg_has_role(o, p) AS true",
+            "pg_has_role(u, o, p) AS true",
+        ])
+        .properties(&[Property::Replaceable]),
     function("hash(value, ...)",
         "Returns a non-cryptographic UBIGINT hash of values of any type, including NULL; it is \
          the same in every run and on every machine, but differs from DuckDB's.",

@@ -41,6 +41,7 @@ impl TypePlanner for SqlTypePlanner {
                 Some(DataType::Map(Arc::new(Field::new("entries", entries, false)), false))
             }
             SqlType::Enum(members, None) => Some(plan_enum(members)?),
+            SqlType::Dec(digits) => Some(plan_element(&SqlType::Decimal(*digits))?),
             other => to_arrow_type(other),
         };
         Ok(data_type.map(|data_type| Arc::new(Field::new("", data_type, true))))
