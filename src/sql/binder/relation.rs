@@ -5,7 +5,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use datafusion::arrow::datatypes::FieldRef;
+use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::TableReference;
 use datafusion::logical_expr::{Expr, LogicalPlan, SortExpr};
 use datafusion::sql::sqlparser::ast;
@@ -99,6 +99,11 @@ impl Relation {
             return Ok(self);
         }
         if given != width && alias.name.value == desugar::COMPARED_ROWS {
+            if matches!(self.fields(), [only] if matches!(only.data_type(), DataType::Struct(fields) if fields.len() == given))
+            {
+                let columns = alias.columns[..1].to_vec();
+                return self.with_column_list(&ast::TableAlias { columns, ..alias.clone() });
+            }
             let message =
                 format!("the row has {given} values, but the subquery has {width} columns");
             return Err(Error::sql(message).with_code(ErrorCode::SyntaxError).into());

@@ -42,7 +42,7 @@ use crate::sql::parser::token_rewrite::POSITIONAL;
 
 pub(crate) use self::item_names::{name_described, name_parts};
 pub(crate) use self::literals::{double, literal};
-pub(crate) use self::row_values::COMPARED_ROWS;
+pub(crate) use self::row_values::{BY_ROW_SHAPE, COMPARED_ROWS};
 pub(crate) use self::series::series_function;
 
 /// Some rewrites repeat an operand, so nested ones grow exponentially. A rewritten expression may have

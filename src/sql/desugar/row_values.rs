@@ -2,6 +2,7 @@
 //!
 //! A row comparison becomes comparisons of the fields, with the three-valued logic of the standard.
 //! Fields are repeated, so a row is left as it is if their copies could differ.
+//! If a subquery has one struct column, rows are compared as structs, in which NULL fields are equal.
 
 use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Ident, Query, SelectItem};
 
@@ -11,6 +12,9 @@ use crate::sql::ast::build::{self, nested};
 
 /// The alias of a subquery that is compared with a row. Its column list must be complete.
 pub(crate) const COMPARED_ROWS: &str = "__swath_compared";
+/// Holds two conditions on such a subquery, of which the binder takes one: the first if it has a
+/// column for each field, the second if it has one struct column.
+pub(crate) const BY_ROW_SHAPE: &str = "__swath_by_row_shape";
 
 /// A comparison of rows as comparisons of their fields.
 pub(super) fn rewrite_row_comparison(expr: &Expr, functions: Functions<'_>) -> Option<Expr> {
@@ -72,8 +76,9 @@ fn opposite(op: &BinaryOperator) -> Option<BinaryOperator> {
 /// `[NOT] (own op ANY (subquery))`, with three-valued logic.
 fn any_row(own: &[Expr], op: &BinaryOperator, subquery: &Query, negated: bool) -> Option<Expr> {
     let holds = compare_rows(own, op, &subquery_row(own.len()))?;
-    let unknown = exists_row(own.len(), subquery, build::is_null(nested(holds.clone())));
-    let found = exists_row(own.len(), subquery, holds);
+    let is_unknown = [nested(holds.clone()), subquery_struct()].map(build::is_null);
+    let unknown = exists_row(own.len(), subquery, is_unknown);
+    let found = exists_row(own.len(), subquery, [holds, compare_structs(own, op.clone())]);
     let branches = [(found, build::boolean(!negated)), (unknown, build::null())];
     Some(build::case(branches, Some(build::boolean(negated))))
 }
@@ -87,8 +92,19 @@ fn subquery_row(width: usize) -> Vec<Expr> {
     field_names(width).map(Expr::Identifier).collect()
 }
 
-/// Whether a query has a row that meets a condition.
-fn exists_row(width: usize, subquery: &Query, condition: Expr) -> Expr {
+/// The only column of a subquery of structs.
+fn subquery_struct() -> Expr {
+    subquery_row(1).remove(0)
+}
+
+fn compare_structs(own: &[Expr], op: BinaryOperator) -> Expr {
+    build::binary(Expr::Tuple(own.to_vec()), op, subquery_struct())
+}
+
+/// Whether a query has a row that meets a condition, which has the two forms of [`BY_ROW_SHAPE`].
+fn exists_row(width: usize, subquery: &Query, [on_fields, on_struct]: [Expr; 2]) -> Expr {
+    let condition =
+        if width == 1 { on_fields } else { build::call(BY_ROW_SHAPE, [on_fields, on_struct]) };
     let alias = build::alias_with_columns(Ident::new(COMPARED_ROWS), field_names(width));
     let rows = build::derived(subquery.clone(), Some(alias));
     let mut select = build::select([SelectItem::UnnamedExpr(build::number(1))], [rows]);
@@ -108,7 +124,9 @@ pub(super) fn rewrite_in_as_exists(condition: &mut Expr, functions: Functions<'_
             if !functions.has_volatile_call(expr) =>
         {
             if let Some(own) = row(expr, functions) {
-                *condition = exists_row(own.len(), subquery, equal(&subquery_row(own.len()), own));
+                let on_fields = equal(&subquery_row(own.len()), own);
+                let on_struct = compare_structs(own, BinaryOperator::Eq);
+                *condition = exists_row(own.len(), subquery, [on_fields, on_struct]);
             }
         }
         _ => {}

@@ -26,6 +26,15 @@ pub(crate) struct SwathDialect {
 /// The operator of JSON, where it is not the arrow of a function.
 pub(crate) const ARROW: &str = "->";
 
+/// Whether `<->` follows, which the tokenizer splits into `<` and an arrow.
+fn peek_distance(parser: &Parser<'_>) -> bool {
+    parser.peek_token_ref().token == Token::Lt
+        && match &parser.peek_nth_token_ref(1).token {
+            Token::CustomBinaryOperator(operator) => operator == ARROW,
+            other => *other == Token::Arrow,
+        }
+}
+
 /// `ISNULL` or `NOTNULL` behind a value.
 pub(crate) fn is_null_test(word: &Word) -> bool {
     let is_test = word.keyword == Keyword::NOTNULL || word.value.eq_ignore_ascii_case("isnull");
@@ -232,6 +241,7 @@ impl Dialect for SwathDialect {
             Token::StringConcat | Token::CaretAt | Token::HashArrow | Token::HashLongArrow => {
                 below(Precedence::Pipe)
             }
+            Token::Lt if peek_distance(parser) => below(Precedence::Pipe),
             Token::Overlap => Some(Ok(self.prec_value(Precedence::PgOther))),
             Token::Tilde
             | Token::TildeAsterisk
@@ -326,12 +336,12 @@ impl Dialect for SwathDialect {
     }
 
     /// `x IS DISTINCT FROM y AND z`, of which the parser would compare with all that follows, and
-    /// `x ISNULL`, GLOB, COLLATE and IN.
+    /// `x ISNULL`, `<->`, GLOB, COLLATE and IN.
     fn parse_infix(
         &self,
         parser: &mut Parser<'_>,
         expr: &Expr,
-        _precedence: u8,
+        precedence: u8,
     ) -> Option<Result<Expr, ParserError>> {
         use Keyword::{DISTINCT, FROM, IS, NOT};
         let left = || Box::new(expr.clone());
@@ -341,6 +351,13 @@ impl Dialect for SwathDialect {
             let is_null = word.keyword != Keyword::NOTNULL;
             parser.next_token();
             return Some(Ok(if is_null { Expr::IsNull(left()) } else { Expr::IsNotNull(left()) }));
+        }
+        if peek_distance(parser) {
+            parser.next_token();
+            parser.next_token();
+            let right = parser.parse_subexpr(precedence).map(Box::new);
+            let op = BinaryOperator::LtDashGt;
+            return Some(right.map(|right| Expr::BinaryOp { left: left(), op, right }));
         }
         let custom = match (peek_glob(parser), peek_in_value(parser)) {
             (Some(negated), _) => {

@@ -4,7 +4,7 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::planner::RawFieldAccessExpr;
-use datafusion::logical_expr::{Expr, GetFieldAccess, lit};
+use datafusion::logical_expr::{Expr, GetFieldAccess, cast, lit};
 use datafusion::sql::sqlparser::ast;
 
 use super::{searched_case, unsupported_syntax};
@@ -169,7 +169,9 @@ impl Binder<'_> {
             }
             (None, None) => Ok(lit(end)),
         };
-        let (start, stop) = (Box::new(bound(start, 1)?), Box::new(bound(stop, -1)?));
+        let (mut start, mut stop) = (Box::new(bound(start, 1)?), Box::new(bound(stop, -1)?));
+        round_slice_bound(&mut start, scope);
+        round_slice_bound(&mut stop, scope);
         self.plan_access(
             value,
             GetFieldAccess::ListRange { start, stop, stride: Box::new(step.unwrap_or(lit(1_i64))) },
@@ -188,5 +190,12 @@ impl Binder<'_> {
                 planner.plan_field_access(raw, scope.schema())
             })?;
         self.with_casts(planned, scope)
+    }
+}
+
+/// A bound may have a fraction, as in `s[:len(s) / 2]`. It is rounded as a cast rounds it.
+pub(super) fn round_slice_bound(bound: &mut Expr, scope: &Scope<'_>) {
+    if scope.type_of(bound).is_ok_and(|own| own.is_floating() || own.is_decimal()) {
+        *bound = cast(std::mem::take(bound), DataType::Int64);
     }
 }

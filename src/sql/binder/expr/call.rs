@@ -10,6 +10,7 @@ use datafusion::logical_expr::expr::{NullTreatment, ScalarFunction};
 use datafusion::logical_expr::{Expr, GetFieldAccess, ScalarUDF, Signature, lit};
 use datafusion::sql::sqlparser::ast;
 
+use super::access::round_slice_bound;
 use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode, nearest};
 use crate::functions::{adapt_arguments, annotation};
@@ -20,6 +21,7 @@ use crate::sql::binder::identifiers::{name_parts, normalize};
 use crate::sql::binder::plans::{contains, is_volatile};
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Interrupt, Result, error_at};
+use crate::sql::desugar::BY_ROW_SHAPE;
 use crate::sql::macros::MacroPart;
 use crate::sql::types::implicit_casts;
 
@@ -94,6 +96,10 @@ impl Binder<'_> {
         if let Some(function) = state.scalar_functions().get(&name) {
             let mut args = self.bind_arguments(call, function.signature(), scope)?;
             adapt_arguments(function.name(), &mut args, scope.schema());
+            self.convert_json_source(function.name(), &mut args, scope)?;
+            if function.name() == "array_slice" {
+                args.iter_mut().skip(1).take(2).for_each(|bound| round_slice_bound(bound, scope));
+            }
             return self.bind_scalar_call(function, args, call, scope);
         }
         if let Some(function) = state.higher_order_functions().get(&name) {
@@ -150,6 +156,7 @@ impl Binder<'_> {
             {
                 self.bind_enum_call(name, call, scope)?
             }
+            BY_ROW_SHAPE => self.bind_by_row_shape(call, scope)?,
             "map" | "make_map" => {
                 let args = self.bind_exprs(positional_arguments(call)?, scope)?;
                 let is_list = |arg: &Expr| scope.type_of(arg).is_ok_and(|own| own.is_list());

@@ -17,6 +17,7 @@ use super::searched_case;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::HIDDEN;
 use crate::functions::json::arguments::wrong_arguments;
+use crate::functions::json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT};
 use crate::functions::json::documents::JSON_ARRAY;
 use crate::functions::json::leaves::QUOTE_LEAVES;
 use crate::functions::json::structure::{blank_trailing_commas, scalar_type_names};
@@ -85,6 +86,23 @@ impl Binder<'_> {
             }
             _ => Ok(value),
         }
+    }
+
+    /// Converts a struct, a list or a map to JSON, if `->` or `->>` looks into it.
+    pub(super) fn convert_json_source(
+        &self,
+        function: &str,
+        args: &mut [Expr],
+        scope: &Scope<'_>,
+    ) -> Result<()> {
+        if matches!(function, "json_get_json" | "json_as_text" | COMPUTED_JSON | COMPUTED_TEXT)
+            && let Some(source) = args.first_mut()
+            && let Ok(own) = scope.type_of(source)
+            && (own.is_list() || matches!(own, DataType::Struct(_) | DataType::Map(..)))
+        {
+            *source = self.convert_to_json(std::mem::take(source), scope)?;
+        }
+        Ok(())
     }
 
     fn convert_to_json(&self, mut value: Expr, scope: &Scope<'_>) -> Result<Expr> {

@@ -1,6 +1,6 @@
 //! Operators and predicates.
 
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::logical_expr::planner::{PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{Expr, Like, Operator, binary_expr, cast, lit};
 use datafusion::sql::sqlparser::ast;
@@ -16,6 +16,7 @@ use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
 use crate::sql::types::implicit_casts::{self, string_literal};
 use crate::sql::types::logical::LogicalType;
+use crate::sql::types::type_names;
 
 impl Binder<'_> {
     pub(in crate::sql::binder) fn apply_operator(
@@ -51,6 +52,10 @@ impl Binder<'_> {
             implicit_casts::type_operand(&mut left, &right, scope.schema());
             implicit_casts::type_operand(&mut right, &left, scope.schema());
         }
+        if *op == ast::BinaryOperator::Minus {
+            left = self.cast_subtracted(left, &right, scope);
+            right = self.cast_subtracted(right, &left, scope);
+        }
         // The right operand is tested first, because the left one may be a long chain.
         if is_arithmetic
             && scope.type_of(&right).is_ok_and(|own| own.is_decimal() || own == DataType::Float32)
@@ -71,6 +76,27 @@ impl Binder<'_> {
                 }
             },
         )
+    }
+
+    /// In a difference with a timestamp, a string literal that starts with a date is a timestamp.
+    fn cast_subtracted(&self, value: Expr, other: &Expr, scope: &Scope<'_>) -> Expr {
+        let has_date =
+            |text: &str| chrono::NaiveDate::parse_and_remainder(text, "%Y-%m-%d").is_ok();
+        if !string_literal(&value).is_some_and(has_date) {
+            return value;
+        }
+        let target = match scope.type_of(other) {
+            Ok(DataType::Timestamp(unit, None)) => {
+                Some(DataType::Timestamp(unit.max(TimeUnit::Microsecond), None))
+            }
+            // The literal is in the time zone of the session.
+            Ok(DataType::Timestamp(..)) => type_names::parse_type("TIMESTAMPTZ", self.state),
+            _ => None,
+        };
+        match target {
+            Some(target) => cast(value, target),
+            None => value,
+        }
     }
 
     /// Binds a value that is compared with `other`.

@@ -13,12 +13,13 @@ use datafusion::sql::sqlparser::ast;
 
 use super::enums::comparable;
 use super::operators::plan_operator;
-use super::searched_case;
+use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::HIDDEN;
 use crate::functions::operators::compares;
 use crate::optimizer::analyzer::decorrelate::outer_refs::outer_columns;
 use crate::optimizer::cte_marker;
+use crate::sql::ast::inspect::{arguments, positional};
 use crate::sql::binder::plans::{as_subquery, column_at, project};
 use crate::sql::binder::relation::Relation;
 use crate::sql::binder::scope::Scope;
@@ -77,6 +78,17 @@ impl Binder<'_> {
         let expr = Box::new(self.bind_expr(value, scope)?);
         let subquery = self.bind_members(query, scope)?;
         Ok(Expr::InSubquery(InSubquery { expr, subquery, negated }))
+    }
+
+    /// The form of a row comparison that fits the columns of its subquery, which are in scope.
+    pub(super) fn bind_by_row_shape(
+        &mut self,
+        call: &ast::Function,
+        scope: &Scope<'_>,
+    ) -> Result<Expr> {
+        let [on_fields, on_struct] = arguments(call) else { return Err(unsupported_syntax(call)) };
+        let form = if scope.input.visible().count() == 1 { on_struct } else { on_fields };
+        self.bind_expr(positional(form).ok_or_else(|| unsupported_syntax(call))?, scope)
     }
 
     /// `ARRAY(SELECT ..)`: the rows in their order, or an empty list.

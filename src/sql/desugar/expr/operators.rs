@@ -1,4 +1,4 @@
-//! Operators that DataFusion lacks or defines differently: `^`, `~`, `&&`, `^@`, and forms of IN.
+//! Operators that DataFusion lacks or defines differently: `^`, `~`, `&&`, `^@`, `<->`, and forms of IN.
 
 use std::ops::ControlFlow;
 
@@ -15,6 +15,7 @@ use crate::sql::parser::markers::LISTED;
 pub(super) fn function_for_operator(op: &BinaryOperator) -> Option<&'static str> {
     match op {
         BinaryOperator::BitwiseXor => Some("power"),
+        BinaryOperator::LtDashGt => Some("array_distance"),
         BinaryOperator::PGOverlap => Some("array_has_any"),
         BinaryOperator::PGStartsWith => Some("starts_with"),
         _ => None,
