@@ -9,7 +9,7 @@ use datafusion::sql::sqlparser::ast::{self, Ident};
 
 use super::identifiers::name_parts;
 use super::lateral::{as_lateral_subquery, inline_lateral};
-use super::plans::{filter_rows, join_plans, last_column};
+use super::plans::{add_columns, filter_rows, join_plans, last_column};
 use super::scope::{Input, Outer, Scope, ScopeColumn, Visibility};
 use super::{Binder, Interrupt, Result, error_at};
 use crate::common::error::{Error, ErrorCode};
@@ -230,15 +230,27 @@ impl Binder<'_> {
         Ok(keys)
     }
 
-    /// POSITIONAL JOIN, as a full join on row numbers.
+    /// POSITIONAL JOIN, as a full join on row numbers. The result keeps its row number as its last
+    /// column for the next such join, because a join does not keep the order of rows.
     fn join_by_position(&self, mut left: Input, mut right: Input) -> Result<Input> {
-        if left.qualifiers.len() > 1 {
-            return Err(Error::sql("POSITIONAL JOIN requires exactly two tables")
+        const JOINED: &str = "joined_position";
+        let is_numbered = |side: &Input| {
+            side.plan
+                .schema()
+                .fields()
+                .last()
+                .is_some_and(|last| *last.name() == side.helper_name(JOINED))
+        };
+        if left.qualifiers.len() > 1 && !is_numbered(&left) {
+            return Err(Error::sql("POSITIONAL JOIN cannot follow another kind of join")
                 .with_code(ErrorCode::FeatureNotSupported)
-                .hint("join the first two in a subquery")
+                .hint("move the other join into a subquery with an ORDER BY")
                 .into());
         }
         for side in [&mut left, &mut right] {
+            if is_numbered(side) {
+                continue;
+            }
             side.plan = self.number_rows(
                 side.plan.clone(),
                 Vec::new(),
@@ -246,8 +258,12 @@ impl Binder<'_> {
                 &side.helper_name("position"),
             )?;
         }
-        let condition = last_column(&left.plan).eq(last_column(&right.plan));
-        Sides::new(left, right)?.join(JoinType::Full, Some(condition))
+        let (own, other) = (last_column(&left.plan), last_column(&right.plan));
+        let position = self.call_builtin("coalesce", vec![own.clone(), other.clone()])?;
+        let mut both = Sides::new(left, right)?.join(JoinType::Full, Some(own.eq(other)))?;
+        let position = position.alias(both.helper_name(JOINED));
+        both.plan = add_columns(both.plan, vec![position])?;
+        Ok(both)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use datafusion::arrow::array::StringArray;
-use datafusion::arrow::compute::kernels::comparison::ilike;
+use datafusion::arrow::compute::kernels::comparison::{ilike, nilike, nlike};
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::{Column, DataFusionError};
 use datafusion::logical_expr::{Expr, cast};
@@ -18,6 +18,7 @@ use super::unnest::is_unnest_call;
 use super::{Binder, Result, error_at};
 use crate::common::error::{Error, ErrorCode};
 use crate::sql::ast::inspect::unparenthesized;
+use crate::sql::parser::markers::NameFilter;
 
 /// One column of a select list.
 pub(super) struct Item<'q> {
@@ -236,7 +237,7 @@ impl Binder<'_> {
     }
 }
 
-/// For each column, whether it passes the ILIKE, EXCLUDE and EXCEPT of a wildcard.
+/// For each column, whether it passes the pattern, EXCLUDE and EXCEPT of a wildcard.
 pub(super) fn filter_wildcard(
     columns: &[&ScopeColumn],
     options: &ast::WildcardAdditionalOptions,
@@ -257,7 +258,13 @@ pub(super) fn filter_wildcard(
         Some(ast::ExcludeSelectItem::Multiple(names)) => names.iter().map(name_parts).collect(),
         None => Vec::new(),
     };
-    if let Some(except) = &options.opt_except {
+    if let Some((filter, pattern)) = options.opt_except.as_ref().and_then(NameFilter::parse) {
+        kept = match_names(columns, filter, pattern)?;
+        if !kept.contains(&true) {
+            let written = format!("{} '{pattern}'", filter.keywords());
+            return Err(no_column_matches(&written, columns).into());
+        }
+    } else if let Some(except) = &options.opt_except {
         excluded.extend(
             [&except.first_element]
                 .into_iter()
@@ -279,6 +286,27 @@ pub(super) fn filter_wildcard(
         }
     }
     Ok(kept)
+}
+
+/// For each column, whether its name passes a filter. As in DuckDB, SIMILAR TO searches the name
+/// for a regular expression, while NOT SIMILAR TO drops only names that match as a whole.
+fn match_names(columns: &[&ScopeColumn], filter: NameFilter, pattern: &str) -> Result<Vec<bool>> {
+    let search = |regex: &str, is_wanted: bool| -> Result<Vec<bool>> {
+        let regex = regex::RegexBuilder::new(regex).size_limit(1 << 20).build();
+        let regex = regex.map_err(|error| {
+            Error::sql(format!("invalid regular expression in SIMILAR TO: {error}"))
+        })?;
+        Ok(columns.iter().map(|column| regex.is_match(&column.name) == is_wanted).collect())
+    };
+    let names = StringArray::from_iter_values(columns.iter().map(|column| &column.name));
+    let escaped = StringArray::new_scalar(pattern.replace('\\', "\\\\"));
+    let kept = match filter {
+        NameFilter::NotLike => nlike(&names, &escaped),
+        NameFilter::NotIlike => nilike(&names, &escaped),
+        NameFilter::SimilarTo => return search(pattern, true),
+        NameFilter::NotSimilarTo => return search(&format!("^(?:{pattern})$"), false),
+    };
+    Ok(kept.map_err(DataFusionError::from)?.values().iter().collect())
 }
 
 /// The positions of the columns that a name in the options of a wildcard refers to.

@@ -3,7 +3,7 @@
 //! Their names start with [`PREFIX`], which no macro may use. Catalogs can hold them without it, so
 //! that spelling is read too, but only in the marker's position and after macros are expanded.
 
-use datafusion::sql::sqlparser::ast::Expr;
+use datafusion::sql::sqlparser::ast::{ExceptSelectItem, Expr};
 
 use super::token_rewrite::window::{self, EXCLUSION};
 use super::token_rewrite::{
@@ -15,6 +15,42 @@ use crate::sql::ast::inspect::args_of_call;
 pub(crate) const PREFIX: &str = "__swath_";
 /// Stands around the list of a desugared `x IN list`, in which a NULL matches nothing.
 pub(crate) const LISTED: &str = "__swath_listed";
+
+/// An operator that selects the columns of a wildcard by name. It is carried as
+/// `* EXCEPT (marker, 'pattern')`.
+#[derive(Clone, Copy)]
+pub(crate) enum NameFilter {
+    NotLike,
+    NotIlike,
+    SimilarTo,
+    NotSimilarTo,
+}
+
+impl NameFilter {
+    pub(crate) const ALL: [Self; 4] =
+        [Self::NotLike, Self::NotIlike, Self::SimilarTo, Self::NotSimilarTo];
+
+    /// The filter and the pattern that an EXCEPT carries.
+    pub(crate) fn parse(except: &ExceptSelectItem) -> Option<(Self, &str)> {
+        let [pattern] = &except.additional_elements[..] else { return None };
+        let filter =
+            Self::ALL.into_iter().find(|own| own.marker() == except.first_element.value)?;
+        Some((filter, pattern.value.as_str()))
+    }
+
+    pub(crate) fn keywords(self) -> &'static str {
+        match self {
+            Self::NotLike => "NOT LIKE",
+            Self::NotIlike => "NOT ILIKE",
+            Self::SimilarTo => "SIMILAR TO",
+            Self::NotSimilarTo => "NOT SIMILAR TO",
+        }
+    }
+
+    pub(crate) fn marker(self) -> String {
+        format!("{PREFIX}{}", self.keywords().to_lowercase().replace(' ', "_"))
+    }
+}
 
 /// Whether the name of a function is that of a marker.
 pub(crate) fn is_marker(name: &str, marker: &str) -> bool {
@@ -48,6 +84,10 @@ pub(crate) fn without_markers(printed: &str) -> String {
             let sql = literal.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
             sql.unwrap_or(literal).replace("''", "'")
         });
+    }
+    for filter in NameFilter::ALL {
+        let start = format!("EXCEPT ({}, ", filter.marker());
+        replace_calls(&mut text, &start, |pattern| format!("{} {pattern}", filter.keywords()));
     }
     if text.contains(EXCLUSION) { window::as_written(&text) } else { text }
 }
@@ -119,6 +159,7 @@ mod tests {
         check("SELECT a = ANY(listed(l)) FROM (DESCRIBE 'a).csv' x)");
         check("SELECT 1 FROM t ASOF LEFT JOIN (SELECT 1 FROM u POSITIONAL JOIN v) ON a > b");
         check("SELECT 1 FROM t ASOF JOIN u MATCH_CONDITION (a > b)");
+        check("SELECT * NOT LIKE 'a%', t.* EXCLUDE (b) SIMILAR TO '(a)', a <-> b FROM t");
         check("SELECT sum(a) OVER (ROWS 1 PRECEDING EXCLUDE TIES)");
     }
 }

@@ -4,6 +4,7 @@
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::{ASOF_INNER, ASOF_LEFT, BY_NAME, Clause, POSITIONAL, TokenRewriter};
+use crate::sql::parser::markers::NameFilter;
 
 /// Words that begin what follows the tables of a FROM.
 const CLAUSES: [&str; 7] = ["where", "group", "having", "order", "limit", "qualify", "window"];
@@ -120,6 +121,30 @@ impl TokenRewriter<'_> {
             return Some(at + 1);
         }
         None
+    }
+
+    /// `* [EXCLUDE ..] NOT LIKE 'pattern'`, and the other forms of [`NameFilter`].
+    pub(super) fn rewrite_name_filter(&mut self, at: usize, start: usize) -> Option<usize> {
+        if !self.is_any(at, &["not", "similar"]) {
+            return None;
+        }
+        let (filter, pattern) = NameFilter::ALL.into_iter().find_map(|filter| {
+            let mut words = filter.keywords().split(' ');
+            Some((filter, words.try_fold(at, |at, word| self.is(at, word).then_some(at + 1))?))
+        })?;
+        // A single token, or the opening parenthesis of a list.
+        let before = self.find_back(at, start, |_| true)?;
+        let has_exclude = before > start + 1 && self.is(before - 1, "exclude");
+        let star = if has_exclude { before - 2 } else { before };
+        let is_filter = self.token(star) == Some(&Token::Mul)
+            && matches!(self.token(pattern), Some(Token::SingleQuotedString(_)))
+            && self.follows_wildcard(star + 1, start);
+        is_filter.then(|| {
+            self.add(&format!(" EXCEPT ({},", filter.marker()));
+            self.copy(pattern);
+            self.add(")");
+            pattern + 1
+        })
     }
 
     /// `INSERT INTO t BY NAME`.

@@ -11,6 +11,8 @@
 //! [x * 2 FOR x IN list IF x > 1]          list_transform(list_filter(list, x -> (x > 1)), x -> (x * 2))
 //! t ASOF LEFT JOIN u ON ..                t ASOF JOIN u MATCH_CONDITION ('left') ON ..
 //! t POSITIONAL JOIN u                     t ASOF JOIN u MATCH_CONDITION ('positional')
+//! t JOIN u JOIN v ON .. ON ..             t JOIN (u JOIN v ON ..) ON ..
+//! * NOT LIKE 'a%'                         * EXCEPT (__swath_not_like, 'a%')
 //! USING SAMPLE 10                         TABLESAMPLE (10 ROWS)
 //! count(*) FILTER (x > 1)                 count(*) FILTER (WHERE x > 1)
 //! PREPARE p AS SELECT ? + ?               PREPARE p AS SELECT $1 + $2
@@ -33,6 +35,7 @@ mod clause;
 mod cursor;
 mod expr;
 mod merge;
+mod nested_join;
 mod pivot;
 mod statement;
 mod table;
@@ -196,6 +199,7 @@ impl TokenRewriter<'_> {
                 let is_table = is_item && clause == Clause::From;
                 next.or_else(|| if is_table { self.rewrite_unnest(at, start) } else { None })
                     .or_else(|| self.rewrite_join(at, end))
+                    .or_else(|| self.rewrite_nested_join(at, start, end))
             }) {
                 is_item = false;
                 at = next;
@@ -270,6 +274,7 @@ impl TokenRewriter<'_> {
         self.insert_missing_select(at, start, end);
         self.drop_materialized(at, start)
             .or_else(|| self.rewrite_wildcard_like(at, start))
+            .or_else(|| self.rewrite_name_filter(at, start))
             .or_else(|| self.rewrite_by_name(at, start))
             .or_else(|| self.rewrite_sample(at, start, end))
     }

@@ -58,6 +58,31 @@ impl TokenRewriter<'_> {
         Some(last)
     }
 
+    /// `PIVOT source [USING aggregates] [GROUP BY columns]`, which is a plain aggregation.
+    pub(super) fn rewrite_pivot_without_on(&mut self, at: usize, end: usize) -> Option<usize> {
+        let last = self.find(at + 1, end, |own, at| own.is(at, "on") || own.ends_pivot(at));
+        let group = self.find(at + 1, last, |own, at| own.is(at, "group") && own.is(at + 1, "by"));
+        let using = self.find_back(group, at + 1, |at| self.is(at, "using")).unwrap_or(group);
+        if self.is(last, "on") || using == last || using == at + 1 || using + 1 == group {
+            return None;
+        }
+        self.add(" SELECT ");
+        if group < last {
+            self.write(group + 2, last);
+            if self.token(last - 1) != Some(&Token::Comma) {
+                self.add(", ");
+            }
+        }
+        if using < group {
+            self.write(using + 1, group);
+        }
+        self.add(" FROM ");
+        self.write(at + 1, using);
+        self.add(" ");
+        self.write(group, last);
+        Some(last)
+    }
+
     /// The contents of `t PIVOT (aggregates FOR ..)` with a trailing comma or a GROUP BY.
     pub(super) fn rewrite_pivot_operator(&mut self, at: usize, end: usize) -> Option<usize> {
         if self.token(at) != Some(&Token::LParen) || !self.is(at.checked_sub(1)?, "pivot") {

@@ -20,12 +20,18 @@ impl TokenRewriter<'_> {
             || follows(&["as"])
                 && self.is_any(at, &["pivot", "unpivot"])
                 && self.is(self.statement_start(at, start), "create");
-        if !is_statement {
+        if !is_statement || self.is_any(at, &["pivot", "unpivot"]) && self.is_in_query(at, start) {
             return None;
         }
         self.statement_as_subquery(at, end)
             .or_else(|| self.statement_form(at, end))
             .or_else(|| self.rewrite_setting(at))
+    }
+
+    /// Whether a query has begun before a token, as in `CREATE VIEW v AS SELECT a AS pivot`.
+    fn is_in_query(&self, at: usize, start: usize) -> bool {
+        let is_clause = |at: usize| self.is_any(at, &["select", "from"]);
+        self.find_back(at, self.statement_start(at, start), is_clause).is_some()
     }
 
     /// Whether a token comes directly after the last table of a WITH.
@@ -92,7 +98,7 @@ impl TokenRewriter<'_> {
     /// Statements that are recognized by their first words.
     fn statement_form(&mut self, at: usize, end: usize) -> Option<usize> {
         if self.is(at, "pivot") {
-            return self.rewrite_pivot(at, end);
+            return self.rewrite_pivot_without_on(at, end).or_else(|| self.rewrite_pivot(at, end));
         }
         if self.is(at, "unpivot") {
             return self.rewrite_unpivot(at, end);
