@@ -4,8 +4,10 @@
 use std::fs::{self, File};
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, IntervalDayTimeArray, RecordBatch};
-use datafusion::arrow::datatypes::IntervalDayTime;
+use datafusion::arrow::array::{
+    ArrayRef, Int64Array, IntervalDayTimeArray, RecordBatch, StructArray,
+};
+use datafusion::arrow::datatypes::{DataType, Field, IntervalDayTime};
 use parquet::arrow::ArrowWriter;
 use swath::Engine;
 
@@ -86,4 +88,36 @@ fn intervals_from_arrow_and_duckdb_are_one_column() {
     );
     let answer = Engine::open().and_then(|engine| engine.query(&sql)).expect("runs");
     assert_eq!(rows(&answer), [["2024-01-13 23:59:59", "2025-01-15 00:00:00"]]);
+}
+
+#[test]
+fn the_fields_of_a_null_struct_are_null() {
+    let dir = tempfile::tempdir().expect("a directory");
+    for is_optional in [false, true] {
+        let fields = ["a", "b"].map(|name| Field::new(name, DataType::Int64, is_optional)).to_vec();
+        let values: ArrayRef = Arc::new(Int64Array::from(vec![5, 6]));
+        let structs =
+            StructArray::new(fields.into(), vec![values; 2], Some(vec![true, false].into()));
+        let batch =
+            RecordBatch::try_from_iter([("s", Arc::new(structs) as ArrayRef)]).expect("a batch");
+        let file = File::create(dir.path().join(format!("{is_optional}.parquet"))).expect("a file");
+        let mut writer = ArrowWriter::try_new(file, batch.schema(), None).expect("a writer");
+        writer.write(&batch).expect("written");
+        writer.close().expect("closed");
+    }
+    for (name, expected) in [("false", "1\n"), ("true", "1\n"), ("*", "2\n")] {
+        for query in [
+            "count(s.a) FROM $",
+            "count(*) FROM $ WHERE s.a IS NULL",
+            "count(b) FROM (SELECT unnest(s) FROM $)",
+        ] {
+            let sql = format!("SELECT {query}")
+                .replace('$', &format!("'{}/{name}.parquet'", dir.path().display()));
+            assert_eq!(
+                super::cli::swath(&["--format", "csv", "--no-header", &sql]).stdout,
+                expected,
+                "{sql}"
+            );
+        }
+    }
 }

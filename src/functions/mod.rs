@@ -202,6 +202,7 @@ pub(crate) fn internal_function(name: &str) -> Option<ScalarUDF> {
         nested_to_string::SHOWN => Some(nested_to_string::shown()),
         datetime::LATER => Some(datetime::later()),
         datetime::AT_ROW_ZONE => Some(datetime::at_row_zone()),
+        crate::common::units::STRUCT_FIELD => Some(struct_map::field::function()),
         lookup::NAME => Some(lookup::function()),
         datetime::WITHIN_REACH => Some(datetime::within_reach()),
         shift_right::NAME => Some(shift_right::function()),

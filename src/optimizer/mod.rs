@@ -88,6 +88,7 @@ pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
     rules.push(Arc::new(checked_arithmetic::RULE));
     rules.push(Arc::new(checked_casts::RULE));
     rules.push(Arc::new(normalize_nan::NormalizeNan));
+    rules.push(Arc::new(workarounds::null_struct_fields::RULE));
     rules.push(Arc::new(unwrap_lossy_cast::RULE));
     rules
 }

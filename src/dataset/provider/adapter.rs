@@ -11,13 +11,15 @@ use datafusion::arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::config::ConfigOptions;
 use datafusion::error::Result;
+use datafusion::functions::core::get_field;
 use datafusion::logical_expr::{ColumnarValue, ScalarUDF, Volatility, create_udf};
-use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::expressions::{Column, Literal};
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_expr_adapter::{
     DefaultPhysicalExprAdapterFactory, PhysicalExprAdapter, PhysicalExprAdapterFactory,
 };
 
+use crate::common::units::STRUCT_FIELD;
 use crate::formats::convert::{convert_column, find_field, is_plain_cast};
 use crate::formats::parquet::{raw_types, uuid};
 
@@ -45,11 +47,12 @@ impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
                 conversions.insert(name, (function, result));
             }
         }
+        let file = Arc::new(Schema::new_with_metadata(file_fields, file.metadata().clone()));
         let inner = DefaultPhysicalExprAdapterFactory.create(
             Arc::new(Schema::new_with_metadata(table_fields, table.metadata().clone())),
-            Arc::new(Schema::new_with_metadata(file_fields, file.metadata().clone())),
+            Arc::clone(&file),
         )?;
-        Ok(Arc::new(CaselessAdapter { inner, spellings, conversions }))
+        Ok(Arc::new(CaselessAdapter { inner, file, spellings, conversions }))
     }
 }
 
@@ -83,6 +86,8 @@ fn conversion(stored: &FieldRef, to: &DataType) -> Option<Arc<ScalarUDF>> {
 #[derive(Debug)]
 struct CaselessAdapter {
     inner: Arc<dyn PhysicalExprAdapter>,
+    /// The columns of the file, with the names of the table.
+    file: SchemaRef,
     /// The columns that the file spells differently, by their name in the table.
     spellings: HashMap<String, Column>,
     /// The function and its result for each converted column, by its name in the table.
@@ -96,9 +101,48 @@ impl PhysicalExprAdapter for CaselessAdapter {
             let (udf, result) = (Arc::clone(function), Arc::clone(result));
             Arc::new(ScalarFunctionExpr::new(function.name(), udf, vec![column], result, options))
         })?;
-        let adapted = self.inner.rewrite(converted)?;
+        let adapted = self.inner.rewrite(use_leaf_columns(converted, &self.file)?)?;
         replace_columns(adapted, &self.spellings, |_, column| Arc::new(column.clone()))
     }
+}
+
+/// Reads optional fields with DataFusion's `get_field`, for which a scan decodes no other field of the
+/// struct. In Parquet they are NULL wherever their struct is.
+fn use_leaf_columns(expr: Arc<dyn PhysicalExpr>, file: &Schema) -> Result<Arc<dyn PhysicalExpr>> {
+    expr.transform_down(|expr| {
+        Ok(match field_path(&expr, file) {
+            Some((args, leaf)) if leaf.is_nullable() && expr.is::<ScalarFunctionExpr>() => {
+                let (result, options) =
+                    (expr.return_field(file)?, Arc::new(ConfigOptions::default()));
+                Transformed::yes(Arc::new(ScalarFunctionExpr::new(
+                    "get_field",
+                    get_field(),
+                    args,
+                    result,
+                    options,
+                )) as _)
+            }
+            _ => Transformed::no(expr),
+        })
+    })
+    .data()
+}
+
+/// The column and the names in `column.a.b`, and the field of the file that they lead to.
+fn field_path<'a>(
+    expr: &Arc<dyn PhysicalExpr>,
+    file: &'a Schema,
+) -> Option<(Vec<Arc<dyn PhysicalExpr>>, &'a FieldRef)> {
+    if let Some(column) = expr.downcast_ref::<Column>() {
+        return Some((vec![Arc::clone(expr)], file.fields().find(column.name())?.1));
+    }
+    let call =
+        expr.downcast_ref::<ScalarFunctionExpr>().filter(|call| call.name() == STRUCT_FIELD)?;
+    let [value, name] = call.args() else { return None };
+    let (mut args, parent) = field_path(value, file)?;
+    let DataType::Struct(fields) = parent.data_type() else { return None };
+    args.push(Arc::clone(name));
+    Some((args, fields.find(name.downcast_ref::<Literal>()?.value().try_as_str()??)?.1))
 }
 
 /// Replaces the columns that have an entry in `entries`.

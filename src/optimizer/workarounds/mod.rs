@@ -22,6 +22,7 @@ pub(crate) mod mark_join_fields;
 pub(crate) mod merge_join_keys;
 pub(crate) mod not_in_nulls;
 pub(crate) mod null_equality;
+pub(crate) mod null_struct_fields;
 pub(crate) mod range_ordering;
 pub(crate) mod regex_match_all;
 pub(crate) mod shadowed_columns;

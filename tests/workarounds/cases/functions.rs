@@ -17,6 +17,18 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "null_struct_fields",
+        files: &[
+            "src/optimizer/workarounds/null_struct_fields.rs",
+            "src/functions/struct_map/field.rs",
+        ],
+        defect: "A field of a NULL struct is whatever value its child array holds.",
+        sql: "SELECT count(nullif({a: x}, {a: 1})['a']) FROM range(2) t(x)",
+        plain: Gives(Rows("2")),
+        right: Rows("1"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "map_key_type",
         files: &["src/optimizer/workarounds/map_key_type.rs"],
         defect: "A map lookup fails if the literal has another type than the keys.",

@@ -16,6 +16,7 @@ use super::call::positional_arguments;
 use super::searched_case;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::HIDDEN;
+use crate::functions::cast::nested_to_string::JSON_OF;
 use crate::functions::json::arguments::wrong_arguments;
 use crate::functions::json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT};
 use crate::functions::json::documents::JSON_ARRAY;
@@ -95,8 +96,10 @@ impl Binder<'_> {
         args: &mut [Expr],
         scope: &Scope<'_>,
     ) -> Result<()> {
-        if matches!(function, "json_get_json" | "json_as_text" | COMPUTED_JSON | COMPUTED_TEXT)
-            && let Some(source) = args.first_mut()
+        if matches!(
+            function,
+            "json_get_json" | "json_as_text" | COMPUTED_JSON | COMPUTED_TEXT | JSON_OF
+        ) && let Some(source) = args.first_mut()
             && let Ok(own) = scope.type_of(source)
             && (own.is_list() || matches!(own, DataType::Struct(_) | DataType::Map(..)))
         {
