@@ -21,6 +21,7 @@ mod shift_left;
 mod similarity;
 pub(crate) mod slice;
 mod split;
+mod split_part;
 pub(crate) mod substring;
 mod unicode;
 
@@ -41,7 +42,13 @@ const TEXT: DataType = DataType::Utf8View;
 
 /// The functions of the private submodules.
 pub(crate) fn functions() -> Vec<ScalarUDF> {
-    let mut all = vec![bar::bar(), reverse::reverse(), shift_left(), split::split_text()];
+    let mut all = vec![
+        bar::bar(),
+        reverse::reverse(),
+        shift_left(),
+        split::split_text(),
+        split_part::split_part(),
+    ];
     all.push(glob::function());
     all.push(regexp_extract::function());
     all.push(substring::function());

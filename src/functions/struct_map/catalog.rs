@@ -69,6 +69,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("struct_extract(struct, name)", "Returns a field of a struct.",
         "SELECT struct_extract({'id': 1}, 'id')")
         .macros(&["struct_extract(x, field) AS get_field(x, field)"]),
+    function("struct_extract_at(struct, n)", "Returns the nth field of a struct, starting at 1.",
+        "SELECT struct_extract_at({'id': 1, 'name': 'x'}, 2)")
+        .macros(&["struct_extract_at(x, n) AS struct_values(x)[n]"])
+        .properties(&[Property::Replaceable]),
     function("struct_insert(struct, name := value, ...)", "Adds fields to a struct.",
         "SELECT struct_insert({'a': 1}, b := 2)"),
     function("struct_keys(struct)", "Lists the field names of a struct.",

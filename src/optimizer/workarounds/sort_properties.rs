@@ -5,6 +5,7 @@
 //!   are sorted by `n`.
 //! - A window does not recognize its own sort if a computed partition key reads a column that a
 //!   join has made equal to another.
+//! - A union loses the order of its inputs if different columns are equal in each of them.
 //!
 //! A [`crate::exec::property_barrier`] hides these properties. The rule must run before sorts are
 //! enforced.
@@ -17,6 +18,7 @@ use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::union::UnionExec;
 
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::exec::window::calls::window_calls;
@@ -26,15 +28,16 @@ use crate::optimizer::{OperatorRule, Plan};
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "sort_properties", replacement };
 
 fn replacement(plan: &Plan, _: &ConfigOptions) -> Result<Option<Plan>> {
-    if !needs_order(plan) || plan.is::<PropertyBarrierExec>() {
+    let is_union = plan.is::<UnionExec>();
+    if !(needs_order(plan) || is_union) || plan.is::<PropertyBarrierExec>() {
         return Ok(None);
     }
     let mut keys = window_calls(plan.as_ref()).iter().flat_map(|call| call.partition_by());
     let has_computed_key = keys.any(|key| !key.is::<Column>());
     let guarded = Arc::clone(plan).map_children(|input| {
         let known = input.equivalence_properties();
-        let is_affected = has_computed_key && !known.eq_group().is_empty()
-            || !known.constraints().is_empty() && may_be_ordered(&input);
+        let is_affected = (has_computed_key || is_union) && !known.eq_group().is_empty()
+            || !is_union && !known.constraints().is_empty() && may_be_ordered(&input);
         Ok(match is_affected {
             true => Transformed::yes(Arc::new(PropertyBarrierExec::new(input)) as Plan),
             false => Transformed::no(input),

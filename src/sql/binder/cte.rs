@@ -112,6 +112,16 @@ impl Binder<'_> {
         Ok(())
     }
 
+    /// Marks a volatile subquery, so that it is computed once even if the plan comes to read it twice.
+    /// One that depends on an outer row or on an iteration must be computed for each.
+    pub(super) fn mark_if_volatile(&mut self, plan: LogicalPlan) -> Result<LogicalPlan> {
+        let is_in_step = self.ctes.iter().any(|cte| cte.recurring.is_some());
+        if is_in_step || !cte_marker::is_volatile(&plan) || !outer_columns(&plan)?.is_empty() {
+            return Ok(plan);
+        }
+        Ok(cte_marker::mark(plan, self.next_id())?)
+    }
+
     /// The rows of the innermost CTE with this name, if there is one.
     pub(super) fn reference_cte(&mut self, name: &Ident) -> Result<Option<Relation>> {
         let exact = normalize(name);

@@ -1,5 +1,6 @@
 //! The FROM clause, and the tables in it.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::catalog::TableFunctionArgs;
@@ -83,7 +84,21 @@ impl<'a> Binder<'a> {
                 )?
             }
             Factor::Derived { subquery, alias, .. } => {
-                self.bind_query(subquery, outer)?.into_table(unnamed(), alias.as_ref(), outer)?
+                let mut rows = self.bind_query(subquery, outer)?;
+                // The marker would rename columns that share a name.
+                if rows
+                    .plan
+                    .schema()
+                    .fields()
+                    .iter()
+                    .map(|field| field.name())
+                    .collect::<HashSet<_>>()
+                    .len()
+                    == rows.plan.schema().fields().len()
+                {
+                    rows.plan = self.mark_if_volatile(rows.plan)?;
+                }
+                rows.into_table(unnamed(), alias.as_ref(), outer)?
             }
             Factor::NestedJoin { table_with_joins, alias } => {
                 let joined = recurse(|| self.bind_joined_table(table_with_joins, outer))?;

@@ -29,6 +29,15 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "split_part_overlap",
+        files: &["src/functions/string/split_part.rs"],
+        defect: "`split_part` with a negative position splits elsewhere if separators overlap.",
+        sql: "SELECT split_part('10001', '00', -1) || split_part('10001', '00', -3) || split_part('10001', '00', -2)",
+        plain: Gives(Rows("110")),
+        right: Rows("011"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "map_key_type",
         files: &["src/optimizer/workarounds/map_key_type.rs"],
         defect: "A map lookup fails if the literal has another type than the keys.",

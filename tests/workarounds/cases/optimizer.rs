@@ -7,6 +7,15 @@ use super::DEFAULT;
 
 pub(super) const CASES: &[Workaround] = &[
     Workaround {
+        name: "statistics_of_inner_aggregate",
+        files: &["src/optimizer/workarounds/disabled_rules/aggregate_statistics.rs"],
+        defect: "An aggregate with FILTER is answered from the statistics of an aggregate below it.",
+        sql: "SELECT count(*) FILTER (WHERE n = 7) FROM (SELECT count(*) AS n FROM (VALUES (1), (2)))",
+        plain: Gives(Error(&["does not match"])),
+        right: Rows("0"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "aggregate_order_by",
         files: &["src/optimizer/workarounds/aggregate_order_by.rs"],
         defect: "The sort keys of an aggregate that ignores order are passed to it as \

@@ -11,6 +11,7 @@ use datafusion::physical_plan::ExecutionPlan;
 
 use crate::optimizer::Plan;
 
+mod aggregate_statistics;
 mod limited_distinct;
 mod projection_pushdown;
 mod topk_aggregation;
@@ -20,6 +21,11 @@ type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
 /// Wraps a rule with known defects so that it skips the affected plans. Others are returned as is.
 pub(crate) fn where_wrong(rule: Rule) -> Rule {
     match rule.name() {
+        "aggregate_statistics" => Arc::new(GuardedRule {
+            rule,
+            is_wrong_for: aggregate_statistics::is_wrong_for,
+            prepare: Ok,
+        }),
         // The name of `TopKAggregation`.
         "LimitAggregation" => Arc::new(GuardedRule {
             rule,

@@ -224,13 +224,19 @@ impl Binder<'_> {
         otherwise: Option<&ast::Expr>,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
-        let operand = self.bind_exprs(operand, scope)?.pop();
+        let mut operand = self.bind_exprs(operand, scope)?.pop();
         let mut conditions = Vec::new();
         for ast::CaseWhen { condition, .. } in branches {
             conditions.push(match &operand {
                 Some(operand) => self.bind_compared(condition, operand, scope)?,
                 None => self.bind_test(condition, scope)?,
             });
+        }
+        if let Some(operand) = &mut operand {
+            implicit_casts::unify_booleans_and_rows(
+                &mut Vec::from_iter(conditions.iter_mut().chain([operand])),
+                scope.schema(),
+            );
         }
         let mut results =
             self.bind_exprs(branches.iter().map(|branch| &branch.result).chain(otherwise), scope)?;

@@ -17,8 +17,6 @@ use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::HIDDEN;
 use crate::functions::operators::compares;
-use crate::optimizer::analyzer::decorrelate::outer_refs::outer_columns;
-use crate::optimizer::cte_marker;
 use crate::sql::ast::inspect::{arguments, positional};
 use crate::sql::binder::plans::{as_subquery, column_at, project};
 use crate::sql::binder::relation::Relation;
@@ -37,14 +35,8 @@ impl Binder<'_> {
     /// The subquery of IN, ANY or ALL. It is read again to tell false from NULL, so a volatile one is
     /// computed once.
     fn bind_members(&mut self, query: &ast::Query, scope: &Scope<'_>) -> Result<Subquery> {
-        let mut rows = self.bind_column_subquery(query, scope)?.into_rows()?;
-        if cte_marker::is_volatile(&rows)
-            && !cte_marker::reads_work_table(&rows)
-            && outer_columns(&rows)?.is_empty()
-        {
-            rows = cte_marker::mark(rows, self.next_id())?;
-        }
-        Ok(as_subquery(rows))
+        let rows = self.bind_column_subquery(query, scope)?.into_rows()?;
+        Ok(as_subquery(self.mark_if_volatile(rows)?))
     }
 
     pub(super) fn bind_scalar_subquery(
