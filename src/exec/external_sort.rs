@@ -33,7 +33,7 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryFutureExt, TryStreamExt};
 
 use super::YieldTimer;
-use super::spill_files::MERGED_RUNS_MAX;
+use super::spill::files::MERGED_RUNS_MAX;
 use crate::common::string_view::compact_batch;
 
 /// ... of which batches of about this length are in memory then, uncounted.

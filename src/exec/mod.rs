@@ -42,7 +42,7 @@ pub(crate) mod recursive_cte;
 pub(crate) mod resources;
 pub(crate) mod session_pool;
 pub(crate) mod shared_subplan;
-mod spill_files;
+pub(crate) mod spill;
 pub(crate) mod stage_graph;
 pub(crate) mod top_n_filter;
 pub(crate) mod unnest;

@@ -19,7 +19,7 @@ use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use object_store::memory::InMemory;
 
-use super::spill_files::{MERGED_RUNS_MAX, SpillFiles};
+use super::spill::files::{MERGED_RUNS_MAX, SpillFiles};
 use crate::common::error::{Error, Result};
 use crate::formats::column_cache::ColumnCache;
 

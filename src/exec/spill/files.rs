@@ -15,11 +15,11 @@ use tempfile::{NamedTempFile, TempPath};
 use tokio::io::AsyncReadExt;
 
 /// So many sorted runs are open at once to be merged.
-pub(super) const MERGED_RUNS_MAX: usize = 20;
+pub(in crate::exec) const MERGED_RUNS_MAX: usize = 20;
 const READ_LEN_BYTES: usize = 128 << 10;
 
 /// Makes them in a folder.
-pub(super) struct SpillFiles(pub(super) PathBuf);
+pub(in crate::exec) struct SpillFiles(pub(in crate::exec) PathBuf);
 
 impl TempFileFactory for SpillFiles {
     fn create_temp_file(&self, _description: &str) -> Result<Arc<dyn SpillFile>> {

@@ -1,0 +1,55 @@
+//! The rule for how much an operator may keep in memory before it spills.
+
+use datafusion::execution::TaskContext;
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+
+/// Less is never refused, so that every operator makes progress whatever the others hold.
+const GRANTED_BYTES: usize = 1 << 20;
+
+/// An extension of the session configuration: `swath.frugal` is on, so operators spill their input
+/// without waiting for memory to run out.
+#[derive(Debug)]
+pub(crate) struct Frugal;
+
+impl Frugal {
+    pub(in crate::exec) fn is_on(context: &TaskContext) -> bool {
+        context.session_config().get_extension::<Frugal>().is_some()
+    }
+}
+
+/// A reservation that leaves room for other operators. Dropping it frees the memory.
+pub(in crate::exec) struct MemoryBudget {
+    reservation: MemoryReservation,
+}
+
+impl MemoryBudget {
+    /// For one task, which gets an equal share with the other tasks that can spill.
+    pub(in crate::exec) fn for_task(operator: &str, context: &TaskContext) -> Self {
+        let consumer = MemoryConsumer::new(operator).with_can_spill(true);
+        MemoryBudget { reservation: consumer.register(context.memory_pool()) }
+    }
+
+    /// For rows that all tasks of an operator use.
+    pub(in crate::exec) fn shared(operator: &str, context: &TaskContext) -> Self {
+        MemoryBudget { reservation: MemoryConsumer::new(operator).register(context.memory_pool()) }
+    }
+
+    /// Reserves this much in total, if half as much again would be available. Otherwise nothing changes.
+    pub(in crate::exec) fn try_resize(&self, len_bytes: usize) -> bool {
+        let fits = len_bytes <= self.size().max(GRANTED_BYTES)
+            || self.reservation.try_resize(len_bytes.saturating_add(len_bytes / 2)).is_ok();
+        if fits {
+            self.resize(len_bytes);
+        }
+        fits
+    }
+
+    /// Accounts for memory that is already in use.
+    pub(in crate::exec) fn resize(&self, len_bytes: usize) {
+        self.reservation.resize(len_bytes);
+    }
+
+    pub(in crate::exec) fn size(&self) -> usize {
+        self.reservation.size()
+    }
+}

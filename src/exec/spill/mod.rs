@@ -1,0 +1,11 @@
+//! What the operators that spill have in common: when to spill, rows on disk, and hash partitioning.
+
+mod budget;
+pub(super) mod files;
+mod partitioner;
+mod rows;
+
+pub(crate) use self::budget::Frugal;
+pub(super) use self::budget::MemoryBudget;
+pub(super) use self::partitioner::{Partitioner, merge_partitions};
+pub(super) use self::rows::{RowWriter, SpilledRows};
