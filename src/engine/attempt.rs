@@ -49,10 +49,6 @@ pub(crate) struct Attempt {
     /// Set only while the tables that a statement reads are opened.
     pub(super) scan_hints: ScanHints,
     pub(super) started: std::time::Instant,
-    /// Whether joins sort their inputs, which can spill, and do not hash one in memory.
-    pub(super) uses_merge_joins: bool,
-    /// Whether the plan is one for little memory.
-    pub(super) uses_spill_plan: bool,
     /// Whether a partitioned write sorts its rows, because it cannot keep a file open for each key.
     pub(super) sorts_partitions: bool,
     /// Which ties are not left to the tasks.
@@ -89,8 +85,6 @@ impl Default for Attempt {
             seen: FileSelection::default(),
             scan_hints: ScanHints::default(),
             started: std::time::Instant::now(),
-            uses_merge_joins: false,
-            uses_spill_plan: false,
             sorts_partitions: true,
             ties: Ties::OfFirstGroups,
             has_emitted_rows: false,
@@ -186,7 +180,7 @@ pub(super) async fn catch_panic<T>(work: impl Future<Output = T>) -> Result<T> {
 pub(super) async fn memory_exceeded(engine: &Inner, lease: &Lease) -> Error {
     let is_victim = || engine.workers.choose_victim(lease);
     tokio::select! {
-        error = holds_more(&engine.options, held_max_bytes, is_victim) => error,
+        error = holds_more(&engine.options, is_victim) => error,
         error = refused(engine, lease), if engine.options.is_whole_process => error,
     }
 }
@@ -209,45 +203,12 @@ async fn refused(engine: &Inner, lease: &Lease) -> Error {
     }
 }
 
-/// The same batches, or an error if the process comes to hold so much before the first that a frugal plan had better take
-/// over: lists and windows count too little.
-pub(super) fn fail_early_on_memory(
-    batches: Batches,
-    engine: &Arc<Inner>,
-    lease: Arc<Lease>,
-) -> Batches {
-    let ((mut alarm, heard), options) = (oneshot::channel(), engine.options.clone());
-    let weak = Arc::downgrade(engine);
-    drop(engine.workers.wait(async move {
-        let most_bytes = |limit: usize| limit.saturating_add(limit / 8 + (8 << 20));
-        let is_largest = || weak.upgrade().is_some_and(|engine| engine.workers.is_largest(&lease));
-        tokio::select! {
-            () = alarm.closed() => {}
-            error = holds_more(&options, most_bytes, is_largest) => drop(alarm.send(error)),
-        }
-    }));
-    let mut batches = batches.fuse();
-    let all = async move {
-        let first = tokio::select! {
-            biased;
-            Ok(error) = heard => Some(Err(error)),
-            first = batches.next() => first,
-        };
-        futures::stream::iter(first).chain(batches)
-    };
-    all.flatten_stream().boxed()
-}
-
-async fn holds_more(
-    engine: &EngineBuilder,
-    most_bytes: fn(usize) -> usize,
-    is_at_fault: impl Fn() -> bool,
-) -> Error {
+async fn holds_more(engine: &EngineBuilder, is_at_fault: impl Fn() -> bool) -> Error {
     // Most statements end before that, and need not know.
     tokio::time::sleep(LOOKED_AT_EVERY).await;
     let limit = engine.process_bytes();
     while let Some((limit, held)) = limit.zip(resident_bytes()) {
-        if held > most_bytes(limit) && is_at_fault() {
+        if held > held_max_bytes(limit) && is_at_fault() {
             let (held, limit) = (format_bytes(held as u64), format_bytes(limit as u64));
             let message = format!("out of memory: the statement used {held} (limit: {limit})");
             return Error::new(ErrorKind::Limit, message).with_code(ErrorCode::OutOfMemory)

@@ -10,10 +10,7 @@ use futures::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot};
 
 use super::answer::{Answer, AnswerKind, AnswerStream, Handle, Running};
-use super::attempt::{
-    Attempt, Batches, catch_panic, fail_early_on_memory, memory_exceeded, pump, relabel,
-    run_watchdog,
-};
+use super::attempt::{Attempt, Batches, catch_panic, memory_exceeded, pump, relabel, run_watchdog};
 use super::cancel::Cancellation;
 use super::description::conform;
 use super::done;
@@ -161,15 +158,8 @@ impl Session {
         attempt: &Attempt,
     ) -> Result<Batches> {
         let plan = self.prepare_to_run(plan, attempt).await?;
-        let may_retry = !attempt.uses_spill_plan
-            && !reads_stdin(&attempt.sources)
-            && !plan.is::<DataSinkExec>();
         let batches = execute_stream(plan, self.task_context())?;
-        let batches = batches.map(move |batch| relabel(&batch?, &schema)).boxed();
-        Ok(match may_retry {
-            true => fail_early_on_memory(batches, &self.shared.engine, self.lease()?),
-            false => batches,
-        })
+        Ok(batches.map(move |batch| relabel(&batch?, &schema)).boxed())
     }
 
     /// Writes all batches. Until the target is published, any error can still be retried.

@@ -1,7 +1,7 @@
 //! Retries of a statement that has not returned a row yet.
 //!
 //! A statement runs again when a value does not fit the inferred type of its column (the type is
-//! widened), when it runs out of memory (with a plan that spills), when a file changes under it,
+//! widened), when a file changes under it,
 //! when a sample of its files or of their rows is not enough, and when it needs other types than the
 //! inferred ones.
 
@@ -63,9 +63,7 @@ impl Session {
         let started = std::time::Instant::now();
         let mut widened: Vec<FileNote> = Vec::new();
         let mut mismatch: Option<Error> = None;
-        let Settings { frugal: mut uses_spill_plan, repeatable, .. } = self.settings();
-        let mut uses_merge_joins = uses_spill_plan;
-        let mut sorts_partitions = false;
+        let Settings { frugal: mut sorts_partitions, repeatable, .. } = self.settings();
         let mut change_count = 0;
         let seen = FileSelection::new(self.may_sample(&statement));
         let mut overrides = TypeOverrides::default();
@@ -81,9 +79,7 @@ impl Session {
                 stop: stop.clone(),
                 seen: seen.clone(),
                 started,
-                uses_merge_joins,
-                uses_spill_plan,
-                sorts_partitions: sorts_partitions || uses_spill_plan,
+                sorts_partitions,
                 ties: if repeatable { Ties::All } else { Ties::OfFirstGroups },
                 clock,
                 remote,
@@ -115,18 +111,6 @@ impl Session {
             if error.has_detail(&Detail::TooManyPartitions) && !sorts_partitions {
                 sorts_partitions = true;
                 attempt.stop.handle.watch(None);
-                continue;
-            }
-            // Retry with a plan that spills. Hash joins stay unless one of them ran out of memory.
-            if error.code() == ErrorCode::OutOfMemory
-                && !uses_merge_joins
-                && !reads_stdin(&attempt.sources)
-            {
-                uses_merge_joins = uses_spill_plan || error.has_detail(&Detail::Join);
-                uses_spill_plan = true;
-                // The old plan holds its join tables, and its tasks need a moment to stop.
-                attempt.stop.handle.watch(None);
-                tokio::time::sleep(planning_timeout::GRACE).await;
                 continue;
             }
             if error.is_transient() && change_count < CHANGES_MAX && !reads_stdin(&attempt.sources)

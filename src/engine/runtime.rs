@@ -174,7 +174,7 @@ impl Workers {
     }
 
     /// Whether no other pool in use has allocated more than this one.
-    pub(super) fn is_largest(&self, lease: &Lease) -> bool {
+    fn is_largest(&self, lease: &Lease) -> bool {
         let own = lease.state.allocated_bytes.load(Relaxed);
         let is_larger = |other: &Arc<PoolState>| {
             !Arc::ptr_eq(other, &lease.state)

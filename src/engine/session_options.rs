@@ -14,6 +14,7 @@ use super::statement::Statement;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::format_bytes;
 use crate::exec::session_pool::SessionPool;
+use crate::exec::spill::Frugal;
 use crate::sql::macros::Macro;
 use crate::sql::statement::prepare::Prepared;
 
@@ -92,11 +93,16 @@ impl Session {
     /// What plans are executed with.
     pub(super) fn task_context(&self) -> Arc<TaskContext> {
         let context = &self.shared.context;
+        let (mut task, mut config) = (TaskContext::from(context), context.copied_config());
+        if self.settings().frugal {
+            config.set_extension(Arc::new(Frugal));
+        }
         let lowered = self.shared.lowered_memory.lock().clone();
-        let Some((bytes, environment)) = lowered else { return context.task_ctx() };
-        let mut config = context.copied_config();
-        limit_sort_reservation(config.options_mut(), bytes, self.thread_count());
-        Arc::new(TaskContext::from(context).with_session_config(config).with_runtime(environment))
+        if let Some((bytes, environment)) = lowered {
+            limit_sort_reservation(config.options_mut(), bytes, self.thread_count());
+            task = task.with_runtime(environment);
+        }
+        Arc::new(task.with_session_config(config))
     }
 
     pub(super) fn check_read_only(&self, statement: &Statement) -> Result<()> {

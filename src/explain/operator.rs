@@ -14,7 +14,7 @@ use datafusion::physical_plan::coop::CooperativeExec;
 use datafusion::physical_plan::display::DisplayableExecutionPlan;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::utils::JoinFilter;
-use datafusion::physical_plan::joins::{JoinOnRef, NestedLoopJoinExec, SortMergeJoinExec};
+use datafusion::physical_plan::joins::{JoinOnRef, NestedLoopJoinExec};
 use datafusion::physical_plan::limit::{GlobalLimitExec, LocalLimitExec};
 use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::projection::ProjectionExec;
@@ -32,7 +32,7 @@ use crate::exec::external_sort::ExternalSortExec;
 use crate::exec::hash_aggregate::{HashAggregateExec, PartialHashAggregateExec};
 use crate::exec::hash_join::SharedHashJoinExec;
 use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::exec::range_join::{JoinSpec, RangeJoinExec, SpillingRangeJoinExec};
+use crate::exec::range_join::{JoinSpec, RangeJoinExec};
 use crate::exec::recursive_cte::{RecursiveCteExec, WorkTableScanExec};
 use crate::exec::shared_subplan::SharedSubplanExec;
 use crate::exec::stage_graph::Scan;
@@ -99,15 +99,8 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
         ("Sort-preserving merge".into(), expr::order(merge.expr()))
     } else if let Some(join) = SharedHashJoinExec::original(plan) {
         (format!("Hash join ({})", join.join_type()), joined_on(join.on(), join.filter()))
-    } else if let Some(join) = plan.downcast_ref::<SortMergeJoinExec>() {
-        (
-            format!("Sort-merge join ({})", join.join_type()),
-            joined_on(join.on(), join.filter().as_ref()),
-        )
     } else if let Some(join) = plan.downcast_ref::<RangeJoinExec>() {
         describe_range_join("Range join", join.spec())
-    } else if let Some(join) = plan.downcast_ref::<SpillingRangeJoinExec>() {
-        describe_range_join("External range join", join.spec())
     } else if let Some(join) = plan.downcast_ref::<NestedLoopJoinExec>() {
         (format!("Nested loop join ({})", join.join_type()), joined_on(&[], join.filter()))
     } else if let Some(window) = plan.downcast_ref::<BoundedWindowAggExec>() {

@@ -12,7 +12,7 @@
 //! | [`workarounds`] | Rules that avoid defects of DataFusion |
 //!
 //! Results must be the same without the rules that are marked as only for speed;
-//! [`PlanTarget::Plain`] omits them so that tests can compare. Our own operators ([`use_own_operators`]) are
+//! [`PlanTarget::Plain`] omits them so that tests can compare. Our own operators ([`passes`]) are
 //! also only for speed, and are applied after all rules.
 
 use std::sync::Arc;
@@ -51,6 +51,7 @@ pub(crate) mod analyzer;
 pub(crate) mod cardinality;
 pub(crate) mod cte_marker;
 pub(crate) mod logical;
+pub(crate) mod passes;
 pub(crate) mod physical;
 mod rule;
 pub(crate) mod trace;
@@ -214,15 +215,7 @@ pub(crate) fn apply_executor_rules(
     for rule in rules {
         plan = rule.optimize(plan, &ConfigOptions::default())?;
     }
-    physical::range_join::use_range_joins(plan, false)
-}
-
-/// Replaces Parquet scans, hash joins and aggregates by our operators where these support them. This
-/// runs last, because no other rule knows these operators.
-pub(crate) fn use_own_operators(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let plan = trace::physical("parquet_scan", plan, physical::parquet_scan::use_selective_scans)?;
-    let plan = tree::replace_operators(plan, hash_join::replacement)?;
-    tree::replace_operators(plan, hash_aggregate::replacement)
+    passes::use_own_operators(plan, PlanTarget::Cluster)
 }
 
 #[cfg(test)]

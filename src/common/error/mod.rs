@@ -125,8 +125,6 @@ pub(crate) enum Detail {
     CastTarget(String),
     /// An operand is a string, which may be a column that type inference left as VARCHAR.
     StringOperand,
-    /// The operator that ran out of memory is a join.
-    Join,
     /// `on_error => 'reject'` would skip the row.
     RejectableRow,
     /// The parser reached the end of the input.

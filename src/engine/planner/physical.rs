@@ -9,7 +9,6 @@ use datafusion::error::DataFusionError;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::{ExecutionPlan, collect_partitioned};
-use datafusion::prelude::SessionConfig;
 
 use crate::common::error::{Error, Result};
 use crate::engine::attempt::Attempt;
@@ -19,20 +18,8 @@ use crate::engine::session::Session;
 use crate::exec::aggregate_cache;
 use crate::exec::aggregate_cache::AggregateCache;
 use crate::exec::ordered_coalesce::{preserve_order_where_observable, preserve_partition_order};
-use crate::exec::shared_subplan::SharedTable;
-use crate::optimizer::analyzer::normalize_zero;
-use crate::optimizer::logical::{
-    aggregate_join_keys, build_side, common_subplan, eager_aggregation, grouping_sets, not_in,
-};
-use crate::optimizer::physical::hash_window::{move_filters_into_arguments, use_hash_windows};
-use crate::optimizer::physical::range_join::use_range_joins;
-use crate::optimizer::physical::spill_plan::{make_spilling_plan, replace_top_n_with_sorts};
-use crate::optimizer::workarounds::unmet_distribution::is_unmet;
-use crate::optimizer::workarounds::window_string_view::Windows;
-use crate::optimizer::workarounds::{
-    aggregate_dynamic_filter, merge_join_keys, window_string_view,
-};
-use crate::optimizer::{self, cardinality, cte_marker, trace};
+use crate::optimizer::passes::{CacheUse, Passes, replace_with_shared, with_partitions};
+use crate::optimizer::{PlanTarget, cte_marker, trace};
 
 impl Session {
     /// The physical plan of a query, with as many partitions as its row order allows.
@@ -45,12 +32,7 @@ impl Session {
         let state = self.shared.context.state();
         // A single partition reads the files in order.
         let in_order = keeps_order || comes_in_order(logical, attempt.ties);
-        let state = match state.config().target_partitions() {
-            _ if in_order => with_partitions(state, 1),
-            // DataFusion plans a sort-merge join only for partitioned input.
-            1 if attempt.uses_merge_joins => with_partitions(state, 2),
-            _ => state,
-        };
+        let state = if in_order { with_partitions(state, 1) } else { state };
         let mut physical = self.physical(state, logical, attempt).await?;
         if !attempt.remote.is_set() {
             physical = if in_order {
@@ -74,17 +56,8 @@ impl Session {
             let local = Attempt { remote: Remote::default(), refresh: None, ..attempt.clone() };
             let inner =
                 self.optimize_and_plan(state.clone(), &cte, &local, &mut shared_count).await?;
-            let inner = preserve_order_where_observable(inner)?;
-            trace::record_operators(&inner);
-            shared_count += 1;
-            let table = SharedTable::new(shared_count, inner, cardinality::statistics(&cte));
             let is_copy = |node: &LogicalPlan| cte_marker::is_copy(node, id);
-            logical = common_subplan::replace_with_table(
-                logical,
-                is_copy,
-                shared_count,
-                Arc::new(table),
-            )?;
+            logical = replace_with_shared(logical, is_copy, &cte, inner, &mut shared_count)?;
         }
         self.optimize_and_plan(state, &logical, attempt, &mut shared_count).await
     }
@@ -92,117 +65,40 @@ impl Session {
     /// `shared_count` numbers the shared subplans of the statement.
     async fn optimize_and_plan(
         &self,
-        state: SessionState,
+        mut state: SessionState,
         logical: &LogicalPlan,
         attempt: &Attempt,
         shared_count: &mut usize,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let cache = self.aggregate_cache(attempt)?;
-        let environment = match cache {
-            Some(_) => aggregate_cache::environment_key(state.config_options()),
-            None => String::new(),
+        let cache = self.aggregate_cache(attempt)?.map(|cache| CacheUse {
+            cache,
+            environment: aggregate_cache::environment_key(state.config_options()),
+            notes: attempt.notes.clone(),
+            obstacle: Default::default(),
+        });
+        let target = match self.shared.engine.options.plain_plans {
+            _ if attempt.remote.is_set() => PlanTarget::Cluster,
+            true => PlanTarget::Plain,
+            false => PlanTarget::Local,
         };
-        let mut config = state.config().clone();
-        let options = config.options_mut();
-        options.optimizer.prefer_hash_join &= !attempt.uses_merge_joins;
-        // Our rules let a scan return rows that fail its predicate, so the filter must stay above it.
-        options.execution.parquet.pushdown_filters = false;
-        let is_local = cache.is_none() && !attempt.remote.is_set();
-        let uses_own_operators = is_local && !self.shared.engine.options.plain_plans;
-        // Our hash join shares one build side, but a sort-merge join needs partitioned inputs.
-        options.optimizer.repartition_joins &=
-            !uses_own_operators || !options.optimizer.prefer_hash_join;
-        // A dynamic filter would make the partial aggregate of a file depend on other files.
-        options.optimizer.enable_aggregate_dynamic_filter_pushdown &= cache.is_none();
-        options.optimizer.enable_topk_dynamic_filter_pushdown &= cache.is_none();
-        if attempt.refresh.is_some() {
-            // A cached fragment runs its joins for one file at a time.
-            options.optimizer.repartition_joins &= !options.optimizer.prefer_hash_join;
-            options.optimizer.enable_join_dynamic_filter_pushdown = false;
-        }
+        let passes = Passes { target, cache };
+        passes.configure(&mut state);
         let paused = attempt.clock.pause();
-        let state = attempt.remote.planning(reconfigured(state, config)).await?;
+        let state = attempt.remote.planning(state).await?;
         drop(paused);
         let mut state = attempt.clock.watch(trace::observe(state));
         // As in PostgreSQL and DuckDB, `now()` has microseconds, which every Parquet reader accepts.
         let start = &mut state.execution_props_mut().query_execution_start_time;
         *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));
         let mut logical = state.optimize(logical).map_err(not_decorrelated)?;
-        if attempt.refresh.is_some() && !attempt.uses_spill_plan {
+        if attempt.refresh.is_some() {
             logical = self.read_small_inputs(logical, attempt).await?;
         }
-        let are_bounds = aggregate_dynamic_filter::are_bounds(&logical)?;
-        if !are_bounds {
-            trace::record_rule("aggregate_dynamic_filter");
+        let physical = passes.plan(state, logical, shared_count).await.map_err(not_decorrelated)?;
+        if let Some((refresh, cache)) = attempt.refresh.as_ref().zip(passes.cache) {
+            refresh.set_obstacle(cache.obstacle.into_inner());
         }
-        let joins_doubles = normalize_zero::joins_doubles(&logical)?;
-        if !are_bounds || joins_doubles {
-            let mut config = state.config().clone();
-            let optimizer = &mut config.options_mut().optimizer;
-            optimizer.enable_aggregate_dynamic_filter_pushdown &= are_bounds;
-            optimizer.enable_join_dynamic_filter_pushdown &= !joins_doubles;
-            state = reconfigured(state, config);
-        }
-        if !state.config().options().optimizer.prefer_hash_join {
-            logical = normalize_zero::normalize_join_keys(logical)?;
-            logical = trace::logical("merge_join_keys", logical, merge_join_keys::encode_keys)?;
-        }
-        if attempt.remote.is_set() {
-            logical = move_filters_into_arguments(logical)?;
-        }
-        // Shared subplans are kept in memory.
-        if uses_own_operators && !attempt.uses_spill_plan {
-            let shared = with_shared_aggregates(&state, logical, shared_count).await;
-            logical = move_filters_into_arguments(shared.map_err(not_decorrelated)?)?;
-            logical = trace::logical(
-                "eager_aggregation",
-                logical,
-                eager_aggregation::aggregate_before_joins,
-            )?;
-        }
-        if uses_own_operators {
-            let which = if attempt.uses_spill_plan { Windows::Any } else { Windows::OverAllRows };
-            logical = trace::logical("window_string_view", logical, |plan| {
-                window_string_view::copied(plan, which)
-            })?;
-        }
-        if uses_own_operators && !attempt.uses_merge_joins {
-            (state, logical) = finish_joins(state, logical)?;
-        }
-        let mut physical = state.query_planner().create_physical_plan(&logical, &state).await;
-        if physical.as_ref().is_err_and(is_unmet) {
-            // A single partition satisfies every distribution requirement.
-            let state = with_partitions(state, 1);
-            physical = state.query_planner().create_physical_plan(&logical, &state).await;
-        }
-        let physical = match physical.map_err(not_decorrelated)? {
-            physical if uses_own_operators && !attempt.uses_spill_plan => {
-                trace::physical("hash_window", physical, use_hash_windows)?
-            }
-            physical if !attempt.uses_spill_plan => physical,
-            physical if attempt.remote.is_set() => replace_top_n_with_sorts(physical)?,
-            physical => trace::physical("spill_plan", physical, |plan| {
-                make_spilling_plan(plan, &self.shared.engine.environment.disk_manager)
-            })?,
-        };
-        let physical = match &cache {
-            Some(cache) => aggregate_cache::reuse(physical, cache, &environment, &attempt.notes)?,
-            None => physical,
-        };
-        if let Some(refresh) = attempt.refresh.as_ref().filter(|_| cache.is_some()) {
-            refresh.set_obstacle(aggregate_cache::find_obstacle(&physical));
-        }
-        if attempt.remote.is_set() || self.shared.engine.options.plain_plans {
-            return Ok(physical);
-        }
-        let physical = trace::physical("range_join", physical, |plan| {
-            use_range_joins(plan, attempt.uses_merge_joins)
-        })?;
-        // A plan with nothing to cache runs as it would without the cache.
-        if cache.is_some() && aggregate_cache::is_reused(&physical)? {
-            return Ok(physical);
-        }
-        Ok(optimizer::use_own_operators(physical)?)
+        Ok(physical)
     }
 
     /// The cache of partial aggregates, if this statement may use it.
@@ -274,84 +170,4 @@ fn not_decorrelated(error: DataFusionError) -> Error {
     Error::unsupported("this form of correlated subquery").hint(
         "use a join instead: SELECT t.id, count(u.id) FROM t LEFT JOIN u ON ... GROUP BY t.id",
     )
-}
-
-pub(in crate::engine) fn with_partitions(state: SessionState, count: usize) -> SessionState {
-    let config = state.config().clone().with_target_partitions(count);
-    reconfigured(state, config)
-}
-
-/// The same state for one statement under another configuration.
-fn reconfigured(mut state: SessionState, config: SessionConfig) -> SessionState {
-    // A new default catalog would replace the one that all states share.
-    *state.config_mut() = config.with_create_default_catalog_and_schema(false);
-    state
-}
-
-/// Applies the last rewrites of joins, and chooses their build sides unless that must be left to
-/// DataFusion.
-fn finish_joins(
-    mut state: SessionState,
-    logical: LogicalPlan,
-) -> datafusion::error::Result<(SessionState, LogicalPlan)> {
-    let logical =
-        trace::logical("aggregate_join_keys", logical, aggregate_join_keys::move_to_filters)?;
-    let logical = trace::logical("not_in", logical, not_in::use_plain_anti_joins)?;
-    let may_swap = &mut state.config_mut().options_mut().optimizer.join_reordering;
-    let chosen = if *may_swap { build_side::choose_build_sides(&logical)? } else { None };
-    *may_swap &= chosen.is_none();
-    Ok((state, trace::logical("build_side", logical, |plan| Ok(chosen.unwrap_or(plan)))?))
-}
-
-/// Moves aggregates that a plan uses more than once, or that are very wide, into shared subplans.
-/// The finest groups of grouping sets are used once for each set.
-async fn with_shared_aggregates(
-    state: &SessionState,
-    logical: LogicalPlan,
-    shared_count: &mut usize,
-) -> datafusion::error::Result<LogicalPlan> {
-    let repeated = common_subplan::shared_aggregates(&logical)?;
-    if !repeated.is_empty() {
-        trace::record_rule("common_subplan");
-    }
-    let logical = share(state, logical, &repeated, shared_count).await?;
-    let (logical, finest) = grouping_sets::derive_from_finest(logical)?;
-    let logical = share(state, logical, &finest, shared_count).await?;
-    if !finest.is_empty() {
-        trace::record_rule("grouping_sets");
-        state.optimize(&logical)
-    } else if repeated.iter().all(common_subplan::is_wide) {
-        // All columns of a wide aggregate are used, so there is nothing to prune.
-        Ok(logical)
-    } else {
-        // There are no new expressions for the analyzer.
-        state.optimizer().optimize(logical, state, |_, _| {})
-    }
-}
-
-/// Replaces aggregates by shared subplans.
-async fn share(
-    state: &SessionState,
-    mut logical: LogicalPlan,
-    aggregates: &[LogicalPlan],
-    shared_count: &mut usize,
-) -> datafusion::error::Result<LogicalPlan> {
-    for aggregate in aggregates {
-        *shared_count += 1;
-        let inner = eager_aggregation::aggregate_before_joins(aggregate.clone())?;
-        let (own_state, inner) = finish_joins(state.clone(), inner)?;
-        let inner = own_state.query_planner().create_physical_plan(&inner, &own_state).await?;
-        let inner = use_range_joins(use_hash_windows(inner)?, false)?;
-        let inner = preserve_order_where_observable(optimizer::use_own_operators(inner)?)?;
-        trace::record_operators(&inner);
-        let table =
-            Arc::new(SharedTable::new(*shared_count, inner, cardinality::statistics(aggregate)));
-        logical = common_subplan::replace_with_table(
-            logical,
-            |node| node == aggregate,
-            *shared_count,
-            table,
-        )?;
-    }
-    Ok(logical)
 }

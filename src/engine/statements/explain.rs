@@ -13,13 +13,13 @@ use crate::common::error::{Error, Result};
 use crate::common::notes::NoteKind;
 use crate::engine::answer::AnswerKind;
 use crate::engine::attempt::Attempt;
-use crate::engine::planner::physical::with_partitions;
 use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
 use crate::exec::progress::RemoteProgress;
 use crate::exec::stage_graph::{Exchange, Run};
 use crate::explain::stages;
 use crate::optimizer::logical::tie_break;
+use crate::optimizer::passes::with_partitions;
 use crate::sql::parser::ExplainView;
 
 impl Session {

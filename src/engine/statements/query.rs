@@ -17,13 +17,13 @@ use crate::engine::answer::AnswerKind;
 use crate::engine::attempt::Attempt;
 use crate::engine::names::relation_key;
 use crate::engine::planner::logical::is_query;
-use crate::engine::planner::physical::with_partitions;
 use crate::engine::planner::{Bound, Planned, Request};
 use crate::engine::session::Session;
 use crate::engine::settings;
 use crate::engine::stored::SessionSchema;
 use crate::optimizer::logical::tie_break;
 use crate::optimizer::logical::tie_break::Ties;
+use crate::optimizer::passes::with_partitions;
 use crate::sql::binder::identifiers;
 
 /// What the plan of a CREATE TABLE does not say.

@@ -94,6 +94,10 @@ impl AggregateCache {
         AggregateCache { is_for_view: true, ..self }
     }
 
+    pub(crate) fn is_for_view(&self) -> bool {
+        self.is_for_view
+    }
+
     /// The files of it.
     pub(crate) fn store(&self) -> &DiskCache {
         &self.store

@@ -1,27 +1,27 @@
 //! The build side of a hash join: its rows in one piece, and their index.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use datafusion::arrow::array::{Array, ArrayRef, RecordBatch, new_empty_array};
+use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::compute::concat;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
-use datafusion::common::{JoinSide, NullEquality, Result, resources_err};
-use datafusion::execution::TaskContext;
-use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use datafusion::common::utils::normalize_float_zero;
+use datafusion::common::{JoinSide, NullEquality, Result};
 use datafusion::physical_expr::expressions::{Column, DynamicFilterPhysicalExpr, lit};
-use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
-use datafusion::physical_plan::metrics::Time;
-use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
-use futures::TryStreamExt;
+use datafusion::physical_plan::ExecutionPlan;
+use futures::{StreamExt, TryStreamExt, stream};
 
-use super::Spec;
 use super::index::JoinIndex;
 use super::key_filter::build_filter;
 use super::keys::KeyEncoder;
+use super::spill::{SpilledBuild, partition_build};
+use super::{JoinContext, Spec};
 use crate::exec::shared_subplan::finished;
+use crate::exec::spill::{Frugal, MemoryBudget, SpilledRows};
 
 /// The memory for each row while the index is built.
 const INDEX_BYTES_PER_ROW: usize = 36;
@@ -40,32 +40,86 @@ pub(super) struct BuildSide {
     pub(super) matched: Vec<AtomicBool>,
     /// The tasks that are still probing. The last one outputs the build rows.
     pub(super) running: AtomicUsize,
-    _memory: MemoryReservation,
+    /// For NOT IN: the rows whose key is NULL, and what the probe side has.
+    pub(super) key_nulls: Option<NullBuffer>,
+    pub(super) summary: Arc<ProbeSummary>,
+    _memory: MemoryBudget,
 }
 
-/// Reads and indexes the build side, and updates the dynamic filter of the join.
-pub(super) async fn build(
-    spec: Arc<Spec>,
-    context: Arc<TaskContext>,
-    time: Time,
-) -> Result<BuildSide> {
-    let memory = MemoryConsumer::new("HashJoinInput").register(context.memory_pool());
-    let mut input = spec.join.left().execute(0, Arc::clone(&context))?;
+/// What NOT IN must know about the whole probe side.
+#[derive(Default)]
+pub(super) struct ProbeSummary {
+    pub(super) has_rows: AtomicBool,
+    pub(super) has_null: AtomicBool,
+}
+
+impl ProbeSummary {
+    pub(super) fn record(&self, spec: &Spec, keys: &[ArrayRef]) {
+        if spec.join.null_aware {
+            self.has_rows.fetch_or(!keys[0].is_empty(), Ordering::Relaxed);
+            self.has_null.fetch_or(keys[0].logical_null_count() > 0, Ordering::Relaxed);
+        }
+    }
+}
+
+#[derive(Clone)]
+pub(super) enum Build {
+    InMemory(Arc<BuildSide>),
+    Spilled(Arc<SpilledBuild>),
+}
+
+/// The memory for indexing spilled rows. Strings keep the buffers alive that other columns are copied from.
+pub(super) fn loaded_bytes(rows: &SpilledRows) -> usize {
+    2 * rows.len_bytes() + rows.row_count() * INDEX_BYTES_PER_ROW
+}
+
+/// Reads the build side of a task. If it fits in memory, indexes it and updates the dynamic filter.
+pub(super) async fn build(join: JoinContext, partition: usize) -> Result<Build> {
+    let (spec, context) = (&join.spec, &join.task);
+    let memory = MemoryBudget::shared("HashJoinInput", context);
+    let is_frugal = Frugal::is_on(context);
+    let fits = |len_bytes, row_count| {
+        !is_frugal && row_count < u32::MAX as usize && memory.try_resize(len_bytes)
+    };
+    let mut input = spec
+        .join
+        .left()
+        .execute(if spec.is_partitioned() { partition } else { 0 }, Arc::clone(context))?;
+    if spec.runs_all_partitions {
+        crate::exec::parquet_scan::prefetch(spec.join.right(), context);
+    }
     let (mut batches, mut counter, mut row_count) =
         (Vec::new(), RecordBatchMemoryCounter::new(), 0);
-    while let Some(batch) = input.try_next().await? {
-        memory.try_grow(counter.count_batch(&batch) + batch.num_rows() * INDEX_BYTES_PER_ROW)?;
+    let rest = loop {
+        let Some(batch) = input.try_next().await? else {
+            drop(input);
+            break None;
+        };
+        let len_bytes =
+            memory.size() + counter.count_batch(&batch) + batch.num_rows() * INDEX_BYTES_PER_ROW;
         row_count += batch.num_rows();
         batches.push(batch);
+        if !fits(len_bytes, row_count) {
+            break Some(input);
+        }
+    };
+    if let Some(rest) = rest {
+        // The rows in memory are written first, before the input can use their reservation.
+        memory.resize(0);
+        let partitions =
+            partition_build(stream::iter(batches).map(Ok).chain(rest).boxed(), &join).await?;
+        // The operators below have now released their memory, and unused strings are gone.
+        row_count = partitions.iter().map(SpilledRows::row_count).sum();
+        if !fits(partitions.iter().map(loaded_bytes).sum(), row_count) {
+            update_dynamic_filter(spec, &[])?;
+            return Ok(Build::Spilled(Arc::new(SpilledBuild::new(partitions, &join).await?)));
+        }
+        let read = move || partitions.into_iter().flat_map(SpilledRows::read).collect();
+        batches = finished(SpawnedTask::spawn_blocking(read)).await?;
     }
-    drop(input);
-    if row_count >= u32::MAX as usize {
-        return resources_err!("the build side of a hash join has more than four billion rows");
-    }
-    let thread_count = context.session_config().target_partitions();
     let index = move || {
-        let _timer = time.timer();
-        BuildSide::new(&spec, batches, memory, thread_count)
+        let _timer = join.time.timer();
+        Ok(Build::InMemory(Arc::new(BuildSide::new(&join, batches, memory, None)?)))
     };
     match row_count {
         ..INLINE_ROWS_MAX => index(),
@@ -73,19 +127,43 @@ pub(super) async fn build(
     }
 }
 
+/// Completes the filter of the probe side. Without `keys`, it keeps all rows.
+fn update_dynamic_filter(spec: &Spec, keys: &[ArrayRef]) -> Result<()> {
+    let join = &spec.join;
+    let can_filter = join.null_equality() == NullEquality::NullEqualsNothing
+        && !join.null_aware
+        && !spec.is_partitioned()
+        && keys.iter().all(|key| !key.data_type().is_nested() && !key.data_type().is_floating());
+    for filter in join.dynamic_expressions_produced() {
+        let Some(filter) = filter.downcast_ref::<DynamicFilterPhysicalExpr>() else { continue };
+        filter.update(match can_filter {
+            true => build_filter(&spec.probe_keys, &join.right().schema(), keys)?,
+            false => lit(true),
+        })?;
+        filter.mark_complete();
+    }
+    Ok(())
+}
+
 impl BuildSide {
-    fn new(
-        spec: &Spec,
+    /// With the summary of a `spilled` probe side, the batches are a part of the build side for one task.
+    pub(super) fn new(
+        context: &JoinContext,
         batches: Vec<RecordBatch>,
-        memory: MemoryReservation,
-        thread_count: usize,
+        memory: MemoryBudget,
+        spilled: Option<Arc<ProbeSummary>>,
     ) -> Result<Self> {
+        let spec = context.spec.as_ref();
         let (join, schema) = (&spec.join, spec.join.left().schema());
+        let (task_count, thread_count) = match spilled.is_some() || spec.is_partitioned() {
+            true => (1, 1),
+            false => (spec.task_count(), context.task.session_config().target_partitions()),
+        };
         let row_count = batches.iter().map(RecordBatch::num_rows).sum();
         let mut key_parts = vec![Vec::new(); spec.build_keys.len()];
         let mut column_parts = vec![Vec::new(); schema.fields().len()];
         for batch in batches {
-            let keys = evaluate_expressions_to_arrays(&spec.build_keys, &batch)?;
+            let keys = spec.evaluate_keys(JoinSide::Left, &batch)?;
             key_parts.iter_mut().zip(keys).for_each(|(parts, key)| parts.push(key));
             column_parts
                 .iter_mut()
@@ -101,29 +179,22 @@ impl BuildSide {
         let columns = columns.collect::<Result<Vec<_>>>()?;
         let keys = spec.build_keys.iter().zip(key_parts).map(|(key, parts)| {
             match key.downcast_ref::<Column>().and_then(|column| columns[column.index()].clone()) {
-                Some(column) => Ok(column),
+                Some(column) => Ok(normalize_float_zero(&column)),
                 None => merge(parts, &key.data_type(&schema)?),
             }
         });
         let mut keys = keys.collect::<Result<Vec<_>>>()?;
-        for filter in join.dynamic_expressions_produced() {
-            let Some(filter) = filter.downcast_ref::<DynamicFilterPhysicalExpr>() else { continue };
-            filter.update(match join.null_equality() {
-                NullEquality::NullEqualsNothing => {
-                    build_filter(&spec.probe_keys, &join.right().schema(), &keys)?
-                }
-                NullEquality::NullEqualsNull => lit(true),
-            })?;
-            filter.mark_complete();
+        if spilled.is_none() {
+            update_dynamic_filter(spec, &keys)?;
         }
+        let key_nulls = keys[0].logical_nulls().filter(|_| join.null_aware);
         let encoder = KeyEncoder::new(&keys, join.null_equality());
         let codes = encoder.encode(&keys)?;
         keys.retain(|_| !encoder.is_exact());
         let index = JoinIndex::new(codes, encoder.code_count(), thread_count)?;
         let tracked_count = if spec.outputs_by_match(JoinSide::Left) { row_count } else { 0 };
-        memory.try_resize(
-            memory.size() - row_count * INDEX_BYTES_PER_ROW + index.size() + tracked_count,
-        )?;
+        memory
+            .resize(memory.size() - row_count * INDEX_BYTES_PER_ROW + index.size() + tracked_count);
         Ok(BuildSide {
             row_count,
             columns,
@@ -131,7 +202,9 @@ impl BuildSide {
             encoder,
             index,
             matched: (0..tracked_count).map(|_| AtomicBool::new(false)).collect(),
-            running: AtomicUsize::new(join.right().output_partitioning().partition_count()),
+            running: AtomicUsize::new(task_count),
+            key_nulls,
+            summary: spilled.unwrap_or_default(),
             _memory: memory,
         })
     }

@@ -6,49 +6,51 @@
 //! ```
 //!
 //! The operator takes the place of DataFusion's hash join in a finished plan, and keeps the inputs,
-//! partitioning, row order and dynamic filter of that join. It does not spill: a statement whose
-//! build side exceeds the memory limit runs again with sort-merge joins.
+//! partitioning, row order and dynamic filter of that join. If the build side does not fit in memory,
+//! it continues on disk (`spill`), and then keeps only an order that the plan declares. On a cluster, a
+//! join may also be partitioned, so that each task has its own build side.
 
 mod build;
 mod index;
 mod key_filter;
 mod keys;
 mod probe;
+mod spill;
+mod task;
 
 use std::fmt;
-use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
-use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::compute::BatchCoalescer;
+use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::utils::normalize_float_zero;
 use datafusion::common::{DataFusionError, JoinSide, JoinType, Result, internal_err};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use datafusion::physical_plan::joins::utils::{ColumnIndex, build_join_schema};
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::limit::LocalLimitExec;
-use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet};
+use datafusion::physical_plan::metrics::{
+    BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, SpillMetrics, Time,
+};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     ChildStats, DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties,
     PlanProperties, Statistics, StatisticsArgs,
 };
 use futures::future::{BoxFuture, Shared};
-use futures::{FutureExt, TryFutureExt, TryStreamExt};
+use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
 
-use self::build::BuildSide;
+use self::build::Build;
 pub(crate) use self::key_filter::KeyFilterExpr;
-use self::probe::Probe;
+use self::task::{ProbePass, Task};
+use super::Expr;
 use super::expr::conjunction::ConjunctionExpr;
-use super::{Expr, YieldTimer};
+use super::spill::{Batches, sort_stream};
 
 type Plan = Arc<dyn ExecutionPlan>;
-type SharedBuild = Shared<BoxFuture<'static, Result<Arc<BuildSide>, Arc<DataFusionError>>>>;
-
-/// Outputs with less than this part of a batch are merged.
-const SMALL_BATCH_RATIO: usize = 8;
+type SharedBuild = Shared<BoxFuture<'static, Result<Build, Arc<DataFusionError>>>>;
 
 /// What a join computes.
 #[derive(Debug)]
@@ -60,10 +62,12 @@ struct Spec {
     /// The expression of the join filter.
     predicate: Option<Expr>,
     outputs: Vec<ColumnIndex>,
+    /// False on a cluster, where other processes compute some partitions of the output.
+    runs_all_partitions: bool,
 }
 
 impl Spec {
-    fn new(join: HashJoinExec) -> Result<Self> {
+    fn new(join: HashJoinExec, runs_all_partitions: bool) -> Result<Self> {
         let (_, mut outputs) =
             build_join_schema(&join.left().schema(), &join.right().schema(), &join.join_type);
         if let Some(projection) = &join.projection {
@@ -75,7 +79,30 @@ impl Spec {
         });
         let (predicate, (build_keys, probe_keys)) =
             (predicate.transpose()?, join.on().iter().cloned().unzip());
-        Ok(Spec { join, build_keys, probe_keys, predicate, outputs })
+        Ok(Spec { join, build_keys, probe_keys, predicate, outputs, runs_all_partitions })
+    }
+
+    fn is_partitioned(&self) -> bool {
+        *self.join.partition_mode() == PartitionMode::Partitioned
+    }
+
+    /// How many tasks use one build side.
+    fn task_count(&self) -> usize {
+        if self.is_partitioned() {
+            1
+        } else {
+            self.join.right().output_partitioning().partition_count()
+        }
+    }
+
+    fn evaluate_keys(&self, side: JoinSide, batch: &RecordBatch) -> Result<Vec<ArrayRef>> {
+        let keys = if side == JoinSide::Left { &self.build_keys } else { &self.probe_keys };
+        Ok(evaluate_expressions_to_arrays(keys, batch)?.iter().map(normalize_float_zero).collect())
+    }
+
+    fn keeps_unmatched_probe_rows(&self) -> bool {
+        use JoinType::{Full, Right, RightAnti, RightMark};
+        matches!(self.join.join_type, Right | Full | RightAnti | RightMark)
     }
 
     fn uses_build_column(&self, idx: usize) -> bool {
@@ -98,6 +125,50 @@ impl Spec {
     }
 }
 
+/// A join as one task runs it.
+#[derive(Clone)]
+struct JoinContext {
+    spec: Arc<Spec>,
+    task: Arc<TaskContext>,
+    time: Time,
+    spills: SpillMetrics,
+}
+
+impl JoinContext {
+    fn batch_rows(&self) -> usize {
+        self.task.session_config().batch_size()
+    }
+
+    fn probe_input(&self, partition: usize) -> Result<Batches> {
+        Ok(self.spec.join.right().execute(partition, Arc::clone(&self.task))?.boxed())
+    }
+
+    /// The probe side starts only after the build side, so that its scans have the dynamic filter.
+    async fn run(self, build: SharedBuild, partition: usize) -> Result<Batches> {
+        match build.await.map_err(DataFusionError::Shared)? {
+            Build::InMemory(build)
+                if build.row_count == 0 && !self.spec.keeps_unmatched_probe_rows() =>
+            {
+                Ok(futures::stream::empty().boxed())
+            }
+            Build::InMemory(build) => {
+                let pass = ProbePass::new(build, self.probe_input(partition)?, None);
+                Ok(Task::InMemory(Box::new(pass)).into_stream(self))
+            }
+            Build::Spilled(build) => {
+                let task = Task::Spilled(Box::new(build.start(partition, &self).await?));
+                let order = self.spec.join.properties().output_ordering().cloned();
+                sort_stream(
+                    task.into_stream(self.clone()),
+                    &self.spec.join.schema(),
+                    order,
+                    &self.task,
+                )
+            }
+        }
+    }
+}
+
 /// The operator.
 pub(crate) struct SharedHashJoinExec {
     spec: Arc<Spec>,
@@ -111,23 +182,26 @@ pub(crate) struct SharedHashJoinExec {
 ///
 /// # Errors
 /// Those of rebuilding the join.
-pub(crate) fn replacement(plan: &Plan) -> Result<Option<Plan>> {
+pub(crate) fn replacement(plan: &Plan, runs_all_partitions: bool) -> Result<Option<Plan>> {
     let Some(join) = plan.downcast_ref::<HashJoinExec>() else { return Ok(None) };
     let (build, probe) = (join.left().schema(), join.right().schema());
     let is_supported = |(left, right): &(Expr, Expr)| {
         let types = left.data_type(&build).ok().zip(right.data_type(&probe).ok());
-        types.is_some_and(|(left, right)| {
-            left == right && !left.is_nested() && !left.is_floating() && !left.is_null()
-        })
+        types.is_some_and(|(left, right)| left == right && !left.is_null())
     };
-    if *join.partition_mode() != PartitionMode::CollectLeft
-        || join.left().output_partitioning().partition_count() != 1
-        || join.null_aware
-        || !join.on().iter().all(is_supported)
-    {
+    let has_supported_mode = match join.partition_mode() {
+        PartitionMode::CollectLeft => {
+            join.left().output_partitioning().partition_count() == 1
+                && !(join.null_aware && join.filter().is_some())
+        }
+        PartitionMode::Partitioned => !join.null_aware,
+        PartitionMode::Auto => false,
+    };
+    if !has_supported_mode || !join.on().iter().all(is_supported) {
         return Ok(None);
     }
-    let ours = SharedHashJoinExec::plan(join.builder().with_fetch(None).build()?)?;
+    let ours =
+        SharedHashJoinExec::plan(join.builder().with_fetch(None).build()?, runs_all_partitions)?;
     Ok(Some(match join.fetch() {
         Some(count) => Arc::new(LocalLimitExec::new(ours, count)),
         None => ours,
@@ -135,75 +209,15 @@ pub(crate) fn replacement(plan: &Plan) -> Result<Option<Plan>> {
 }
 
 impl SharedHashJoinExec {
-    fn plan(join: HashJoinExec) -> Result<Plan> {
-        let (spec, metrics) = (Arc::new(Spec::new(join)?), ExecutionPlanMetricsSet::new());
+    fn plan(join: HashJoinExec, runs_all_partitions: bool) -> Result<Plan> {
+        let (spec, metrics) =
+            (Arc::new(Spec::new(join, runs_all_partitions)?), ExecutionPlanMetricsSet::new());
         Ok(Arc::new(SharedHashJoinExec { spec, build: Mutex::default(), metrics }))
     }
 
     /// The hash join that a plan is, or that it replaces.
     pub(crate) fn original(plan: &Plan) -> Option<&HashJoinExec> {
         plan.downcast_ref::<Self>().map(|ours| &ours.spec.join).or_else(|| plan.downcast_ref())
-    }
-}
-
-/// One partition of the output.
-struct Task {
-    spec: Arc<Spec>,
-    build: Arc<BuildSide>,
-    /// `None` once it has ended.
-    input: Option<SendableRecordBatchStream>,
-    probe: Option<Probe>,
-    /// The build rows that are left to output after the input.
-    build_rows: Range<usize>,
-    output: BatchCoalescer,
-    batch_rows: usize,
-    metrics: BaselineMetrics,
-}
-
-impl Task {
-    async fn next_batch(&mut self) -> Result<Option<RecordBatch>> {
-        let mut timer = YieldTimer::new();
-        loop {
-            if let Some(batch) = self.output.next_completed_batch() {
-                self.metrics.record_output(batch.num_rows());
-                return Ok(Some(batch));
-            }
-            timer.rest().await;
-            self.probe.take_if(|probe| probe.is_finished());
-            if let (None, Some(input)) = (&self.probe, &mut self.input) {
-                let next = input.try_next().await?;
-                self.start_batch(next)?;
-                continue;
-            }
-            let _timer = self.metrics.elapsed_compute().timer();
-            let batch = if let Some(probe) = &mut self.probe {
-                probe.advance(&self.spec, &self.build, self.batch_rows)?
-            } else if !self.build_rows.is_empty() {
-                let rows = self.build_rows.start
-                    ..self.build_rows.end.min(self.build_rows.start + self.batch_rows);
-                self.build_rows.start = rows.end;
-                probe::output_build_rows(&self.spec, &self.build, rows)?
-            } else if self.output.is_empty() {
-                return Ok(None);
-            } else {
-                self.output.finish_buffered_batch()?;
-                None
-            };
-            batch.into_iter().try_for_each(|batch| self.output.push_batch(batch))?;
-        }
-    }
-
-    /// Starts probing with the next batch of the input, or notes its end.
-    fn start_batch(&mut self, batch: Option<RecordBatch>) -> Result<()> {
-        let _timer = self.metrics.elapsed_compute().timer();
-        self.probe = batch.map(|batch| Probe::new(&self.spec, &self.build, batch)).transpose()?;
-        if self.probe.is_none() {
-            self.input = None;
-            if self.build.running.fetch_sub(1, Ordering::AcqRel) == 1 {
-                self.build_rows = 0..self.build.matched.len();
-            }
-        }
-        Ok(())
     }
 }
 
@@ -247,7 +261,10 @@ impl ExecutionPlan for SharedHashJoinExec {
         if children.len() != 2 {
             return internal_err!("a hash join requires two inputs");
         }
-        SharedHashJoinExec::plan(self.spec.join.builder().with_new_children(children)?.build()?)
+        SharedHashJoinExec::plan(
+            self.spec.join.builder().with_new_children(children)?.build()?,
+            self.spec.runs_all_partitions,
+        )
     }
 
     fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {
@@ -267,48 +284,21 @@ impl ExecutionPlan for SharedHashJoinExec {
         partition: usize,
         context: Arc<TaskContext>,
     ) -> Result<SendableRecordBatchStream> {
-        let (spec, metrics) =
-            (Arc::clone(&self.spec), BaselineMetrics::new(&self.metrics, partition));
-        let mut shared = self.build.lock();
-        let build = shared.0.take().unwrap_or_else(|| {
-            let build = build::build(
-                Arc::clone(&spec),
-                Arc::clone(&context),
-                metrics.elapsed_compute().clone(),
-            );
-            build.map_ok(Arc::new).map_err(Arc::new).boxed().shared()
-        });
-        let count = (shared.1 + 1) % spec.join.right().output_partitioning().partition_count();
-        *shared = ((count > 0).then(|| build.clone()), count);
-        let batches = async move {
-            let build = build.await.map_err(DataFusionError::Shared)?;
-            let keeps_unmatched = matches!(
-                spec.join.join_type,
-                JoinType::Right | JoinType::Full | JoinType::RightAnti | JoinType::RightMark
-            );
-            let batch_rows = context.session_config().batch_size();
-            // The probe side starts only now, so that its scans have the dynamic filter.
-            let input = (build.row_count > 0 || keeps_unmatched)
-                .then(|| spec.join.right().execute(partition, context));
-            let output = BatchCoalescer::new(spec.join.schema(), batch_rows)
-                .with_biggest_coalesce_batch_size(Some(batch_rows / SMALL_BATCH_RATIO));
-            let input = input.transpose()?;
-            let task = Task {
-                spec,
-                build,
-                input,
-                probe: None,
-                build_rows: 0..0,
-                output,
-                batch_rows,
-                metrics,
-            };
-            Ok::<_, DataFusionError>(futures::stream::try_unfold(
-                Box::new(task),
-                |mut task| async move { Ok(task.next_batch().await?.map(|batch| (batch, task))) },
-            ))
+        let metrics = BaselineMetrics::new(&self.metrics, partition);
+        let join = JoinContext {
+            spec: Arc::clone(&self.spec),
+            task: context,
+            time: metrics.elapsed_compute().clone(),
+            spills: SpillMetrics::new(&self.metrics, partition),
         };
-        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches.try_flatten_stream())))
+        let mut shared = self.build.lock();
+        let start = || build::build(join.clone(), partition).map_err(Arc::new).boxed().shared();
+        let build = shared.0.take().unwrap_or_else(start);
+        let count = (shared.1 + 1) % self.spec.task_count();
+        *shared = ((count > 0).then(|| build.clone()), count);
+        let batches = join.run(build, partition).try_flatten_stream();
+        let batches = batches.inspect_ok(move |batch| metrics.record_output(batch.num_rows()));
+        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches)))
     }
 
     fn metrics(&self) -> Option<MetricsSet> {

@@ -13,7 +13,8 @@ use datafusion::arrow::compute::kernels::cmp::not_distinct;
 use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::{JoinSide, JoinType, Result, internal_err};
-use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
+use datafusion::logical_expr::Operator;
+use datafusion::physical_expr_common::datum::compare_op_for_nested;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::utils::ColumnIndex;
 
@@ -41,6 +42,8 @@ pub(super) struct Probe {
     matched: Vec<bool>,
     /// The rows before this one have been output by an outer join.
     next_output_row: u32,
+    /// Whether other chunks of the build side may have matches, so that only pairs are output.
+    is_chunk: bool,
 }
 
 /// The rows that an output is gathered from. A side without indices is NULL.
@@ -58,12 +61,34 @@ enum ProbeRows {
 }
 
 impl Probe {
-    pub(super) fn new(spec: &Spec, build: &BuildSide, batch: RecordBatch) -> Result<Self> {
-        let keys = evaluate_expressions_to_arrays(&spec.probe_keys, &batch)?;
+    /// For a chunk of the build side, `earlier` has the matches in the chunks before it.
+    pub(super) fn new(
+        spec: &Spec,
+        build: &BuildSide,
+        batch: RecordBatch,
+        earlier: Option<Vec<bool>>,
+    ) -> Result<Self> {
+        let keys = spec.evaluate_keys(JoinSide::Right, &batch)?;
+        build.summary.record(spec, &keys);
         let ids = build.index.find(&build.encoder.encode(&keys)?);
-        let matched =
-            vec![false; if spec.outputs_by_match(JoinSide::Right) { ids.len() } else { 0 }];
-        Ok(Probe { batch, keys, ids, next_row: 0, paired_count: 0, matched, next_output_row: 0 })
+        let (is_chunk, mut matched) = (earlier.is_some(), earlier.unwrap_or_default());
+        if spec.outputs_by_match(JoinSide::Right) || is_chunk && spec.keeps_unmatched_probe_rows() {
+            matched.resize(ids.len(), false);
+        }
+        Ok(Probe {
+            batch,
+            keys,
+            ids,
+            next_row: 0,
+            paired_count: 0,
+            matched,
+            next_output_row: 0,
+            is_chunk,
+        })
+    }
+
+    pub(super) fn into_matched(self) -> Vec<bool> {
+        self.matched
     }
 
     pub(super) fn is_finished(&self) -> bool {
@@ -84,7 +109,7 @@ impl Probe {
         );
         if !outputs_pairs && build.encoder.is_exact() && spec.join.filter().is_none() {
             self.mark_by_key(build);
-            return self.output_probe_rows(spec, build);
+            return if self.is_chunk { Ok(None) } else { self.output_probe_rows(spec, build) };
         }
         let (build_rows, probe_rows) = self.next_candidates(build, pair_count);
         let (build_rows, probe_rows) =
@@ -94,14 +119,18 @@ impl Probe {
             // Reading first keeps the cache lines of frequent rows shared between the cores.
             flags.filter(|flag| !flag.load(Relaxed)).for_each(|flag| flag.store(true, Relaxed));
         }
+        if !self.matched.is_empty() {
+            probe_rows.values().iter().for_each(|row| self.matched[*row as usize] = true);
+        }
         if !outputs_pairs {
-            if !self.matched.is_empty() {
-                probe_rows.values().iter().for_each(|row| self.matched[*row as usize] = true);
-            }
-            return if self.is_finished() { self.output_probe_rows(spec, build) } else { Ok(None) };
+            return if self.is_finished() && !self.is_chunk {
+                self.output_probe_rows(spec, build)
+            } else {
+                Ok(None)
+            };
         }
         let (build_rows, probe_rows) = match join_type {
-            JoinType::Right | JoinType::Full => {
+            JoinType::Right | JoinType::Full if !self.is_chunk => {
                 self.add_unmatched(build_rows.values(), probe_rows.values())
             }
             _ => (build_rows, probe_rows),
@@ -121,7 +150,7 @@ impl Probe {
     /// Marks the matches of all rows without listing the pairs, which could be quadratic.
     fn mark_by_key(&mut self, build: &BuildSide) {
         self.next_row = self.ids.len();
-        self.matched.iter_mut().zip(&self.ids).for_each(|(matched, id)| *matched = *id != NO_KEY);
+        self.matched.iter_mut().zip(&self.ids).for_each(|(matched, id)| *matched |= *id != NO_KEY);
         if build.matched.is_empty() {
             return;
         }
@@ -185,10 +214,12 @@ impl Probe {
             }
         };
         for (build_key, probe_key) in build.keys.iter().zip(&self.keys) {
-            let equal = not_distinct(
-                &take(build_key, &build_rows, None)?,
-                &take(probe_key, &probe_rows, None)?,
-            )?;
+            let (left, right) =
+                (take(build_key, &build_rows, None)?, take(probe_key, &probe_rows, None)?);
+            let equal = match left.data_type().is_nested() {
+                true => compare_op_for_nested(Operator::IsNotDistinctFrom, &left, &right)?,
+                false => not_distinct(&left, &right)?,
+            };
             keep(equal.values(), [&mut build_rows, &mut probe_rows]);
         }
         if let Some((filter, predicate)) =
@@ -239,12 +270,16 @@ impl Probe {
         )
     }
 
-    /// The output of a semi, anti or mark join of the probe side.
-    fn output_probe_rows(&self, spec: &Spec, build: &BuildSide) -> Result<Option<RecordBatch>> {
+    /// The probe rows that are output by whether they have a match.
+    pub(super) fn output_probe_rows(
+        &self,
+        spec: &Spec,
+        build: &BuildSide,
+    ) -> Result<Option<RecordBatch>> {
         let matched = BooleanBuffer::collect_bool(self.matched.len(), |row| self.matched[row]);
         let kept = match spec.join.join_type {
             JoinType::RightSemi => set_indices(&matched),
-            JoinType::RightAnti => set_indices(&!&matched),
+            JoinType::RightAnti | JoinType::Right | JoinType::Full => set_indices(&!&matched),
             JoinType::RightMark => (0..self.ids.len() as u32).collect(),
             _ => return Ok(None),
         };
@@ -270,6 +305,14 @@ pub(super) fn output_build_rows(
         _ => set_indices(&!&matched),
     };
     kept.iter_mut().for_each(|row| *row += rows.start as u32);
+    // NOT IN is unknown where it compares with a NULL.
+    if build.summary.has_null.load(Relaxed) {
+        kept.clear();
+    } else if let Some(nulls) =
+        build.key_nulls.as_ref().filter(|_| build.summary.has_rows.load(Relaxed))
+    {
+        kept.retain(|row| nulls.is_valid(*row as usize));
+    }
     Selection { len: kept.len(), build: Some(kept.into()), probe: None, marks: Some(matched) }
         .output(spec, build)
 }

@@ -17,9 +17,7 @@ use datafusion::physical_expr::{PhysicalExpr, conjunction_opt, split_conjunction
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::utils::{ColumnIndex, JoinFilter, build_join_schema};
-use datafusion::physical_plan::joins::{
-    HashJoinExec, JoinOnRef, NestedLoopJoinExec, SortMergeJoinExec,
-};
+use datafusion::physical_plan::joins::{HashJoinExec, JoinOnRef, NestedLoopJoinExec};
 
 use crate::exec::remap_columns;
 
@@ -100,9 +98,6 @@ impl JoinSpec {
         } else if let Some(join) = plan.downcast_ref::<NestedLoopJoinExec>() {
             let (nulls, projection) = (NullEquality::NullEqualsNothing, join.projection());
             Self::new(plan, *join.join_type(), &[], nulls, join.filter(), projection.as_deref())
-        } else if let Some(join) = plan.downcast_ref::<SortMergeJoinExec>() {
-            let filter = join.filter().as_ref();
-            Self::new(plan, join.join_type, join.on(), join.null_equality, filter, None)
         } else {
             Ok(None)
         }

@@ -2,7 +2,7 @@
 //!
 //! The build side is sorted into an index (`index`), and each task streams its part of the probe
 //! side through it (`probe`), so the probe side is neither sorted nor kept. An ASOF join arrives
-//! here as a join with intervals that do not overlap. `spill` is the variant for little memory.
+//! here as a join with intervals that do not overlap. `spill` takes over if memory runs out.
 //!
 //! The operator takes the place of a hash join or nested loop join in a finished plan, and keeps the
 //! inputs, partitioning and row order of that join. If the build side turns out to have only a few
@@ -15,14 +15,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::compute::concat_batches;
 use datafusion::arrow::datatypes::DataType;
+use datafusion::common::JoinSide;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{DataFusionError, JoinType, Result};
 use datafusion::datasource::memory::MemorySourceConfig;
-use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_plan::execute_stream;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
+use datafusion::physical_plan::metrics::SpillMetrics;
 use datafusion::physical_plan::metrics::{
     BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, Time,
 };
@@ -46,16 +48,15 @@ mod probe;
 mod spill;
 
 pub(crate) use condition::JoinSpec;
-pub(crate) use spill::SpillingRangeJoinExec;
 
 use super::YieldTimer;
 use super::shared_subplan::finished;
+use super::spill::{Batches, Frugal, MemoryBudget, SpilledRows, stream_source};
 use crate::common::string_view::compact_batch;
 use index::{BUILD_BYTES_PER_ROW, RangeIndex};
 use probe::{Probe, ProbeOptions, build_side_output};
 
 type Plan = Arc<dyn ExecutionPlan>;
-type Batches = BoxStream<'static, Result<RecordBatch>>;
 type SharedBuild = Shared<BoxFuture<'static, Result<Arc<BuildSide>, Arc<DataFusionError>>>>;
 
 /// Up to this many build rows for each key, filtering all pairs is faster than an index.
@@ -76,10 +77,12 @@ enum BuildSide {
         index: Arc<RangeIndex>,
         /// The tasks that are still probing. The last one outputs the build rows.
         running: AtomicUsize,
-        _memory: MemoryReservation,
+        _memory: MemoryBudget,
     },
     /// The original join, over the build rows that have been read.
     Unindexed(Plan),
+    /// The rows on disk, sorted.
+    Spilled(SpilledRows),
 }
 
 impl RangeJoinExec {
@@ -99,17 +102,17 @@ impl RangeJoinExec {
         join.is_none_or(|join| *join.partition_mode() != PartitionMode::Partitioned)
     }
 
-    /// An inner hash join promises the order of its build side within that of its probe side.
-    fn keeps_build_order(&self) -> bool {
-        self.original.is::<HashJoinExec>()
-            && self.spec.join_type == JoinType::Inner
-            && self.children().iter().all(|input| input.output_ordering().is_some())
-    }
-
-    fn build_side(&self, partition: usize, context: &Arc<TaskContext>, time: Time) -> SharedBuild {
+    fn build_side(
+        &self,
+        partition: usize,
+        context: &Arc<TaskContext>,
+        time: Time,
+        spills: SpillMetrics,
+    ) -> SharedBuild {
         let start = |partition: Option<usize>| {
             let (original, spec) = (Arc::clone(&self.original), Arc::clone(&self.spec));
-            let build = read_build_side(original, spec, partition, Arc::clone(context), time);
+            let build =
+                read_build_side(original, spec, partition, Arc::clone(context), time, spills);
             build.map_ok(Arc::new).map_err(Arc::new).boxed().shared()
         };
         match self.broadcasts() {
@@ -119,6 +122,22 @@ impl RangeJoinExec {
     }
 }
 
+/// An inner hash join promises the order of its build side within that of its probe side.
+fn keeps_build_order(original: &Plan, spec: &JoinSpec) -> bool {
+    original.is::<HashJoinExec>()
+        && spec.join_type == JoinType::Inner
+        && original.children().iter().all(|input| input.output_ordering().is_some())
+}
+
+/// The original join with other build rows.
+fn unindexed(original: Plan, rows: Plan, is_partitioned: bool) -> Result<BuildSide> {
+    let right = Arc::clone(original.children()[1]);
+    let join = replace_children_if_necessary(original, vec![rows, right])?;
+    // The dynamic filter of a partitioned join would wait for partitions that use an index.
+    let join = if is_partitioned { join.reset_state()? } else { join };
+    Ok(BuildSide::Unindexed(super::hash_join::replacement(&join, false)?.unwrap_or(join)))
+}
+
 /// Reads one partition of the build side, or all of it for `None`, and indexes it if that pays.
 async fn read_build_side(
     original: Plan,
@@ -126,29 +145,51 @@ async fn read_build_side(
     partition: Option<usize>,
     context: Arc<TaskContext>,
     time: Time,
+    spills: SpillMetrics,
 ) -> Result<BuildSide> {
     let (left, right) = (Arc::clone(original.children()[0]), Arc::clone(original.children()[1]));
-    let memory = MemoryConsumer::new("RangeJoinExec").register(context.memory_pool());
-    let mut input = left.execute(partition.unwrap_or(0), Arc::clone(&context))?;
-    let mut batches = Vec::new();
+    let (own, partition_count) =
+        (partition.unwrap_or(0), left.output_partitioning().partition_count());
+    let may_use_original = !keeps_build_order(&original, &spec);
+    let memory = MemoryBudget::shared("RangeJoinExec", &context);
+    let mut input = left.execute(own, Arc::clone(&context))?;
+    let (mut batches, mut batch_bytes, mut row_count) = (Vec::new(), 0, 0);
     while let Some(batch) = input.try_next().await? {
         let batch = compact_batch(&batch)?;
-        memory.try_grow(used_bytes(&batch))?;
+        batch_bytes += used_bytes(&batch);
+        row_count += batch.num_rows();
         batches.push(batch);
+        if !Frugal::is_on(&context)
+            && memory.try_resize(batch_bytes + batch_bytes.max(row_count * BUILD_BYTES_PER_ROW))
+        {
+            continue;
+        }
+        drop(memory);
+        let rows = stream::iter(batches).map(Ok).chain(input).boxed();
+        // A single inequality keeps a large share of the pairs with equal keys, so sorting gains little.
+        if may_use_original && !spec.on.is_empty() && !spec.has_two_bounds() {
+            let mut streams: Vec<Batches> =
+                (0..partition_count).map(|_| stream::empty().boxed()).collect();
+            streams[own] = rows;
+            return unindexed(
+                original,
+                stream_source(&left.schema(), streams, None)?,
+                partition.is_some(),
+            );
+        }
+        return spill::write_build_side(&spec, rows, &context, spills)
+            .await
+            .map(BuildSide::Spilled);
     }
     drop(input);
-    if key_groups::estimate_rows_per_key(&spec, &batches)? <= UNINDEXED_ROWS_PER_KEY_MAX {
-        let mut partitions = vec![Vec::new(); left.output_partitioning().partition_count()];
-        partitions[partition.unwrap_or(0)] = batches;
-        let rows: Plan = MemorySourceConfig::try_new_exec(&partitions, left.schema(), None)?;
-        let join = replace_children_if_necessary(original, vec![rows, right])?;
-        // The dynamic filter of a partitioned join would wait for partitions that use an index.
-        let join = if partition.is_some() { join.reset_state()? } else { join };
-        return Ok(BuildSide::Unindexed(super::hash_join::replacement(&join)?.unwrap_or(join)));
+    if may_use_original
+        && key_groups::estimate_rows_per_key(&spec, &batches)? <= UNINDEXED_ROWS_PER_KEY_MAX
+    {
+        let mut partitions = vec![Vec::new(); partition_count];
+        partitions[own] = batches;
+        let rows = MemorySourceConfig::try_new_exec(&partitions, left.schema(), None)?;
+        return unindexed(original, rows, partition.is_some());
     }
-    let row_count: usize = batches.iter().map(RecordBatch::num_rows).sum();
-    let batch_bytes = memory.size();
-    memory.try_grow(batch_bytes.max(row_count * BUILD_BYTES_PER_ROW))?;
     let task_count = partition.map_or(right.output_partitioning().partition_count(), |_| 1);
     let thread_count = task_count.min(context.session_config().target_partitions());
     let index = finished(SpawnedTask::spawn_blocking(move || {
@@ -158,7 +199,7 @@ async fn read_build_side(
         RangeIndex::new(&spec, batch, thread_count)
     }));
     let index = Arc::new(index.await?);
-    memory.try_resize(batch_bytes + index.size())?;
+    memory.resize(batch_bytes + index.size());
     Ok(BuildSide::Indexed { index, running: AtomicUsize::new(task_count), _memory: memory })
 }
 
@@ -285,16 +326,27 @@ impl ExecutionPlan for RangeJoinExec {
     ) -> Result<SendableRecordBatchStream> {
         let metrics = BaselineMetrics::new(&self.metrics, partition);
         let time = metrics.elapsed_compute().clone();
-        let build = self.build_side(partition, &context, time.clone());
+        let spills = SpillMetrics::new(&self.metrics, partition);
+        let build = self.build_side(partition, &context, time.clone(), spills.clone());
+        let (broadcasts, order) = (self.broadcasts(), self.properties().output_ordering().cloned());
         let (spec, right) = (Arc::clone(&self.spec), Arc::clone(self.children()[1]));
         let batch_rows = context.session_config().batch_size();
-        let keeps_build_order = self.keeps_build_order();
+        let keeps_build_order = keeps_build_order(&self.original, &self.spec);
         let options = ProbeOptions { batch_rows, keeps_build_order, is_index_complete: true };
         let batches = async move {
             let build = build.await.map_err(DataFusionError::Shared)?;
             let index = match build.as_ref() {
                 BuildSide::Indexed { index, .. } => Arc::clone(index),
                 BuildSide::Unindexed(join) => return Ok(join.execute(partition, context)?.boxed()),
+                BuildSide::Spilled(rows) => {
+                    // Only a task that sees all probe rows knows which build rows have no match.
+                    let probe = match broadcasts && probe::outputs_by_match(&spec, JoinSide::Left) {
+                        true if partition > 0 => return Ok(stream::empty().boxed()),
+                        true => execute_stream(right, Arc::clone(&context))?,
+                        false => right.execute(partition, Arc::clone(&context))?,
+                    };
+                    return spill::join(&spec, rows.clone(), probe, order, &context, spills);
+                }
             };
             let input = right.execute(partition, context)?;
             let pairs = probe_stream(Arc::clone(&spec), Arc::clone(&index), input, options, time);

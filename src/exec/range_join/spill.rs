@@ -5,160 +5,83 @@
 //! inputs are sorted by the keys and the first inequality, so a block is read about once unless
 //! intervals are long. The results do not depend on that order.
 
-use std::fmt;
 use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::{SortOptions, concat_batches};
 use datafusion::arrow::row::{RowConverter, SortField};
-use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{JoinSide, Result, internal_err};
-use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
-use datafusion::execution::{SendableRecordBatchStream, SpillFile, TaskContext};
-use datafusion::physical_expr::{
-    EquivalenceProperties, LexOrdering, Partitioning, PhysicalExpr, PhysicalSortExpr,
-};
-use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
-use datafusion::physical_plan::metrics::{
-    BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, SpillMetrics,
-};
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::physical_plan::{
-    DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
-    SpillManager,
-};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::{LexOrdering, PhysicalSortExpr};
+use datafusion::physical_plan::metrics::SpillMetrics;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use super::condition::{Inequality, JoinSpec};
 use super::index::{BUILD_BYTES_PER_ROW, RangeIndex};
 use super::probe::{Probe, ProbeOptions, build_side_output, output_by_match, outputs_by_match};
-use super::{Batches, Plan, bounded_output, used_bytes};
-use crate::exec::external_sort::ExternalSortExec;
+use super::used_bytes;
+use crate::exec::spill::{Batches, MemoryBudget, RowWriter, SpilledRows, sort_stream};
 
 /// The size of a probe block, which is not accounted for.
 const BLOCK_LEN_BYTES: usize = 512 << 10;
-/// A chunk of the build side gets this much memory even if the pool refuses it.
-const CHUNK_LEN_MIN_BYTES: usize = 2 << 20;
 /// A larger chunk would keep its task from being canceled while it is indexed.
 const CHUNK_LEN_MAX_BYTES: usize = 128 << 20;
 
-/// Joins each partition of the build side with the same partition of the probe side. The output has
-/// no particular order.
-#[derive(Debug)]
-pub(crate) struct SpillingRangeJoinExec {
-    spec: Arc<JoinSpec>,
-    inputs: [Plan; 2],
-    properties: Arc<PlanProperties>,
-    metrics: ExecutionPlanMetricsSet,
+fn sort_order(spec: &JoinSpec, side: JoinSide) -> Option<LexOrdering> {
+    let first = &spec.inequalities[0];
+    let bound = if side == JoinSide::Left { &first.build.value } else { &first.probe.value };
+    LexOrdering::new(
+        spec.key_exprs(side).chain([bound]).cloned().map(PhysicalSortExpr::new_default),
+    )
 }
 
-impl SpillingRangeJoinExec {
-    /// Sorts and joins two inputs that are partitioned alike.
-    pub(crate) fn plan(spec: Arc<JoinSpec>, build: Plan, probe: Plan) -> Plan {
-        let sorted = |side: JoinSide, bound: &Arc<dyn PhysicalExpr>, input: Plan| {
-            let keys = spec.key_exprs(side).chain([bound]).cloned();
-            match LexOrdering::new(keys.map(PhysicalSortExpr::new_default)) {
-                Some(order) => ExternalSortExec::plan(order, input),
-                None => input,
-            }
-        };
-        let first = &spec.inequalities[0];
-        let inputs = [
-            sorted(JoinSide::Left, &first.build.value, build),
-            sorted(JoinSide::Right, &first.probe.value, probe),
-        ];
-        Self::over_sorted(spec, inputs)
+/// Sorts the build side to disk, where each task can read it.
+pub(super) async fn write_build_side(
+    spec: &JoinSpec,
+    input: Batches,
+    context: &Arc<TaskContext>,
+    spills: SpillMetrics,
+) -> Result<SpilledRows> {
+    let mut sorted =
+        sort_stream(input, &spec.build_schema, sort_order(spec, JoinSide::Left), context)?;
+    let (mut writer, mut rows) = (RowWriter::new(context, spills), SpilledRows::default());
+    while let Some(batch) = sorted.try_next().await? {
+        writer.write(&batch, &mut rows)?;
     }
-
-    fn over_sorted(spec: Arc<JoinSpec>, inputs: [Plan; 2]) -> Plan {
-        let properties = Arc::new(PlanProperties::new(
-            EquivalenceProperties::new(Arc::clone(&spec.schema)),
-            Partitioning::UnknownPartitioning(inputs[1].output_partitioning().partition_count()),
-            EmissionType::Final,
-            Boundedness::Bounded,
-        ));
-        let metrics = ExecutionPlanMetricsSet::new();
-        Arc::new(SpillingRangeJoinExec { spec, inputs, properties, metrics })
-    }
-
-    pub(crate) fn spec(&self) -> &JoinSpec {
-        &self.spec
-    }
+    Ok(rows)
 }
 
-impl DisplayAs for SpillingRangeJoinExec {
-    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let JoinSpec { join_type, on, filter, columns, null_equality, .. } = self.spec();
-        write!(f, "SpillingRangeJoinExec: join_type={join_type}, on={on:?}, {null_equality:?}, ")?;
-        write!(f, "filter={}, columns={columns:?}", filter.expression())
-    }
-}
-
-impl ExecutionPlan for SpillingRangeJoinExec {
-    fn name(&self) -> &'static str {
-        "SpillingRangeJoinExec"
-    }
-
-    fn properties(&self) -> &Arc<PlanProperties> {
-        &self.properties
-    }
-
-    fn children(&self) -> Vec<&Plan> {
-        self.inputs.iter().collect()
-    }
-
-    fn apply_expressions(
-        &self,
-        visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        let keys = self.spec.on.iter().flat_map(|(build, probe)| [build, probe]);
-        for expr in keys.chain([self.spec.filter.expression()]) {
-            if visit(expr)? == TreeNodeRecursion::Stop {
-                return Ok(TreeNodeRecursion::Stop);
-            }
-        }
-        Ok(TreeNodeRecursion::Continue)
-    }
-
-    fn with_new_children(self: Arc<Self>, children: Vec<Plan>) -> Result<Plan> {
-        let Ok(inputs) = <[Plan; 2]>::try_from(children) else {
-            return internal_err!("SpillingRangeJoinExec requires two inputs");
-        };
-        Ok(Self::over_sorted(Arc::clone(&self.spec), inputs))
-    }
-
-    fn execute(
-        &self,
-        partition: usize,
-        context: Arc<TaskContext>,
-    ) -> Result<SendableRecordBatchStream> {
-        let [build, probe] = &self.inputs;
-        let batch_rows = context.session_config().batch_size();
-        let spilled = SpillMetrics::new(&self.metrics, partition);
-        let join = BlockJoin {
-            spec: Arc::clone(&self.spec),
-            batch_rows,
-            build: Some(build.execute(partition, Arc::clone(&context))?),
-            probe: Some(probe.execute(partition, Arc::clone(&context))?),
-            files: SpillManager::new(context.runtime_env(), spilled, probe.schema()),
-            memory: MemoryConsumer::new("SpillingRangeJoinExec")
-                .with_can_spill(true)
-                .register(context.memory_pool()),
-            blocks: Vec::new(),
-            chunk: None,
-        };
-        let outputs = stream::try_unfold(join, |mut join| async move {
-            join.next_output().await.map(|output| output.map(|output| (output, join)))
-        });
-        let metrics = BaselineMetrics::new(&self.metrics, partition);
-        let batches = bounded_output(outputs.try_flatten().boxed(), batch_rows, metrics);
-        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches)))
-    }
-
-    fn metrics(&self) -> Option<MetricsSet> {
-        Some(self.metrics.clone_inner())
-    }
+/// Joins a sorted build side with the probe rows of one task, and sorts the output if there is an `order`.
+pub(super) fn join(
+    spec: &Arc<JoinSpec>,
+    build: SpilledRows,
+    probe: SendableRecordBatchStream,
+    order: Option<LexOrdering>,
+    context: &Arc<TaskContext>,
+    spills: SpillMetrics,
+) -> Result<Batches> {
+    let probe_schema = probe.schema();
+    let join = BlockJoin {
+        spec: Arc::clone(spec),
+        batch_rows: context.session_config().batch_size(),
+        build: Some(build.into_stream()),
+        probe: Some(sort_stream(
+            probe.boxed(),
+            &probe_schema,
+            sort_order(spec, JoinSide::Right),
+            context,
+        )?),
+        writer: RowWriter::new(context, spills),
+        memory: MemoryBudget::for_task("RangeJoinExec", context),
+        blocks: Vec::new(),
+        chunk: None,
+    };
+    let outputs = stream::try_unfold(join, |mut join| async move {
+        tokio::task::coop::consume_budget().await;
+        join.next_output().await.map(|output| output.map(|output| (output, join)))
+    });
+    sort_stream(outputs.try_flatten().boxed(), &spec.schema, order, context)
 }
 
 /// The join of one partition.
@@ -166,17 +89,17 @@ struct BlockJoin {
     spec: Arc<JoinSpec>,
     batch_rows: usize,
     /// The inputs, until they end.
-    build: Option<SendableRecordBatchStream>,
-    probe: Option<SendableRecordBatchStream>,
-    files: SpillManager,
-    memory: MemoryReservation,
+    build: Option<Batches>,
+    probe: Option<Batches>,
+    writer: RowWriter,
+    memory: MemoryBudget,
     blocks: Vec<Block>,
     chunk: Option<Chunk>,
 }
 
 /// Probe rows on disk.
 struct Block {
-    file: Arc<dyn SpillFile>,
+    rows: SpilledRows,
     zone: ZoneMap,
     /// Empty if the join type does not need to know.
     matched: BooleanBuffer,
@@ -202,16 +125,16 @@ impl BlockJoin {
                 let rows = build_side_output(Arc::clone(&self.spec), chunk.index, self.batch_rows);
                 return Ok(Some(stream::iter(rows).boxed()));
             };
-            let output = self.probe_block(&mut chunk, number).await;
+            let output = self.probe_block(&mut chunk, number);
             self.chunk = Some(chunk);
             return Ok(Some(single(output)));
         } else if self.build.is_some() {
             self.chunk = self.read_chunk().await?;
         } else {
-            self.memory.free();
+            self.memory.resize(0);
             let is_needed = outputs_by_match(&self.spec, JoinSide::Right);
             let Some(block) = self.blocks.pop().filter(|_| is_needed) else { return Ok(None) };
-            let batch = read_block(&self.files, block.file).await?;
+            let batch = read_block(block.rows)?;
             let output = output_by_match(&self.spec, JoinSide::Right, &batch, &block.matched);
             return Ok(Some(single(output)));
         }
@@ -224,8 +147,9 @@ impl BlockJoin {
         let zone = ZoneMap::new(&self.spec, JoinSide::Right, &batch)?;
         let is_tracked = outputs_by_match(&self.spec, JoinSide::Right);
         let matched = BooleanBuffer::new_unset(if is_tracked { batch.num_rows() } else { 0 });
-        let file = self.files.spill_record_batch_and_finish(&[batch], "SpillingRangeJoinExec")?;
-        self.blocks.extend(file.map(|file| Block { file, zone, matched }));
+        let mut rows = SpilledRows::default();
+        self.writer.write(&batch, &mut rows)?;
+        self.blocks.push(Block { rows, zone, matched });
         Ok(())
     }
 
@@ -233,12 +157,7 @@ impl BlockJoin {
         let memory = &self.memory;
         let is_full = |len_bytes: usize, row_count: usize| {
             let needed = 2 * len_bytes + row_count * BUILD_BYTES_PER_ROW;
-            // As much again must be left for operators that cannot spill.
-            let has_room = memory.try_resize(2 * needed).is_ok();
-            if has_room {
-                memory.shrink(needed);
-            }
-            needed >= if has_room { CHUNK_LEN_MAX_BYTES } else { CHUNK_LEN_MIN_BYTES }
+            needed >= CHUNK_LEN_MAX_BYTES || !memory.try_resize(needed)
         };
         let Some(batch) = read_until(&mut self.build, is_full).await? else { return Ok(None) };
         let zone = ZoneMap::new(&self.spec, JoinSide::Left, &batch)?;
@@ -249,12 +168,11 @@ impl BlockJoin {
     }
 
     /// Takes one step in the join of a chunk with a block.
-    async fn probe_block(&mut self, chunk: &mut Chunk, number: usize) -> Result<RecordBatch> {
+    fn probe_block(&mut self, chunk: &mut Chunk, number: usize) -> Result<RecordBatch> {
         let mut probe = match chunk.probe.take() {
             Some(probe) => probe,
             None => {
-                let file = Arc::clone(&self.blocks[number].file);
-                let batch = read_block(&self.files, file).await?;
+                let batch = read_block(self.blocks[number].rows.clone())?;
                 let options = ProbeOptions {
                     batch_rows: self.batch_rows,
                     keeps_build_order: false,
@@ -277,11 +195,11 @@ impl BlockJoin {
 
 /// Concatenates batches until `is_full` accepts their bytes and rows. Drops the input at its end.
 async fn read_until(
-    input: &mut Option<SendableRecordBatchStream>,
+    input: &mut Option<Batches>,
     is_full: impl Fn(usize, usize) -> bool,
 ) -> Result<Option<RecordBatch>> {
     let Some(mut rows) = input.take() else { return Ok(None) };
-    let (schema, mut batches, mut len_bytes, mut row_count) = (rows.schema(), Vec::new(), 0, 0);
+    let (mut batches, mut len_bytes, mut row_count) = (Vec::new(), 0, 0);
     while let Some(batch) = rows.try_next().await? {
         len_bytes += used_bytes(&batch);
         row_count += batch.num_rows();
@@ -291,13 +209,11 @@ async fn read_until(
             break;
         }
     }
-    Ok((row_count > 0).then(|| concat_batches(&schema, &batches)).transpose()?)
+    Ok((row_count > 0).then(|| concat_batches(batches[0].schema_ref(), &batches)).transpose()?)
 }
 
-async fn read_block(files: &SpillManager, file: Arc<dyn SpillFile>) -> Result<RecordBatch> {
-    let stream = files.read_spill_as_stream_unbuffered(file, None)?;
-    let batches: Vec<RecordBatch> = stream.try_collect().await?;
-    Ok(concat_batches(files.schema(), &batches)?)
+fn read_block(rows: SpilledRows) -> Result<RecordBatch> {
+    rows.read().next().unwrap_or_else(|| internal_err!("a block of a range join is empty"))
 }
 
 /// The extremes of the rows of one side, in Arrow's row format. `None` means unbounded.

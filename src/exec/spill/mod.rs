@@ -4,8 +4,10 @@ mod budget;
 pub(super) mod files;
 mod partitioner;
 mod rows;
+mod stream_source;
 
 pub(crate) use self::budget::Frugal;
 pub(super) use self::budget::MemoryBudget;
 pub(super) use self::partitioner::{Partitioner, merge_partitions};
 pub(super) use self::rows::{RowWriter, SpilledRows};
+pub(super) use self::stream_source::{Batches, sort_stream, stream_source};

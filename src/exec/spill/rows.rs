@@ -63,6 +63,10 @@ impl SpilledRows {
         self.blocks.extend(other.blocks);
     }
 
+    pub(in crate::exec) fn into_stream(self) -> super::Batches {
+        Box::pin(futures::stream::iter(self.read()))
+    }
+
     /// Each batch as a sequence of its own.
     pub(in crate::exec) fn split(self) -> impl Iterator<Item = SpilledRows> + Send {
         self.blocks.into_iter().map(|block| SpilledRows { blocks: vec![block] })

@@ -1,7 +1,7 @@
 //! Negative zero normalization: -0.0 becomes 0.0 wherever DataFusion would distinguish the two.
 //!
 //! `=`, GROUP BY, DISTINCT and hash joins treat them as one value. Distinct counts, `nullif`,
-//! `CASE x WHEN`, long IN lists, windows, sorts and sort-merge joins compare bits instead. The rule
+//! `CASE x WHEN`, long IN lists, windows and sorts compare bits instead. The rule
 //! adds 0.0, which leaves every other value unchanged (IEEE 754). Runs after type coercion.
 
 use datafusion::arrow::datatypes::DataType;
@@ -52,20 +52,6 @@ pub(crate) fn joins_doubles(plan: &LogicalPlan) -> Result<bool> {
         };
         Ok(join.on.iter().any(is_double))
     })
-}
-
-/// Normalizes the keys of the joins in an optimized plan, for sort-merge joins.
-///
-/// # Errors
-/// Those of walking a plan.
-pub(crate) fn normalize_join_keys(plan: LogicalPlan) -> Result<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| {
-        let LogicalPlan::Join(mut join) = node else { return Ok(Transformed::no(node)) };
-        let is_changed = one_zero(join.on.iter_mut().map(|(left, _)| left), join.left.schema())
-            | one_zero(join.on.iter_mut().map(|(_, right)| right), join.right.schema());
-        Ok(Transformed::new_transformed(LogicalPlan::Join(join), is_changed))
-    })
-    .data()
 }
 
 /// Equal values may come in any order unless another key decides it, so the last key is skipped.

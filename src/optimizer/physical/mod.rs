@@ -13,11 +13,9 @@
 //! | `predicate_reorder` | no | Cheap conjuncts run first, and those that can fail last |
 //! | `range_join` | yes | A join on inequalities searches a sorted index |
 //! | `recursive_cte` | no | The step of a recursive CTE can read the previous iteration several times |
-//! | `spill_plan` | no | A statement that exceeded the memory limit sorts and spills |
 //! | `top_n_filter` | yes | A top-N of many rows, such as a sample, sees only candidates |
 //!
-//! The planner calls `hash_window`, `spill_plan`, `range_join` and `parquet_scan` directly, after
-//! all other rules.
+//! `hash_window`, `range_join` and `parquet_scan` run after all other rules; see [`super::passes`].
 
 pub(crate) mod hash_window;
 pub(crate) mod late_materialization;
@@ -30,5 +28,4 @@ pub(crate) mod partitioned_top_n;
 pub(crate) mod predicate_reorder;
 pub(crate) mod range_join;
 pub(crate) mod recursive_cte;
-pub(crate) mod spill_plan;
 pub(crate) mod top_n_filter;

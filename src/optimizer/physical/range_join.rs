@@ -13,21 +13,21 @@ use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::coop::CooperativeExec;
-use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode, SortMergeJoinExec};
+use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::limit::LocalLimitExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 
 use crate::exec::external_sort::ExternalSortExec;
 use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::exec::range_join::{JoinSpec, RangeJoinExec, SpillingRangeJoinExec};
+use crate::exec::range_join::{JoinSpec, RangeJoinExec};
 use crate::optimizer::tree::{Plan, replace_operators};
 
-/// Replaces joins by range joins. With `spills`, their inputs need not fit in memory.
+/// Replaces joins by range joins.
 ///
 /// # Errors
 /// Those of putting the plan together.
-pub(crate) fn use_range_joins(plan: Plan, spills: bool) -> Result<Plan> {
+pub(crate) fn use_range_joins(plan: Plan) -> Result<Plan> {
     replace_operators(plan, |join| {
         let Some(spec) = JoinSpec::from_join(join)? else { return Ok(None) };
         let &[left, right] = &join.children()[..] else { return Ok(None) };
@@ -37,18 +37,9 @@ pub(crate) fn use_range_joins(plan: Plan, spills: bool) -> Result<Plan> {
             return Ok(None);
         }
         let (spec, left_count) = (Arc::new(spec), left.output_partitioning().partition_count());
-        if join.is::<SortMergeJoinExec>() {
-            // A single inequality keeps a large share of the pairs, so sorting again gains little.
-            return Ok(spec.has_two_bounds().then(|| {
-                let (left, right) = (without_sort(left), without_sort(right));
-                with_properties_of(join, SpillingRangeJoinExec::plan(spec, left, right))
-            }));
-        }
-        let is_partitioned = match join.downcast_ref::<HashJoinExec>() {
-            Some(hash_join) => *hash_join.partition_mode() == PartitionMode::Partitioned,
-            None if spills && left_count == 1 => return spilling_broadcast(join, spec),
-            None => false,
-        };
+        let is_partitioned = join
+            .downcast_ref::<HashJoinExec>()
+            .is_some_and(|join| *join.partition_mode() == PartitionMode::Partitioned);
         if !is_partitioned && left_count != 1 {
             return Ok(None);
         }
@@ -84,40 +75,4 @@ fn has_unique_keys(input: &Plan, spec: &JoinSpec, side: JoinSide) -> bool {
         }
         node = node.children()[0];
     }
-}
-
-/// The spilling join sorts by more columns than a sort-merge join.
-fn without_sort(input: &Plan) -> Plan {
-    Arc::clone(if input.is::<ExternalSortExec>() { input.children()[0] } else { input })
-}
-
-/// Replaces a nested loop join by a spilling join in one task, and restores its partitioning.
-fn spilling_broadcast(join: &Plan, spec: Arc<JoinSpec>) -> Result<Option<Plan>> {
-    let (left, right) = (Arc::clone(join.children()[0]), Arc::clone(join.children()[1]));
-    let is_known = |key: &Arc<dyn PhysicalExpr>| {
-        key.exists(|expr| Ok(expr.is::<UnKnownColumn>())).is_ok_and(|is_unknown| !is_unknown)
-    };
-    let partitioning = match join.output_partitioning() {
-        Partitioning::Range(_) => return Ok(None),
-        hash @ Partitioning::Hash(keys, _) if keys.iter().all(is_known) => hash.clone(),
-        other => Partitioning::RoundRobinBatch(other.partition_count()),
-    };
-    let rows = match partitioning.partition_count() {
-        1 => SpillingRangeJoinExec::plan(spec, left, right),
-        _ => {
-            let right = Arc::new(CoalescePartitionsExec::new(right));
-            let rows = SpillingRangeJoinExec::plan(spec, left, right);
-            Arc::new(RepartitionExec::try_new(rows, partitioning)?)
-        }
-    };
-    Ok(Some(with_properties_of(join, rows)))
-}
-
-/// Gives the rows of a join the order and the properties that the operators above rely on.
-fn with_properties_of(join: &Plan, rows: Plan) -> Plan {
-    let rows = match join.output_ordering() {
-        Some(order) => ExternalSortExec::plan(order.clone(), rows),
-        None => rows,
-    };
-    Arc::new(PropertyBarrierExec::like(rows, join.properties()))
 }

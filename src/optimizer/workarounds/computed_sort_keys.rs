@@ -2,7 +2,7 @@
 //!
 //! DataFusion 55 derives the range of each part of a key before it looks at the known orderings, and
 //! gives up if a function rejects that range. An operator that needs the order then fails the sanity
-//! check. Such keys of windows, ordered aggregates and sort-merge joins become columns of the input.
+//! check. Such keys of windows and ordered aggregates become columns of the input.
 
 use std::sync::Arc;
 
@@ -36,20 +36,18 @@ impl OptimizerRule for ComputedSortKeys {
     fn rewrite(
         &self,
         plan: LogicalPlan,
-        config: &dyn OptimizerConfig,
+        _: &dyn OptimizerConfig,
     ) -> Result<Transformed<LogicalPlan>> {
         let mut moved: Vec<(Expr, Column)> = Vec::new();
-        let mut added: [Vec<Expr>; 2] = Default::default();
-        for (side, key) in sort_keys(&plan, config) {
-            let input = Arc::clone(plan.inputs()[side].schema());
+        let mut added = Vec::new();
+        for key in sort_keys(&plan) {
+            let input = Arc::clone(plan.inputs()[0].schema());
             if moved.iter().any(|(known, _)| known == key) || is_recognized(key, &input) {
                 continue;
             }
-            // A mark join takes the qualifier of its result from the columns of its input.
-            let table = input.iter().find_map(|(table, _)| table.cloned());
             let name = format!("{HIDDEN}{key}");
-            added[side].push(key.clone().unalias().alias_qualified(table.clone(), &name));
-            moved.push((key.clone(), Column::new(table, name)));
+            added.push(key.clone().unalias().alias(&name));
+            moved.push((key.clone(), Column::from_name(name)));
         }
         if moved.is_empty() {
             return Ok(Transformed::no(plan));
@@ -65,27 +63,23 @@ impl OptimizerRule for ComputedSortKeys {
             })?;
             Ok(changed.update_data(|expr| name.restore(expr)))
         })?;
-        let mut added = added.into_iter();
         let plan = plan.data.map_children(|input| {
             let mut items = columns_of(input.schema());
-            items.extend(added.next().unwrap_or_default());
+            items.append(&mut added);
             projected(input, items).map(Transformed::yes)
         })?;
         projected(plan.data.recompute_schema()?, output).map(Transformed::yes)
     }
 }
 
-/// The keys by which a node needs its inputs sorted, each with the position of its input.
-fn sort_keys<'a>(plan: &'a LogicalPlan, config: &dyn OptimizerConfig) -> Vec<(usize, &'a Expr)> {
+/// The keys by which a node needs its input sorted.
+fn sort_keys(plan: &LogicalPlan) -> Vec<&Expr> {
     let calls = match plan {
         LogicalPlan::Window(window) => &window.window_expr,
         LogicalPlan::Aggregate(aggregate) => &aggregate.aggr_expr,
-        LogicalPlan::Join(join) if !config.options().optimizer.prefer_hash_join => {
-            return join.on.iter().flat_map(|(left, right)| [(0, left), (1, right)]).collect();
-        }
         _ => return Vec::new(),
     };
-    calls.iter().flat_map(call_keys).map(|key| (0, key)).collect()
+    calls.iter().flat_map(call_keys).collect()
 }
 
 fn call_keys(call: &Expr) -> Vec<&Expr> {

@@ -9,10 +9,9 @@
 //! ```
 //!
 //! The rule hides such constants with a [`crate::exec::property_barrier`], which describes the
-//! effects. The same barrier fixes two more ordering defects of DataFusion 55: a sort above an
-//! OFFSET without LIMIT replaces the sort below it, so that other rows are skipped; and an outer
-//! sort-merge join with a filter does not keep the order that it claims. The rule must run before
-//! all rules that use orderings.
+//! effects. The same barrier fixes another ordering defect of DataFusion 55: a sort above an
+//! OFFSET without LIMIT replaces the sort below it, so that other rows are skipped. The rule must run
+//! before all rules that use orderings.
 
 use std::sync::Arc;
 
@@ -20,7 +19,7 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::common::{JoinType, Result};
 use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
-use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, SortMergeJoinExec};
+use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec};
 use datafusion::physical_plan::limit::GlobalLimitExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::union::{InterleaveExec, UnionExec};
@@ -58,18 +57,10 @@ fn replacement(
         true => replace_children_if_necessary(Arc::clone(plan), inputs)?,
         false => Arc::clone(plan),
     };
-    if plan.is::<AggregateExec>() && adds_other_values(plan, 0) && has_constants(&new)
-        || loses_order(plan)
-    {
+    if plan.is::<AggregateExec>() && adds_other_values(plan, 0) && has_constants(&new) {
         return Ok(Some(Arc::new(PropertyBarrierExec::new(new))));
     }
     Ok(changed.then_some(new))
-}
-
-/// An outer merge join with a condition says that it keeps the order of its keys, and gives its last rows before others.
-fn loses_order(plan: &Arc<dyn ExecutionPlan>) -> bool {
-    plan.downcast_ref::<SortMergeJoinExec>()
-        .is_some_and(|join| join.join_type().is_outer() && join.filter().is_some())
 }
 
 /// An OFFSET that holds on to the order below it. Columns are computed above it: they may lack those of the order.
@@ -97,9 +88,8 @@ fn adds_other_values(plan: &Arc<dyn ExecutionPlan>, input: usize) -> bool {
         return !aggregate.group_expr().is_single();
     }
     let hash = plan.downcast_ref::<HashJoinExec>().map(|join| *join.join_type());
-    let merge = || plan.downcast_ref::<SortMergeJoinExec>().map(|join| join.join_type());
     let loops = || plan.downcast_ref::<NestedLoopJoinExec>().map(|join| *join.join_type());
-    match hash.or_else(merge).or_else(loops) {
+    match hash.or_else(loops) {
         Some(JoinType::Left) => input == 1,
         Some(JoinType::Right) => input == 0,
         Some(JoinType::Full) => true,

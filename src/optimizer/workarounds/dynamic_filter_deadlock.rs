@@ -10,7 +10,7 @@ use datafusion::common::Result;
 use datafusion::common::config::ConfigOptions;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
-use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode, SortMergeJoinExec};
+use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
@@ -25,9 +25,8 @@ fn replacement(
     _: &ConfigOptions,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     let hash_join = plan.downcast_ref::<HashJoinExec>();
-    let is_partitioned = hash_join
-        .is_some_and(|join| *join.partition_mode() == PartitionMode::Partitioned)
-        || plan.is::<SortMergeJoinExec>();
+    let is_partitioned =
+        hash_join.is_some_and(|join| *join.partition_mode() == PartitionMode::Partitioned);
     if !is_partitioned || plan.output_partitioning().partition_count() < 2 {
         return Ok(None);
     }

@@ -89,20 +89,6 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
-        name: "merge_join_keys",
-        files: &["src/optimizer/workarounds/merge_join_keys.rs"],
-        defect: "A semi or anti sort-merge join panics on NaN and rejects TIMESTAMPTZ, if equal \
-                 keys span two batches.",
-        setup: &[
-            "SET datafusion.optimizer.prefer_hash_join = false",
-            "CREATE TABLE t AS SELECT 'NaN'::DOUBLE + i AS x FROM range(20000) r(i)",
-        ],
-        sql: "SELECT count(*) FROM t WHERE x IN (SELECT x FROM t LIMIT 1)",
-        plain: Gives(Error(&["on a `None` value"])),
-        right: Rows("20000"),
-        ..DEFAULT
-    },
-    Workaround {
         name: "correlation_through_cast",
         files: &["src/optimizer/analyzer/decorrelate/outer_refs.rs"],
         defect: "An aggregate that is correlated through the cast of a column is grouped by the \
@@ -378,34 +364,6 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
-        name: "merge_join_ordering",
-        files: &[
-            "src/optimizer/workarounds/constant_equivalence.rs",
-            "src/exec/property_barrier.rs",
-        ],
-        defect: "An outer sort-merge join with a filter claims to keep the order of its keys, \
-                 but does not.",
-        setup: &["SET datafusion.optimizer.prefer_hash_join = false"],
-        sql: "SELECT count(*) FROM (SELECT k < lag(k) OVER (ORDER BY k NULLS FIRST) AS is_early \
-              FROM (SELECT x - x % 50 AS k, x FROM range(700) t(x)) a LEFT JOIN (SELECT y - y % \
-              50 AS j, y FROM range(700) t(y)) b ON k = j AND x + y = 7) WHERE is_early",
-        plain: Gives(Rows("2")),
-        right: Rows("0"),
-        ..DEFAULT
-    },
-    Workaround {
-        name: "merge_join_filter_nullability",
-        files: &["src/optimizer/physical/spill_plan.rs"],
-        defect: "An outer sort-merge join evaluates its filter on NULL-padded rows, and fails if \
-                 a column of the filter is declared NOT NULL.",
-        options: &[("datafusion.optimizer.prefer_hash_join", "false")],
-        sql: "SELECT count(*) FROM range(5) a(x) FULL JOIN range(2, 9) b(y) ON x = y AND x + y > \
-              4",
-        plain: Gives(Error(&["non-nullable"])),
-        right: Rows("10"),
-        ..DEFAULT
-    },
-    Workaround {
         name: "topk_aggregation_below_window",
         files: &["src/optimizer/workarounds/disabled_rules/topk_aggregation.rs"],
         defect: "`TopKAggregation` pushes a LIMIT through a window, which then sees only the \
@@ -435,18 +393,6 @@ pub(super) const CASES: &[Workaround] = &[
               ORDER BY x LIMIT 1",
         plain: Plan("lim=[1]"),
         right: Rows("1.5"),
-        ..DEFAULT
-    },
-    Workaround {
-        name: "projection_through_merge_join",
-        files: &["src/optimizer/workarounds/disabled_rules/projection_pushdown.rs"],
-        defect: "`ProjectionPushdown` removes columns below a sort-merge join without \
-                 renumbering those of its filter.",
-        setup: &["SET datafusion.optimizer.prefer_hash_join = false"],
-        sql: "SELECT a.k, a.y, b.k, b.y FROM (VALUES (1, 1, 9), (2, 9, 1)) a(k, x, y) JOIN \
-              (VALUES (1, 5, 5), (2, 5, 5)) b(k, x, y) ON a.k = b.k AND a.x < b.x",
-        plain: Gives(Rows("2 1 2 5")),
-        right: Rows("1 9 1 5"),
         ..DEFAULT
     },
     Workaround {

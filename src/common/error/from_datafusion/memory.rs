@@ -1,6 +1,6 @@
 //! Translation of the memory pool's errors.
 
-use super::{Detail, Error, ErrorCode, ErrorKind, between, lower_first};
+use super::{Error, ErrorCode, ErrorKind, between, lower_first};
 
 /// Parts of the names of memory consumers, and what users call them. The first match wins.
 const OPERATORS: [(&str, &str); 8] = [
@@ -9,11 +9,10 @@ const OPERATORS: [(&str, &str); 8] = [
     ("Aggregate", "an aggregation"),
     ("Group", "an aggregation"),
     ("Window", "a window function"),
-    (JOIN, "a join"),
+    ("Join", "a join"),
     ("Sort", "a sort"),
     ("Repartition", "an exchange"),
 ];
-const JOIN: &str = "Join";
 
 pub(super) fn out_of_memory(text: &str) -> Error {
     let text = text.trim_start_matches("Resources exhausted: ");
@@ -23,7 +22,6 @@ pub(super) fn out_of_memory(text: &str) -> Error {
         Error::new(ErrorKind::Limit, format!("out of memory: {cause}"))
             .with_code(ErrorCode::OutOfMemory)
             .hint("raise the limit with --memory 8GB")
-            .hint("if the statement had already returned rows or reads stdin, SET swath.frugal = on makes it spill to disk from the start")
     };
     let request = between(&text, "ailed to allocate additional ", " with ");
     let request = request.and_then(|request| request.split_once(" for "));
@@ -33,9 +31,5 @@ pub(super) fn out_of_memory(text: &str) -> Error {
     };
     let known = OPERATORS.iter().find(|(part, _)| consumer.contains(part));
     let operator = known.map_or(consumer, |(_, operator)| operator);
-    let error = error(&format!("{operator} could not allocate another {size} (limit: {limit})"));
-    match known {
-        Some((JOIN, _)) => error.with_detail(Detail::Join),
-        _ => error,
-    }
+    error(&format!("{operator} could not allocate another {size} (limit: {limit})"))
 }

@@ -1,13 +1,12 @@
-//! Workaround: `ProjectionPushdown` reads the wrong columns below sort-merge joins and filters.
+//! Workaround: `ProjectionPushdown` reads the wrong columns below filters and in lambdas.
 //!
-//! DataFusion 55.2 removes columns below a sort-merge join, whose filter still refers to them by
-//! their old indices, so the rule is skipped for such plans. It also pushes a projection below a
+//! DataFusion 55.2 pushes a projection below a
 //! filter as if the filter returned all columns of its input, even if it has an embedded
 //! projection, and other columns of the same names are read. So the rule is shown such a filter as
 //! two operators, which it merges again.
 //!
 //! It moves parts of the filter of a nested loop join into the inputs, even out of a lambda whose
-//! parameters they use, and does not renumber those parameters. It is skipped for such plans too.
+//! parameters they use, and does not renumber those parameters. It is skipped for such plans.
 
 use std::sync::Arc;
 
@@ -16,12 +15,12 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::physical_expr::HigherOrderFunctionExpr;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
-use datafusion::physical_plan::joins::{NestedLoopJoinExec, SortMergeJoinExec};
+use datafusion::physical_plan::joins::NestedLoopJoinExec;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 
 use crate::optimizer::Plan;
 
-/// Whether a plan has a sort-merge join with a filter, or a nested loop join with a lambda.
+/// Whether a plan has a nested loop join with a lambda.
 pub(super) fn is_wrong_for(plan: &Plan) -> Result<bool> {
     plan.exists(|node| {
         if let Some(filter) =
@@ -29,7 +28,7 @@ pub(super) fn is_wrong_for(plan: &Plan) -> Result<bool> {
         {
             return filter.expression().exists(|part| Ok(part.is::<HigherOrderFunctionExpr>()));
         }
-        Ok(node.downcast_ref::<SortMergeJoinExec>().is_some_and(|join| join.filter().is_some()))
+        Ok(false)
     })
 }
 

@@ -1,0 +1,244 @@
+//! The passes from an optimized logical plan to the plan that runs, in their order.
+//!
+//! ```text
+//! shared subplans -> LOGICAL_PASSES -> build sides -> DataFusion's physical planner and our physical
+//! rules -> aggregate cache -> OPERATOR_PASSES
+//! ```
+//!
+//! Every statement and each of its shared subplans takes this path. On a cluster, the executors run the
+//! last list on each stage. A plain plan skips all but DataFusion's planner and the cache.
+
+use std::sync::Arc;
+
+use datafusion::common::Result;
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_plan::ExecutionPlan;
+use parking_lot::Mutex;
+
+use super::analyzer::normalize_zero;
+use super::logical::{
+    aggregate_join_keys, build_side, common_subplan, eager_aggregation, grouping_sets, not_in,
+};
+use super::physical::{hash_window, parquet_scan, range_join};
+use super::tree::replace_operators;
+use super::workarounds::{aggregate_dynamic_filter, unmet_distribution, window_string_view};
+use super::{PlanTarget, any_node, cardinality, trace};
+use crate::common::notes::Notes;
+use crate::exec::aggregate_cache::{self, AggregateCache};
+use crate::exec::ordered_coalesce::preserve_order_where_observable;
+use crate::exec::shared_subplan::SharedTable;
+use crate::exec::{external_sort, hash_aggregate, hash_join};
+
+type Plan = Arc<dyn ExecutionPlan>;
+type LogicalPass = fn(LogicalPlan, &Passes) -> Result<LogicalPlan>;
+type OperatorPass = fn(Plan, PlanTarget) -> Result<Plan>;
+
+const LOGICAL_PASSES: [(&str, LogicalPass); 5] = [
+    ("hash_window", |plan, _| hash_window::move_filters_into_arguments(plan)),
+    ("eager_aggregation", |plan, passes| match passes.is_for_view() {
+        true => Ok(plan),
+        false => eager_aggregation::aggregate_before_joins(plan),
+    }),
+    ("window_string_view", |plan, _| window_string_view::copied(plan)),
+    ("aggregate_join_keys", |plan, _| aggregate_join_keys::move_to_filters(plan)),
+    ("not_in", |plan, _| not_in::use_plain_anti_joins(plan)),
+];
+
+/// These put our operators in the place of DataFusion's. They come last, because no rule knows ours.
+const OPERATOR_PASSES: [(&str, OperatorPass); 6] = [
+    ("hash_window", |plan, _| hash_window::use_hash_windows(plan)),
+    ("range_join", |plan, _| range_join::use_range_joins(plan)),
+    ("parquet_scan", |plan, _| parquet_scan::use_selective_scans(plan)),
+    ("hash_join", |plan, target| {
+        replace_operators(plan, |join| hash_join::replacement(join, target == PlanTarget::Local))
+    }),
+    ("hash_aggregate", |plan, target| match target {
+        PlanTarget::Cluster => replace_operators(plan, hash_aggregate::replacement_in_task),
+        _ => replace_operators(plan, hash_aggregate::replacement),
+    }),
+    ("external_sort", |plan, _| replace_operators(plan, external_sort::replacement)),
+];
+
+/// The aggregate cache as one statement uses it.
+pub(crate) struct CacheUse {
+    pub(crate) cache: AggregateCache,
+    /// The [`aggregate_cache::environment_key`] of the session.
+    pub(crate) environment: String,
+    pub(crate) notes: Notes,
+    /// Set by the passes: why the plan of a materialized view is not incremental.
+    pub(crate) obstacle: Mutex<Option<String>>,
+}
+
+/// Runs the passes for one statement.
+pub(crate) struct Passes {
+    pub(crate) target: PlanTarget,
+    pub(crate) cache: Option<CacheUse>,
+}
+
+impl Passes {
+    /// A materialized view caches its aggregate together with the joins below it, so it is not split.
+    fn is_for_view(&self) -> bool {
+        self.cache.as_ref().is_some_and(|used| used.cache.is_for_view())
+    }
+
+    /// Sets the options of DataFusion that the passes rely on.
+    pub(crate) fn configure(&self, state: &mut SessionState) {
+        let options = state.config_mut().options_mut();
+        // A new default catalog would replace the one that all states share.
+        options.catalog.create_default_catalog_and_schema = false;
+        // Our rules let a scan return rows that fail its predicate, so the filter must stay above it.
+        options.execution.parquet.pushdown_filters = false;
+        options.optimizer.prefer_hash_join = true;
+        // The tasks of our hash join share one build side.
+        options.optimizer.repartition_joins &=
+            self.target != PlanTarget::Local && !self.is_for_view();
+    }
+
+    /// `shared_count` numbers the shared subplans of the statement.
+    pub(crate) async fn plan(
+        &self,
+        mut state: SessionState,
+        mut logical: LogicalPlan,
+        shared_count: &mut usize,
+    ) -> Result<Plan> {
+        self.restrict_dynamic_filters(&mut state, &logical)?;
+        if self.target == PlanTarget::Local && !self.is_for_view() {
+            logical = self.share_aggregates(&state, logical, shared_count).await?;
+        }
+        self.plan_operators(state, logical).await
+    }
+
+    fn restrict_dynamic_filters(
+        &self,
+        state: &mut SessionState,
+        logical: &LogicalPlan,
+    ) -> Result<()> {
+        let are_bounds = aggregate_dynamic_filter::are_bounds(logical)?;
+        if !are_bounds {
+            trace::record_rule("aggregate_dynamic_filter");
+        }
+        // A dynamic filter would make the partial aggregate of a file depend on other files.
+        let may_cache = self.cache.is_some()
+            && any_node(logical, |node| Ok(matches!(node, LogicalPlan::Aggregate(_))))?;
+        let options = &mut state.config_mut().options_mut().optimizer;
+        options.enable_aggregate_dynamic_filter_pushdown &= are_bounds && !may_cache;
+        options.enable_topk_dynamic_filter_pushdown &= !may_cache;
+        options.enable_join_dynamic_filter_pushdown &=
+            !(normalize_zero::joins_doubles(logical)? || may_cache && self.is_for_view());
+        Ok(())
+    }
+
+    async fn plan_operators(
+        &self,
+        mut state: SessionState,
+        mut logical: LogicalPlan,
+    ) -> Result<Plan> {
+        if self.target != PlanTarget::Plain {
+            for (name, pass) in LOGICAL_PASSES {
+                logical = trace::logical(name, logical, |plan| pass(plan, self))?;
+            }
+            logical = choose_build_sides(&mut state, logical)?;
+        }
+        let mut physical = state.query_planner().create_physical_plan(&logical, &state).await;
+        if physical.as_ref().is_err_and(unmet_distribution::is_unmet) {
+            // A single partition satisfies every distribution requirement.
+            let state = with_partitions(state, 1);
+            physical = state.query_planner().create_physical_plan(&logical, &state).await;
+        }
+        let mut physical = physical?;
+        if let Some(CacheUse { cache, environment, notes, obstacle }) = &self.cache {
+            physical = aggregate_cache::reuse(physical, cache, environment, notes)?;
+            *obstacle.lock() = aggregate_cache::find_obstacle(&physical);
+        }
+        match self.target {
+            PlanTarget::Local => use_own_operators(physical, self.target),
+            PlanTarget::Plain | PlanTarget::Cluster => Ok(physical),
+        }
+    }
+
+    /// Moves aggregates that a plan uses more than once, or that are very wide, into shared subplans.
+    /// The finest groups of grouping sets are used once for each set.
+    async fn share_aggregates(
+        &self,
+        state: &SessionState,
+        logical: LogicalPlan,
+        shared_count: &mut usize,
+    ) -> Result<LogicalPlan> {
+        let repeated = common_subplan::shared_aggregates(&logical)?;
+        if !repeated.is_empty() {
+            trace::record_rule("common_subplan");
+        }
+        let logical = self.share(state, logical, &repeated, shared_count).await?;
+        let (logical, finest) = grouping_sets::derive_from_finest(logical)?;
+        let logical = self.share(state, logical, &finest, shared_count).await?;
+        if !finest.is_empty() {
+            trace::record_rule("grouping_sets");
+            state.optimize(&logical)
+        } else if repeated.iter().all(common_subplan::is_wide) {
+            // All columns of a wide aggregate are used, so there is nothing to prune.
+            Ok(logical)
+        } else {
+            // There are no new expressions for the analyzer.
+            state.optimizer().optimize(logical, state, |_, _| {})
+        }
+    }
+
+    async fn share(
+        &self,
+        state: &SessionState,
+        mut logical: LogicalPlan,
+        aggregates: &[LogicalPlan],
+        shared_count: &mut usize,
+    ) -> Result<LogicalPlan> {
+        for aggregate in aggregates {
+            let physical = self.plan_operators(state.clone(), aggregate.clone()).await?;
+            logical = replace_with_shared(
+                logical,
+                |node| node == aggregate,
+                aggregate,
+                physical,
+                shared_count,
+            )?;
+        }
+        Ok(logical)
+    }
+}
+
+/// Replaces the copies of a subplan by scans of its rows, which `physical` computes once.
+pub(crate) fn replace_with_shared(
+    logical: LogicalPlan,
+    is_copy: impl Fn(&LogicalPlan) -> bool,
+    subplan: &LogicalPlan,
+    physical: Plan,
+    shared_count: &mut usize,
+) -> Result<LogicalPlan> {
+    let physical = preserve_order_where_observable(physical)?;
+    trace::record_operators(&physical);
+    *shared_count += 1;
+    let table = SharedTable::new(*shared_count, physical, cardinality::statistics(subplan));
+    common_subplan::replace_with_table(logical, is_copy, *shared_count, Arc::new(table))
+}
+
+/// Leaves the choice to DataFusion if a join has no estimate.
+fn choose_build_sides(state: &mut SessionState, logical: LogicalPlan) -> Result<LogicalPlan> {
+    let may_swap = &mut state.config_mut().options_mut().optimizer.join_reordering;
+    let chosen = if *may_swap { build_side::choose_build_sides(&logical)? } else { None };
+    *may_swap &= chosen.is_none();
+    trace::logical("build_side", logical, |plan| Ok(chosen.unwrap_or(plan)))
+}
+
+pub(super) fn use_own_operators(plan: Plan, target: PlanTarget) -> Result<Plan> {
+    OPERATOR_PASSES
+        .iter()
+        .try_fold(plan, |plan, (name, pass)| trace::physical(name, plan, |plan| pass(plan, target)))
+}
+
+/// The same state with another number of tasks.
+pub(crate) fn with_partitions(mut state: SessionState, count: usize) -> SessionState {
+    let options = state.config_mut().options_mut();
+    options.execution.target_partitions = count;
+    // A new default catalog would replace the one that all states share.
+    options.catalog.create_default_catalog_and_schema = false;
+    state
+}
