@@ -14,6 +14,8 @@ mod charts;
 mod cli;
 /// Statements give the same results on a cluster.
 mod cluster;
+/// Our operators, shuffles and broadcasts on executors.
+mod cluster_operators;
 /// The in-memory column cache.
 mod column_cache;
 /// Notes, standard input and appends that depend on how a statement uses its columns.

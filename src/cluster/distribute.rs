@@ -14,10 +14,13 @@ use datafusion::logical_expr::JoinType;
 use datafusion::logical_expr::physical_planning_context::ScalarSubqueryResults;
 use datafusion::physical_expr::expressions::UnKnownColumn;
 use datafusion::physical_expr::{LexOrdering, Partitioning, PhysicalExpr, ScalarFunctionExpr};
+use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::empty::EmptyExec;
+use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, PartitionMode};
 use datafusion::physical_plan::placeholder_row::PlaceholderRowExec;
+use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::scalar_subquery::{ScalarSubqueryExec, ScalarSubqueryLink};
 use datafusion::physical_plan::sorts::sort::SortExec;
@@ -154,7 +157,11 @@ pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
         }
         let mode = node.downcast_ref::<HashJoinExec>().map(|join| *join.partition_mode());
         if mode == Some(PartitionMode::CollectLeft) {
-            return restore_properties(node).map(Transformed::yes);
+            let join = node.map_children(remove_restoring_exchange)?.data;
+            return restore_properties(join).map(Transformed::yes);
+        }
+        if node.is::<CoalescePartitionsExec>() || node.is::<RepartitionExec>() {
+            return node.map_children(remove_restoring_exchange);
         }
         let Some(join) = node.downcast_ref::<NestedLoopJoinExec>() else {
             return Ok(Transformed::no(node));
@@ -169,7 +176,7 @@ pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
         let children = vec![Arc::clone(join.left()), right as Arc<dyn ExecutionPlan>];
         Ok(Transformed::yes(replace_children_if_necessary(node, children)?))
     });
-    shaped.data()
+    remove_restoring_exchange(shaped.data()?).data()
 }
 
 /// Gives the inputs without a table in a branch of a union their own stage. In the tasks of other
@@ -230,6 +237,28 @@ fn restore_properties(join: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
     };
     let Some(order) = order else { return Ok(plan) };
     Ok(Arc::new(SortExec::new(order, plan).with_preserve_partitioning(true)))
+}
+
+/// Removes the hash exchange of [`restore_properties`] from a plan whose consumer does not depend on
+/// its partitioning.
+fn remove_restoring_exchange(
+    plan: Arc<dyn ExecutionPlan>,
+) -> Result<Transformed<Arc<dyn ExecutionPlan>>> {
+    if let Some(exchange) = plan.downcast_ref::<RepartitionExec>()
+        && exchange.input().is::<HashJoinExec>()
+        && exchange.input().output_partitioning() == exchange.partitioning()
+    {
+        return Ok(Transformed::yes(Arc::clone(exchange.input())));
+    }
+    let mode = plan.downcast_ref::<AggregateExec>().map(|aggregate| *aggregate.mode());
+    if plan.is::<ProjectionExec>()
+        || plan.is::<FilterExec>()
+        || mode == Some(AggregateMode::Partial)
+    {
+        plan.map_children(remove_restoring_exchange)
+    } else {
+        Ok(Transformed::no(plan))
+    }
 }
 
 /// Whether a join says something about rows of the left side beyond those that it joins.

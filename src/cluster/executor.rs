@@ -1,5 +1,5 @@
-//! Task execution: wraps Ballista's execution engine to open our scans and to carry our errors and
-//! notes back to the client.
+//! Task execution: opens the scans of a stage, runs it with our operators and memory pool, and
+//! carries our errors and notes back to the client.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,25 +8,36 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use async_trait::async_trait;
 use ballista_core::JobId;
+use ballista_core::config::BALLISTA_JOB_NAME;
 use ballista_core::error::BallistaError;
+use ballista_core::execution_plans::{ShuffleWriterExec, SortShuffleWriterExec};
+use ballista_core::extension::SessionConfigExt;
 use ballista_core::serde::protobuf::ShuffleWritePartition;
-use ballista_executor::execution_engine::{
-    DefaultExecutionEngine, ExecutionEngine, QueryStageExecutor,
-};
+use ballista_core::utils::collect_plan_metrics;
+use ballista_executor::execution_engine::{ExecutionEngine, QueryStageExecutor};
 use datafusion::arrow::error::ArrowError;
+use datafusion::arrow::ipc::CompressionType;
+use datafusion::common::plan_err;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::TaskContext;
-use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricBuilder, MetricsSet};
+use datafusion::execution::runtime_env::RuntimeEnv;
+use datafusion::physical_plan::metrics::{
+    ExecutionPlanMetricsSet, MetricBuilder, MetricValue, MetricsSet,
+};
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 use datafusion::prelude::SessionConfig;
 use parking_lot::Mutex;
 
-use super::compact::compacted;
 use super::flight_actions::Busy;
 use super::scan_codec::{self, Layouts};
+use super::shuffle::{StageWriter, use_streaming_readers};
+use super::{FRUGAL_JOB_NAME, dynamic_filters};
 use crate::common::error::{Error, ErrorKind};
 use crate::common::notes::{Notes, Record};
 use crate::dataset::listing::StorageContext;
+use crate::exec::resources::RuntimeResources;
+use crate::exec::spill::Frugal;
+use crate::formats::file_source::READ_BYTES;
 use crate::formats::parquet::InFlight;
 use crate::optimizer;
 
@@ -41,13 +52,15 @@ pub(super) struct Host {
     /// Where the files of tasks lie.
     pub(super) places: StorageContext,
     pub(super) layouts: Layouts,
+    /// The memory limit of all tasks together.
+    pub(super) memory_bytes: Option<usize>,
     /// What tasks do and have done, by job.
     work: Mutex<BTreeMap<String, Work>>,
 }
 
 impl Host {
-    pub(super) fn new(name: String, places: StorageContext) -> Self {
-        Host { name, places, layouts: Layouts::default(), work: Mutex::default() }
+    pub(super) fn new(name: String, places: StorageContext, memory_bytes: Option<usize>) -> Self {
+        Host { name, places, memory_bytes, layouts: Layouts::default(), work: Mutex::default() }
     }
 
     /// What is done here for a job, or for all of them.
@@ -109,10 +122,30 @@ impl Drop for Counted {
     }
 }
 
-/// Ballista's way of running a task, around scans that are opened here.
+/// Prepares the tasks that Ballista assigns to an executor.
 pub(super) struct TaskEngine {
     pub(super) host: Arc<Host>,
-    pub(super) inner: DefaultExecutionEngine,
+    /// The memory pool and the spill directory of all tasks.
+    pub(super) resources: RuntimeResources,
+    pub(super) cores: usize,
+    /// The compression of shuffle files.
+    pub(super) compression: Option<CompressionType>,
+}
+
+impl TaskEngine {
+    fn task_config(&self, job: &SessionConfig) -> SessionConfig {
+        let mut config = job.clone();
+        let ballista = job.ballista_config();
+        if ballista.settings().get(BALLISTA_JOB_NAME).is_some_and(|name| name == FRUGAL_JOB_NAME) {
+            config.set_extension(Arc::new(Frugal));
+        }
+        if let Some(limit) = self.host.memory_bytes {
+            // The client has sized this reservation for its own memory.
+            let reserved = &mut config.options_mut().execution.sort_spill_reservation_bytes;
+            *reserved = (limit / (16 * self.cores.max(1))).min(*reserved);
+        }
+        config
+    }
 }
 
 impl ExecutionEngine for TaskEngine {
@@ -129,19 +162,57 @@ impl ExecutionEngine for TaskEngine {
         super::job_ids::check_task(&job_id, &plan)?;
         let (notes, in_flight) = (Notes::default(), InFlight::default());
         let counted = Counted::new(job_id.to_string(), Arc::clone(&self.host), notes.clone());
-        let plan = scan_codec::opened(plan, &self.host, &notes, &in_flight).map_err(told)?;
-        let plan = compacted(optimizer::apply_executor_rules(plan)?)?;
-        let inner = self.inner.create_query_stage_exec(
-            job_id, stage_id, task_id, partitions, plan, work_dir, config,
-        )?;
-        Ok(Arc::new(Task { inner, notes, in_flight, counted }))
+        let is_writer = plan.is::<ShuffleWriterExec>() || plan.is::<SortShuffleWriterExec>();
+        let Some(input) = plan.children().pop().filter(|_| is_writer).cloned() else {
+            return plan_err!("operator {} is not allowed as the root of a stage", plan.name());
+        };
+        let input = scan_codec::opened(input, &self.host, &notes, &in_flight).map_err(told)?;
+        let input = dynamic_filters::push_down(use_streaming_readers(input, work_dir)?)?;
+        // The rules keep the row order of the root, on which a later stage may rely.
+        let input = optimizer::apply_executor_rules(input).map_err(told)?;
+        let (keys, outputs) = match plan.output_partitioning() {
+            Partitioning::Hash(keys, count) if plan.is::<SortShuffleWriterExec>() => {
+                (Some(keys.clone()), (0..*count).collect())
+            }
+            _ => {
+                let own = 0..input.output_partitioning().partition_count();
+                (None, own.map(|idx| partitions.get(idx).copied().unwrap_or(idx)).collect())
+            }
+        };
+        // Ballista deletes idle directories in the work directory, and all of them on reconnecting.
+        std::fs::create_dir_all(self.resources.spill_directory.path())?;
+        Ok(Arc::new(Task {
+            writer: StageWriter {
+                plan: input,
+                keys,
+                outputs,
+                work_dir: work_dir.into(),
+                job_id,
+                stage_id,
+                task_id,
+                compression: self.compression,
+                metrics: ExecutionPlanMetricsSet::new(),
+            },
+            config: self.task_config(config),
+            environment: Arc::clone(&self.resources.environment),
+            metrics_len: collect_plan_metrics(plan.as_ref()).len(),
+            notes,
+            in_flight,
+            counted,
+        }))
     }
 }
 
-/// A task; what it has to say goes with its metrics.
+/// A task. Its notes are sent with its metrics.
 #[derive(Debug)]
 struct Task {
-    inner: Arc<dyn QueryStageExecutor>,
+    writer: StageWriter,
+    config: SessionConfig,
+    environment: Arc<RuntimeEnv>,
+    /// The number of operators with metrics in the plan as it was received. The scheduler discards
+    /// the status of a task that reports another number than the others, and which operators are
+    /// replaced depends on the files of a task.
+    metrics_len: usize,
     notes: Notes,
     in_flight: InFlight,
     counted: Counted,
@@ -149,7 +220,7 @@ struct Task {
 
 impl fmt::Display for Task {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.inner.fmt(f)
+        write!(f, "task {} of stage {}", self.writer.task_id, self.writer.stage_id)
     }
 }
 
@@ -157,10 +228,20 @@ impl fmt::Display for Task {
 impl QueryStageExecutor for Task {
     async fn execute_query_stage(
         &self,
-        task_id: usize,
+        _task_id: usize,
         context: Arc<TaskContext>,
     ) -> Result<Vec<ShuffleWritePartition>> {
-        let done = self.inner.execute_query_stage(task_id, context).await;
+        let context = TaskContext::new(
+            context.task_id(),
+            context.session_id(),
+            self.config.clone(),
+            context.scalar_functions().clone(),
+            context.higher_order_functions().clone(),
+            context.aggregate_functions().clone(),
+            context.window_functions().clone(),
+            Arc::clone(&self.environment),
+        );
+        let done = self.writer.run(Arc::new(context)).await;
         done.map_err(|error| match own(root(&error)) {
             Some(own) => self.located(own),
             None => error,
@@ -168,20 +249,30 @@ impl QueryStageExecutor for Task {
     }
 
     fn collect_plan_metrics(&self) -> Vec<MetricsSet> {
-        let mut metrics = self.inner.collect_plan_metrics();
-        let said = ExecutionPlanMetricsSet::new();
+        let notes = ExecutionPlanMetricsSet::new();
         for (record, count) in self.notes.records() {
             let count = usize::try_from(count).unwrap_or(usize::MAX);
-            // The first partition of the task: what a task says that runs again replaces it.
-            MetricBuilder::new(&said).counter(name_of(&record), 0).add(count);
+            // With a partition, the notes of a retried task replace its earlier ones.
+            MetricBuilder::new(&notes).counter(name_of(&record), 0).add(count);
         }
-        if let Some(first) = metrics.first_mut() {
-            for metric in said.clone_inner().iter() {
-                first.push(Arc::clone(metric));
-            }
+        let (notes, operators) =
+            (notes.clone_inner(), collect_plan_metrics(self.writer.plan.as_ref()));
+        let totals =
+            operators.iter().flat_map(MetricsSet::iter).filter(|it| is_reported(it.value()));
+        let mut all = self.writer.metrics.clone_inner();
+        for metric in totals.chain(notes.iter()) {
+            all.push(Arc::clone(metric));
         }
-        metrics
+        let mut sets = vec![all];
+        sets.resize_with(self.metrics_len.max(1), MetricsSet::new);
+        sets
     }
+}
+
+/// Whether a metric of an operator adds to the totals that EXPLAIN ANALYZE shows for a stage.
+fn is_reported(metric: &MetricValue) -> bool {
+    matches!(metric, MetricValue::ElapsedCompute(_) | MetricValue::SpilledBytes(_))
+        || [READ_BYTES, "time_elapsed_processing"].contains(&metric.name())
 }
 
 impl Task {
@@ -229,12 +320,6 @@ fn own(error: &DataFusionError) -> Option<Error> {
     // A value that cannot be computed is the statement's, a file or message that cannot be read is not.
     let is_of_disk =
         |error: &ArrowError| matches!(error, ArrowError::IoError(..) | ArrowError::IpcError(_));
-    if let DataFusionError::External(inner) = error
-        && let Some(BallistaError::ArrowError(inner)) = inner.downcast_ref::<BallistaError>()
-        && !is_of_disk(inner)
-    {
-        return Some(DataFusionError::Execution(inner.to_string()).into());
-    }
     let is_of_exchange = match error {
         DataFusionError::ArrowError(inner, _) => is_of_disk(inner),
         DataFusionError::External(inner) => inner.is::<BallistaError>(),
@@ -249,6 +334,8 @@ fn own(error: &DataFusionError) -> Option<Error> {
             DataFusionError::ResourcesExhausted(text.clone()).into()
         }
         DataFusionError::Internal(text) => DataFusionError::Internal(text.clone()).into(),
+        DataFusionError::ArrowError(inner, _) => Error::found_in(error)
+            .unwrap_or_else(|| DataFusionError::Execution(inner.to_string()).into()),
         _ => Error::found_in(error)
             .unwrap_or_else(|| DataFusionError::Execution(error.strip_backtrace()).into()),
     })

@@ -15,10 +15,10 @@ use ballista_core::error::BallistaError;
 use ballista_core::extension::SessionConfigExt;
 use ballista_core::utils::create_grpc_server;
 use ballista_executor::ArrowFlightServerProvider;
-use ballista_executor::execution_engine::DefaultExecutionEngine;
 use ballista_executor::executor_process::{ExecutorProcessConfig, start_executor_process};
 use ballista_executor::executor_server::TERMINATING;
 use ballista_executor::flight_service::BallistaFlightService;
+use datafusion::arrow::ipc::CompressionType;
 use datafusion::prelude::SessionConfig;
 use futures::FutureExt;
 use tonic::Status;
@@ -33,7 +33,7 @@ use super::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX, functions};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::listing::StorageContext;
 use crate::dataset::{REQUESTS_MAX, in_parallel};
-use crate::exec::resources::default_memory_bytes;
+use crate::exec::resources::{self, default_memory_bytes};
 
 /// Where Ballista takes tasks if there is a key: it speaks no TLS there. The port must be that which others know.
 const GUARDED_HOST: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
@@ -96,7 +96,11 @@ pub async fn run_executor(
     options.key.guard(endpoints.tasks, task_address).await?;
     let default_name = || format!("{}:{}", endpoints.external_host, endpoints.data.port());
     let name = options.name.clone().unwrap_or_else(default_name);
-    let host = Arc::new(Host::new(name, options.places.clone().confined()));
+    let memory_bytes = match options.memory_bytes {
+        None | Some(0) => default_memory_bytes(),
+        Some(bytes) => bytes as usize,
+    };
+    let host = Arc::new(Host::new(name, options.places.clone().confined(), Some(memory_bytes)));
     let has_joined = Arc::new(AtomicBool::new(false));
     let flight = flight_service(
         Arc::clone(&host),
@@ -104,7 +108,14 @@ pub async fn run_executor(
         endpoints.data,
         Arc::clone(&has_joined),
     );
-    let config = process_config(&options, &endpoints, task_address, work_dir, host, flight);
+    let engine = TaskEngine {
+        host,
+        resources: resources::runtime(memory_bytes, Some(options.work_dir.as_path()))?,
+        cores: options.cores,
+        // Compression costs more time than it saves unless the rows cross a network.
+        compression: (!options.listen.is_loopback()).then_some(CompressionType::LZ4_FRAME),
+    };
+    let config = process_config(&options, &endpoints, task_address, work_dir, engine, flight);
     let started = || started(Running { address: endpoints.data });
     run_until_stopped(config, &options.scheduler, &has_joined, started, is_stopped).await
 }
@@ -193,12 +204,10 @@ fn process_config(
     endpoints: &Endpoints,
     task_address: SocketAddr,
     work_dir: String,
-    host: Arc<Host>,
+    engine: TaskEngine,
     flight: Arc<ArrowFlightServerProvider>,
 ) -> ExecutorProcessConfig {
-    let engine = TaskEngine { host, inner: DefaultExecutionEngine::new() };
     let customized = options.key.of_ballista();
-    let memory_bytes = options.memory_bytes.unwrap_or_else(|| default_memory_bytes() as u64);
     ExecutorProcessConfig {
         bind_host: match task_address.ip() {
             IpAddr::V4(host) => host.to_string(),
@@ -218,7 +227,8 @@ fn process_config(
         grpc_max_decoding_message_size: MESSAGE_LEN_MAX as u32,
         grpc_max_encoding_message_size: MESSAGE_LEN_MAX as u32,
         executor_heartbeat_interval_seconds: HEARTBEAT_SECONDS,
-        memory_pool_size: Some(memory_bytes),
+        // Tasks use the pool of the engine instead.
+        memory_pool_size: Some(0),
         override_execution_engine: Some(Arc::new(engine)),
         override_function_registry: Some(functions::registry()),
         override_config_producer: Some(Arc::new(move || match &customized {

@@ -3,17 +3,18 @@
 //! ```text
 //! client     physical plan -> distribute -> codec -> job on the scheduler -> rows
 //! scheduler  Ballista (stages, tasks, retries) and our actions (executor list, progress)
-//! executor   Ballista; reopens the scans, whose files must be those that the client listed
+//! executor   reopens the scans -> dynamic filters -> our operators -> shuffle files
 //! ```
 //!
 //! Everything up to the physical plan happens in the client session, as it does locally: listing,
 //! schema and type inference, pruning and error positions. Only this module names Ballista.
 
 mod address;
+mod broadcast;
 mod client;
 mod codec;
-mod compact;
 mod distribute;
+mod dynamic_filters;
 mod executor;
 mod executor_process;
 mod explain;
@@ -25,18 +26,24 @@ mod jobs;
 mod operator;
 mod scan_codec;
 mod scheduler;
+mod shuffle;
 mod shuffle_audit;
 mod tls;
 mod verify;
 
 use std::sync::Arc;
 
+use ballista_core::config::BALLISTA_JOB_NAME;
 use ballista_core::serde::protobuf::KeyValuePair;
 use datafusion::config::ConfigOptions;
 use datafusion::optimizer::OptimizerRule;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
+use datafusion::prelude::SessionConfig;
+
+use crate::exec::spill::Frugal;
 
 pub use self::address::Running;
+pub(crate) use self::broadcast::physical_rules;
 pub(crate) use self::client::Cluster;
 pub use self::executor_process::{ExecutorOptions, run_executor};
 pub(crate) use self::explain::stages;
@@ -52,11 +59,14 @@ pub const PORT_DEFAULT: u16 = 50050;
 const MESSAGE_LEN_MAX: usize = 256 << 20;
 /// The interval at which executors send heartbeats.
 const HEARTBEAT_SECONDS: u64 = 2;
+/// The name of a job that runs with [`Frugal`]. A scheduler forwards only the settings that it
+/// knows, and those of all releases know the job name.
+const FRUGAL_JOB_NAME: &str = "swath-frugal";
 
 /// Disables the optimizations that only work within one process, for planning a cluster query.
 pub fn configure(options: &mut ConfigOptions) {
     let optimizer = &mut options.optimizer;
-    // A filter that one task sets for another does not cross to its machine.
+    // Dynamic filters cannot cross an exchange. Executors add them within each task.
     optimizer.enable_dynamic_filter_pushdown = false;
     optimizer.enable_topk_dynamic_filter_pushdown = false;
     optimizer.enable_join_dynamic_filter_pushdown = false;
@@ -88,11 +98,17 @@ pub fn optimizer_rules(
     ballista_core::optimizer::with_ballista_optimizer_rules(rules)
 }
 
-/// Settings of Ballista that go with each job.
-fn settings() -> Vec<KeyValuePair> {
-    let setting = |key: &str, value: &str| KeyValuePair {
-        key: key.to_string(),
-        value: Some(value.to_string()),
+/// The settings that are sent with the jobs of a plan.
+fn job_settings(config: &SessionConfig, plan: &Arc<dyn ExecutionPlan>) -> Vec<KeyValuePair> {
+    let is_sent = |key: &str| {
+        key.starts_with("datafusion.execution.") || key.starts_with("datafusion.optimizer.")
     };
-    vec![setting("ballista.job.name", "swath")]
+    let name = if config.get_extension::<Frugal>().is_some() { FRUGAL_JOB_NAME } else { "swath" };
+    job_options(config.options(), plan)
+        .entries()
+        .into_iter()
+        .filter(|entry| is_sent(&entry.key))
+        .map(|entry| KeyValuePair { key: entry.key, value: entry.value })
+        .chain([KeyValuePair { key: BALLISTA_JOB_NAME.into(), value: Some(name.into()) }])
+        .collect()
 }

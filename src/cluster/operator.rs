@@ -56,10 +56,7 @@ pub(crate) async fn submit(
             Ok(plan)
         }
         Placement::Remote(sent) => {
-            let sample = match cluster.verified_share() {
-                Some(share) => Some((optimizer::apply_executor_rules(plan)?, share)),
-                None => None,
-            };
+            let sample = cluster.verified_share().map(|share| (plan, share));
             let plan = sent;
             let members = cluster.members().await?;
             cluster.check_files(&members, &plan).await?;
@@ -129,8 +126,7 @@ impl ExecutionPlan for ClusterExec {
             if let (Some((plain, share)), 0) = (sample, partition) {
                 verify::verify(&plain, share, &cluster, &context, &notes).await?;
             }
-            let options = super::job_options(context.session_config().options(), &plan);
-            let rows = cluster.run(plan, &options, &notes, &elsewhere).await?;
+            let rows = cluster.run(plan, &context, &notes, &elsewhere).await?;
             Ok::<_, DataFusionError>(rows.map_err(DataFusionError::from))
         };
         let rows = futures::stream::once(rows).try_flatten();

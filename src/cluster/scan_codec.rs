@@ -4,10 +4,11 @@
 //! The executor opens it when the task starts, and every file must then be the version that the
 //! client saw.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
+use ballista_core::execution_plans::ShuffleReaderExec;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Result, internal_err, plan_err};
 use datafusion::datasource::listing::PartitionedFile;
@@ -34,12 +35,12 @@ use parking_lot::Mutex;
 use prost::Message;
 use serde::{Deserialize, Serialize};
 
-use super::compact::pausing;
 use super::distribute;
 use super::executor::Host;
 use crate::common::error::{Error, ErrorCode, Place};
 use crate::common::notes::Notes;
 use crate::dataset::provider::CaselessAdapterFactory;
+use crate::dataset::{REQUESTS_MAX, in_parallel};
 use crate::formats::archive::Entry as ArchiveEntry;
 use crate::formats::compression::Compression;
 use crate::formats::csv::decode::ColumnSpec;
@@ -342,7 +343,7 @@ fn describe_file(plan: &FilePlan) -> Option<SentFile> {
     })
 }
 
-/// All files that a plan with as_described_scan scans reads, each once.
+/// All files that a plan with described scans reads, each once.
 pub(super) fn files_of(plan: &Arc<dyn ExecutionPlan>) -> Vec<FileVersion> {
     let mut files: HashMap<String, FileVersion> = HashMap::new();
     let _ = plan.apply(|node| {
@@ -361,7 +362,7 @@ pub(super) fn files_of(plan: &Arc<dyn ExecutionPlan>) -> Vec<FileVersion> {
     files
 }
 
-/// The scan that a node is, if it is a as_described_scan one.
+/// The scan that a node is, if it is a described one.
 fn as_described_scan(node: &Arc<dyn ExecutionPlan>) -> Option<(&FileScanConfig, &SentSource)> {
     let config =
         node.downcast_ref::<DataSourceExec>()?.data_source().downcast_ref::<FileScanConfig>()?;
@@ -390,7 +391,7 @@ struct Entry {
     piece: Option<(usize, usize)>,
 }
 
-/// The bytes of a node, if it is a as_described_scan scan.
+/// The bytes of a node, if it is a described scan.
 pub(super) fn encode(
     node: &Arc<dyn ExecutionPlan>,
     codec: &dyn PhysicalExtensionCodec,
@@ -448,7 +449,7 @@ pub(super) fn encode(
     }
 }
 
-/// The as_described_scan scan of these bytes.
+/// The described scan of these bytes.
 pub(super) fn decode(
     bytes: &[u8],
     context: &TaskContext,
@@ -510,7 +511,7 @@ pub(super) fn decode(
     Ok(DataSourceExec::from_data_source(config))
 }
 
-/// A plan whose as_described_scan scans are open, on the machine that runs them.
+/// A plan whose described scans are open, on the machine that runs them.
 ///
 /// # Errors
 /// When a file is not the one that the client saw.
@@ -523,12 +524,12 @@ pub(super) fn opened(
     plan.transform_up(|node| {
         if let Some((config, source)) = as_described_scan(&node) {
             let scan = open_scan(config, source, host, notes, in_flight)?;
-            return Ok(Transformed::yes(pausing(scan)));
+            return Ok(Transformed::yes(scan));
         }
         // Whoever reaches an executor can send it any plan: one that writes files, or reads them past the roots.
         let scan = node.downcast_ref::<DataSourceExec>();
         let reads_files = scan.is_some_and(|scan| scan.data_source().is::<FileScanConfig>());
-        if reads_files || !distribute::is_known(node.name()) && !node.name().contains("Shuffle") {
+        if reads_files || !distribute::is_known(node.name()) && !node.is::<ShuffleReaderExec>() {
             return plan_err!("operator {} is not allowed on an executor", node.name());
         }
         Ok(Transformed::no(node))
@@ -544,16 +545,23 @@ fn open_scan(
     in_flight: &InFlight,
 ) -> Result<Arc<dyn ExecutionPlan>> {
     let schema = &sent.table_schema;
+    let readers = Arc::new(ParquetReaderFactory {
+        notes: notes.clone(),
+        in_flight: in_flight.clone(),
+        columns: None,
+        counted: Default::default(),
+        memory_bytes: host.memory_bytes,
+    });
+    // A scan with derived columns has no statistics, and keeps DataFusion's source as it does locally.
+    let allows_own_scan = matches!(*sent.reading, Reading::Parquet)
+        && config
+            .file_groups
+            .iter()
+            .flat_map(FileGroup::files)
+            .any(|file| file.statistics.is_some());
     let source: Arc<dyn FileSource> = match sent.reading.as_ref() {
         Reading::Parquet => {
-            let readers = ParquetReaderFactory {
-                notes: notes.clone(),
-                in_flight: in_flight.clone(),
-                columns: None,
-                counted: Default::default(),
-                memory_bytes: None,
-            };
-            let source = parquet::source(schema.clone(), Arc::new(readers));
+            let source = parquet::source(schema.clone(), Arc::clone(&readers) as _);
             Arc::new(match &sent.predicate {
                 Some(predicate) => source.with_predicate(Arc::clone(predicate)),
                 None => source,
@@ -579,20 +587,20 @@ fn open_scan(
         Some(projection) => source.try_pushdown_projection(projection)?.unwrap_or(source),
         None => source,
     };
-    let mut files: HashMap<*const SentFile, FilePlan> = HashMap::new();
+    let files = open_files(config, host)?;
     let mut splits: HashMap<*const Cuts, Arc<Splits>> = HashMap::new();
     let groups = map_file_groups(&config.file_groups, |file, copy| {
         let Some(sent) = file.extension::<Sent>() else {
             return internal_err!("a scanned file has no description");
         };
-        let mut plan = match files.get(&Arc::as_ptr(&sent.file)) {
-            Some(plan) => plan.clone(),
-            None => {
-                let plan = host.open(&sent.file)?;
-                files.insert(Arc::as_ptr(&sent.file), plan.clone());
-                plan
-            }
+        let Some(mut plan) = files.get(&Arc::as_ptr(&sent.file)).cloned() else {
+            return internal_err!("cannot open {}", sent.file.seen.name);
         };
+        if allows_own_scan {
+            // Our scan needs the readers, and prunes row groups only in files with statistics.
+            plan.statistics.clone_from(&copy.statistics);
+            return Ok(plan.attach_to(copy).with_extension(Arc::clone(&readers)));
+        }
         if let Some((cuts, idx)) = &sent.piece {
             // Only CSV needs a dialect to find the first record of a piece.
             let dialect = || plan.layout.csv().map(|csv| csv.dialect.clone()).unwrap_or_default();
@@ -609,6 +617,23 @@ fn open_scan(
         .with_expr_adapter(Some(Arc::new(CaselessAdapterFactory)))
         .build();
     Ok(DataSourceExec::from_data_source(config))
+}
+
+/// Opens each file of a scan once. Objects are opened concurrently, since each takes requests.
+fn open_files(config: &FileScanConfig, host: &Host) -> Result<HashMap<*const SentFile, FilePlan>> {
+    let parts = config.file_groups.iter().flat_map(FileGroup::files);
+    let mut seen = HashSet::new();
+    let files: Vec<&Arc<SentFile>> = parts
+        .filter_map(|part| part.extension::<Sent>().map(|sent| &sent.file))
+        .filter(|&file| seen.insert(Arc::as_ptr(file)))
+        .collect();
+    let thread_count = if files.iter().any(|file| file.seen.is_object) { REQUESTS_MAX } else { 1 };
+    let plans = in_parallel(files.len(), thread_count, |idx| host.open(files[idx]));
+    let mut opened = HashMap::new();
+    for (file, plan) in files.into_iter().zip(plans) {
+        opened.extend(plan.transpose()?.map(|plan| (Arc::as_ptr(file), plan)));
+    }
+    Ok(opened)
 }
 
 /// Layouts of files of which they were found out here, by the state of the file.
@@ -725,7 +750,7 @@ mod tests {
         let metadata = std::fs::metadata(&path).expect("metadata");
         let seen =
             FileVersion::of(&SourceFile::local("a.csv", path.clone(), &metadata)).expect("a file");
-        let host = Host::new("7".into(), StorageContext::default());
+        let host = Host::new("7".into(), StorageContext::default(), None);
         assert!(seen.found(&host).is_ok());
         let other = FileVersion { modified_ns: seen.modified_ns + 1, ..seen.clone() };
         let error = other.found(&host).expect_err("another time").to_string();

@@ -264,7 +264,7 @@ async fn ended_graph(jobs: &dyn JobState, job: &str) -> Result<ExecutionGraphBox
             None if asked.elapsed() > WRITING_MAX => {
                 return Err(Status::not_found("the job does not exist"));
             }
-            None => tokio::time::sleep(Duration::from_millis(5)).await,
+            None => tokio::time::sleep(Duration::from_millis(1)).await,
         }
     }
 }

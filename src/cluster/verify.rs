@@ -17,6 +17,7 @@ use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::notes::{NoteKind, Notes};
 use crate::exec::progress::RemoteProgress;
 use crate::formats::file_source::RowSource;
+use crate::optimizer;
 use crate::output::Values;
 
 type Plan = Arc<dyn ExecutionPlan>;
@@ -33,17 +34,16 @@ pub(super) async fn verify(
     notes: &Notes,
 ) -> Result<()> {
     let (sample, taken, all) = sampled(plan, share)?;
-    let options = super::job_options(context.session_config().options(), &sample);
     let Placement::Remote(sent) = distribute::distribute(&sample)? else {
         return Ok(());
     };
     let (unheard, unseen) = (Notes::default(), RemoteProgress::default());
     let there: Vec<RecordBatch> =
-        cluster.run(sent, &options, &unheard, &unseen).await?.try_collect().await?;
+        cluster.run(sent, context, &unheard, &unseen).await?.try_collect().await?;
     // The values of scalar subqueries are found out anew.
     distribute::subqueries(&sample).iter().for_each(|subqueries| subqueries.results.clear());
-    let here: Vec<RecordBatch> =
-        execute_stream(Arc::clone(&sample), Arc::clone(context))?.try_collect().await?;
+    let local = optimizer::apply_executor_rules(sample)?;
+    let here: Vec<RecordBatch> = execute_stream(local, Arc::clone(context))?.try_collect().await?;
     let (mut there, mut here) = (rows(&there)?, rows(&here)?);
     if keeps_any_rows(plan) {
         // Which rows a limit keeps is open: how many they are is not.

@@ -32,7 +32,6 @@ impl Remote {
         use datafusion::execution::session_state::SessionStateBuilder;
 
         use crate::common::error::Error;
-        use crate::optimizer::{self, PlanTarget};
 
         let Some(cluster) = &self.cluster else { return Ok(state) };
         let cores: u32 = cluster.members().await?.iter().map(|member| member.cores).sum();
@@ -53,7 +52,7 @@ impl Remote {
         Ok(SessionStateBuilder::new_from_existing(state)
             .with_config(config)
             .with_optimizer_rules(logical)
-            .with_physical_optimizer_rules(optimizer::physical(PlanTarget::Cluster))
+            .with_physical_optimizer_rules(crate::cluster::physical_rules())
             .build())
     }
 

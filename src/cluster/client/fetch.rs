@@ -7,12 +7,24 @@ use ballista_core::client::BallistaClient;
 use ballista_core::extension::{BallistaConfigGrpcEndpoint, EndpointOverrideFn};
 use ballista_core::serde::protobuf::{CleanJobDataParams, PartitionLocation};
 use datafusion::arrow::array::RecordBatch;
-use futures::{Stream, TryStreamExt};
+use datafusion::error::DataFusionError;
+use datafusion::execution::memory_pool::MemoryConsumer;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet};
+use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
+use datafusion::physical_plan::sorts::streaming_merge::StreamingMergeBuilder;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use futures::stream::BoxStream;
+use futures::{Stream, StreamExt, TryStreamExt};
 
 use super::errors::unexpected_reply;
 use super::{CLEANUP_WAIT, Cluster};
 use crate::cluster::MESSAGE_LEN_MAX;
+use crate::cluster::shuffle::detach_buffers;
 use crate::common::error::{Error, ErrorCode, Result};
+
+pub(super) type Rows = BoxStream<'static, Result<RecordBatch>>;
 
 /// How often, and after what time, a fetch of rows is tried again.
 const FETCH_RETRIES: u8 = 3;
@@ -56,8 +68,44 @@ impl Drop for JobData {
     }
 }
 
+/// The rows of one partition after another.
+pub(super) fn fetch_in_order(
+    locations: Vec<PartitionLocation>,
+    key: Option<EndpointOverrideFn>,
+) -> Rows {
+    futures::stream::iter(locations)
+        .flat_map(move |file| fetch_partition(file, key.clone()))
+        .boxed()
+}
+
+/// The output of `merge`, given the sorted partitions of its input.
+pub(super) fn fetch_merged(
+    locations: Vec<PartitionLocation>,
+    key: Option<EndpointOverrideFn>,
+    merge: &SortPreservingMergeExec,
+    context: &TaskContext,
+) -> Result<Rows> {
+    if locations.is_empty() {
+        return Ok(futures::stream::empty().boxed());
+    }
+    let inputs = locations.into_iter().map(|file| {
+        let rows = fetch_partition(file, key.clone()).map_err(DataFusionError::from);
+        Box::pin(RecordBatchStreamAdapter::new(merge.schema(), rows)) as SendableRecordBatchStream
+    });
+    let merged = StreamingMergeBuilder::new()
+        .with_streams(inputs.collect())
+        .with_schema(merge.schema())
+        .with_expressions(merge.expr())
+        .with_fetch(merge.fetch())
+        .with_batch_size(context.session_config().batch_size())
+        .with_metrics(BaselineMetrics::new(&ExecutionPlanMetricsSet::new(), 0))
+        .with_reservation(MemoryConsumer::new(merge.name()).register(context.memory_pool()))
+        .build()?;
+    Ok(merged.map_err(Error::from).boxed())
+}
+
 /// The rows of one partition.
-pub(super) fn fetch_partition(
+fn fetch_partition(
     location: PartitionLocation,
     key: Option<EndpointOverrideFn>,
 ) -> impl Stream<Item = Result<RecordBatch>> + Send {
@@ -91,8 +139,12 @@ pub(super) fn fetch_partition(
         );
         let mut client = client.await.map_err(|error| lost(&error))?;
         let (id, file) = (executor.id.as_str(), location.file_id);
-        let rows = client.fetch_partition(id, &partition.into(), file, layout, true).await;
-        Ok(rows.map_err(|error| lost(&error))?.map_err(move |error| lost(&error)))
+        // As raw blocks: Flight messages would be decoded and compressed again by the executor.
+        let rows = client.fetch_partition(id, &partition.into(), file, layout, false).await;
+        Ok(rows.map_err(|error| lost(&error))?.map(move |batch| -> Result<RecordBatch> {
+            let batch = batch.map_err(|error| lost(&error))?;
+            Ok(detach_buffers(&batch, batch.schema())?)
+        }))
     };
     futures::stream::once(fetch).try_flatten()
 }

@@ -11,25 +11,28 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use ballista_core::serde::protobuf::execute_query_params::Query;
 use ballista_core::serde::protobuf::execute_query_result::Result as Submitted;
 use ballista_core::serde::protobuf::{
-    CancelJobParams, ExecuteQueryParams, KeyValuePair, RemoveSessionParams,
+    CancelJobParams, ExecuteQueryParams, KeyValuePair, PartitionLocation, RemoveSessionParams,
 };
 use ballista_core::version::insert_version_header;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::ScalarValue;
-use datafusion::config::ConfigOptions;
+use datafusion::execution::TaskContext;
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::scalar_subquery::ScalarSubqueryExec;
+use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use futures::{Stream, StreamExt, TryStreamExt};
 use tonic::Request;
 
 use super::Cluster;
 use super::errors::unexpected_reply;
-use super::fetch::{JobData, fetch_partition};
+use super::fetch::{JobData, Rows, fetch_in_order, fetch_merged};
 use crate::cluster::distribute::{self, Subqueries};
 use crate::cluster::flight_actions::{Answer, End, Question};
 use crate::cluster::{codec, scan_codec};
 use crate::common::error::{Error, Result};
 use crate::common::notes::{Notes, Record};
 use crate::exec::progress::RemoteProgress;
+use crate::exec::stage_graph::Measured;
 
 impl Cluster {
     /// Runs a plan and gives its rows; scalar subqueries run before.
@@ -39,33 +42,62 @@ impl Cluster {
     pub(in crate::cluster) async fn run(
         &self,
         plan: Arc<dyn ExecutionPlan>,
-        options: &ConfigOptions,
+        context: &TaskContext,
         notes: &Notes,
         elsewhere: &RemoteProgress,
-    ) -> Result<impl Stream<Item = Result<RecordBatch>> + Send + use<>> {
+    ) -> Result<Rows> {
+        let settings = crate::cluster::job_settings(context.session_config(), &plan);
         for Subqueries { links, results } in distribute::subqueries(&plan) {
             results.clear();
             for link in links {
-                let job = self.submit(&link.plan, options).await?;
-                let rows = job.rows(notes, elsewhere).await?;
+                let rows = self.run_job(&link.plan, &settings, context, notes, elsewhere).await?;
                 results.set(link.index, scalar_value(rows, &link.plan).await?)?;
             }
         }
         let files = scan_codec::files_of(&plan);
         elsewhere.set_total(files.len() as u64, files.iter().map(|file| file.len).sum());
-        let job = self.submit(&plan, options).await?;
-        job.rows(notes, elsewhere).await
+        self.run_job(&plan, &settings, context, notes, elsewhere).await
     }
 
-    async fn submit(&self, plan: &Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Result<Job> {
+    /// A final merge runs here, on the rows as they are fetched. As a stage, it would read and write
+    /// the whole result once more on a single core.
+    async fn run_job(
+        &self,
+        mut plan: &Arc<dyn ExecutionPlan>,
+        settings: &[KeyValuePair],
+        context: &TaskContext,
+        notes: &Notes,
+        elsewhere: &RemoteProgress,
+    ) -> Result<Rows> {
+        while let Some(subqueries) = plan.downcast_ref::<ScalarSubqueryExec>() {
+            plan = subqueries.input();
+        }
+        let merge = plan.downcast_ref::<SortPreservingMergeExec>();
+        let sent = merge.map_or(plan, SortPreservingMergeExec::input);
+        let job = self.submit(sent, settings.to_vec()).await?;
+        let (locations, mut stages, data) = job.finish(notes, elsewhere).await?;
+        let key = self.inner.key.of_ballista();
+        let rows = match merge {
+            Some(merge) => {
+                let sorted = stages.last().map_or(0, |stage| stage.row_count);
+                let row_count = merge.fetch().map_or(sorted, |limit| sorted.min(limit as u64));
+                stages.push(Measured { task_done_count: 1, row_count, ..Measured::default() });
+                fetch_merged(locations, key, merge, context)?
+            }
+            None => fetch_in_order(locations, key),
+        };
+        elsewhere.add_measured(stages);
+        let deleted =
+            futures::stream::once(data.delete()).filter_map(|()| std::future::ready(None));
+        Ok(rows.chain(deleted).boxed())
+    }
+
+    async fn submit(
+        &self,
+        plan: &Arc<dyn ExecutionPlan>,
+        settings: Vec<KeyValuePair>,
+    ) -> Result<Job> {
         let bytes = codec::encode_plan(plan, &self.inner.codec)?;
-        let settings = options
-            .entries()
-            .into_iter()
-            .filter(|entry| is_sent(&entry.key))
-            .map(|entry| KeyValuePair { key: entry.key, value: entry.value })
-            .chain(crate::cluster::settings())
-            .collect();
         let session = self.new_session();
         let params = ExecuteQueryParams {
             session_id: session.clone(),
@@ -96,11 +128,6 @@ impl Cluster {
     }
 }
 
-/// Settings that decide what tasks do.
-fn is_sent(key: &str) -> bool {
-    key.starts_with("datafusion.execution.") || key.starts_with("datafusion.optimizer.")
-}
-
 /// The value of a scalar subquery: NULL without rows, and an error with several.
 async fn scalar_value(
     rows: impl Stream<Item = Result<RecordBatch>>,
@@ -126,13 +153,14 @@ pub(super) struct Job {
 }
 
 impl Job {
-    /// Waits until the job has ended; its rows, in the order of its partitions.
-    async fn rows(
+    /// Waits until the job has ended; returns the files of its result and the stage metrics.
+    async fn finish(
         mut self,
         notes: &Notes,
         elsewhere: &RemoteProgress,
-    ) -> Result<impl Stream<Item = Result<RecordBatch>> + Send + use<>> {
-        let locations = self.wait_until_finished(elsewhere).await?;
+    ) -> Result<(Vec<PartitionLocation>, Vec<Measured>, JobData)> {
+        let mut locations = self.wait_until_finished(elsewhere).await?;
+        locations.sort_by_key(|file| file.partition_id.as_ref().map(|id| id.partition_id));
         let end = self.end().await?;
         let mut records: BTreeMap<Record, u64> = BTreeMap::new();
         for (record, count) in end.said {
@@ -141,19 +169,11 @@ impl Job {
         for (record, count) in records {
             notes.take_over(record, count);
         }
-        elsewhere.add_measured(end.stages);
         self.is_open = false;
-        let parts = locations.into_iter().map(Ok::<_, Error>);
-        let key = self.cluster.inner.key.of_ballista();
-        let fetched = move |location| fetch_partition(location, key.clone());
-        let rows = futures::stream::iter(parts).map_ok(fetched).try_flatten();
-        // The job's data is of no use behind the last row, or where nobody wants one any more.
         let data = JobData::new(self.cluster.clone(), self.id.clone());
         let session = self.session.clone();
         drop(tokio::spawn(forget_session(self.cluster.clone(), session)));
-        let deleted =
-            futures::stream::once(data.delete()).filter_map(|()| std::future::ready(None));
-        Ok(rows.chain(deleted))
+        Ok((locations, end.stages, data))
     }
 
     /// What there is to be known of the job once it has ended, if its rows can be believed.

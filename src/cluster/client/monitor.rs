@@ -81,8 +81,8 @@ impl Job {
                 }
             }
             tokio::time::sleep(pause).await;
-            // Little of a statement's time is lost by looking too late.
-            pause = (started.elapsed() / 16).clamp(POLL_FIRST, POLL_LAST);
+            // Polling delays a statement by a small fraction of its time.
+            pause = (started.elapsed() / 32).clamp(POLL_FIRST, POLL_LAST);
         }
     }
 

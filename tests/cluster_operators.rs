@@ -1,0 +1,98 @@
+use swath::{Engine, NoteKind, Session};
+use tempfile::TempDir;
+
+/// Parquet files, a local session and one on the cluster.
+struct Fixture {
+    dir: TempDir,
+    local: Session,
+    cluster: Session,
+}
+
+impl Fixture {
+    fn new() -> Self {
+        let cluster = Engine::builder().cluster(super::cluster::address()).expect("an address");
+        let fixture = Fixture {
+            dir: tempfile::tempdir().expect("a directory"),
+            local: Engine::open().expect("an engine").session(),
+            cluster: cluster.build().expect("an engine").session(),
+        };
+        for sql in [
+            "COPY (SELECT i AS k, i % 5 AS p, nullif(i % 500, 7) AS g, 'a rather long string ' || i AS s FROM range(30000) t(i)) TO 'DIR/a' (PARTITION_BY (p))",
+            "COPY (SELECT i * 2 AS g, i % 7 AS n FROM range(400) t(i)) TO 'DIR/b.parquet'",
+        ] {
+            fixture.local.query(&fixture.in_dir(sql)).expect(sql);
+        }
+        fixture
+    }
+
+    fn in_dir(&self, sql: &str) -> String {
+        sql.replace("DIR", &self.dir.path().display().to_string())
+    }
+
+    fn check(&self, sql: &str) {
+        let sql = self.in_dir(sql);
+        let (found, expected) =
+            (self.cluster.query(&sql).expect(&sql), self.local.query(&sql).expect(&sql));
+        assert!(!found.notes().iter().any(|note| note.kind == NoteKind::RanHere), "{sql}");
+        assert_eq!(super::slt::rows(&found), super::slt::rows(&expected), "{sql}");
+    }
+
+    fn explain(&self, options: &str, sql: &str) -> String {
+        self.cluster
+            .query(&self.in_dir(&format!("EXPLAIN {options} {sql}")))
+            .expect(sql)
+            .to_string()
+    }
+
+    fn spilled_bytes(&self, sql: &str) -> u64 {
+        let graph = self.explain("(ANALYZE, FORMAT json)", sql);
+        let graph: serde_json::Value = serde_json::from_str(&graph).expect("JSON");
+        let stages = graph["stages"].as_array().expect("stages");
+        stages.iter().filter_map(|stage| stage["measured"]["spilled_bytes"].as_u64()).sum()
+    }
+}
+
+const JOIN: &str =
+    "SELECT count(*), sum(k * n) FROM 'DIR/a' JOIN 'DIR/b.parquet' USING (g) WHERE n < 3";
+const WINDOW: &str =
+    "SELECT g, k, lag(s) OVER (PARTITION BY g ORDER BY k) FROM 'DIR/a' ORDER BY g, k";
+
+#[test]
+fn stages_give_the_local_rows_in_the_local_order() {
+    let fixture = Fixture::new();
+    for sql in [
+        JOIN,
+        WINDOW,
+        "SELECT s FROM 'DIR/a' ORDER BY s DESC LIMIT 7",
+        "SELECT k FROM 'DIR/a' WHERE k % 2 = 5 ORDER BY k",
+        "SELECT g, list(s ORDER BY k) FROM 'DIR/a' WHERE k < 2000 GROUP BY g ORDER BY g",
+        "SELECT count(*), count(k), count(n) FROM 'DIR/a' FULL JOIN 'DIR/b.parquet' USING (g)",
+        "SELECT count(*) FROM (SELECT g FROM 'DIR/a' WHERE k > 9 UNION ALL SELECT g FROM 'DIR/b.parquet' WHERE n > 1)",
+        "SELECT n, sum(m) FROM (SELECT k, max(p) AS m FROM 'DIR/a' GROUP BY k) JOIN 'DIR/b.parquet' ON k = g GROUP BY n ORDER BY n",
+    ] {
+        fixture.check(sql);
+    }
+}
+
+#[test]
+fn a_broadcast_join_shuffles_neither_input() {
+    let fixture = Fixture::new();
+    for setting in ["threshold", "threshold_rows"] {
+        let sql = format!("SET datafusion.optimizer.hash_join_single_partition_{setting} = 0");
+        fixture.cluster.query(&sql).expect(&sql);
+    }
+    let stages = fixture.explain("STAGES", JOIN);
+    assert!(stages.contains("broadcast") && !stages.contains("exchange: hash"), "{stages}");
+    fixture.check(JOIN);
+}
+
+#[test]
+fn executors_spill_when_the_session_is_frugal() {
+    let fixture = Fixture::new();
+    assert_eq!(fixture.spilled_bytes(JOIN), 0);
+    fixture.cluster.query("SET swath.frugal = on").expect("a setting");
+    for sql in [JOIN, WINDOW] {
+        assert!(fixture.spilled_bytes(sql) > 0, "{sql}");
+        fixture.check(sql);
+    }
+}
