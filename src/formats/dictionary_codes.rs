@@ -3,11 +3,12 @@
 //!
 //! Plans have no dictionary types. The codes are registered under the address of the array's views
 //! and live as long as those do. An operator that does not know them sees an ordinary array, and an
-//! array that it derives has none.
+//! array that it derives has none. The registry is sharded by address, so threads that work on
+//! different arrays rarely use the same lock.
 
-use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::sync::{Arc, LazyLock};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, UInt32Array};
 use datafusion::arrow::buffer::{Buffer, NullBuffer, ScalarBuffer};
@@ -21,8 +22,21 @@ use crate::common::string_view::array_from_valid_views;
 /// Shorter arrays are looked up about as fast row by row.
 const ROWS_MIN: usize = 64;
 
-static REGISTRY: LazyLock<RwLock<HashMap<usize, Registered, RandomState>>> =
-    LazyLock::new(RwLock::default);
+const SHARD_BITS: u32 = 8;
+
+static REGISTRY: [Shard; 1 << SHARD_BITS] =
+    [const { Shard(RwLock::new(BTreeMap::new())) }; 1 << SHARD_BITS];
+
+/// Aligned so that no two locks share a cache line.
+#[repr(align(128))]
+struct Shard(RwLock<BTreeMap<usize, Registered>>);
+
+fn shard(address: usize) -> &'static RwLock<BTreeMap<usize, Registered>> {
+    // Buffers of one size lie at regular distances, which a single multiplication spreads unevenly.
+    let hash = (address as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    let hash = (hash ^ (hash >> 32)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    &REGISTRY[(hash >> (u64::BITS - SHARD_BITS)) as usize].0
+}
 
 /// For each row of an array, the index of its value in a dictionary.
 #[derive(Debug, Clone)]
@@ -49,8 +63,9 @@ impl AsRef<[u8]> for Owner {
 
 impl Drop for Owner {
     fn drop(&mut self) {
+        let address = self.0.as_ptr().addr();
         // The dictionary may have codes itself, so it is dropped after the lock.
-        let _removed = { REGISTRY.write().remove(&self.0.as_ptr().addr()) };
+        let _removed = { shard(address).write().remove(&address) };
     }
 }
 
@@ -58,8 +73,9 @@ impl Codes {
     /// The codes of an array, if it has some.
     pub(crate) fn find(array: &dyn Array) -> Option<Codes> {
         let strings = array.as_string_view_opt().filter(|strings| strings.len() >= ROWS_MIN)?;
-        let registry = REGISTRY.read();
-        let Registered { codes, nulls } = registry.get(&strings.views().as_ptr().addr())?;
+        let address = strings.views().as_ptr().addr();
+        let entries = shard(address).read();
+        let Registered { codes, nulls } = entries.get(&address)?;
         let has_same_nulls = match (nulls, strings.nulls()) {
             (Some(known), Some(found)) => known.inner().ptr_eq(found.inner()),
             (known, found) => known.is_none() && found.is_none(),
@@ -77,7 +93,7 @@ impl Codes {
         let address = views.as_ptr().addr();
         let views = Buffer::from(bytes::Bytes::from_owner(Owner(views.into_inner())));
         let registered = Registered { codes: self, nulls: nulls.clone() };
-        let _replaced = { REGISTRY.write().insert(address, registered) };
+        let _replaced = { shard(address).write().insert(address, registered) };
         #[expect(unsafe_code, reason = "validating each string again costs more than codes save")]
         // SAFETY: these are the parts of a valid array.
         let strings: datafusion::arrow::array::StringViewArray =
@@ -137,6 +153,14 @@ mod tests {
     use datafusion::arrow::array::StringViewArray;
 
     use super::*;
+
+    #[test]
+    fn aligned_buffers_are_spread_over_the_shards() {
+        for shift in 10..24 {
+            let shards = (0..64_usize).map(|idx| std::ptr::from_ref(shard(idx << shift)));
+            assert!(shards.collect::<std::collections::HashSet<_>>().len() >= 48, "{shift}");
+        }
+    }
 
     #[test]
     fn only_the_array_itself_has_codes() {
