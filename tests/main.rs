@@ -66,6 +66,8 @@ mod parquet_types;
 mod parquet_units;
 /// Partition keys read back as they were written.
 mod partition_keys;
+/// Writes with more partitions than open files.
+mod partition_spill;
 /// Optimized plans give the same results as plain ones.
 mod plans;
 /// The statements in `queries/`.

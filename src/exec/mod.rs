@@ -47,6 +47,7 @@ pub(crate) mod stage_graph;
 pub(crate) mod top_n_filter;
 pub(crate) mod unnest;
 pub(crate) mod window;
+pub(crate) mod write_spill;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

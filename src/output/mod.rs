@@ -27,6 +27,7 @@ mod parquet_lookahead;
 mod parquet_types;
 mod partition_buffer;
 pub(crate) mod partition_names;
+mod partition_sorter;
 mod partitioned_writer;
 mod scalar_text;
 mod store_directory;
@@ -48,6 +49,7 @@ pub(crate) use line::text_lines;
 pub(crate) use parquet_concat::{ParquetConcat, StoredRowGroup};
 pub(crate) use parquet_types::has_nanoseconds;
 pub(crate) use partition_names::{is_code, key_and_value};
+pub(crate) use partition_sorter::{SpillRun, SpillStore, SpilledBatches};
 pub(crate) use partitioned_writer::{
     PartitionedWriteOptions, PartitionedWriter, RemovalObserver, Written,
 };

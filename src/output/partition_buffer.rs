@@ -12,7 +12,7 @@ use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::common::hash_utils::RandomState;
 
 /// The rows that are gathered into one batch.
-const GATHER_ROWS_MAX: usize = 8192;
+pub(super) const GATHER_ROWS_MAX: usize = 8192;
 
 /// The buffered rows of one partition.
 pub(super) struct Partition {
@@ -21,7 +21,7 @@ pub(super) struct Partition {
     /// The keys as strings.
     pub(super) values: Vec<Option<String>>,
     /// The batch of each row, and its position there.
-    rows: Vec<(usize, usize)>,
+    pub(super) rows: Vec<(usize, usize)>,
 }
 
 pub(super) struct PartitionBuffer {

@@ -1,9 +1,9 @@
 //! Hive-partitioned writer: groups rows by partition key and encodes the partitions in parallel.
 //!
 //! Rows are buffered, and each full buffer is appended to the open file of each of its partitions.
-//! Memory use is bounded by the number of open files: an input that needs more of them is refused
-//! with `Detail::TooManyPartitions`, and must be sorted by partition key, after which only the last
-//! file of each buffer stays open.
+//! Memory use is bounded by the number of open files. Once an input needs more of them, the rows of
+//! all further partitions are sorted on disk and written at the end. With sorted rows, only the
+//! last file of each buffer stays open.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -21,8 +21,9 @@ use super::destination::Destination;
 use super::format::{FileOptions, OutputFormat, RowWriter};
 use super::partition_buffer::{Partition, PartitionBuffer, own_len_bytes};
 use super::partition_names::{self, ExistingPartitions};
+use super::partition_sorter::{PartitionSorter, SpillStore};
 use crate::common::commit_gate::CommitGate;
-use crate::common::error::{Detail, Error, ErrorKind, Result};
+use crate::common::error::{Error, Result};
 use crate::common::parallel::in_parallel;
 use crate::storage::sandbox::Sandbox;
 
@@ -61,8 +62,16 @@ pub(crate) struct PartitionedWriteOptions {
     pub keeps_keys: bool,
     /// Whether rows arrive sorted by partition key.
     pub is_sorted: bool,
+    /// Needed to bound the number of open files if they do not.
+    pub spill: Option<Arc<dyn SpillStore>>,
     /// The memory for buffered rows, and likewise for encoders and for row groups.
     pub memory_bytes: usize,
+}
+
+impl PartitionedWriteOptions {
+    fn buffer_len_bytes(&self) -> usize {
+        self.memory_bytes.min(BUFFER_LEN_MAX_BYTES)
+    }
 }
 
 /// One file that was written.
@@ -89,6 +98,7 @@ pub(crate) struct PartitionedWriter {
     /// The columns that go into files.
     columns: Vec<usize>,
     buffer: PartitionBuffer,
+    sorter: Option<PartitionSorter>,
     /// The partitions that may get more rows, by [`Partition::key`].
     open: BTreeMap<Box<[u8]>, OpenPartition>,
 }
@@ -162,6 +172,14 @@ impl PartitionedWriter {
         };
         let key_types = keys.iter().map(|key| schema.field(*key).data_type().clone());
         let buffer = PartitionBuffer::new(key_types).map_err(data_error)?;
+        let sorter = options.spill.clone().map(|store| {
+            PartitionSorter::new(
+                store,
+                options.gate.clone(),
+                keys.clone(),
+                options.buffer_len_bytes(),
+            )
+        });
         let files = Files {
             destination,
             written: Mutex::default(),
@@ -171,19 +189,18 @@ impl PartitionedWriter {
             options,
         };
         let open = BTreeMap::new();
-        Ok(PartitionedWriter { files, schema, keys, existing: None, columns, buffer, open })
+        Ok(PartitionedWriter { files, schema, keys, existing: None, columns, buffer, sorter, open })
     }
 
     /// # Errors
-    /// When the disk fails, a value cannot be the name of a directory, or unsorted rows need too
-    /// many open files.
+    /// When the disk fails, or a value cannot be the name of a directory.
     pub(crate) fn write(&mut self, batch: &RecordBatch) -> Result<()> {
         if batch.num_rows() == 0 && !self.files.destination.needs_empty_file() {
             return Ok(());
         }
         let batch = self.files.destination.convert(batch)?;
-        let rows = batch.project(&self.columns).map_err(data_error)?;
         if self.keys.is_empty() {
+            let rows = batch.project(&self.columns).map_err(data_error)?;
             let mut only = match self.open.pop_first() {
                 Some((_, only)) => only,
                 None => self.files.open_partition(String::new(), 1)?,
@@ -192,24 +209,35 @@ impl PartitionedWriter {
             self.open.insert(Box::default(), only);
             return Ok(());
         }
+        self.buffer_rows(batch)
+    }
+
+    fn buffer_rows(&mut self, batch: RecordBatch) -> Result<()> {
         let keys: Vec<_> = self.keys.iter().map(|key| Arc::clone(batch.column(*key))).collect();
-        self.buffer.push(&keys, rows).map_err(data_error)?;
-        if self.buffer.len_bytes() >= self.files.options.memory_bytes.min(BUFFER_LEN_MAX_BYTES) {
+        self.buffer.push(&keys, batch).map_err(data_error)?;
+        if self.buffer.len_bytes() >= self.files.options.buffer_len_bytes() {
             self.flush(false)?;
         }
         Ok(())
     }
 
-    /// Appends the buffered rows to their files, and finishes the files that get no more rows.
+    /// Appends the buffered rows to their files or spills them, and finishes the files that get no
+    /// more rows.
     fn flush(&mut self, is_last: bool) -> Result<()> {
-        let (partitions, batches) = self.buffer.take();
+        let (mut partitions, batches) = self.buffer.take();
         let is_sorted = self.files.options.is_sorted;
         let is_new = |partition: &&Partition| !self.open.contains_key(&partition.key);
         let count = self.open.len() + partitions.iter().filter(is_new).count();
-        if !is_last && !is_sorted && count > self.open_files_max() {
-            return Err(Error::new(ErrorKind::Limit, "too many partitions to write unsorted rows")
-                .with_detail(Detail::TooManyPartitions));
+        let has_too_many = !is_last && !is_sorted && count > self.open_files_max();
+        if let Some(sorter) = &mut self.sorter
+            && (has_too_many || sorter.is_active())
+        {
+            let spilled = partitions.extract_if(.., |it| !self.open.contains_key(&it.key));
+            let rows: Vec<_> = spilled.flat_map(|partition| partition.rows).collect();
+            sorter.add_run(&batches, &rows)?;
         }
+        let project = |batch: RecordBatch| batch.project(&self.columns).map_err(data_error);
+        let batches = batches.into_iter().map(project).collect::<Result<Vec<_>>>()?;
         let last_key = partitions.last().map(|partition| &partition.key);
         let stays_open = |key| !is_last && (!is_sorted || Some(key) == last_key);
         for group in partitions.chunks(self.open_files_max()) {
@@ -271,6 +299,11 @@ impl PartitionedWriter {
             self.write(&RecordBatch::new_empty(Arc::clone(&self.schema)))?;
         }
         self.flush(true)?;
+        if let Some(sorter) = self.sorter.take() {
+            self.files.options.is_sorted = true;
+            sorter.finish(|batch| self.buffer_rows(batch))?;
+            self.flush(true)?;
+        }
         let mut written = self.files.written.into_inner();
         Ok(self.files.destination.commit(&mut written)?.then_some(written))
     }
@@ -368,6 +401,6 @@ pub(super) fn run<T: Send, R: Send>(
     results.into_iter().map(|result| result.flatten().unwrap_or_else(failed)).collect()
 }
 
-fn data_error(error: ArrowError) -> Error {
+pub(super) fn data_error(error: ArrowError) -> Error {
     Error::data(error.to_string())
 }

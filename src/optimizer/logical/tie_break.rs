@@ -76,7 +76,7 @@ fn has_one_order(plan: &LogicalPlan) -> bool {
 }
 
 /// The sort whose order the rows of a plan have.
-pub(crate) fn last_sort(plan: &LogicalPlan) -> Option<&Sort> {
+fn last_sort(plan: &LogicalPlan) -> Option<&Sort> {
     match plan {
         LogicalPlan::Sort(sort) => Some(sort),
         LogicalPlan::Projection(projection) => last_sort(&projection.input),

@@ -30,11 +30,11 @@ use crate::dataset::listing::{self, StorageContext};
 use crate::dataset::{Dataset, hive_partitions};
 use crate::engine::attempt::Attempt;
 use crate::engine::planner::logical::is_query;
-use crate::engine::planner::open::reads_stdin;
 use crate::engine::planner::{Planned, Request};
 use crate::engine::read_set::ReadSet;
 use crate::engine::session::Session;
 use crate::engine::stored::quote_name;
+use crate::exec::write_spill::WriteSpill;
 use crate::formats::InputFormat;
 use crate::optimizer::logical::tie_break;
 use crate::output::commit::{IfExists, Version};
@@ -195,8 +195,7 @@ impl Session {
         let logical = tie_break::break_ties(logical, attempt.ties)?;
         let logical = self.cast_appended_times(&target, logical, &names, attempt).await?;
         if let Some(folder) = &mut target.folder {
-            // A statement that reads stdin cannot start again with a sort.
-            folder.options.is_sorted = attempt.sorts_partitions || reads_stdin(&attempt.sources);
+            folder.options.spill = Some(Arc::new(WriteSpill(self.task_context())));
         }
         let logical = target.shape(logical, columns, bound.headers.as_deref(), &attempt.notes)?;
         let physical = self.runnable(&logical, bound.keeps_order, attempt).await?;

@@ -1,0 +1,72 @@
+//! A write with more partitions than open files gives the same files as one with ample memory.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::Cursor;
+use std::path::Path;
+
+use swath::{Engine, EngineBuilder};
+
+/// Rows are buffered up to 4 MB, and at most three files are open.
+fn limited() -> EngineBuilder {
+    Engine::builder().threads(1).memory("32MB").expect("a size")
+}
+
+fn copy(query: &str, target: &Path) -> String {
+    format!("COPY ({query}) TO '{}' (FORMAT csv, PARTITION_BY (k))", target.display())
+}
+
+/// 12 MB of rows.
+fn rows(key: &str) -> String {
+    format!("SELECT {key} AS k, i || repeat('x', 300) AS s FROM range(40000) t(i)")
+}
+
+/// The contents of the only file of each partition.
+fn write(engine: EngineBuilder, query: &str) -> BTreeMap<String, Vec<u8>> {
+    let directory = tempfile::tempdir().expect("a directory");
+    let target = directory.path().join("t");
+    engine.build().expect("opens").query(&copy(query, &target)).expect("writes");
+    let mut files = BTreeMap::new();
+    for partition in fs::read_dir(&target).expect("lists").flatten() {
+        let name = partition.file_name().to_string_lossy().into_owned();
+        if name.starts_with("k=") {
+            for file in fs::read_dir(partition.path()).expect("lists").flatten() {
+                let contents = fs::read(file.path()).expect("reads");
+                assert!(files.insert(name.clone(), contents).is_none(), "two files in {name}");
+            }
+        }
+    }
+    assert!(files.len() > 3);
+    files
+}
+
+#[test]
+fn each_partition_has_one_file_in_the_order_of_the_query() {
+    // With the second key, files are open before the first spill, and get more rows after it.
+    for key in ["nullif(i % 20, 3)::VARCHAR", "if(i < 20000, 7 + i % 2, i % 20)", "-i // 3000"] {
+        let query = rows(key);
+        assert!(write(limited(), &query) == write(Engine::builder().threads(1), &query), "{key}");
+    }
+}
+
+#[test]
+fn standard_input_is_read_once() {
+    let padding = "x".repeat(300);
+    let lines: Vec<String> = (0..40000).map(|i| format!("{},{i}{padding}\n", i % 20)).collect();
+    let engine = limited().stdin(Cursor::new(format!("k,s\n{}", lines.concat())));
+    assert!(write(engine, "FROM stdin") == write(Engine::builder().threads(1), &rows("i % 20")));
+}
+
+#[test]
+fn only_too_many_partitions_need_the_spill_directory() {
+    for (key, spills) in [("i % 2", false), ("i % 20", true)] {
+        let directory = tempfile::tempdir().expect("a directory");
+        let (spill, target) = (directory.path().join("spill"), directory.path().join("t"));
+        fs::create_dir(&spill).expect("created");
+        let engine = limited().spill_dir(&spill).build().expect("opens");
+        fs::remove_dir_all(&spill).expect("removed");
+        fs::write(&spill, "").expect("written");
+        assert_eq!(engine.query(&copy(&rows(key), &target)).is_err(), spills, "{key}");
+        assert_eq!(target.exists(), !spills, "{key}");
+    }
+}
