@@ -124,7 +124,7 @@ fn the_library_reads_no_environment_and_no_terminal() {
         }
         let code = code(&path);
         // COPY .. TO '/dev/stdout' asks for it.
-        let is_named = path.ends_with("output/atomic_file.rs");
+        let is_named = path.ends_with("output/commit/atomic_file.rs");
         // `EngineBuilder::credentials_from_env` asks for it.
         let is_opt_in = path.ends_with("object_store/connect/environment.rs");
         for forbidden in ["std::env::var", "io::stdin()", "io::stdout()", "is_terminal", "println!"]

@@ -31,7 +31,7 @@ use crate::formats::FileLayout;
 use crate::formats::csv::Depth;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::source_file::SourceFile;
-use crate::output::partition_names;
+use crate::output::partition;
 use crate::storage::object_store::shown;
 
 /// How many files are sampled in the middle and at the end as well.
@@ -237,7 +237,7 @@ fn merge_columns(
 
 /// Whether a file records that COPY wrote its partition key from a VARCHAR column.
 fn records_varchar_key(layout: &FileLayout, key: &str) -> bool {
-    layout.parquet().is_some_and(|footer| partition_names::is_varchar_key(&footer.schema, key))
+    layout.parquet().is_some_and(|footer| partition::names::is_varchar_key(&footer.schema, key))
 }
 
 fn no_columns_error(readable: &[(&str, &FileLayout)]) -> Error {

@@ -14,15 +14,15 @@ use parquet::basic::Compression as ParquetCompression;
 use parquet::file::metadata::ParquetMetaDataReader;
 use parquet::file::properties::{EnabledStatistics, WriterProperties};
 
-use super::csv::CsvWriter;
-use super::html::HtmlWriter;
-use super::inserts::InsertWriter;
-use super::json::{JsonWriter, with_unique_names};
-use super::line::LineWriter;
-use super::markdown::MarkdownWriter;
-use super::parquet_lookahead;
-use super::parquet_types::has_duration;
-use super::table::{TableOptions, TableStyle, TableWriter};
+use super::encode::csv::CsvWriter;
+use super::encode::html::HtmlWriter;
+use super::encode::inserts::InsertWriter;
+use super::encode::json::{JsonWriter, with_unique_names};
+use super::encode::markdown::MarkdownWriter;
+use super::encode::parquet_lookahead;
+use super::encode::parquet_types::has_duration;
+use super::terminal::line::LineWriter;
+use super::terminal::table::{TableOptions, TableStyle, TableWriter};
 use super::value::{has_empty_string, is_finite};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::string_view::compact;
@@ -398,7 +398,7 @@ impl OutputFormat {
             OutputFormat::Insert => Box::new(InsertWriter::new(out, schema)),
             #[cfg(feature = "excel")]
             OutputFormat::Xlsx => {
-                Box::new(super::xlsx::XlsxWriter::new(out, schema, table.header)?)
+                Box::new(super::encode::xlsx::XlsxWriter::new(out, schema, table.header)?)
             }
             #[cfg(not(feature = "excel"))]
             OutputFormat::Xlsx => {

@@ -30,10 +30,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::fs_ops::Disk;
 use super::{is_same, new_id};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode};
-use crate::output::fs_ops::Disk;
 use crate::storage::sandbox::without_links;
 
 /// The folder of the journal.

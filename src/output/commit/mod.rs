@@ -8,11 +8,18 @@
 //! Invariant: a reader that follows the journal sees only complete commits; other readers see only
 //! complete files. The directory is untrusted: whatever its journal says and wherever its symbolic
 //! links point, nothing outside it is modified.
+//!
+//! Single files are published by [`atomic_file`], and directories in object stores by
+//! [`store_directory`].
 
+pub(super) mod atomic_file;
+pub(super) mod destination;
+pub(super) mod fs_ops;
 mod journal;
 mod open_files;
 mod replace;
 mod stage;
+pub(super) mod store_directory;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -22,15 +29,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 
+use self::atomic_file::OutputFile;
+use self::fs_ops::Disk;
 use self::journal::{Change, Journal, check_journal, done_name};
 pub(crate) use self::journal::{JOURNAL, State};
 pub(crate) use self::open_files::OpenFiles;
 pub(crate) use self::replace::Replacement;
 use self::stage::Stage;
-use super::atomic_file::OutputFile;
-use super::fs_ops::Disk;
-use super::partition_names::{is_code, key_and_value, legacy_name};
-use super::partitioned_writer::{PartitionedWriteOptions, RemovalObserver};
+use super::partition::names::{is_code, key_and_value, legacy_name};
+use super::partition::writer::{PartitionedWriteOptions, RemovalObserver};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::storage::catalog::check_no_catalog_below;
@@ -616,7 +623,6 @@ fn files_below(target: &Path, folder: &Path, found: &mut Vec<PathBuf>) -> io::Re
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::output::fs_ops;
     use std::io::Write;
 
     /// What a reader finds: each file's path without its number, and its text.

@@ -11,11 +11,11 @@ use std::fs::{self, Metadata};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::fs_ops::Disk;
 use super::journal::check_journal;
 use super::{Commit, IfExists, JOURNAL, OpenFiles, STAGE_PREFIX, State, is_same};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::output::fs_ops::Disk;
 use crate::output::{OutputFile, PartitionedWriteOptions};
 use crate::storage::sandbox::Sandbox;
 
@@ -199,7 +199,7 @@ mod tests {
 
     use super::super::tests::{OLD, read, set, write};
     use super::*;
-    use crate::output::fs_ops;
+    use crate::output::commit::fs_ops;
 
     const MERGED: [(&str, &str); 2] = [("k=1", "a"), ("k=2", "bc")];
 

@@ -11,8 +11,8 @@ use std::fs::{File, Permissions};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::fs_ops::{Disk, STAGE_LOCK, claim};
 use super::new_id;
-use crate::output::fs_ops::{Disk, STAGE_LOCK, claim};
 
 /// A locked staging directory, which is deleted when dropped.
 #[derive(Debug)]

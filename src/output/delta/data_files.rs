@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use parking_lot::Mutex;
 
 use crate::common::error::{Error, Result};
-use crate::output::atomic_file::OutputFile;
-use crate::output::destination::join;
-use crate::output::fs_ops::Disk;
+use crate::output::commit::atomic_file::OutputFile;
+use crate::output::commit::destination::join;
+use crate::output::commit::fs_ops::Disk;
 use crate::storage::delta::write::DeltaTable;
 use crate::storage::object_store::Objects;
 use crate::storage::sandbox::Sandbox;

@@ -22,7 +22,7 @@ pub(super) const CASES: &[Workaround] = &[
     Workaround {
         name: "parquet_page_checksums",
         dependency: "parquet",
-        files: &["src/output/parquet.rs"],
+        files: &["src/output/encode/parquet.rs"],
         defect: "The Parquet writer does not write page checksums, although the reader verifies \
                  them.",
         plain: Probe(probes::writer_omits_page_checksums),

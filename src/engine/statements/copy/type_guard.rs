@@ -30,7 +30,7 @@ use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use crate::formats::text::parse::{DateOrder, Notation};
 use crate::formats::text::type_inference::Evidence;
 use crate::output::OutputFormat;
-use crate::output::partition_names::is_varchar_key;
+use crate::output::partition::names::is_varchar_key;
 
 /// Checks the rows of one write. Only columns whose type in the query is in doubt are looked at.
 #[derive(Debug, Clone)]

@@ -31,11 +31,11 @@ use parquet::file::properties::WriterProperties;
 use parquet::file::reader::{ChunkReader, Length};
 use parquet::file::writer::SerializedFileWriter;
 
-use super::format::RowWriter;
 use super::parquet_dictionary::would_overflow;
 use super::parquet_types::{has_nanoseconds, storable_column, storable_type};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::parallel::in_parallel;
+use crate::output::format::RowWriter;
 
 /// Fewer values are encoded faster than threads are started.
 const PARALLEL_VALUES_MIN: usize = 16_384;

@@ -12,17 +12,17 @@ use datafusion::arrow::array::{Array, RecordBatch};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
 use parquet::file::properties::WriterProperties;
 
-use super::format::RowWriter;
 use super::parquet::ParquetWriter;
 use super::parquet_types::{has_nanosecond_digits, has_nanoseconds, storable_type};
-use super::partition_buffer::own_len_bytes;
 use crate::common::error::{Error, ErrorCode};
+use crate::output::format::RowWriter;
+use crate::output::partition::buffer::own_len_bytes;
 
 /// The most that is held back, unless row groups are smaller.
 const HELD_LEN_MAX_BYTES: usize = 64 << 20;
 
 /// A Parquet writer. Columns of the types in `kept` stay in nanoseconds whatever their values.
-pub(super) fn writer<'a, W: Write + Send + 'a>(
+pub(in crate::output) fn writer<'a, W: Write + Send + 'a>(
     out: W,
     schema: SchemaRef,
     properties: WriterProperties,

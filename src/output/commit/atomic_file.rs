@@ -14,10 +14,10 @@ use flate2::write::GzEncoder;
 use parking_lot::Mutex;
 use tempfile::NamedTempFile;
 
-use super::format::OutputFormat;
 use super::fs_ops::{Disk, claim};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::output::format::OutputFormat;
 use crate::storage::object_store::{self, Objects};
 use crate::storage::sandbox::{Pinned, Sandbox};
 use crate::storage::table_format::check_outside_table;
@@ -178,7 +178,7 @@ impl OutputFile {
     }
 
     /// Starts a temporary file that is uploaded to the URL `target` when it is published.
-    pub(super) fn upload(target: &Path, objects: &Objects) -> Result<Self> {
+    pub(in crate::output) fn upload(target: &Path, objects: &Objects) -> Result<Self> {
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         let stage = NamedTempFile::new_in(objects.temp_dir()).map_err(fail)?;
         let file = stage.as_file().try_clone().map_err(fail)?;

@@ -5,11 +5,11 @@ use std::io::{self, Write};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 
-use super::format::RowWriter;
-use super::value::{Values, names};
 use crate::common::terminal::escape_control;
+use crate::output::format::RowWriter;
+use crate::output::value::{Values, names};
 
-pub(super) struct HtmlWriter<W> {
+pub(in crate::output) struct HtmlWriter<W> {
     out: W,
     null: String,
 }
@@ -24,7 +24,7 @@ pub(crate) fn escape(text: &str) -> String {
 }
 
 impl<W: Write> HtmlWriter<W> {
-    pub(super) fn new(mut out: W, schema: &SchemaRef, null: &str) -> io::Result<Self> {
+    pub(in crate::output) fn new(mut out: W, schema: &SchemaRef, null: &str) -> io::Result<Self> {
         let names = names(schema).into_iter().map(|name| format!("<th>{}</th>", escape(name)));
         writeln!(out, "<table>\n<tr>{}</tr>", names.collect::<String>())?;
         Ok(HtmlWriter { out, null: escape(null) })

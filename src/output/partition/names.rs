@@ -64,7 +64,7 @@ fn escape(text: &str) -> String {
 }
 
 /// The name that the first release gave a partition directory: it also escaped all non-ASCII bytes.
-pub(super) fn legacy_name(name: &str) -> String {
+pub(in crate::output) fn legacy_name(name: &str) -> String {
     utf8_percent_encode(name, CONTROLS).to_string()
 }
 
@@ -151,7 +151,7 @@ fn list(parent: &Path, key: &Field) -> HashMap<String, Vec<String>> {
 
 /// The values of `keys` in the first directories of a path, equal for all their spellings. `None`
 /// if the path does not start with these keys.
-pub(super) fn partition_id(path: &str, keys: &[Field]) -> Option<Vec<Option<String>>> {
+pub(in crate::output) fn partition_id(path: &str, keys: &[Field]) -> Option<Vec<Option<String>>> {
     let mut directories = path.split('/');
     let value_of = |key: &Field| {
         let (name, value) = key_and_value(directories.next()?)?;

@@ -15,16 +15,16 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
 use parking_lot::Mutex;
 
-use super::atomic_file::OutputFile;
-use super::commit::{Commit, IfExists, Version};
-use super::destination::Destination;
-use super::format::{FileOptions, OutputFormat, RowWriter};
-use super::partition_buffer::{Partition, PartitionBuffer, own_len_bytes};
-use super::partition_names::{self, ExistingPartitions};
-use super::partition_sorter::{PartitionSorter, SpillStore};
+use super::buffer::{Partition, PartitionBuffer, own_len_bytes};
+use super::names::{self, ExistingPartitions};
+use super::sorter::{PartitionSorter, SpillStore};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, Result};
 use crate::common::parallel::in_parallel;
+use crate::output::commit::atomic_file::OutputFile;
+use crate::output::commit::destination::Destination;
+use crate::output::commit::{Commit, IfExists, Version};
+use crate::output::format::{FileOptions, OutputFormat, RowWriter};
 use crate::storage::sandbox::Sandbox;
 
 /// Each open file takes two file descriptors.
@@ -157,7 +157,7 @@ impl PartitionedWriter {
     }
 
     /// Starts to write to any destination. `schema` is that of the rows after it has converted them.
-    pub(super) fn new(
+    pub(in crate::output) fn new(
         destination: Box<dyn Destination>,
         format: OutputFormat,
         file: FileOptions,
@@ -167,7 +167,7 @@ impl PartitionedWriter {
     ) -> Result<Self> {
         let columns = stored_columns(&schema, &keys, &options)?;
         let schema = match format {
-            OutputFormat::Parquet => partition_names::record_varchar_keys(&schema, &keys),
+            OutputFormat::Parquet => names::record_varchar_keys(&schema, &keys),
             _ => schema,
         };
         let key_types = keys.iter().map(|key| schema.field(*key).data_type().clone());
@@ -284,7 +284,7 @@ impl PartitionedWriter {
                 (Some(existing), Some(value)) => existing.find(&names, key, value)?,
                 _ => None,
             };
-            names.push(existing.unwrap_or_else(|| partition_names::format(key.name(), value)));
+            names.push(existing.unwrap_or_else(|| names::format(key.name(), value)));
         }
         Ok(names.join("/"))
     }
@@ -390,7 +390,7 @@ fn stored_columns(
 }
 
 /// Runs a task for each item on several threads. Returns the results in order, or the first error.
-pub(super) fn run<T: Send, R: Send>(
+pub(in crate::output) fn run<T: Send, R: Send>(
     items: Vec<T>,
     thread_count: usize,
     task: impl Fn(T) -> Result<R> + Sync,

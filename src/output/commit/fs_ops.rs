@@ -15,15 +15,15 @@ const SWEPT_SUFFIX: &str = "-swept";
 
 /// The disk, as far as it lies in some roots.
 #[derive(Debug, Clone)]
-pub(super) struct Disk(pub(super) Sandbox);
+pub(in crate::output) struct Disk(pub(in crate::output) Sandbox);
 
 impl Disk {
-    pub(super) fn create_dir(&self, path: &Path) -> io::Result<()> {
+    pub(in crate::output) fn create_dir(&self, path: &Path) -> io::Result<()> {
         step()?;
         fs::create_dir(self.0.pin(path)?)
     }
 
-    pub(super) fn create_dir_all(&self, path: &Path) -> io::Result<()> {
+    pub(in crate::output) fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         let missing: Vec<_> = path.ancestors().take_while(|folder| !folder.is_dir()).collect();
         missing.into_iter().rev().try_for_each(|folder| match self.create_dir(folder) {
             // Another writer has been quicker.
@@ -32,7 +32,7 @@ impl Disk {
         })
     }
 
-    pub(super) fn write(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
+    pub(in crate::output) fn write(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         step()?;
         let mut file =
             self.0.open_with(path, File::options().write(true).create(true).truncate(true))?;
@@ -41,13 +41,13 @@ impl Disk {
         file.sync_all()
     }
 
-    pub(super) fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+    pub(in crate::output) fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         step()?;
         fs::rename(self.0.pin(from)?, self.0.pin(to)?)
     }
 
     /// Gives two folders each other's name: in one step where the system can, else in three.
-    pub(super) fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
+    pub(in crate::output) fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
         step()?;
         let pinned = (self.0.pin(one)?, self.0.pin(other)?);
         let (one, other) = (pinned.0.as_ref(), pinned.1.as_ref());
@@ -70,7 +70,7 @@ impl Disk {
     }
 
     /// Deletes a file, if it is there.
-    pub(super) fn remove_file(&self, path: &Path) -> io::Result<()> {
+    pub(in crate::output) fn remove_file(&self, path: &Path) -> io::Result<()> {
         step()?;
         match self.0.pin(path).and_then(fs::remove_file) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -79,13 +79,13 @@ impl Disk {
     }
 
     /// Deletes a file or folder that was staged; what stays is swept by the next writer.
-    pub(super) fn discard(&self, path: &Path) {
+    pub(in crate::output) fn discard(&self, path: &Path) {
         let remove = if path.is_dir() { fs::remove_dir_all } else { fs::remove_file };
         let _ = self.0.pin(path).and_then(remove);
     }
 
     /// Deletes what dead writers left: the lock of a file or folder that they staged is free.
-    pub(super) fn sweep(&self, folder: &Path, prefix: &str) {
+    pub(in crate::output) fn sweep(&self, folder: &Path, prefix: &str) {
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
             // Where folders cannot be exchanged in one step, that may be all that is left of the old one.
@@ -120,7 +120,7 @@ impl Disk {
     }
 
     /// Makes the names in a folder survive a power cut.
-    pub(super) fn sync_folder(&self, path: &Path) -> io::Result<()> {
+    pub(in crate::output) fn sync_folder(&self, path: &Path) -> io::Result<()> {
         step()?;
         match self.0.open(path)?.sync_all() {
             // Some file systems cannot.

@@ -12,8 +12,8 @@ use datafusion::arrow::compute::interleave_record_batch;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::row::{Row, RowConverter, Rows, SortField};
 
-use super::partition_buffer::{GATHER_ROWS_MAX, own_len_bytes};
-use super::partitioned_writer::data_error;
+use super::buffer::{GATHER_ROWS_MAX, own_len_bytes};
+use super::writer::data_error;
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::Result;
 

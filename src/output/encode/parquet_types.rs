@@ -53,7 +53,7 @@ pub(super) fn has_nanosecond_digits(column: &ArrayData) -> bool {
 }
 
 /// Whether a type is a duration or contains one.
-pub(super) fn has_duration(data_type: &DataType) -> bool {
+pub(in crate::output) fn has_duration(data_type: &DataType) -> bool {
     match data_type {
         DataType::Duration(_) => true,
         DataType::List(field)

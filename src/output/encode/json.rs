@@ -16,14 +16,14 @@ use datafusion::arrow::json::writer::{
 };
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 
-use super::format::RowWriter;
 use super::parallel_encoder::ParallelEncoder;
 use super::scalar_text::{Scalars, TimestampStyle};
-use super::value::{span_at, span_text};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::unique_names;
+use crate::output::format::RowWriter;
+use crate::output::value::{span_at, span_text};
 
-pub(super) struct JsonWriter<W> {
+pub(in crate::output) struct JsonWriter<W> {
     out: W,
     encoder: ParallelEncoder,
     is_array: bool,
@@ -91,7 +91,7 @@ impl EncoderFactory for OwnTexts {
 }
 
 impl<W: Write> JsonWriter<W> {
-    pub(super) fn new(out: W, is_array: bool, thread_count: usize) -> Self {
+    pub(in crate::output) fn new(out: W, is_array: bool, thread_count: usize) -> Self {
         let encode = move |batch: &RecordBatch, out: &mut Vec<u8>| write_rows(batch, is_array, out);
         let encoder = ParallelEncoder::new(thread_count, encode);
         JsonWriter { out, encoder, is_array, has_rows: false }

@@ -5,20 +5,20 @@ use std::io::{self, Write};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 
-use super::format::RowWriter;
-use super::value::{Values, is_number, names};
 use crate::common::units::quote_literal;
+use crate::output::format::RowWriter;
+use crate::output::value::{Values, is_number, names};
 
 /// Where the rows go; whoever reads them may put another name.
 const TABLE: &str = "\"table\"";
 
-pub(super) struct InsertWriter<W> {
+pub(in crate::output) struct InsertWriter<W> {
     out: W,
     columns: String,
 }
 
 impl<W: Write> InsertWriter<W> {
-    pub(super) fn new(out: W, schema: &SchemaRef) -> Self {
+    pub(in crate::output) fn new(out: W, schema: &SchemaRef) -> Self {
         let names = names(schema).into_iter();
         let names = names.map(|name| format!("\"{}\"", name.replace('"', "\"\"")));
         InsertWriter { out, columns: names.collect::<Vec<_>>().join(", ") }

@@ -6,12 +6,12 @@ use datafusion::arrow::array::RecordBatch;
 use parking_lot::Mutex;
 
 use super::atomic_file::OutputFile;
-use super::commit::{Commit, IfExists};
-use super::partitioned_writer::Written;
+use super::{Commit, IfExists};
 use crate::common::error::Result;
+use crate::output::partition::writer::Written;
 
 /// A local directory, a directory in an object store, or a Delta table.
-pub(super) trait Destination: Send + Sync {
+pub(in crate::output) trait Destination: Send + Sync {
     /// Converts the rows of the query to the columns that are written.
     fn convert(&self, batch: &RecordBatch) -> Result<RecordBatch> {
         Ok(batch.clone())
@@ -58,7 +58,7 @@ impl Destination for Mutex<Commit> {
 }
 
 /// A name below a directory or URL, which may be empty.
-pub(super) fn join(directory: &str, name: &str) -> String {
+pub(in crate::output) fn join(directory: &str, name: &str) -> String {
     match directory {
         "" => name.to_string(),
         _ => format!("{}/{name}", directory.trim_end_matches('/')),

@@ -6,7 +6,7 @@
 use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::common::hash_utils::{RandomState, create_hashes};
 
-use super::partition_buffer::own_len_bytes;
+use crate::output::partition::buffer::own_len_bytes;
 
 /// Fewer values say too little.
 const SAMPLE_MIN: usize = 1024;

@@ -11,10 +11,10 @@ use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use rust_xlsxwriter::utility::row_col_to_cell;
 use rust_xlsxwriter::{Format, Workbook, Worksheet, XlsxError};
 
-use super::format::RowWriter;
-use super::value::{Values, names};
 use crate::common::error::{Error, ErrorKind};
 use crate::common::units::show_count;
+use crate::output::format::RowWriter;
+use crate::output::value::{Values, names};
 
 const SHEET_ROWS_MAX: usize = 1_048_576;
 const SHEET_COLUMNS_MAX: usize = 16_384;
@@ -24,7 +24,7 @@ const DIGITS_MAX: usize = 15;
 const SERIAL_DAYS: std::ops::Range<i64> = 61..2_958_466;
 const MILLIS_PER_DAY: f64 = 86_400_000.0;
 
-pub(super) struct XlsxWriter<W> {
+pub(in crate::output) struct XlsxWriter<W> {
     out: W,
     workbook: Workbook,
     /// Keeps its rows in a temporary file.
@@ -35,7 +35,7 @@ pub(super) struct XlsxWriter<W> {
 }
 
 impl<W: Write + Send> XlsxWriter<W> {
-    pub(super) fn new(out: W, schema: &SchemaRef, has_header: bool) -> io::Result<Self> {
+    pub(in crate::output) fn new(out: W, schema: &SchemaRef, has_header: bool) -> io::Result<Self> {
         if schema.fields().len() > SHEET_COLUMNS_MAX {
             return Err(limit_error(SHEET_COLUMNS_MAX, "columns"));
         }

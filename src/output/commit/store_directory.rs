@@ -17,16 +17,16 @@ use datafusion::arrow::datatypes::{Field, SchemaRef};
 use parking_lot::Mutex;
 use tempfile::TempDir;
 
+use super::IfExists;
 use super::atomic_file::OutputFile;
-use super::commit::IfExists;
 use super::destination::{Destination, join};
-use super::format::{FileOptions, OutputFormat};
-use super::partition_names::partition_id;
-use super::partitioned_writer::{
-    PartitionedWriteOptions, PartitionedWriter, RemovalObserver, Written, run,
-};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::output::format::{FileOptions, OutputFormat};
+use crate::output::partition::names::partition_id;
+use crate::output::partition::writer::{
+    PartitionedWriteOptions, PartitionedWriter, RemovalObserver, Written, run,
+};
 use crate::storage::object_store::{self, Objects};
 use crate::storage::sandbox::Sandbox;
 use crate::storage::table_format::{TableFormat, check_outside_table};

@@ -15,10 +15,10 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-use super::format::RowWriter;
-use super::value::{Values, is_number};
 use crate::common::terminal::escape_control;
 use crate::common::units::{format_counted, show_count};
+use crate::output::format::RowWriter;
+use crate::output::value::{Values, is_number};
 
 /// No column of texts is made narrower than this to fit, ...
 const COLUMN_WIDTH_MIN: usize = 10;
@@ -83,7 +83,7 @@ impl TableOptions {
     }
 
     /// What stands for NULL where people look at it.
-    pub(super) fn null(&self) -> &str {
+    pub(in crate::output) fn null(&self) -> &str {
         self.null.as_deref().unwrap_or("NULL")
     }
 }
@@ -498,7 +498,7 @@ impl fmt::Display for Table {
 const ROWS_MEASURED: usize = 10_000;
 
 /// Collects rows and writes the table at the end; one that shows all of many rows sooner.
-pub(super) struct TableWriter<W> {
+pub(in crate::output) struct TableWriter<W> {
     out: W,
     table: Table,
     /// The widths of columns, once rows go out as they come.
@@ -506,7 +506,7 @@ pub(super) struct TableWriter<W> {
 }
 
 impl<W: Write> TableWriter<W> {
-    pub(super) fn new(out: W, schema: &SchemaRef, options: TableOptions) -> Self {
+    pub(in crate::output) fn new(out: W, schema: &SchemaRef, options: TableOptions) -> Self {
         TableWriter { out, table: Table::new(schema, options), widths: None }
     }
 }

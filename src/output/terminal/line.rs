@@ -7,11 +7,11 @@ use std::io::{self, Write};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 
-use super::format::RowWriter;
-use super::value::{Values, names};
 use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
+use crate::output::format::RowWriter;
+use crate::output::value::{Values, names};
 
-pub(super) struct LineWriter<W> {
+pub(in crate::output) struct LineWriter<W> {
     out: W,
     names: Vec<String>,
     null: String,
@@ -19,7 +19,7 @@ pub(super) struct LineWriter<W> {
 }
 
 impl<W: Write> LineWriter<W> {
-    pub(super) fn new(out: W, schema: &SchemaRef, null: &str) -> Self {
+    pub(in crate::output) fn new(out: W, schema: &SchemaRef, null: &str) -> Self {
         let names: Vec<_> =
             names(schema).into_iter().map(|name| escape_control(name, &[])).collect();
         let width = names.iter().map(|name| name.chars().count()).max().unwrap_or(0);

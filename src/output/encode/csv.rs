@@ -12,17 +12,17 @@ use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
 use super::csv_marks::{Mark, Marker, Marks, is_scalar, is_typed};
 use super::csv_short_result::ShortResult;
 use super::digits::append_prefix;
-use super::format::{FileOptions, RowWriter};
 use super::parallel_encoder::ParallelEncoder;
 use super::scalar_text::{Scalars, TimestampStyle};
-use super::value::{Values, names};
 use crate::common::string_view::INLINE_LEN_MAX;
+use crate::output::format::{FileOptions, RowWriter};
+use crate::output::value::{Values, names};
 
 /// The characters in the text of numbers, dates, timestamps and booleans, besides alphanumerics.
 const SCALAR_PUNCTUATION: &[u8] = b"+-.: ";
 
 /// Writes delimited text with a header.
-pub(super) struct CsvWriter<W> {
+pub(in crate::output) struct CsvWriter<W> {
     out: ShortResult<W>,
     encoder: ParallelEncoder,
     dialect: Dialect,
@@ -35,7 +35,7 @@ pub(super) struct CsvWriter<W> {
 impl<W: Write> CsvWriter<W> {
     /// Quotes the rows that the reader would skip, unless there is no header: scripts ask for that
     /// to get bare values.
-    pub(super) fn new(
+    pub(in crate::output) fn new(
         out: W,
         delimiter: u8,
         schema: &SchemaRef,
@@ -45,7 +45,7 @@ impl<W: Write> CsvWriter<W> {
     }
 
     /// Always quotes such rows, and also the names that would be read back as values.
-    pub(super) fn for_file(
+    pub(in crate::output) fn for_file(
         out: W,
         delimiter: u8,
         schema: &SchemaRef,

@@ -1,0 +1,19 @@
+//! Encoders: convert batches to the bytes of a file format, wherever those are written.
+
+pub(super) mod csv;
+mod csv_marks;
+mod csv_short_result;
+mod digits;
+pub(super) mod html;
+pub(super) mod inserts;
+pub(super) mod json;
+pub(super) mod markdown;
+mod parallel_encoder;
+mod parquet;
+pub(super) mod parquet_concat;
+mod parquet_dictionary;
+pub(super) mod parquet_lookahead;
+pub(super) mod parquet_types;
+mod scalar_text;
+#[cfg(feature = "excel")]
+pub(super) mod xlsx;

@@ -1,0 +1,6 @@
+//! Partitioned writes: divide rows among the files of `key=value` directories.
+
+pub(super) mod buffer;
+pub(crate) mod names;
+pub(super) mod sorter;
+pub(super) mod writer;

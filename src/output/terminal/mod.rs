@@ -1,0 +1,4 @@
+//! Terminal output: results laid out for people to read.
+
+pub(super) mod line;
+pub(super) mod table;
