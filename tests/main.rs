@@ -39,6 +39,7 @@ mod duckdb_habits;
 mod examples;
 /// The same rows give the same table however they are split into files, and wherever those are.
 mod file_splits;
+mod join_spill;
 mod json;
 /// Which modules may use which, and where unsafe code may be.
 mod layers;
@@ -102,6 +103,7 @@ mod table_formats;
 /// Every kind of table is read and written in the session time zone.
 mod time_zones;
 /// Files that change, break or are truncated while they are read.
+mod tpch_plans;
 mod trust;
 /// Functions that a program registers.
 mod udfs;

@@ -49,8 +49,6 @@ pub(crate) struct Attempt {
     /// Set only while the tables that a statement reads are opened.
     pub(super) scan_hints: ScanHints,
     pub(super) started: std::time::Instant,
-    /// Whether a partitioned write sorts its rows, because it cannot keep a file open for each key.
-    pub(super) sorts_partitions: bool,
     /// Which ties are not left to the tasks.
     pub(super) ties: Ties,
     /// Whether rows have gone where they cannot be taken back.
@@ -85,7 +83,6 @@ impl Default for Attempt {
             seen: FileSelection::default(),
             scan_hints: ScanHints::default(),
             started: std::time::Instant::now(),
-            sorts_partitions: true,
             ties: Ties::OfFirstGroups,
             has_emitted_rows: false,
             clock: PlanningTimer::new(None, Handle::default()),

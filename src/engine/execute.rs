@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
-use datafusion::datasource::sink::DataSinkExec;
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use futures::StreamExt;
 use futures::future::BoxFuture;
@@ -16,7 +15,6 @@ use super::description::conform;
 use super::done;
 use super::params::Params;
 use super::planner::Planned;
-use super::planner::open::reads_stdin;
 use super::planning_timeout::PlanningTimer;
 use super::runtime::Lease;
 use super::sampling::{fail_unless_confirmed, hold_until_confirmed};

@@ -56,6 +56,14 @@ impl Remote {
             .build())
     }
 
+    /// The plan with the operators that executors choose.
+    pub(super) fn as_executed(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        Ok(if self.is_set() { crate::optimizer::apply_executor_rules(plan)? } else { plan })
+    }
+
     /// The stages that the cluster will make of a plan; None if it would run here.
     pub(super) fn stages(
         &self,
@@ -86,6 +94,13 @@ impl Remote {
 impl Remote {
     pub(super) fn is_set(&self) -> bool {
         false
+    }
+
+    pub(super) fn as_executed(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        Ok(plan)
     }
 
     pub(super) async fn planning(&self, state: SessionState) -> Result<SessionState> {

@@ -11,10 +11,8 @@ use super::cancel::Cancellation;
 use super::params::Params;
 use super::planner::column_use::TypeOverrides;
 use super::planner::open::reads_stdin;
-use super::planning_timeout;
 use super::planning_timeout::PlanningTimer;
 use super::session::Session;
-use super::settings::Settings;
 use super::statement::Statement;
 use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result, TypeMismatch};
 use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
@@ -63,7 +61,7 @@ impl Session {
         let started = std::time::Instant::now();
         let mut widened: Vec<FileNote> = Vec::new();
         let mut mismatch: Option<Error> = None;
-        let Settings { frugal: mut sorts_partitions, repeatable, .. } = self.settings();
+        let repeatable = self.settings().repeatable;
         let mut change_count = 0;
         let seen = FileSelection::new(self.may_sample(&statement));
         let mut overrides = TypeOverrides::default();
@@ -79,7 +77,6 @@ impl Session {
                 stop: stop.clone(),
                 seen: seen.clone(),
                 started,
-                sorts_partitions,
                 ties: if repeatable { Ties::All } else { Ties::OfFirstGroups },
                 clock,
                 remote,
@@ -106,11 +103,6 @@ impl Session {
                 }
             }
             if overrides.take_changed() || seen.sees_more_after(&error) {
-                continue;
-            }
-            if error.has_detail(&Detail::TooManyPartitions) && !sorts_partitions {
-                sorts_partitions = true;
-                attempt.stop.handle.watch(None);
                 continue;
             }
             if error.is_transient() && change_count < CHANGES_MAX && !reads_stdin(&attempt.sources)

@@ -46,7 +46,8 @@ fn draw_node(
     text: &mut String,
 ) {
     let plan = operator::skip_wrappers(plan);
-    let _ = writeln!(text, "{own_prefix}{}", operator::describe(plan));
+    let mark = if operator::is_fallback(plan) { " [fallback]" } else { "" };
+    let _ = writeln!(text, "{own_prefix}{}{mark}", operator::describe(plan));
     let shared = plan.downcast_ref::<SharedSubplanExec>();
     let children = match shared.filter(|shared| shown.insert(shared.id())) {
         Some(shared) => vec![shared.inner()],

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::physical_plan::FileScanConfig;
+use datafusion::datasource::physical_plan::ParquetSource;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
@@ -130,6 +131,26 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
         return other(plan);
     };
     if about.is_empty() { what } else { format!("{what}: {about}") }
+}
+
+/// Whether this is DataFusion's operator for work that ours usually does. An aggregate without groups
+/// and a top-N are always DataFusion's.
+pub(super) fn is_fallback(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    const NAMES: [&str; 6] = [
+        "BoundedWindowAggExec",
+        "CrossJoinExec",
+        "HashJoinExec",
+        "NestedLoopJoinExec",
+        "SortExec",
+        "WindowAggExec",
+    ];
+    NAMES.contains(&plan.name())
+        || plan
+            .downcast_ref::<AggregateExec>()
+            .is_some_and(|aggregate| !aggregate.group_expr().is_empty())
+        || plan
+            .downcast_ref::<DataSourceExec>()
+            .is_some_and(|scan| scan.downcast_to_file_source::<ParquetSource>().is_some())
 }
 
 /// Operators that have nothing to say but their names, and those that came later than this line.

@@ -25,7 +25,6 @@ use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
 use datafusion::physical_plan::ExecutionPlan;
 
-use crate::exec::{hash_aggregate, hash_join};
 use analyzer::{
     checked_arithmetic, checked_casts, clamp_timestamps, coercion, decorrelate, interval_extract,
     literal_precision, nested_comparison, normalize_intervals, normalize_nan, normalize_zero,
@@ -210,8 +209,14 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
 pub(crate) fn apply_executor_rules(
     mut plan: Arc<dyn ExecutionPlan>,
 ) -> Result<Arc<dyn ExecutionPlan>> {
-    let rules: [&dyn PhysicalOptimizerRule; 3] =
-        [&parquet_filter_pushdown::RULE, &predicate_reorder::PredicateReorder, &memoize_expr::RULE];
+    let rules: [&dyn PhysicalOptimizerRule; 6] = [
+        &normalize_nan::PRUNING_RULE,
+        &parquet_filter_pushdown::RULE,
+        &physical::list_unnest::RULE,
+        &top_n_filter::RULE,
+        &predicate_reorder::PredicateReorder,
+        &memoize_expr::RULE,
+    ];
     for rule in rules {
         plan = rule.optimize(plan, &ConfigOptions::default())?;
     }

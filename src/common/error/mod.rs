@@ -135,8 +135,6 @@ pub(crate) enum Detail {
     ExpectedStatement,
     /// A cast failed on this string, given without surrounding spaces.
     InvalidValue(String),
-    /// A partitioned write needs its rows sorted by partition key.
-    TooManyPartitions,
     /// The input of an operator is not partitioned as the operator requires.
     UnmetDistribution,
     /// A valid timestamp does not fit in nanoseconds. TRY must not turn it into NULL.

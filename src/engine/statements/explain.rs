@@ -109,7 +109,10 @@ impl Session {
             stages
         };
         let text = match view {
-            ExplainView::Tree if !analyze => crate::explain::draw(&physical, written.as_deref()),
+            ExplainView::Tree if !analyze => crate::explain::draw(
+                &attempt.remote.as_executed(Arc::clone(&physical))?,
+                written.as_deref(),
+            ),
             ExplainView::Tree | ExplainView::Stages => stages::draw(&stages()),
             ExplainView::Json => serde_json::to_string_pretty(&stages())
                 .map_err(|error| Error::internal(error.to_string()))?,

@@ -35,7 +35,7 @@ use datafusion::physical_plan::{
     replace_children_if_necessary,
 };
 use futures::future::{BoxFuture, Shared};
-use futures::stream::{self, BoxStream};
+use futures::stream::{self};
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
 

@@ -1,6 +1,6 @@
 //! Registry entries for the struct, map and union functions, in alphabetical order.
 
-use crate::functions::registry::Property::Constructor;
+use crate::functions::registry::Property::{Constructor, Replaceable};
 use crate::functions::registry::{Entry, function};
 
 #[rustfmt::skip]
@@ -72,7 +72,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("struct_extract_at(struct, n)", "Returns the nth field of a struct, starting at 1.",
         "SELECT struct_extract_at({'id': 1, 'name': 'x'}, 2)")
         .macros(&["struct_extract_at(x, n) AS struct_values(x)[n]"])
-        .properties(&[Property::Replaceable]),
+        .properties(&[Replaceable]),
     function("struct_insert(struct, name := value, ...)", "Adds fields to a struct.",
         "SELECT struct_insert({'a': 1}, b := 2)"),
     function("struct_keys(struct)", "Lists the field names of a struct.",

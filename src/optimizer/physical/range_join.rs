@@ -5,10 +5,9 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{JoinSide, Result};
-use datafusion::physical_expr::expressions::{Column, UnKnownColumn};
-use datafusion::physical_expr::{Partitioning, PhysicalExpr};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
@@ -18,8 +17,6 @@ use datafusion::physical_plan::limit::LocalLimitExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 
-use crate::exec::external_sort::ExternalSortExec;
-use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::exec::range_join::{JoinSpec, RangeJoinExec};
 use crate::optimizer::tree::{Plan, replace_operators};
 

@@ -1,0 +1,101 @@
+//! Hash joins that spill give the rows of DataFusion's joins with ample memory.
+
+use swath::{Engine, Session};
+
+use crate::cli::swath_with_input;
+use crate::slt::rows;
+
+/// Joins build on their left input, because nothing reorders them.
+fn open(memory: &str, is_plain: bool, setup: &str) -> Session {
+    let builder =
+        Engine::builder().threads(3).plain_plans(is_plain).memory(memory).expect("a size");
+    let session = builder.build().expect("an engine").session();
+    run(&session, &format!("SET datafusion.optimizer.join_reordering = false; {setup}"));
+    session
+}
+
+fn run(session: &Session, sql: &str) -> Vec<Vec<String>> {
+    rows(&session.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}")))
+}
+
+#[track_caller]
+fn check(spilling: &Session, plain: &Session, sql: &str) {
+    let answer = spilling.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
+    assert_eq!(rows(&answer), run(plain, sql), "{sql}");
+    assert!(answer.stats().spilled_bytes > 0, "{sql}");
+    let plan = run(spilling, &format!("EXPLAIN {sql}")).concat();
+    assert!(
+        plan.iter().any(|line| line.contains("Hash join") && !line.contains("[fallback]")),
+        "{plan:#?}"
+    );
+}
+
+fn all_kinds(condition: &str) -> Vec<String> {
+    let pairs = ["INNER", "LEFT", "RIGHT", "FULL"]
+        .map(|kind| (kind, "sum(a.id), sum(b.id), sum(a.id % 97 * b.id)"));
+    let rows = [
+        ("LEFT SEMI", "sum(a.id)"),
+        ("LEFT ANTI", "sum(a.id)"),
+        ("RIGHT SEMI", "sum(b.id)"),
+        ("RIGHT ANTI", "sum(b.id)"),
+    ];
+    let join =
+        |(kind, sums)| format!("SELECT count(*), {sums} FROM a {kind} JOIN b ON {condition}");
+    let mark =
+        format!("SELECT sum(id) FROM a WHERE id % 9 = 0 OR EXISTS (FROM b WHERE {condition})");
+    pairs.into_iter().chain(rows).map(join).chain([mark]).collect()
+}
+
+#[test]
+fn every_kind_of_join_and_key_spills() {
+    let setup = "SET datafusion.execution.batch_size = 200;
+        CREATE VIEW a AS SELECT id, nullif(id % 300, 7) AS k FROM range(900) t(id);
+        CREATE VIEW b AS SELECT id, nullif(id % 250 * 2, 8) AS k FROM range(700) t(id)";
+    let plain = open("1GB", true, setup);
+    let frugal = open("1GB", false, &format!("{setup}; SET swath.frugal = on"));
+    for condition in [
+        "a.k = b.k",
+        "a.k IS NOT DISTINCT FROM b.k",
+        "md5(a.k::VARCHAR) = md5(b.k::VARCHAR) AND (a.id + b.id) % 3 = 0",
+        "-(a.k::DOUBLE) = (-b.k)::DOUBLE",
+        "[a.k, 1] = [b.k, 1]",
+    ] {
+        all_kinds(condition).iter().for_each(|sql| check(&frugal, &plain, sql));
+    }
+    for members in ["true", "k IS NOT NULL", "id < 0"] {
+        check(
+            &frugal,
+            &plain,
+            &format!("SELECT count(*) FROM a WHERE k NOT IN (SELECT k FROM b WHERE {members})"),
+        );
+    }
+    // The operators above rely on the order, or on the partitioning, of the probe side.
+    check(&frugal, &plain, "SELECT b.id FROM a JOIN b USING (k) ORDER BY b.id");
+    check(
+        &frugal,
+        &plain,
+        "SELECT c.k, count(*) FROM a JOIN (SELECT k, max(id) AS id FROM b GROUP BY k) c USING (id) GROUP BY c.k ORDER BY 1",
+    );
+}
+
+#[test]
+fn a_key_with_more_rows_than_fit_is_joined_in_chunks() {
+    let setup = "CREATE VIEW a AS SELECT id, if(id % 50 = 0, id, 1) AS k FROM range(100000) t(id);
+        CREATE VIEW b AS SELECT id, if(id < 4, 1, id * 25) AS k FROM range(6000) t(id)";
+    let (small, plain) = (open("4MB", false, setup), open("1GB", true, setup));
+    // With the filter, the probe rows of that key match in different chunks, and one in none.
+    for condition in ["a.k = b.k", "a.k = b.k AND (a.k > 1 OR a.id - b.id * 49000 = 1)"] {
+        all_kinds(condition).iter().for_each(|sql| check(&small, &plain, sql));
+    }
+}
+
+#[test]
+fn a_join_with_standard_input_spills() {
+    let input: String = (0..300_000).map(|id| id.to_string() + "\n").collect();
+    let sql = "SELECT count(*) FROM stdin JOIN range(100000, 400000) t(id) USING (id)";
+    let run = swath_with_input(
+        &["--memory", "10MB", "--threads", "2", "--format", "csv", "--no-header", sql],
+        &format!("id\n{input}"),
+    );
+    assert_eq!(run.stdout, "200000\n", "{}", run.stderr);
+}
