@@ -30,7 +30,9 @@ use super::expr;
 use crate::common::units::{format_bytes, format_counted, show_count};
 use crate::exec::aggregate_cache::AggregateCacheExec;
 use crate::exec::external_sort::ExternalSortExec;
-use crate::exec::hash_aggregate::{HashAggregateExec, PartialHashAggregateExec};
+use crate::exec::hash_aggregate::{
+    AggregatePhaseExec, HashAggregateExec, PartialHashAggregateExec,
+};
 use crate::exec::hash_join::SharedHashJoinExec;
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::exec::range_join::{JoinSpec, RangeJoinExec};
@@ -73,6 +75,8 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
     } else if let Some(groups) = plan.downcast_ref::<HashAggregateExec>() {
         let mode = if groups.exchange().is_some() { "final" } else { "single" };
         return describe_aggregate(groups.aggregate(), mode);
+    } else if let Some(phase) = plan.downcast_ref::<AggregatePhaseExec>() {
+        return describe_aggregate(phase.aggregate(), mode_of(phase.aggregate()));
     } else if let Some(groups) = plan.downcast_ref::<PartialHashAggregateExec>() {
         return describe_aggregate(groups.aggregate(), "partial");
     } else if let Some(exchange) = plan.downcast_ref::<RepartitionExec>() {

@@ -28,6 +28,7 @@ use super::spill::{self, SpillContext, SpillWriter};
 use super::table::{Finished, Rows, Table, TableReservation};
 use super::top_keys::KeyBound;
 use crate::exec::YieldTimer;
+use crate::exec::spill::Frugal;
 
 /// Shared tables, about, where tasks leave the groups that they have made, ...
 const PARTS_LEFT: usize = 32;
@@ -263,13 +264,14 @@ impl Part {
 impl Aggregation {
     /// A run for so many tasks of the reduce side.
     pub(super) fn new(context: Arc<SpillContext>, into: usize, bound: Option<KeyBound>) -> Self {
+        let is_short = AtomicBool::new(Frugal::is_on(&context.task));
         Aggregation {
             context,
             into,
             bound,
             shared: Mutex::default(),
             left: Mutex::default(),
-            is_short: AtomicBool::new(false),
+            is_short,
             disk: Mutex::new(None),
         }
     }
@@ -482,8 +484,11 @@ impl Aggregation {
     }
 
     fn on_disk(&self, write: impl FnOnce(&mut SpillWriter) -> Result<()>) -> Result<()> {
-        let mut disk = self.disk.lock();
-        write(disk.get_or_insert_with(|| SpillWriter::new(self.into)))
+        // Tasks write in parallel, outside the lock.
+        let mut written = SpillWriter::new(self.into);
+        write(&mut written)?;
+        self.disk.lock().get_or_insert_with(|| SpillWriter::new(self.into)).append(written);
+        Ok(())
     }
 
     fn take_left(&self) -> Vec<Arc<TaskRemainder>> {

@@ -34,7 +34,7 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     ChildStats, DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties,
-    InputOrderMode, PlanProperties, SpillManager, Statistics, StatisticsArgs,
+    InputOrderMode, PlanProperties, Statistics, StatisticsArgs,
 };
 use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
@@ -46,12 +46,15 @@ mod filters;
 pub(super) mod group_ids;
 mod group_keys;
 pub(super) mod hash_index;
+mod large_group;
 mod partitioning;
 mod perfect_hash;
+mod single_phase;
 mod spill;
 mod string_interner;
 mod table;
 mod top_keys;
+mod ungrouped;
 
 use super::expr::accelerate;
 use super::{YieldTimer, phase};
@@ -61,6 +64,7 @@ use crate::functions::registry::{Property, has_property};
 use driver::{Aggregation, Done};
 use group_keys::GroupKeys;
 use partitioning::Exchange;
+pub(crate) use single_phase::AggregatePhaseExec;
 use spill::SpillContext;
 use table::{GroupingSpec, Table};
 use top_keys::{KeyBound, TopKeys};
@@ -127,10 +131,55 @@ pub(crate) fn replacement(plan: &Plan) -> Result<Option<Plan>> {
         return top_keys::push_down(plan, sort);
     }
     let Some(whole) = plan.downcast_ref::<AggregateExec>() else { return Ok(None) };
+    if whole.group_expr().expr().is_empty() {
+        return without_keys(whole);
+    }
+    if let Some(both) = both_phases(whole)? {
+        return Ok(Some(both));
+    }
+    // A partial phase stays, so that the final phase above it can replace both.
+    let is_supported = (merges_states(whole)
+        || matches!(whole.mode(), AggregateMode::Single | AggregateMode::SinglePartitioned))
+        && fits_table(whole);
+    Ok(is_supported.then(|| AggregatePhaseExec::plan(whole.clone())))
+}
+
+/// Like [`replacement`], for a stage of a cluster plan. No partition depends on another.
+///
+/// # Errors
+/// Those of rebuilding the aggregate.
+#[cfg(feature = "cluster")]
+pub(crate) fn replacement_in_task(plan: &Plan) -> Result<Option<Plan>> {
+    let Some(aggregate) = plan.downcast_ref::<AggregateExec>() else { return Ok(None) };
+    let has_keys = !aggregate.group_expr().expr().is_empty();
+    if has_keys && (merges_states(aggregate) || *aggregate.mode() == AggregateMode::Partial) {
+        return Ok(fits_table(aggregate).then(|| AggregatePhaseExec::plan(aggregate.clone())));
+    }
+    replacement(plan)
+}
+
+fn merges_states(aggregate: &AggregateExec) -> bool {
+    matches!(aggregate.mode(), AggregateMode::Final | AggregateMode::FinalPartitioned)
+}
+
+fn without_keys(aggregate: &AggregateExec) -> Result<Option<Plan>> {
+    let reads_rows = matches!(aggregate.mode(), AggregateMode::Partial | AggregateMode::Single);
+    let fast = if reads_rows { with_fast_arguments(aggregate)? } else { None };
+    let (calls, input) = (aggregate.aggr_expr(), aggregate.input_schema());
+    let can_spill = (reads_rows || merges_states(aggregate))
+        && !aggregate.group_expr().has_grouping_set()
+        && !super::ordered_coalesce::has_ordered_states(aggregate)
+        && calls.iter().any(|call| large_group::supports(call, &input));
+    if !can_spill {
+        return Ok(fast);
+    }
+    let fast = fast.as_ref().and_then(|plan| plan.downcast_ref::<AggregateExec>());
+    Ok(Some(AggregatePhaseExec::plan(fast.unwrap_or(aggregate).clone())))
+}
+
+/// A [`HashAggregateExec`] for an aggregate and its partial phase.
+fn both_phases(whole: &AggregateExec) -> Result<Option<Plan>> {
     match whole.mode() {
-        AggregateMode::Partial | AggregateMode::Single if whole.group_expr().expr().is_empty() => {
-            with_fast_arguments(whole)
-        }
         AggregateMode::FinalPartitioned => {
             let Some(exchange) = whole.input().downcast_ref::<RepartitionExec>() else {
                 return Ok(None);
@@ -178,14 +227,22 @@ pub(crate) fn partial_states(
     plan: &Plan,
     context: Arc<TaskContext>,
 ) -> Result<SendableRecordBatchStream> {
-    let partial = plan.downcast_ref::<AggregateExec>().filter(|partial| can_group(partial));
+    partial_states_of(plan, 0, context)
+}
+
+fn partial_states_of(
+    plan: &Plan,
+    partition: usize,
+    context: Arc<TaskContext>,
+) -> Result<SendableRecordBatchStream> {
+    let partial = plan.downcast_ref::<AggregateExec>().filter(|partial| fits_table(partial));
     let by = partial.and_then(|partial| Exchange::new(None, partial.group_expr().expr().len()));
-    let Some((partial, by)) = partial.zip(by) else { return plan.execute(0, context) };
+    let Some((partial, by)) = partial.zip(by) else { return plan.execute(partition, context) };
     let spec = Arc::new(GroupingSpec::new(partial, by));
     let consumer = MemoryConsumer::new("HashAggregateExec").with_can_spill(true);
     let memory = Arc::new(consumer.register(context.memory_pool()));
     let batch_size = context.session_config().batch_size();
-    let input = partial.input().execute(0, context)?.fuse();
+    let input = partial.input().execute(partition, context)?.fuse();
     // A table is handed on when it is full.
     let tables = futures::stream::try_unfold(input, move |mut input| {
         let (spec, memory) = (Arc::clone(&spec), Arc::clone(&memory));
@@ -226,13 +283,18 @@ fn is_plain(aggregate: &AggregateExec) -> bool {
 }
 
 fn can_group(aggregate: &AggregateExec) -> bool {
+    fits_table(aggregate) && aggregate.aggr_expr().iter().all(|call| accepts_any_order(call))
+}
+
+/// Whether our table can hold the keys and the states.
+fn fits_table(aggregate: &AggregateExec) -> bool {
     let schema = aggregate.schema();
     let keys = schema.fields()[..aggregate.group_expr().expr().len()].iter();
     let types: Vec<DataType> = keys.map(|field| field.data_type().clone()).collect();
     let mut aggregates = aggregate.aggr_expr().iter();
     is_plain(aggregate)
         && GroupKeys::can_hold(&types)
-        && aggregates.all(|call| accepts_any_order(call) && grouped::has_accumulator(call))
+        && aggregates.all(|call| grouped::has_accumulator(call))
 }
 
 /// Whether rows and states may reach an aggregate in any order. With ORDER BY, their order only
@@ -334,7 +396,7 @@ impl HashAggregateExec {
         &self,
         partition: usize,
         into: usize,
-        context: &TaskContext,
+        context: &Arc<TaskContext>,
     ) -> Result<Arc<Aggregation>> {
         let bound = self.top_keys.as_ref().map(|top| KeyBound::new(top, &self.template.partial));
         Ok(Arc::new(Aggregation::new(
@@ -354,18 +416,9 @@ impl HashAggregateExec {
         self.template.exchange.as_ref()
     }
 
-    fn spill_context(&self, partition: usize, context: &TaskContext) -> Arc<SpillContext> {
-        let consumer = MemoryConsumer::new("HashAggregateExec").with_can_spill(true);
+    fn spill_context(&self, partition: usize, context: &Arc<TaskContext>) -> Arc<SpillContext> {
         let metrics = SpillMetrics::new(&self.metrics, partition);
-        let schema = self.template.partial.schema();
-        let files = SpillManager::new(context.runtime_env(), metrics, schema)
-            .with_compression_type(context.session_config().spill_compression());
-        Arc::new(SpillContext {
-            spec: Arc::clone(&self.template.spec),
-            files,
-            memory: Arc::new(consumer.register(context.memory_pool())),
-            batch_size: context.session_config().batch_size(),
-        })
+        Arc::new(SpillContext::new(Arc::clone(&self.template.spec), context, metrics))
     }
 
     /// The run that the tasks of the reduce side share; the first of them starts it.

@@ -7,42 +7,68 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::array::{ArrayRef, RecordBatch, UInt32Array};
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::{Result, resources_err};
-use datafusion::execution::SpillFile;
-use datafusion::execution::memory_pool::MemoryReservation;
-use datafusion::physical_plan::SpillManager;
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::logical_expr::EmitTo;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::aggregates::AggregateExec;
+use datafusion::physical_plan::metrics::SpillMetrics;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 
+use super::group_keys::GroupKeys;
 use super::partitioning::{HashPartitions, chunks};
 use super::table::{Finished, GroupingSpec, Table};
+use super::{large_group, merges_states};
+use crate::exec::YieldTimer;
+use crate::exec::spill::{Frugal, RowWriter, SpilledRows};
+use crate::functions::aggregate::grouped;
 
 /// At least so many parts are made of what does not fit.
-const PARTS_MIN: usize = 16;
+const PARTS_MIN: usize = 64;
 /// So often parts are cut into parts: more than any memory holds, unless a single group is too large.
 const LEVEL_MAX: u32 = 8;
 
 /// How groups are written and read again.
 pub(super) struct SpillContext {
     pub(super) spec: Arc<GroupingSpec>,
-    pub(super) files: SpillManager,
+    pub(super) task: Arc<TaskContext>,
+    pub(super) metrics: SpillMetrics,
     pub(super) memory: Arc<MemoryReservation>,
     pub(super) batch_size: usize,
+}
+
+impl SpillContext {
+    pub(super) fn new(
+        spec: Arc<GroupingSpec>,
+        task: &Arc<TaskContext>,
+        metrics: SpillMetrics,
+    ) -> Self {
+        let consumer = MemoryConsumer::new("HashAggregateExec").with_can_spill(true);
+        let memory = Arc::new(consumer.register(task.memory_pool()));
+        let batch_size = task.session_config().batch_size();
+        SpillContext { spec, task: Arc::clone(task), metrics, memory, batch_size }
+    }
+
+    pub(super) fn writer(&self) -> RowWriter {
+        RowWriter::new(&self.task, self.metrics.clone())
+    }
 }
 
 /// Parts that are written.
 pub(super) struct SpillWriter {
     parts: HashPartitions,
     /// Of each part.
-    files: Vec<Vec<Arc<dyn SpillFile>>>,
+    files: Vec<SpilledRows>,
 }
 
 /// A part that is written to its end.
 pub(super) struct Part {
     level: u32,
-    files: Vec<Arc<dyn SpillFile>>,
+    files: SpilledRows,
 }
 
 impl SpillWriter {
@@ -58,7 +84,7 @@ impl SpillWriter {
 
     fn of_level(level: u32, task_count: usize) -> Self {
         let parts = HashPartitions { task_count, per_task: PARTS_MIN.div_ceil(task_count), level };
-        SpillWriter { parts, files: vec![Vec::new(); parts.count()] }
+        SpillWriter { parts, files: vec![SpilledRows::default(); parts.count()] }
     }
 
     /// Writes the groups of a table, which is empty then and has given its memory back.
@@ -70,17 +96,19 @@ impl SpillWriter {
     /// Writes groups.
     pub(super) fn write(&mut self, groups: &Finished, context: &SpillContext) -> Result<()> {
         let numbers = self.parts.deal(&groups.hashes(&context.spec)?);
+        let mut writer = context.writer();
         for (files, numbers) in self.files.iter_mut().zip(numbers) {
-            let batches = chunks(&numbers, context.batch_size).map(|numbers| {
-                let columns = groups.pick(&numbers)?;
-                Ok(RecordBatch::try_new(Arc::clone(context.spec.states()), columns)?)
-            });
-            let batches = batches.collect::<Result<Vec<_>>>()?;
-            files.extend(
-                context.files.spill_record_batch_and_finish(&batches, "HashAggregateExec")?,
-            );
+            for numbers in chunks(&numbers, context.batch_size) {
+                let schema = Arc::clone(context.spec.states());
+                writer.write(&RecordBatch::try_new(schema, groups.pick(&numbers)?)?, files)?;
+            }
         }
         Ok(())
+    }
+
+    /// Adds what another writer of the same partitions has written.
+    pub(super) fn append(&mut self, other: SpillWriter) {
+        self.files.iter_mut().zip(other.files).for_each(|(all, rows)| all.append(rows));
     }
 
     /// The parts, of which some may be without a group.
@@ -105,38 +133,123 @@ pub(super) fn answers(
 ) -> BoxStream<'static, Result<RecordBatch>> {
     let next = async |(mut parts, context, schema): (Vec<Part>, Arc<SpillContext>, SchemaRef)| {
         let Some(part) = parts.pop() else { return Ok(None) };
-        let (table, smaller) = part.read(&context).await?;
-        parts.extend(smaller);
-        let batches = table.values(&schema, context.batch_size)?;
+        let batches = part.read(&context, &schema, &mut parts).await?;
         Ok::<_, datafusion::error::DataFusionError>(Some((batches, (parts, context, schema))))
     };
     let all = futures::stream::try_unfold((parts, context, schema), next);
     all.try_flatten().boxed()
 }
 
+/// Aggregates one stream of rows or states. Each group receives them in input order.
+pub(super) async fn in_order(
+    phase: Arc<AggregateExec>,
+    mut input: SendableRecordBatchStream,
+    context: Arc<SpillContext>,
+) -> Result<BoxStream<'static, Result<RecordBatch>>> {
+    let (mut table, mut pace) = (Table::new(&context.spec, &context.memory)?, YieldTimer::new());
+    let mut disk = Frugal::is_on(&context.task).then(SpillWriter::within);
+    while let Some(batch) = input.try_next().await? {
+        pace.rest().await;
+        match merges_states(&phase) {
+            true => table.groups.merge(batch.columns())?,
+            false => table.groups.update(&context.spec.look_at(&batch)?)?,
+        }
+        if !table.book() {
+            disk.get_or_insert_with(SpillWriter::within).put(&mut table, &context)?;
+        }
+    }
+    let Some(mut disk) = disk else { return table.values(&phase.schema(), context.batch_size) };
+    disk.put(&mut table, &context)?;
+    Ok(answers(disk.finish(), context, phase.schema()))
+}
+
 impl Part {
-    /// Adds up the groups of a part: as a table, or in smaller parts if they do not fit.
-    async fn read(self, context: &SpillContext) -> Result<(Table, Vec<Part>)> {
-        let mut table = Table::new(&context.spec, &context.memory)?;
+    /// Merges the groups of a partition. If they do not fit, adds smaller partitions to `pending`.
+    async fn read(
+        self,
+        context: &SpillContext,
+        schema: &SchemaRef,
+        pending: &mut Vec<Part>,
+    ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
+        if self.files.is_empty() {
+            return Ok(futures::stream::empty().boxed());
+        }
+        let (mut table, mut pace) =
+            (Table::new(&context.spec, &context.memory)?, YieldTimer::new());
         let mut disk: Option<SpillWriter> = None;
-        for file in self.files {
-            let mut groups = context.files.read_spill_as_stream_unbuffered(file, None)?;
-            while let Some(states) = groups.try_next().await? {
-                table.groups.merge(states.columns())?;
-                if !table.book() {
-                    if self.level > LEVEL_MAX {
-                        return resources_err!(
-                            "a single group of an aggregation exceeds the memory limit"
-                        );
-                    }
-                    let level = self.level;
-                    let disk = disk.get_or_insert_with(|| SpillWriter::of_level(level, 1));
-                    disk.put(&mut table, context)?;
-                }
+        for states in self.files.clone().read() {
+            pace.rest().await;
+            table.groups.merge(states?.columns())?;
+            if table.book() {
+                continue;
+            }
+            if disk.is_none()
+                && table.groups.len() == 1
+                && let Some(key) = self.only_key(context).await?
+            {
+                drop(table);
+                let row = self.single_group(key, context, schema).await;
+                return Ok(futures::stream::iter([row]).boxed());
+            }
+            if self.level > LEVEL_MAX {
+                return resources_err!("a single group of an aggregation exceeds the memory limit");
+            }
+            disk.get_or_insert_with(|| SpillWriter::of_level(self.level, 1))
+                .put(&mut table, context)?;
+        }
+        let Some(mut disk) = disk else { return table.values(schema, context.batch_size) };
+        disk.put(&mut table, context)?;
+        pending.extend(disk.finish());
+        Ok(futures::stream::empty().boxed())
+    }
+
+    /// The key of the partition's group, if it has exactly one.
+    async fn only_key(&self, context: &SpillContext) -> Result<Option<Vec<ArrayRef>>> {
+        let types = context.spec.key_types();
+        let (mut keys, mut pace) = (GroupKeys::new(&types)?, YieldTimer::new());
+        for states in self.files.clone().read() {
+            pace.rest().await;
+            keys.intern(&states?.columns()[..types.len()], &mut Vec::new())?;
+            if keys.len() > 1 {
+                return Ok(None);
             }
         }
-        let Some(mut disk) = disk else { return Ok((table, Vec::new())) };
-        disk.put(&mut table, context)?;
-        Ok((table, disk.finish()))
+        keys.finish();
+        keys.pick(&UInt32Array::from(vec![0_u32])).map(Some)
+    }
+
+    /// Appends the results of the only group to its key, one aggregate at a time.
+    async fn single_group(
+        &self,
+        mut columns: Vec<ArrayRef>,
+        context: &SpillContext,
+        schema: &SchemaRef,
+    ) -> Result<RecordBatch> {
+        let SpillContext { spec, task, metrics, .. } = context;
+        let memory = MemoryConsumer::new("HashAggregateExec").register(task.memory_pool());
+        let (mut start, mut pace) = (columns.len(), YieldTimer::new());
+        for call in &spec.aggregates {
+            let (rows, end) = (self.files.clone(), start + call.state_fields()?.len());
+            if large_group::supports(call, &spec.input) {
+                let value =
+                    large_group::evaluate(call, &spec.input, rows, start, task, metrics).await?;
+                columns.push(value.to_array()?);
+            } else {
+                let mut accumulator = grouped::create_accumulator(call)?;
+                for states in rows.read() {
+                    pace.rest().await;
+                    let states = states?;
+                    accumulator.merge_batch(
+                        &states.columns()[start..end],
+                        &vec![0; states.num_rows()],
+                        1,
+                    )?;
+                    memory.try_resize(accumulator.size())?;
+                }
+                columns.push(accumulator.evaluate(EmitTo::All)?);
+            }
+            start = end;
+        }
+        Ok(RecordBatch::try_new(Arc::clone(schema), columns)?)
     }
 }

@@ -44,7 +44,9 @@ const LONG_TEXT_WEIGHT: usize = 4;
 #[derive(Debug)]
 pub(super) struct GroupingSpec {
     keys: Vec<Arc<dyn PhysicalExpr>>,
-    aggregates: Vec<Arc<AggregateFunctionExpr>>,
+    /// The schema that the arguments refer to.
+    pub(super) input: SchemaRef,
+    pub(super) aggregates: Vec<Arc<AggregateFunctionExpr>>,
     arguments: Vec<Vec<Arc<dyn PhysicalExpr>>>,
     /// What arguments are made of when they are added up: rows that wait are as narrow as they came.
     widened: Vec<Vec<Option<DataType>>>,
@@ -164,7 +166,38 @@ impl GroupingSpec {
         let states = partial.schema();
         let has_texts = !arguments.iter().flatten().all(is_fixed)
             || !states.fields().iter().all(|field| field.data_type().is_primitive());
-        GroupingSpec { keys, aggregates, arguments, widened, filters, states, exchange, has_texts }
+        GroupingSpec {
+            keys,
+            input,
+            aggregates,
+            arguments,
+            widened,
+            filters,
+            states,
+            exchange,
+            has_texts,
+        }
+    }
+
+    /// For a final phase, which only merges states.
+    pub(super) fn for_merging(phase: &AggregateExec, exchange: Exchange) -> Self {
+        let input = phase.input_schema();
+        GroupingSpec {
+            keys: phase.group_expr().input_exprs(),
+            aggregates: phase.aggr_expr().to_vec(),
+            arguments: Vec::new(),
+            widened: Vec::new(),
+            filters: Filters::new(Vec::new(), &input),
+            input,
+            states: phase.input().schema(),
+            exchange,
+            has_texts: true,
+        }
+    }
+
+    pub(super) fn key_types(&self) -> Vec<DataType> {
+        let keys = self.states.fields()[..self.keys.len()].iter();
+        keys.map(|field| field.data_type().clone()).collect()
     }
 
     /// Evaluates keys and arguments.
@@ -201,8 +234,7 @@ impl GroupingSpec {
     /// An empty table.
     pub(super) fn groups(&self) -> Result<Groups> {
         let key_count = self.keys.len();
-        let types = self.states.fields()[..key_count].iter();
-        let types: Vec<_> = types.map(|field| field.data_type().clone()).collect();
+        let types = self.key_types();
         let widths = self.aggregates.iter().map(|one| Ok(one.state_fields()?.len()));
         let accumulators = self.aggregates.iter().map(|one| grouped::create_accumulator(one));
         Ok(Groups {

@@ -1,0 +1,84 @@
+//! `count(DISTINCT x)`, `median` and `percentile_cont` of one group whose values exceed memory.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, AsArray, RecordBatch};
+use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
+use datafusion::common::{Result, ScalarValue};
+use datafusion::execution::TaskContext;
+use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
+use datafusion::physical_plan::metrics::SpillMetrics;
+
+use crate::exec::YieldTimer;
+use crate::exec::spill::{Partitioner, SpilledRows};
+use crate::functions::aggregate::percentile_external;
+
+/// Whether [`evaluate`] supports a call. Its state must be a list of its input values.
+pub(super) fn supports(call: &AggregateFunctionExpr, input: &Schema) -> bool {
+    let arguments = call.expressions();
+    let is_known = match call.fun().name() {
+        "count" => call.is_distinct() && arguments.len() == 1,
+        "median" | "percentile_cont" => !call.is_distinct(),
+        _ => false,
+    };
+    let states = call.state_fields().unwrap_or_default();
+    let [state] = &states[..] else { return false };
+    let DataType::List(item) = state.data_type() else { return false };
+    is_known && arguments[0].data_type(input).is_ok_and(|found| found == *item.data_type())
+}
+
+/// The result of a call whose states are in one column of spilled rows.
+pub(super) async fn evaluate(
+    call: &Arc<AggregateFunctionExpr>,
+    input: &SchemaRef,
+    states: SpilledRows,
+    column: usize,
+    context: &TaskContext,
+    metrics: &SpillMetrics,
+) -> Result<ScalarValue> {
+    let (mut pace, batch_rows) = (YieldTimer::new(), context.session_config().batch_size());
+    if !call.is_distinct() {
+        let disk = Arc::clone(&context.runtime_env().disk_manager);
+        let mut accumulator =
+            percentile_external::instead_of(call, input, &disk)?.create_accumulator()?;
+        for batch in states.read() {
+            for values in items(&batch?, column, batch_rows) {
+                accumulator.update_batch(&[values])?;
+                pace.rest().await;
+            }
+        }
+        return accumulator.evaluate();
+    }
+    // Equal values are in one partition, so the counts of the partitions add up.
+    let mut partitioner = Partitioner::new(0, context, metrics.clone());
+    for batch in states.read() {
+        for values in items(&batch?, column, PARTITIONED_ROWS) {
+            let column = ("value", Arc::clone(&values), true);
+            partitioner.push(RecordBatch::try_from_iter_with_nullable([column])?, &[values])?;
+            pace.rest().await;
+        }
+    }
+    let mut count = ScalarValue::Int64(Some(0));
+    for partition in partitioner.finish()? {
+        let mut accumulator = call.create_accumulator()?;
+        for batch in partition.read() {
+            accumulator.update_batch(batch?.columns())?;
+            pace.rest().await;
+        }
+        count = count.add(accumulator.evaluate()?)?;
+    }
+    Ok(count)
+}
+
+/// Values that are partitioned at once.
+const PARTITIONED_ROWS: usize = 1 << 18;
+
+/// The items of a list column, in slices of at most `len`.
+fn items(batch: &RecordBatch, column: usize, len: usize) -> Vec<ArrayRef> {
+    let mut slices = Vec::new();
+    for list in batch.column(column).as_list::<i32>().iter().flatten() {
+        let starts = (0..list.len()).step_by(len);
+        slices.extend(starts.map(|start| list.slice(start, len.min(list.len() - start))));
+    }
+    slices
+}

@@ -1,0 +1,119 @@
+//! One phase of an aggregate whose partitions run independently. Rows and states reach each group
+//! in input order, also after spilling, and states have DataFusion's schema.
+
+use std::fmt;
+use std::sync::Arc;
+
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::{Result, internal_err};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
+use datafusion::physical_plan::coop::cooperative;
+use datafusion::physical_plan::metrics::{
+    BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, SpillMetrics,
+};
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
+use futures::{StreamExt, TryFutureExt, TryStreamExt};
+
+use super::partitioning::Exchange;
+use super::spill::{self, SpillContext};
+use super::table::GroupingSpec;
+use super::{Plan, merges_states, over, partial_states_of, ungrouped};
+use crate::exec::phase;
+
+/// Runs one `AggregateExec` with our tables and spill files.
+#[derive(Debug)]
+pub(crate) struct AggregatePhaseExec {
+    aggregate: Arc<AggregateExec>,
+    metrics: ExecutionPlanMetricsSet,
+}
+
+impl AggregatePhaseExec {
+    pub(super) fn plan(aggregate: AggregateExec) -> Plan {
+        Arc::new(Self { aggregate: Arc::new(aggregate), metrics: ExecutionPlanMetricsSet::new() })
+    }
+
+    /// The aggregate that it replaces.
+    pub(crate) fn aggregate(&self) -> &AggregateExec {
+        &self.aggregate
+    }
+
+    fn spec(&self) -> Result<GroupingSpec> {
+        let aggregate = self.aggregate();
+        let Some(by) = Exchange::new(None, aggregate.group_expr().expr().len()) else {
+            return internal_err!("cannot partition by the group keys");
+        };
+        if merges_states(aggregate) {
+            return Ok(GroupingSpec::for_merging(aggregate, by));
+        }
+        let partial = phase(aggregate, AggregateMode::Partial, Arc::clone(aggregate.input()))?;
+        Ok(GroupingSpec::new(&partial, by))
+    }
+}
+
+impl DisplayAs for AggregatePhaseExec {
+    fn fmt_as(&self, kind: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("AggregatePhaseExec: ")?;
+        self.aggregate.fmt_as(kind, f)
+    }
+}
+
+impl ExecutionPlan for AggregatePhaseExec {
+    fn name(&self) -> &'static str {
+        "AggregatePhaseExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.aggregate.properties()
+    }
+
+    fn children(&self) -> Vec<&Plan> {
+        vec![self.aggregate.input()]
+    }
+
+    fn apply_expressions(
+        &self,
+        f: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        self.aggregate.apply_expressions(f)
+    }
+
+    fn with_new_children(self: Arc<Self>, mut children: Vec<Plan>) -> Result<Plan> {
+        let Some(input) = children.pop() else {
+            return internal_err!("a hash aggregation requires one input");
+        };
+        Ok(Self::plan(over(&self.aggregate, input)?))
+    }
+
+    fn execute(
+        &self,
+        partition: usize,
+        task: Arc<TaskContext>,
+    ) -> Result<SendableRecordBatchStream> {
+        let aggregate = Arc::clone(&self.aggregate);
+        let has_keys = !aggregate.group_expr().expr().is_empty();
+        let batches = if has_keys && *aggregate.mode() == AggregateMode::Partial {
+            let plan: Plan = aggregate;
+            partial_states_of(&plan, partition, task)?.boxed()
+        } else {
+            let metrics = SpillMetrics::new(&self.metrics, partition);
+            let context = Arc::new(SpillContext::new(Arc::new(self.spec()?), &task, metrics));
+            let input = aggregate.input().execute(partition, task)?;
+            match has_keys {
+                true => spill::in_order(aggregate, input, context).try_flatten_stream().boxed(),
+                false => {
+                    ungrouped::aggregate(aggregate, input, context).try_flatten_stream().boxed()
+                }
+            }
+        };
+        let metrics = BaselineMetrics::new(&self.metrics, partition);
+        let batches = batches.inspect_ok(move |batch| metrics.record_output(batch.num_rows()));
+        Ok(Box::pin(cooperative(RecordBatchStreamAdapter::new(self.schema(), batches.boxed()))))
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        Some(self.metrics.clone_inner())
+    }
+}

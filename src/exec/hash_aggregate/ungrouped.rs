@@ -1,0 +1,112 @@
+//! One phase of an aggregate without GROUP BY whose states grow with the input.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, AsArray, RecordBatch};
+use datafusion::arrow::compute::filter_record_batch;
+use datafusion::common::Result;
+use datafusion::execution::SendableRecordBatchStream;
+use datafusion::logical_expr::Accumulator;
+use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
+
+use super::spill::SpillContext;
+use super::{large_group, merges_states};
+use crate::exec::YieldTimer;
+use crate::exec::spill::{Frugal, MemoryBudget, SpilledRows};
+
+type Accumulators = Vec<Box<dyn Accumulator>>;
+
+/// The result row, or for a partial phase one row of states for each time that memory was full.
+pub(super) async fn aggregate(
+    phase: Arc<AggregateExec>,
+    mut input: SendableRecordBatchStream,
+    context: Arc<SpillContext>,
+) -> Result<BoxStream<'static, Result<RecordBatch>>> {
+    let memory = MemoryBudget::for_task("HashAggregateExec", &context.task);
+    let (mut writer, mut spilled) = (context.writer(), SpilledRows::default());
+    let (mut accumulators, mut pace) = (create(&phase)?, YieldTimer::new());
+    while let Some(batch) = input.try_next().await? {
+        pace.rest().await;
+        if merges_states(&phase) && !spilled.is_empty() {
+            writer.write(&batch, &mut spilled)?;
+            continue;
+        }
+        update(&phase, &mut accumulators, &batch)?;
+        let size: usize = accumulators.iter().map(|one| one.size()).sum();
+        if !memory.try_resize(2 * size) || spilled.is_empty() && Frugal::is_on(&context.task) {
+            let full = std::mem::replace(&mut accumulators, create(&phase)?);
+            writer.write(&states(full, &context)?, &mut spilled)?;
+            memory.resize(0);
+        }
+    }
+    if *phase.mode() == AggregateMode::Partial {
+        return Ok(stream::iter(spilled.read().chain([states(accumulators, &context)])).boxed());
+    }
+    if !spilled.is_empty() {
+        let last = std::mem::replace(&mut accumulators, create(&phase)?);
+        writer.write(&states(last, &context)?, &mut spilled)?;
+        memory.resize(0);
+    }
+    let (schema, mut start, mut columns) = (phase.input_schema(), 0, Vec::new());
+    for (call, mut accumulator) in phase.aggr_expr().iter().zip(accumulators) {
+        let (rows, end) = (spilled.clone(), start + call.state_fields()?.len());
+        let value = if !rows.is_empty() && large_group::supports(call, &schema) {
+            large_group::evaluate(call, &schema, rows, start, &context.task, &context.metrics)
+                .await?
+        } else {
+            for batch in rows.read() {
+                accumulator.merge_batch(&batch?.columns()[start..end])?;
+                context.memory.try_resize(accumulator.size())?;
+                pace.rest().await;
+            }
+            accumulator.evaluate()?
+        };
+        columns.push(value.to_array()?);
+        start = end;
+    }
+    Ok(stream::iter([Ok(RecordBatch::try_new(phase.schema(), columns)?)]).boxed())
+}
+
+fn create(phase: &AggregateExec) -> Result<Accumulators> {
+    phase.aggr_expr().iter().map(|call| call.create_accumulator()).collect()
+}
+
+fn update(
+    phase: &AggregateExec,
+    all: &mut [Box<dyn Accumulator>],
+    batch: &RecordBatch,
+) -> Result<()> {
+    let mut start = 0;
+    for ((call, filter), accumulator) in phase.aggr_expr().iter().zip(phase.filter_expr()).zip(all)
+    {
+        if merges_states(phase) {
+            let end = start + call.state_fields()?.len();
+            accumulator.merge_batch(&batch.columns()[start..end])?;
+            start = end;
+            continue;
+        }
+        let mut rows = batch.clone();
+        if let Some(filter) = filter {
+            let mask = filter.evaluate(batch)?.into_array(batch.num_rows())?;
+            rows = filter_record_batch(batch, mask.as_boolean())?;
+        }
+        let mut arguments = call.expressions();
+        arguments.extend(call.order_bys().iter().map(|key| Arc::clone(&key.expr)));
+        accumulator.update_batch(&evaluate_expressions_to_arrays(&arguments, &rows)?)?;
+    }
+    Ok(())
+}
+
+fn states(accumulators: Accumulators, context: &SpillContext) -> Result<RecordBatch> {
+    let mut columns: Vec<ArrayRef> = Vec::new();
+    for mut accumulator in accumulators {
+        for state in accumulator.state()? {
+            columns.push(state.to_array()?);
+        }
+    }
+    Ok(RecordBatch::try_new(Arc::clone(context.spec.states()), columns)?)
+}
