@@ -1,6 +1,8 @@
 //! All integration tests, in one binary.
 
 /// Appended values keep the types of the stored columns.
+mod aggregate_spill;
+/// Appended values keep the types of the stored columns.
 mod append_types;
 /// ZIP archives: damage, limits and where they can be read from.
 mod archives;

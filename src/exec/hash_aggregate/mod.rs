@@ -53,6 +53,7 @@ mod single_phase;
 mod spill;
 mod string_interner;
 mod table;
+mod table_keys;
 mod top_keys;
 mod ungrouped;
 
@@ -283,18 +284,19 @@ fn is_plain(aggregate: &AggregateExec) -> bool {
 }
 
 fn can_group(aggregate: &AggregateExec) -> bool {
-    fits_table(aggregate) && aggregate.aggr_expr().iter().all(|call| accepts_any_order(call))
-}
-
-/// Whether our table can hold the keys and the states.
-fn fits_table(aggregate: &AggregateExec) -> bool {
     let schema = aggregate.schema();
     let keys = schema.fields()[..aggregate.group_expr().expr().len()].iter();
     let types: Vec<DataType> = keys.map(|field| field.data_type().clone()).collect();
-    let mut aggregates = aggregate.aggr_expr().iter();
-    is_plain(aggregate)
+    fits_table(aggregate)
         && GroupKeys::can_hold(&types)
-        && aggregates.all(|call| grouped::has_accumulator(call))
+        && aggregate.aggr_expr().iter().all(|call| accepts_any_order(call))
+}
+
+/// Whether our table can hold the groups.
+fn fits_table(aggregate: &AggregateExec) -> bool {
+    is_plain(aggregate)
+        && !aggregate.group_expr().expr().is_empty()
+        && aggregate.aggr_expr().iter().all(|call| grouped::has_accumulator(call))
 }
 
 /// Whether rows and states may reach an aggregate in any order. With ORDER BY, their order only

@@ -19,9 +19,9 @@ use datafusion::physical_plan::metrics::SpillMetrics;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 
-use super::group_keys::GroupKeys;
 use super::partitioning::{HashPartitions, chunks};
 use super::table::{Finished, GroupingSpec, Table};
+use super::table_keys::TableKeys;
 use super::{large_group, merges_states};
 use crate::exec::YieldTimer;
 use crate::exec::spill::{Frugal, RowWriter, SpilledRows};
@@ -206,7 +206,7 @@ impl Part {
     /// The key of the partition's group, if it has exactly one.
     async fn only_key(&self, context: &SpillContext) -> Result<Option<Vec<ArrayRef>>> {
         let types = context.spec.key_types();
-        let (mut keys, mut pace) = (GroupKeys::new(&types)?, YieldTimer::new());
+        let (mut keys, mut pace) = (TableKeys::new(&types)?, YieldTimer::new());
         for states in self.files.clone().read() {
             pace.rest().await;
             keys.intern(&states?.columns()[..types.len()], &mut Vec::new())?;
@@ -214,8 +214,7 @@ impl Part {
                 return Ok(None);
             }
         }
-        keys.finish();
-        keys.pick(&UInt32Array::from(vec![0_u32])).map(Some)
+        keys.finish()?.pick(&UInt32Array::from(vec![0_u32])).map(Some)
     }
 
     /// Appends the results of the only group to its key, one aggregate at a time.

@@ -26,9 +26,9 @@ use futures::stream::BoxStream;
 
 use super::coded_keys;
 use super::filters::{Filters, passing};
-use super::group_keys::GroupKeys;
 use super::hash_index::UNKNOWN;
 use super::partitioning::Exchange;
+use super::table_keys::{FinishedKeys, TableKeys};
 use crate::exec::expr::accelerate;
 use crate::exec::expr::date_cast;
 use crate::formats::dictionary_codes::take_with_codes;
@@ -60,7 +60,7 @@ pub(super) struct GroupingSpec {
 /// Groups of a table that has grown to its end, with the states or the values of their aggregates.
 #[derive(Debug)]
 pub(super) struct Finished {
-    keys: GroupKeys,
+    keys: FinishedKeys,
     columns: Vec<ArrayRef>,
     _held: TableReservation,
 }
@@ -90,7 +90,7 @@ impl RowsSize {
 
 /// A hash table of groups.
 pub(super) struct Groups {
-    keys: GroupKeys,
+    keys: TableKeys,
     accumulators: Vec<Box<dyn GroupsAccumulator>>,
     widened: Vec<Vec<Option<DataType>>>,
     /// How many columns the state of each aggregate has.
@@ -238,7 +238,7 @@ impl GroupingSpec {
         let widths = self.aggregates.iter().map(|one| Ok(one.state_fields()?.len()));
         let accumulators = self.aggregates.iter().map(|one| grouped::create_accumulator(one));
         Ok(Groups {
-            keys: GroupKeys::new(&types)?,
+            keys: TableKeys::new(&types)?,
             accumulators: accumulators.collect::<Result<_>>()?,
             widened: self.widened.clone(),
             state_widths: widths.collect::<Result<_>>()?,
@@ -581,8 +581,8 @@ impl Table {
         self,
         give: impl Fn(&mut dyn GroupsAccumulator, &mut Vec<ArrayRef>) -> Result<()>,
     ) -> Result<Finished> {
-        let Table { groups: Groups { mut keys, mut accumulators, .. }, mut held } = self;
-        keys.finish();
+        let Table { groups: Groups { keys, mut accumulators, .. }, mut held } = self;
+        let keys = keys.finish()?;
         let mut columns = Vec::new();
         for accumulator in &mut accumulators {
             give(accumulator.as_mut(), &mut columns)?;
