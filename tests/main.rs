@@ -1,6 +1,6 @@
 //! All integration tests, in one binary.
 
-/// Appended values keep the types of the stored columns.
+/// Aggregates that spill to disk.
 mod aggregate_spill;
 /// Appended values keep the types of the stored columns.
 mod append_types;
