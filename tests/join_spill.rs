@@ -1,6 +1,6 @@
 //! Hash joins that spill give the rows of DataFusion's joins with ample memory.
 
-use swath::{Engine, Session};
+use swath::{AnswerStream, Engine, Handle, Params, Session};
 
 use crate::cli::swath_with_input;
 use crate::slt::rows;
@@ -20,9 +20,13 @@ fn run(session: &Session, sql: &str) -> Vec<Vec<String>> {
 
 #[track_caller]
 fn check(spilling: &Session, plain: &Session, sql: &str) {
-    let answer = spilling.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
+    let handle = Handle::default();
+    let answer = spilling
+        .query_stream(sql, &Params::new(), &handle)
+        .and_then(AnswerStream::collect_all)
+        .unwrap_or_else(|error| panic!("{sql}: {error}"));
     assert_eq!(rows(&answer), run(plain, sql), "{sql}");
-    assert!(answer.stats().spilled_bytes > 0, "{sql}");
+    assert!(handle.progress().is_some_and(|progress| progress.spilled_bytes > 0), "{sql}");
     let plan = run(spilling, &format!("EXPLAIN {sql}")).concat();
     assert!(
         plan.iter().any(|line| line.contains("Hash join") && !line.contains("[fallback]")),
@@ -95,7 +99,7 @@ fn a_join_with_standard_input_spills() {
     let sql = "SELECT count(*) FROM stdin JOIN range(100000, 400000) t(id) USING (id)";
     let run = swath_with_input(
         &["--memory", "10MB", "--threads", "2", "--format", "csv", "--no-header", sql],
-        &format!("id\n{input}"),
+        Some(&format!("id\n{input}")),
     );
     assert_eq!(run.stdout, "200000\n", "{}", run.stderr);
 }

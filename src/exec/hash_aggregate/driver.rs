@@ -128,6 +128,11 @@ impl Frequent {
         Frequent { are_asked_for: true, rows: 0, found: 0, are_absent: false }
     }
 
+    /// For a table that is not frozen, and so must not be searched.
+    fn none() -> Self {
+        Frequent { are_asked_for: false, ..Frequent::new() }
+    }
+
     /// Adds the rows whose groups are there, as long as that pays; returns the others.
     fn take_in(&mut self, table: &mut Table, rows: Rows) -> Result<Rows> {
         if !self.are_asked_for {
@@ -189,6 +194,12 @@ struct Piece {
     range: Range<usize>,
 }
 
+fn concat_pieces(pieces: &[Piece]) -> Result<Rows> {
+    Rows::concat(
+        &pieces.iter().map(|piece| piece.all.slice(&piece.range)).collect::<Result<Vec<_>>>()?,
+    )
+}
+
 /// The lengths that tables of so many rows have come to.
 #[derive(Default)]
 struct Lens {
@@ -235,9 +246,7 @@ impl Part {
             self.table.groups.reserve(&self.likely.lock().of(row_count));
         }
         for pieces in std::mem::take(&mut self.rows).chunks(PIECES_AT_ONCE) {
-            let rows = pieces.iter().map(|piece| piece.all.slice(&piece.range));
-            let rows = rows.collect::<Result<Vec<_>>>()?;
-            self.table.groups.update(&Rows::concat(&rows)?)?;
+            self.table.groups.update(&concat_pieces(pieces)?)?;
             if !self.table.book() {
                 make_room(&mut self.table)?;
             }
@@ -248,6 +257,12 @@ impl Part {
         self.rows_bytes = 0;
         self.rows_held.set(0);
         Ok(())
+    }
+
+    fn take_rows(&mut self) -> Vec<Piece> {
+        self.rows_bytes = 0;
+        self.rows_held.set(0);
+        std::mem::take(&mut self.rows)
     }
 
     /// Rows that wait.
@@ -378,20 +393,32 @@ impl Aggregation {
                     continue;
                 }
             }
-            if self.is_short() {
+            let was_short = self.is_short();
+            if was_short && (keeps_row_order || !passes) {
                 if std::mem::take(&mut passes) {
                     metrics.record_output(self.spill(&mut table)?);
                 }
                 for rows in waiting.drain(..).chain([rows]) {
                     table.groups.update(&rows)?;
+                    table_rows += rows.len();
                     if !table.book() {
-                        metrics.record_output(self.spill(&mut table)?);
+                        let count = self.spill(&mut table)?;
+                        metrics.record_output(count);
+                        passes = !keeps_row_order
+                            && std::mem::take(&mut table_rows) < CLUSTER_ROWS_MIN * count;
+                        (is_clustered, frequent) = (false, Frequent::none());
                     }
                 }
                 continue;
             }
             if passes {
                 let rows = frequent.take_in(&mut table, rows)?;
+                // The states of known groups can still grow.
+                if frequent.are_asked_for && !table.book() {
+                    self.note(false);
+                    metrics.record_output(self.spill(&mut table)?);
+                    frequent = Frequent::none();
+                }
                 metrics.record_output(rows.len());
                 waiting_bytes += rows.size().total();
                 waiting.push(rows);
@@ -411,7 +438,9 @@ impl Aggregation {
                         metrics
                             .record_output(self.merge_now(std::mem::replace(&mut table, empty))?);
                     }
-                } else if frequent.are_absent && table_rows >= CLUSTER_ROWS_MIN * table.groups.len()
+                } else if !was_short
+                    && frequent.are_absent
+                    && table_rows >= CLUSTER_ROWS_MIN * table.groups.len()
                 {
                     (passes, is_clustered, frequent) = (false, true, Frequent::new());
                 }
@@ -434,8 +463,11 @@ impl Aggregation {
                 self.shared(true)?;
                 metrics.record_output(self.leave(std::mem::replace(&mut table, next))?);
             }
-            if self.is_short() {
-                metrics.record_output(self.spill(&mut table)?);
+            if self.is_short() && !was_short {
+                if !passes || keeps_row_order {
+                    metrics.record_output(self.spill(&mut table)?);
+                    table_rows = 0;
+                }
                 self.spill_parts()?;
             }
         }
@@ -502,7 +534,12 @@ impl Aggregation {
         }
         for part in &self.shared(false)?.tables {
             if let Some(part) = part.lock().as_mut() {
-                part.add_up(|table| self.spill(table).map(drop))?;
+                if self.context.spec.has_sort_keys() {
+                    part.add_up(|table| self.spill(table).map(drop))?;
+                }
+                for pieces in part.take_rows().chunks(PIECES_AT_ONCE) {
+                    self.on_disk(|disk| disk.write_rows(&concat_pieces(pieces)?, &self.context))?;
+                }
                 self.spill(&mut part.table)?;
             }
         }
@@ -531,6 +568,10 @@ impl Aggregation {
     ) -> Result<()> {
         if waiting.is_empty() {
             return Ok(());
+        }
+        if self.is_short() && !self.context.spec.has_sort_keys() {
+            let rows = Rows::concat(&std::mem::take(waiting))?;
+            return self.on_disk(|disk| disk.write_rows(&rows, &self.context));
         }
         let mut hashes = Vec::with_capacity(waiting.iter().map(Rows::len).sum());
         for rows in &*waiting {

@@ -8,6 +8,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch, UInt32Array};
+use datafusion::arrow::compute::take_record_batch;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::{Result, resources_err};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
@@ -20,7 +21,7 @@ use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 
 use super::partitioning::{HashPartitions, chunks};
-use super::table::{Finished, GroupingSpec, Table};
+use super::table::{Finished, GroupingSpec, Rows, Table};
 use super::table_keys::TableKeys;
 use super::{large_group, merges_states};
 use crate::exec::YieldTimer;
@@ -61,14 +62,16 @@ impl SpillContext {
 /// Parts that are written.
 pub(super) struct SpillWriter {
     parts: HashPartitions,
-    /// Of each part.
-    files: Vec<SpilledRows>,
+    /// The groups of each partition, and its rows that were not aggregated.
+    states: Vec<SpilledRows>,
+    rows: Vec<SpilledRows>,
 }
 
 /// A part that is written to its end.
 pub(super) struct Part {
     level: u32,
-    files: SpilledRows,
+    states: SpilledRows,
+    rows: SpilledRows,
 }
 
 impl SpillWriter {
@@ -84,7 +87,8 @@ impl SpillWriter {
 
     fn of_level(level: u32, task_count: usize) -> Self {
         let parts = HashPartitions { task_count, per_task: PARTS_MIN.div_ceil(task_count), level };
-        SpillWriter { parts, files: vec![SpilledRows::default(); parts.count()] }
+        let empty = vec![SpilledRows::default(); parts.count()];
+        SpillWriter { parts, states: empty.clone(), rows: empty }
     }
 
     /// Writes the groups of a table, which is empty then and has given its memory back.
@@ -97,10 +101,23 @@ impl SpillWriter {
     pub(super) fn write(&mut self, groups: &Finished, context: &SpillContext) -> Result<()> {
         let numbers = self.parts.deal(&groups.hashes(&context.spec)?);
         let mut writer = context.writer();
-        for (files, numbers) in self.files.iter_mut().zip(numbers) {
+        for (partition, numbers) in self.states.iter_mut().zip(numbers) {
             for numbers in chunks(&numbers, context.batch_size) {
                 let schema = Arc::clone(context.spec.states());
-                writer.write(&RecordBatch::try_new(schema, groups.pick(&numbers)?)?, files)?;
+                writer.write(&RecordBatch::try_new(schema, groups.pick(&numbers)?)?, partition)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes rows as they are, where aggregating them first would hardly reduce them.
+    pub(super) fn write_rows(&mut self, rows: &Rows, context: &SpillContext) -> Result<()> {
+        let (batch, mut writer) = (rows.to_batch()?, context.writer());
+        for (partition, numbers) in
+            self.rows.iter_mut().zip(self.parts.deal(&context.spec.hashes(rows)?))
+        {
+            for numbers in chunks(&numbers, context.batch_size) {
+                writer.write(&take_record_batch(&batch, &numbers)?, partition)?;
             }
         }
         Ok(())
@@ -108,13 +125,18 @@ impl SpillWriter {
 
     /// Adds what another writer of the same partitions has written.
     pub(super) fn append(&mut self, other: SpillWriter) {
-        self.files.iter_mut().zip(other.files).for_each(|(all, rows)| all.append(rows));
+        self.states.iter_mut().zip(other.states).for_each(|(all, rows)| all.append(rows));
+        self.rows.iter_mut().zip(other.rows).for_each(|(all, rows)| all.append(rows));
     }
 
     /// The parts, of which some may be without a group.
     pub(super) fn finish(self) -> Vec<Part> {
         let level = self.parts.level + 1;
-        self.files.into_iter().map(|files| Part { level, files }).collect()
+        self.states
+            .into_iter()
+            .zip(self.rows)
+            .map(|(states, rows)| Part { level, states, rows })
+            .collect()
     }
 
     /// The parts of each task.
@@ -171,19 +193,26 @@ impl Part {
         schema: &SchemaRef,
         pending: &mut Vec<Part>,
     ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
-        if self.files.is_empty() {
+        if self.states.is_empty() && self.rows.is_empty() {
             return Ok(futures::stream::empty().boxed());
         }
         let (mut table, mut pace) =
             (Table::new(&context.spec, &context.memory)?, YieldTimer::new());
         let mut disk: Option<SpillWriter> = None;
-        for states in self.files.clone().read() {
+        let states = self.states.clone().read().map(|batch| (batch, true));
+        for (batch, has_states) in
+            states.chain(self.rows.clone().read().map(|batch| (batch, false)))
+        {
             pace.rest().await;
-            table.groups.merge(states?.columns())?;
+            match has_states {
+                true => table.groups.merge(batch?.columns())?,
+                false => table.groups.update(&context.spec.rows_from_batch(&batch?))?,
+            }
             if table.book() {
                 continue;
             }
             if disk.is_none()
+                && self.rows.is_empty()
                 && table.groups.len() == 1
                 && let Some(key) = self.only_key(context).await?
             {
@@ -207,7 +236,7 @@ impl Part {
     async fn only_key(&self, context: &SpillContext) -> Result<Option<Vec<ArrayRef>>> {
         let types = context.spec.key_types();
         let (mut keys, mut pace) = (TableKeys::new(&types)?, YieldTimer::new());
-        for states in self.files.clone().read() {
+        for states in self.states.clone().read() {
             pace.rest().await;
             keys.intern(&states?.columns()[..types.len()], &mut Vec::new())?;
             if keys.len() > 1 {
@@ -228,7 +257,7 @@ impl Part {
         let memory = MemoryConsumer::new("HashAggregateExec").register(task.memory_pool());
         let (mut start, mut pace) = (columns.len(), YieldTimer::new());
         for call in &spec.aggregates {
-            let (rows, end) = (self.files.clone(), start + call.state_fields()?.len());
+            let (rows, end) = (self.states.clone(), start + call.state_fields()?.len());
             if large_group::supports(call, &spec.input) {
                 let value =
                     large_group::evaluate(call, &spec.input, rows, start, task, metrics).await?;

@@ -5,7 +5,9 @@ use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, RecordBatch, UInt32Array};
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, BooleanArray, NullArray, RecordBatch, UInt32Array,
+};
 use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::{cast, concat, take};
 use datafusion::arrow::datatypes::{
@@ -216,6 +218,26 @@ impl GroupingSpec {
         })
     }
 
+    /// The inverse of [`Rows::to_batch`].
+    pub(super) fn rows_from_batch(&self, batch: &RecordBatch) -> Rows {
+        let mut columns = batch.columns().iter().cloned();
+        let keys = columns.by_ref().take(self.keys.len()).collect();
+        let mut argument = |expr: &Arc<dyn PhysicalExpr>| match expr.downcast_ref::<Literal>() {
+            Some(constant) => Some(ColumnarValue::Scalar(constant.value().clone())),
+            None => columns.next().map(ColumnarValue::Array),
+        };
+        let arguments = self
+            .arguments
+            .iter()
+            .map(|exprs| exprs.iter().filter_map(&mut argument).collect())
+            .collect();
+        Rows {
+            keys,
+            arguments,
+            filters: columns.map(|filter| filter.as_boolean_opt().cloned()).collect(),
+        }
+    }
+
     /// Whether there are texts or the like among keys, arguments and states.
     pub(super) fn has_texts(&self) -> bool {
         self.has_texts
@@ -277,6 +299,20 @@ impl Rows {
                 strings.map_or(0, |strings| strings.total_buffer_bytes_used() * LONG_TEXT_WEIGHT);
         }
         size
+    }
+
+    /// The keys, the arguments that are not constant, and the filters, of which absent ones have type NULL.
+    pub(super) fn to_batch(&self) -> Result<RecordBatch> {
+        let arguments = self.arguments.iter().flatten().filter_map(|argument| match argument {
+            ColumnarValue::Array(column) => Some(Arc::clone(column)),
+            ColumnarValue::Scalar(_) => None,
+        });
+        let filters = self.filters.iter().map(|filter| match filter {
+            Some(filter) => Arc::new(filter.clone()) as ArrayRef,
+            None => Arc::new(NullArray::new(self.len())),
+        });
+        let columns = self.keys.iter().cloned().chain(arguments).chain(filters);
+        Ok(RecordBatch::try_from_iter(columns.map(|column| ("", column)))?)
     }
 
     /// Many batches as one.
