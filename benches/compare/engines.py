@@ -6,14 +6,16 @@ from using what it learned in an earlier run.
 """
 
 import csv
+import glob
 import io
 import multiprocessing
 import os
 import re
+import select
 import subprocess
 import tempfile
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from question import Question
 
@@ -28,15 +30,20 @@ class Run:
     rows: list
     # Bytes that the process held at most, beyond what it held before the statement.
     peak: int
+    # Bytes that it held before the statement.
+    idle: int = 0
+    # What swath printed to stderr.
+    notes: str = ""
+    # Further measurements, by column heading.
+    counters: dict = field(default_factory=dict)
 
 
 class Swath:
     """The program under test: a process for each statement, or for all runs of a statement."""
 
-    name = "swath"
-
-    def __init__(self, program, threads):
-        self.program, self.threads = program, threads
+    def __init__(self, name, program, threads, timeout=None, flags=()):
+        self.name, self.program, self.threads = name, program, threads
+        self.timeout, self.flags, self.environment = timeout, flags, {}
         *_, self.idle = process([program, "SELECT 1"])
 
     def run(self, question, tables, mode, times=1):
@@ -44,8 +51,8 @@ class Swath:
         threads = ["--threads", str(self.threads)] if self.threads else []
         untimed = [] if mode == "process" else ["--no-cache", WARM_UP.sql]
         statements = ";\n".join([sql] * times)
-        command = [self.program, "--timer", "--format", "csv", *threads, *untimed, statements]
-        seconds, out, err, peak = process(command)
+        command = [self.program, "--timer", "--format", "csv", *self.flags, *threads, *untimed, statements]
+        seconds, out, err, peak = process(command, self.timeout, self.environment)
         rows = list(csv.reader(io.StringIO(out)))
         own = [float(text) for text in re.findall(r"Time: ([0-9.]+) s", err)]
         if untimed:
@@ -57,7 +64,7 @@ class Swath:
         own = [sum(own[start : start + step]) for start in range(0, len(own), step)]
         if mode == "process":
             own = [seconds]
-        return [Run(taken, rows[1:each], peak - self.idle) for taken in own]
+        return [Run(taken, rows[1:each], peak - self.idle, self.idle, err) for taken in own]
 
     def stop(self):
         pass
@@ -80,38 +87,67 @@ class DuckdbShell:
         pass
 
 
-def process(command):
+def process(command, timeout=None, environment=None):
     """Wall time, output and greatest resident size of a process that must succeed."""
     with tempfile.TemporaryFile("w+") as out, tempfile.TemporaryFile("w+") as err:
+        env = os.environ | (environment or {})
         started = time.perf_counter()
-        child = subprocess.Popen(command, stdout=out, stderr=err, stdin=subprocess.DEVNULL)
+        child = subprocess.Popen(command, stdout=out, stderr=err, stdin=subprocess.DEVNULL, env=env)
+        if timeout and not exits_within(child.pid, timeout):
+            child.kill()
+            child.wait()
+            raise RuntimeError(f"timed out after {timeout:g} s")
         _, status, used = os.wait4(child.pid, 0)
         seconds = time.perf_counter() - started
         child.returncode = os.waitstatus_to_exitcode(status)
         out.seek(0)
         err.seek(0)
         if child.returncode:
-            raise RuntimeError(err.read())
+            raise RuntimeError(f"exit code {child.returncode}: {err.read()}")
         return seconds, out.read(), err.read(), used.ru_maxrss * 1024
+
+
+def exits_within(pid, seconds):
+    """Waits without reaping the process, which would discard its resource usage."""
+    handle = os.pidfd_open(pid)
+    try:
+        return bool(select.select([handle], [], [], seconds)[0])
+    finally:
+        os.close(handle)
 
 
 class Peer:
     """An engine with a Python package, in a process of its own: one for all, or one for each run."""
 
-    def __init__(self, name, answer, questions, threads):
+    def __init__(self, name, answer, questions, threads, timeout=None):
         self.name, self.answer, self.questions, self.threads = name, answer, questions, threads
+        self.timeout, self.environment = timeout, {}
         self.process = None
 
     def start(self):
         self.here, there = multiprocessing.Pipe()
         # A fork inherits the questions, which hold functions and so cannot be sent.
         self.process = multiprocessing.get_context("fork").Process(
-            target=serve, args=(there, self.name, self.answer, self.questions, self.threads), daemon=True
+            target=serve,
+            args=(there, self.name, self.answer, self.questions, self.threads, self.environment),
+            daemon=True,
         )
         self.process.start()
-        if (error := self.here.recv()) is not None:
+        there.close()
+        self.receive(None)
+
+    def receive(self, timeout):
+        """The next reply of the process, which reports a failure as a string."""
+        try:
+            reply = self.here.recv() if self.here.poll(timeout) else f"timed out after {timeout:g} s"
+        except EOFError:
+            reply = "the process died"
+        if isinstance(reply, str):
+            self.process.kill()
+            self.process.join()
             self.process = None
-            raise RuntimeError(error)
+            raise RuntimeError(reply)
+        return reply
 
     def run(self, question, tables, mode, times=1):
         if mode != "session":
@@ -121,14 +157,7 @@ class Peer:
         runs = []
         for _ in range(times):
             self.here.send((self.questions.index(question), tables))
-            try:
-                seconds, rows, peak = self.here.recv()
-            except EOFError as died:
-                self.process = None
-                raise RuntimeError("the process died") from died
-            if seconds is None:
-                raise RuntimeError(rows)
-            runs.append(Run(seconds, rows, peak))
+            runs.append(self.receive(self.timeout))
         return runs
 
     def stop(self):
@@ -145,7 +174,8 @@ def resident(greatest=False):
     return 1024 * int(re.search(rf"{'VmHWM' if greatest else 'VmRSS'}:\s+(\d+)", text).group(1))
 
 
-def serve(pipe, name, answer, questions, threads):
+def serve(pipe, name, answer, questions, threads, environment):
+    os.environ.update(environment)
     if threads:
         os.environ["POLARS_MAX_THREADS"] = str(threads)
     session = {}
@@ -163,9 +193,9 @@ def serve(pipe, name, answer, questions, threads):
             started = time.perf_counter()
             rows = answer(question, tables, threads, session)
             elapsed = time.perf_counter() - started
-            pipe.send((elapsed, rows, resident(greatest=True) - before))
+            pipe.send(Run(elapsed, rows, resident(greatest=True) - before, before))
         except Exception as error:  # noqa: BLE001  (whatever a peer does, the run goes on)
-            pipe.send((None, f"{type(error).__name__}: {error}", 0))
+            pipe.send(f"{type(error).__name__}: {error}")
 
 
 def named(question, dialect, tables, quote):
@@ -174,11 +204,13 @@ def named(question, dialect, tables, quote):
     )
 
 
-def duckdb(question, tables, threads, session):
+def duckdb(question, tables, threads, session, setup=()):
     import duckdb
 
     if "connection" not in session:
         session["connection"] = duckdb.connect()
+        for statement in setup:
+            session["connection"].execute(statement)
         if threads:
             session["connection"].execute(f"SET threads = {threads}")
     connection = session["connection"]
@@ -229,7 +261,7 @@ def datafusion(question, tables, threads, session):
     return [tuple(row.values()) for batch in batches for row in batch.to_pylist()]
 
 
-def polars(question, tables, threads, session):
+def polars(question, tables, threads, session, **options):
     import polars
 
     if question.polars is None:
@@ -237,13 +269,13 @@ def polars(question, tables, threads, session):
 
     def scan(path):
         if is_parquet(path):
-            return polars.scan_parquet(files(path), hive_partitioning="/*/" in path or None)
+            return polars.scan_parquet(files(path), hive_partitioning="/*/" in path or None, **options)
         if ".ndjson" in path:
-            return polars.scan_ndjson(path)
+            return polars.scan_ndjson(path, **options)
         if path.endswith(".json"):
             return polars.read_json(path).lazy()
         return polars.scan_csv(
-            files(path), separator=question.delimiter, try_parse_dates=True
+            files(path), separator=question.delimiter, try_parse_dates=True, **options
         )
 
     frames = {name: scan(path) for name, path in question.uses(tables).items()}
@@ -261,6 +293,30 @@ def files(path):
     if not os.path.isdir(path):
         return path
     return f"{path}/*.parquet" if is_parquet(path) else f"{path}/*.csv"
+
+
+def files_of(tables):
+    for path in tables.values():
+        yield from glob.glob(os.path.join(path, "*") if os.path.isdir(path) else path)
+
+
+def builds(arguments, flags=()):
+    """The build of swath under test, and the earlier one if there is one."""
+    programs = {"swath": arguments.swath, "before": arguments.before}
+    return [
+        Swath(name, program, arguments.threads, arguments.timeout, flags)
+        for name, program in programs.items()
+        if program
+    ]
+
+
+def peers(arguments, questions, answers):
+    """The peers among `answers` that the command line selects."""
+    return [
+        Peer(name, answer, questions, arguments.threads, arguments.timeout)
+        for name, answer in answers.items()
+        if name in arguments.peers
+    ]
 
 
 PEERS = {"duckdb": duckdb, "chdb": chdb, "polars": polars, "datafusion": datafusion}

@@ -36,6 +36,18 @@ def events(rows: int, start: int, end: int) -> str:
               FROM range({start}, {end}) AS numbers(i))"""
 
 
+def make_events(folder: str, rows: int, form: str) -> dict[str, str]:
+    """Writes only the events, always as Parquet."""
+    import duckdb
+
+    directory = os.path.join(folder, "events")
+    os.makedirs(directory, exist_ok=True)
+    for part in range(PARTS):
+        query = events(rows, rows * part // PARTS, rows * (part + 1) // PARTS)
+        duckdb.execute(f"COPY ({query}) TO '{directory}/part-{part}.parquet'")
+    return {"events": os.path.join(directory, "*.parquet")}
+
+
 def make(folder: str, rows: int, form: str) -> dict[str, str]:
     """Writes all tables. Each has its own format, so `form` is not used."""
     import duckdb
@@ -48,10 +60,7 @@ def make(folder: str, rows: int, form: str) -> dict[str, str]:
         connection.execute(f"COPY ({query}) TO '{path}' ({options})")
         return path
 
-    for part in range(PARTS):
-        query = events(rows, rows * part // PARTS, rows * (part + 1) // PARTS)
-        write(query, f"events/part-{part}.parquet", "FORMAT parquet")
-    parts = os.path.join(folder, "events", "*.parquet")
+    parts = make_events(folder, rows, form)["events"]
     flat = f"SELECT * EXCLUDE (tags) FROM '{parts}'"
     nested = (
         "SELECT id, ts, user_id, kind, amount, struct_pack(url, country) AS request, tags"

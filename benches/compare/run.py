@@ -6,6 +6,7 @@
     PATH=/tmp/peers/bin:$PATH python3 benches/compare/run.py clickbench --form parquet --swath target/release/swath
 
 Suites: clickbench, everyday, everyday-held-out, h2o, 1brc, tpcds, tpch, wide (16 columns), small (10,000 files).
+The suites memory, s3 and cluster run under a memory limit, on an S3 server and on two executors.
 The data is made once. Answers are compared before times are shown.
 
 Modes:
@@ -18,8 +19,10 @@ Modes:
 
 import argparse
 import ast
-import glob
+import contextlib
+import itertools
 import math
+import multiprocessing
 import os
 import re
 import shutil
@@ -29,6 +32,8 @@ import sys
 import tempfile
 import time
 
+import deployment_queries
+import deployments
 import engines
 import suites
 
@@ -44,10 +49,15 @@ def plain_loop(folder):
     return time.perf_counter() - started
 
 
-def normal(rows):
-    """Rows as sorted tuples: numbers to six digits, so that sums in another order are the same."""
+def normal(rows, exact_integers):
+    """Rows as sorted tuples: numbers to six digits, so that sums in another order are the same.
+
+    `exact_integers` requires that the engines agree on which columns are integers.
+    """
 
     def value(cell):
+        if exact_integers and re.fullmatch(r"-?\d+", str(cell)):
+            return str(cell)
         try:
             return f"{float(cell):.6g}"
         except (TypeError, ValueError):
@@ -60,27 +70,44 @@ def normal(rows):
 
 
 def data(suite, size, form):
-    make = suites.SUITES[suite][1]
     folder = os.path.join(tempfile.gettempdir(), f"swath-{suite.removesuffix('-held-out')}-{size}-{form}")
     done = os.path.join(folder, ".done")
     if not os.path.exists(done):
         os.makedirs(folder, exist_ok=True)
-        tables = make(folder, size, form)
+        # Peers fork this process, and would inherit the generator's memory and library state.
+        with multiprocessing.get_context("fork").Pool(1) as pool:
+            tables = pool.apply(suites.GENERATORS[suite], (folder, size, form))
         with open(done, "w") as out:
             out.write(repr(tables))
     with open(done) as text:
         return ast.literal_eval(text.read())
 
 
-def files_of(tables):
-    for path in tables.values():
-        yield from glob.glob(os.path.join(path, "*") if os.path.isdir(path) else path)
+def load_suite(arguments):
+    """The title, the selected questions and the tables of a suite."""
+    suite = arguments.suite
+    if suite in deployments.ENGINES:
+        percent = arguments.size or 100
+        title, questions, datasets = f"{suite} {percent}%", deployment_queries.QUESTIONS[suite], []
+        for name, full, form in deployment_queries.DATASETS[suite]:
+            size = full * percent / 100
+            datasets.append((name, int(size) if size.is_integer() else size, form))
+    else:
+        size = arguments.size or suites.SUITES[suite][2]
+        title, questions = f"{suite} {size:,} {arguments.form}", suites.SUITES[suite][0]()
+        datasets = [(suite, size, arguments.form)]
+    if arguments.only:
+        names = [question.name for question in questions]
+        if unknown := [name for name in arguments.only if name not in names]:
+            sys.exit(f"unknown query {unknown[0]!r}; the suite has: {', '.join(names)}")
+        questions = [question for question in questions if question.name in arguments.only]
+    return title, questions, {name: path for dataset in datasets for name, path in data(*dataset).items()}
 
 
 def evict(tables):
     """Takes the files out of the page cache."""
     os.sync()
-    for name in files_of(tables):
+    for name in engines.files_of(tables):
         file = os.open(name, os.O_RDONLY)
         os.posix_fadvise(file, 0, 0, os.POSIX_FADV_DONTNEED)
         os.close(file)
@@ -88,7 +115,7 @@ def evict(tables):
 
 def warm(tables):
     """Reads the files into the page cache, from which some systems drop idle files."""
-    for name in files_of(tables):
+    for name in engines.files_of(tables):
         with open(name, "rb", buffering=0) as file:
             while file.read(1 << 20):
                 pass
@@ -115,37 +142,45 @@ def ask(engine, question, tables, mode, repeat):
     return engine.run(question, tables, mode)
 
 
-def compare(arguments):
-    questions = suites.SUITES[arguments.suite][0]()
-    if arguments.only:
-        questions = [question for question in questions if question.name in arguments.only]
-    tables = data(arguments.suite, arguments.size, arguments.form)
-    mode, repeat = arguments.mode, arguments.repeat
-    running = [engines.Swath(arguments.swath, arguments.threads)]
-    if mode == "process":
-        running.append(engines.DuckdbShell())
+@contextlib.contextmanager
+def local_engines(arguments, questions, tables):
+    if arguments.mode == "process":
+        peers = [engines.DuckdbShell()]
     else:
-        running += [
-            engines.Peer(name, engines.PEERS[name], questions, arguments.threads)
-            for name in engines.PEERS
-            if name in arguments.peers
-        ]
-    if arguments.before:
-        earlier = engines.Swath(arguments.before, arguments.threads)
-        earlier.name = "before"
-        running.append(earlier)
+        peers = engines.peers(arguments, questions, engines.PEERS)
+    yield engines.builds(arguments) + peers
+    for peer in peers:
+        peer.stop()
+
+
+def print_counters(counters, names):
+    """Prints the medians of further measurements, given by question, then by heading and engine."""
+    headings = list(dict.fromkeys(heading for values in counters.values() for heading, _ in values))
+    if not headings:
+        return
+    print(f"\n{' / '.join(names)}\n\n| question | " + " | ".join(headings) + " |")
+    print("|---|" + "---|" * len(headings))
+    for question, values in counters.items():
+        medians = {key: f"{statistics.median(runs):.0f}" for key, runs in values.items()}
+        cells = [" / ".join(medians.get((heading, name), "-") for name in names) for heading in headings]
+        print(f"| {question} | " + " | ".join(cells) + " |")
+
+
+def compare(arguments, title, questions, tables, running):
+    mode, repeat = arguments.mode, arguments.repeat
     peers = [engine.name for engine in running[1:]]
     unit, digits = ("MB", 0) if mode == "memory" else ("seconds", 3)
-    print(f"{arguments.suite} {arguments.size:,} {arguments.form}, {mode}, medians of {repeat}, {unit}\n")
-    print("| question | swath | " + " | ".join(peers) + " | swath / best peer |")
+    print(f"{title}, {mode}, medians of {repeat}, {unit}\n")
+    print("| question | " + " | ".join(["swath", *peers]) + " | swath / best peer |")
     print("|---|" + "---|" * (len(peers) + 2))
     ratios, ratios_of = [], {name: [] for name in peers}
-    for question in questions:
+    counters, failed = {question.name: {} for question in questions}, []
+    for number, question in enumerate(questions):
         measures = {engine.name: [] for engine in running}
         answers, failures = {}, {}
         for turn in range(1 if mode == "session" else repeat):
             warm(question.uses(tables))
-            for engine in running[::-1] if turn % 2 else running:
+            for engine in running[::-1] if (number + turn) % 2 else running:
                 if engine.name in failures:
                     continue
                 try:
@@ -154,19 +189,24 @@ def compare(arguments):
                     failures[engine.name] = str(error)
                     continue
                 measures[engine.name] += [run.peak / 1e6 if mode == "memory" else run.seconds for run in runs]
+                for heading, value in runs[0].counters.items():
+                    counters[question.name].setdefault((heading, engine.name), []).append(value)
                 if engine.name not in answers:
-                    answers[engine.name] = normal(written(question) if question.check else runs[0].rows)
+                    rows = written(question) if question.check else runs[0].rows
+                    answers[engine.name] = normal(rows, arguments.suite in deployments.ENGINES)
         medians = {name: statistics.median(values) for name, values in measures.items() if values}
         for name, answer in answers.items():
-            if answer != answers.get("swath"):
-                failures[name] = f"another answer: {answer[:2]} and not {answers.get('swath', [])[:2]}"
+            if answer != (ours := answers.get("swath", answer)):
+                rows = next(pair for pair in itertools.zip_longest(answer, ours) if pair[0] != pair[1])
+                failures[name] = f"another answer: {rows[0]} where swath has {rows[1]}"
+        failed += [f"{question.name} ({name})" for name in failures]
         sound = {name: value for name, value in medians.items() if name not in failures}
         rivals = [value for name, value in sound.items() if name not in ("swath", "before")]
-        ratio = medians["swath"] / min(rivals) if rivals and "swath" in medians else math.nan
+        ratio = medians["swath"] / min(rivals) if rivals and "swath" in sound else math.nan
         if not math.isnan(ratio):
             ratios.append(ratio)
         for name in peers:
-            if name in sound and "swath" in medians:
+            if name in sound and "swath" in sound:
                 ratios_of[name].append(medians["swath"] / medians[name])
         shown = [
             "failed" if engine.name in failures else f"{medians[engine.name]:.{digits}f}" for engine in running
@@ -175,32 +215,46 @@ def compare(arguments):
         for name, failure in failures.items():
             print(f"<!-- {name}: {failure[:300]} -->")
     mean = lambda values: f"{statistics.geometric_mean(values):.2f}" if values else "-"  # noqa: E731
-    print("| geometric mean of swath / peer | | " + " | ".join(mean(ratios_of[name]) for name in peers)
-          + f" | {mean(ratios)} |")
-    print(f"\nahead of every peer on {sum(ratio < 1 for ratio in ratios)} of {len(ratios)},"
-          f" at worst {max(ratios, default=math.nan):.2f}")
+    means = [mean(values) for values in [*ratios_of.values(), ratios]]
+    print("| geometric mean of swath / peer | | " + " | ".join(means) + " |")
+    if ratios:
+        print(f"\nahead of every peer on {sum(ratio < 1 for ratio in ratios)} of {len(ratios)},"
+              f" at worst {max(ratios):.2f}")
+    if failed:
+        print(f"\nfailed or disagreed, and excluded from the means: {', '.join(failed)}")
+    print_counters(counters, ["swath", *peers])
     if arguments.suite == "small":
         loop = statistics.median(plain_loop(tables["t"]) for _ in range(repeat))
         print(f"\nreading the bytes in a plain loop: {loop:.3f} s")
-    for engine in running:
-        engine.stop()
 
 
 def main():
     arguments = argparse.ArgumentParser()
-    arguments.add_argument("suite", choices=suites.SUITES)
-    arguments.add_argument("--size", type=int, help="rows, files, or TPC-H's scale factor")
+    arguments.add_argument("suite", choices=[*suites.SUITES, *deployments.ENGINES])
+    arguments.add_argument(
+        "--size", type=int, help="rows, files, or TPC-H's scale factor; a percentage for memory, s3 and cluster"
+    )
     arguments.add_argument("--form", choices=["csv", "parquet"], default="csv")
     arguments.add_argument("--mode", choices=["first", "session", "cold", "process", "memory"], default="first")
     arguments.add_argument("--before", help="another build of swath, to compare with")
     arguments.add_argument("--swath", default="target/release/swath")
-    arguments.add_argument("--peers", nargs="*", default=list(engines.PEERS))
+    arguments.add_argument("--peers", nargs="*", default=[*engines.PEERS, "local"], help="empty for swath only")
     arguments.add_argument("--only", nargs="*", help="names of questions")
     arguments.add_argument("--threads", type=int)
     arguments.add_argument("--repeat", type=int, default=5)
+    arguments.add_argument("--timeout", type=float, help="seconds per run (60 for memory, s3 and cluster)")
+    arguments.add_argument("--memory", default="500MB", help="the limit in the memory suite")
+    arguments.add_argument("--delay", type=float, default=20, help="milliseconds per request in the s3 suite")
+    arguments.add_argument("--port", type=int, default=18100, help="first of nine ports for s3 and cluster")
     arguments = arguments.parse_args()
-    arguments.size = arguments.size or suites.SUITES[arguments.suite][2]
-    compare(arguments)
+    if arguments.suite in deployments.ENGINES:
+        if arguments.mode != "first":
+            sys.exit(f"the {arguments.suite} suite supports only --mode first")
+        arguments.timeout = arguments.timeout or 60
+    title, questions, tables = load_suite(arguments)
+    start_engines = deployments.ENGINES.get(arguments.suite, local_engines)
+    with start_engines(arguments, questions, tables) as running:
+        compare(arguments, title, questions, tables, running)
 
 
 if __name__ == "__main__":

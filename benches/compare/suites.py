@@ -196,3 +196,5 @@ SUITES = {
     "wide": (wide, make_wide, 1),
     "small": (small, make_small, 10_000),
 }
+
+GENERATORS = {name: make for name, (_, make, _) in SUITES.items()} | {"events": everyday_data.make_events}

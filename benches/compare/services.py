@@ -1,0 +1,31 @@
+"""Server processes that a benchmark starts and stops."""
+
+import contextlib
+import pathlib
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+
+HOST = "127.0.0.1"
+START_SECONDS_MAX = 30
+
+
+@contextlib.contextmanager
+def service(command: list[str], ready: str) -> Iterator[None]:
+    """Runs a server. It has started once it prints `ready`."""
+    with tempfile.NamedTemporaryFile() as log:
+        child = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        try:
+            deadline = time.monotonic() + START_SECONDS_MAX
+            while ready not in (output := pathlib.Path(log.name).read_text()):
+                if child.poll() is not None or time.monotonic() > deadline:
+                    raise RuntimeError(f"cannot start {' '.join(command[:2])}: {output}")
+                time.sleep(0.01)
+            yield
+        except Exception as error:
+            error.add_note(f"{command[0]} printed: {pathlib.Path(log.name).read_text()[-2000:]}")
+            raise
+        finally:
+            child.kill()
+            child.wait()
