@@ -109,6 +109,7 @@ mod tpch_plans;
 mod trust;
 /// Functions that a program registers.
 mod udfs;
+mod window_spill;
 mod windows;
 mod workarounds;
 /// Writes, and what is left when they fail.

@@ -113,7 +113,8 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
     } else if let Some(window) = plan.downcast_ref::<WindowAggExec>() {
         ("Window".into(), expr::list(window.window_expr().iter().map(|expr| expr.name())))
     } else if let Some(window) = plan.downcast_ref::<HashWindowExec>() {
-        ("Hash window".into(), expr::list(window.window_expr().iter().map(|expr| expr.name())))
+        let name = if window.is_streaming() { "Window" } else { "Hash window" };
+        (name.into(), expr::list(window.window_expr().iter().map(|expr| expr.name())))
     } else if let Some(limit) = plan.downcast_ref::<GlobalLimitExec>() {
         let skipped = Some(limit.skip()).filter(|count| *count > 0);
         let parts = [limit.fetch().map(show_rows), skipped.map(|count| format!("offset {count}"))];

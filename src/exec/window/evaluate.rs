@@ -29,7 +29,7 @@ const CHUNK_ROWS: usize = 1 << 15;
 /// partitions are streamed if possible.
 const EVALUATOR_ROWS_MAX: u32 = 1 << 14;
 
-/// Returns `None` if the input is better left to DataFusion's streaming operator. If the rows are
+/// Returns `None` if the input is better left to the streaming evaluators. If the rows are
 /// in order, `sorted_peers` has the first row of each peer group, then the number of rows.
 pub(super) async fn evaluate(
     window: &Arc<Window>,
@@ -208,7 +208,7 @@ async fn sort(
     Ok(Some((if is_partitioned { chunks } else { vec![Chunk::join(chunks)] }, range_key)))
 }
 
-/// Whether a partition of this size is better left to DataFusion's streaming operator.
+/// Whether a partition of this size is better left to the streaming evaluators.
 fn is_too_large(window: &Window, row_count: u32) -> bool {
     row_count > EVALUATOR_ROWS_MAX && window.is_streamable && uses_evaluators(window)
 }

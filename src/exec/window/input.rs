@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, RecordBatch};
 use datafusion::arrow::compute::{self, interleave};
-use datafusion::common::Result;
-use datafusion::execution::memory_pool::MemoryReservation;
+use datafusion::common::{Result, resources_err};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
 
 use crate::common::string_view;
 use crate::exec::YieldTimer;
+use crate::exec::spill::MemoryBudget;
 
 /// The batch of every 256th row is stored, so that a row is located without a search.
 const BLOCK_BITS: u32 = 8;
@@ -22,12 +22,14 @@ pub(super) struct Input {
     starts: Vec<u32>,
     block_batches: Vec<u32>,
     /// Covers the batches and what is computed from them.
-    reservation: MemoryReservation,
+    memory: MemoryBudget,
+    /// Whether computed values that exceed the budget are an error.
+    is_limited: bool,
 }
 
 impl Input {
     /// There must be at least one batch, and no batch may be empty.
-    pub(super) fn new(batches: Vec<RecordBatch>, reservation: MemoryReservation) -> Self {
+    pub(super) fn new(batches: Vec<RecordBatch>, memory: MemoryBudget, is_limited: bool) -> Self {
         let (mut starts, mut block_batches) = (vec![0], Vec::new());
         let mut row_count = 0;
         for (index, batch) in batches.iter().enumerate() {
@@ -36,7 +38,7 @@ impl Input {
             block_batches.resize((row_count >> BLOCK_BITS) + 1, index as u32);
         }
         starts.push(u32::MAX);
-        Input { batches, starts, block_batches, reservation }
+        Input { batches, starts, block_batches, memory, is_limited }
     }
 
     pub(super) fn batches(&self) -> &[RecordBatch] {
@@ -81,7 +83,12 @@ impl Input {
             let array = expr.evaluate(batch)?.into_array(batch.num_rows())?;
             // The estimate for each row covers only values of a fixed width.
             if !expr.is::<Column>() && !array.data_type().is_primitive() {
-                self.reservation.try_grow(array.get_array_memory_size())?;
+                let len_bytes = self.memory.size() + array.get_array_memory_size();
+                if !self.is_limited {
+                    self.memory.resize(len_bytes);
+                } else if !self.memory.try_resize(len_bytes) {
+                    return resources_err!("the arguments of a window do not fit in memory");
+                }
             }
             arrays.push(array);
             timer.rest().await;

@@ -12,9 +12,12 @@
 //!
 //! A window without partitions skips step 2 if its batches are already in order (`presorted`).
 //! Steps 2 and 3 use all cores. Rows that tie keep their input order. A task whose input does not
-//! fit in memory continues with an external sort and DataFusion's operator (`spill`).
+//! fit in memory divides it on disk (`spill`, `sorted_runs`) and takes these steps for each part.
+//! A partition that is too large by itself uses no kernels (`single_partition`, `streaming`).
+//! Tasks share no state and never wait for each other.
 
 mod aggregate;
+mod boundaries;
 pub(crate) mod calls;
 mod evaluate;
 mod frame;
@@ -23,18 +26,20 @@ mod input;
 mod kernels;
 mod output;
 mod presorted;
+mod single_partition;
 mod sort;
+mod sorted_runs;
 mod spill;
+mod streaming;
+mod task;
 
 use std::fmt;
 use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::datatypes::{Schema, SchemaRef};
+use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
 use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::common::utils::memory::RecordBatchMemoryCounter;
-use datafusion::common::{DataFusionError, Result, internal_err};
-use datafusion::execution::memory_pool::MemoryConsumer;
+use datafusion::common::{Result, internal_err};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::window::WindowExpr;
 use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
@@ -42,7 +47,7 @@ use datafusion::physical_plan::common::spawn_buffered;
 use datafusion::physical_plan::coop::cooperative;
 use datafusion::physical_plan::execution_plan::EmissionType;
 use datafusion::physical_plan::metrics::{
-    BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, Time,
+    BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, SpillMetrics,
 };
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
@@ -51,17 +56,10 @@ use datafusion::physical_plan::{
     PlanProperties, apply_expression_roots,
 };
 use futures::stream::{self, BoxStream};
-use futures::{StreamExt, TryFutureExt, TryStreamExt};
+use futures::{StreamExt, TryFutureExt, TryStreamExt, future};
 
 use function::Function;
-use input::Input;
-
-/// An estimate of the working memory for each row: its partition id, row number and position, ...
-const BYTES_PER_ROW: usize = 24;
-/// ... and each sort key, and the argument and result of each function.
-const BYTES_PER_COLUMN: usize = 24;
-/// Row numbers have 32 bits.
-const ROWS_MAX: usize = 1 << 31;
+use task::Task;
 
 type Batches = BoxStream<'static, Result<RecordBatch>>;
 /// Batches with the number of the input partition that they come from.
@@ -78,10 +76,22 @@ pub(crate) enum OutputOrder {
     Sorted(Vec<PhysicalSortExpr>),
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Strategy {
+    /// Rows in any order are partitioned and sorted for the kernels.
+    Hash,
+    /// Sorted rows pass through DataFusion's incremental evaluators.
+    Streaming,
+    /// Sorted rows are all one partition, which is buffered.
+    SinglePartition,
+}
+
 /// Functions that share their partitions and order.
 #[derive(Debug)]
 pub(crate) struct Window {
     exprs: Vec<Arc<dyn WindowExpr>>,
+    strategy: Strategy,
+    /// Empty unless the strategy uses kernels.
     functions: Vec<Function>,
     /// The order within a partition, without literals.
     order_by: Vec<PhysicalSortExpr>,
@@ -92,7 +102,7 @@ pub(crate) struct Window {
 }
 
 impl Window {
-    /// The window that one of DataFusion's operators computes, if [`HashWindowExec`] supports it.
+    /// The window that one of DataFusion's operators computes, if it can use the kernels.
     pub(crate) fn from_plan(plan: &Arc<dyn ExecutionPlan>) -> Option<Window> {
         let (exprs, input, is_streamable) = match plan.downcast_ref::<BoundedWindowAggExec>() {
             Some(window) if window.input_order_mode != InputOrderMode::Sorted => return None,
@@ -130,8 +140,36 @@ impl Window {
         Some(Window {
             functions: functions.collect::<Option<_>>()?,
             exprs: exprs.to_vec(),
+            strategy: Strategy::Hash,
             order_by,
             is_streamable,
+            properties: Arc::clone(plan.properties()),
+        })
+    }
+
+    /// A window that keeps the input of DataFusion's operator, if that operator would hold all rows
+    /// of a single partition, or all string views, in memory. It requires [`OutputOrder::Input`].
+    pub(crate) fn without_kernels(plan: &Arc<dyn ExecutionPlan>) -> Option<Window> {
+        let exprs = calls::window_calls(plan.as_ref());
+        let is_partitioned = !exprs.first()?.partition_by().is_empty();
+        let strategy = match plan.downcast_ref::<BoundedWindowAggExec>() {
+            Some(window) => {
+                let schema = window.input().schema();
+                let has_views = schema.fields().iter().any(|field| {
+                    matches!(field.data_type(), DataType::Utf8View | DataType::BinaryView)
+                });
+                let is_sorted = window.input_order_mode == InputOrderMode::Sorted;
+                (has_views && is_sorted).then_some(Strategy::Streaming)?
+            }
+            None if is_partitioned => return None,
+            None => Strategy::SinglePartition,
+        };
+        Some(Window {
+            exprs: exprs.to_vec(),
+            strategy,
+            functions: Vec::new(),
+            order_by: exprs[0].order_by().to_vec(),
+            is_streamable: strategy == Strategy::Streaming,
             properties: Arc::clone(plan.properties()),
         })
     }
@@ -180,10 +218,14 @@ impl HashWindowExec {
         if matches!(order, OutputOrder::Unspecified) {
             equivalences.clear_orderings();
         }
+        let emission = match window.strategy {
+            Strategy::Streaming => input.pipeline_behavior(),
+            Strategy::Hash | Strategy::SinglePartition => EmissionType::Final,
+        };
         let properties = PlanProperties::new(
             equivalences,
             window.properties.partitioning.clone(),
-            EmissionType::Final,
+            emission,
             input.boundedness(),
         );
         HashWindowExec {
@@ -200,6 +242,11 @@ impl HashWindowExec {
         &self.window.exprs
     }
 
+    /// Whether all rows go through DataFusion's incremental evaluators.
+    pub(crate) fn is_streaming(&self) -> bool {
+        self.window.strategy == Strategy::Streaming
+    }
+
     fn read_input(&self, partition: usize, context: &Arc<TaskContext>) -> Result<NumberedBatches> {
         let input_count = self.input.output_partitioning().partition_count();
         if input_count == self.properties.partitioning.partition_count() {
@@ -212,64 +259,6 @@ impl HashWindowExec {
             inputs.push(batches.map_ok(move |batch| (number, batch)).boxed());
         }
         Ok(stream::select_all(inputs).boxed())
-    }
-
-    /// Buffers the input of one task and evaluates the window.
-    async fn run(
-        self,
-        mut unread: NumberedBatches,
-        context: Arc<TaskContext>,
-        compute_time: Time,
-    ) -> Result<Batches> {
-        let consumer = MemoryConsumer::new("HashWindowExec").with_can_spill(true);
-        let reservation = consumer.register(context.memory_pool());
-        let column_count = self.window.order_by.len() + self.window.functions.len();
-        let row_bytes = BYTES_PER_ROW + BYTES_PER_COLUMN * column_count;
-        let mut counter = RecordBatchMemoryCounter::new();
-        let mut buffered: Vec<(usize, RecordBatch)> = Vec::new();
-        let (mut row_count, mut fits) = (0, true);
-        while fits && let Some((number, batch)) = unread.try_next().await? {
-            if batch.num_rows() > 0 {
-                row_count += batch.num_rows();
-                let bytes = counter.count_batch(&batch) + batch.num_rows() * row_bytes;
-                fits = row_count < ROWS_MAX && reservation.try_grow(bytes).is_ok();
-                buffered.push((number, batch));
-            }
-        }
-        if buffered.is_empty() {
-            return Ok(stream::empty().boxed());
-        }
-        // The order of ties must not depend on which input partition was faster.
-        buffered.sort_by_key(|(number, _)| *number);
-        let mut batches: Vec<RecordBatch> = buffered.into_iter().map(|(_, batch)| batch).collect();
-        if !fits {
-            drop(reservation);
-            let unread = unread.map_ok(|(_, batch)| batch);
-            let all = stream::iter(batches.into_iter().map(Ok)).chain(unread).boxed();
-            return spill::evaluate(&self, all, context);
-        }
-        drop(unread);
-        let timer = compute_time.timer();
-        let peers = presorted::arrange(&self.window, &mut batches).await?;
-        let input = Arc::new(Input::new(batches, reservation));
-        let output = evaluate::evaluate(&self.window, &self.order, &input, peers).await;
-        timer.done();
-        let output = match output {
-            Err(error) if matches!(error.find_root(), DataFusionError::ResourcesExhausted(_)) => {
-                None
-            }
-            other => other?,
-        };
-        let Some(output) = output else {
-            let all = stream::iter(input.batches().to_vec().into_iter().map(Ok)).boxed();
-            return spill::evaluate(&self, all, context);
-        };
-        let batch_size = context.session_config().batch_size().max(1);
-        let batches = (0..output.batch_count(batch_size)).map(move |index| {
-            let _timer = compute_time.timer();
-            output.batch(index, batch_size)
-        });
-        Ok(stream::iter(batches).boxed())
     }
 }
 
@@ -291,6 +280,10 @@ impl ExecutionPlan for HashWindowExec {
 
     fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
         vec![&self.input]
+    }
+
+    fn maintains_input_order(&self) -> Vec<bool> {
+        vec![self.window.strategy != Strategy::Hash]
     }
 
     fn apply_expressions(
@@ -322,8 +315,15 @@ impl ExecutionPlan for HashWindowExec {
     ) -> Result<SendableRecordBatchStream> {
         let metrics = BaselineMetrics::new(&self.metrics, partition);
         let input = self.read_input(partition, &context)?;
-        let batches = self.clone().run(input, context, metrics.elapsed_compute().clone());
-        let batches = batches
+        let input = input.try_filter(|(_, batch)| future::ready(batch.num_rows() > 0)).boxed();
+        let task = Task {
+            plan: self.clone(),
+            context,
+            compute_time: metrics.elapsed_compute().clone(),
+            spill_metrics: SpillMetrics::new(&self.metrics, partition),
+        };
+        let batches = task
+            .run(input)
             .try_flatten_stream()
             .inspect_ok(move |batch| metrics.record_output(batch.num_rows()));
         Ok(Box::pin(cooperative(RecordBatchStreamAdapter::new(self.schema(), batches.boxed()))))

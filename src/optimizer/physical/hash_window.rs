@@ -45,6 +45,10 @@ fn rewrite(plan: &Plan, needs_order: bool) -> Result<Plan> {
         if let (Some(window), &[input]) = (Window::from_plan(plan), &plan.children()[..]) {
             return replace_window(window, input, needs_order);
         }
+        if let (Some(window), &[input]) = (Window::without_kernels(plan), &plan.children()[..]) {
+            let input = rewrite(input, true)?;
+            return Ok(Arc::new(HashWindowExec::new(window, input, OutputOrder::Input)) as Plan);
+        }
         if let Some((_, input)) = as_sort(plan).filter(|_| !needs_order) {
             let input = rewrite(input, false)?;
             let gathers = input.output_partitioning().partition_count()

@@ -2,7 +2,8 @@
 //!
 //! DataFusion 55 appends each batch to the rows that a window still needs. A view array keeps every
 //! buffer that it has ever pointed into, so no string is freed before the partition ends, and each
-//! batch takes longer than the one before. Strings therefore pass through a window as `LargeUtf8`.
+//! batch takes longer than the one before. Strings therefore pass through a window without
+//! `PARTITION BY` as `LargeUtf8`. For other windows, `exec::window` compacts the views instead.
 
 use std::sync::Arc;
 
@@ -11,30 +12,24 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{Column, DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Projection, Window, cast};
 
-/// Which windows are meant: copying texts takes time, and hides what they are sorted by.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Windows {
-    OverAllRows,
-    Any,
-}
-
-/// The same plan, which has been optimised, with the texts of such windows copied.
+/// Copies the strings that pass through the unpartitioned windows of an optimized plan.
 ///
 /// # Errors
-/// Those of putting the plan together.
-pub(crate) fn copied(plan: LogicalPlan, which: Windows) -> Result<LogicalPlan> {
-    let is_meant = |expr: &Expr| {
+/// When the plan cannot be rebuilt.
+pub(crate) fn copied(plan: LogicalPlan) -> Result<LogicalPlan> {
+    let is_unpartitioned = |expr: &Expr| {
         let is_over_all = |part: &Expr| {
             Ok(matches!(part, Expr::WindowFunction(call) if call.params.partition_by.is_empty()))
         };
-        which == Windows::Any || expr.exists(is_over_all).unwrap_or(false)
+        expr.exists(is_over_all).unwrap_or(false)
     };
     let has_views = |schema: &DFSchema| {
         schema.fields().iter().any(|field| *field.data_type() == DataType::Utf8View)
     };
     plan.transform_up(|node| match &node {
         LogicalPlan::Window(window)
-            if has_views(window.input.schema()) && window.window_expr.iter().any(is_meant) =>
+            if has_views(window.input.schema())
+                && window.window_expr.iter().any(is_unpartitioned) =>
         {
             without_views(window).map(Transformed::yes)
         }
