@@ -19,3 +19,4 @@ pub(crate) mod table_words;
 pub(crate) mod terminal;
 pub(crate) mod time_zone;
 pub(crate) mod units;
+pub(crate) mod window;

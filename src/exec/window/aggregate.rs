@@ -1,8 +1,6 @@
 //! Aggregates over frames, in linear time.
-//!
-//! A frame is kept as two stacks, like in the sliding accumulators of `functions`: nothing is ever
-//! subtracted, so a value that has left the frame leaves no trace, even if it is NaN or huge.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, Float64Array, UInt32Array};
@@ -11,9 +9,10 @@ use datafusion::arrow::compute::{SortOptions, cast};
 use datafusion::arrow::datatypes::{DataType, Float64Type};
 use datafusion::common::{Result, internal_err};
 
-use super::frame::Frames;
 use super::kernels;
 use super::sort::{self, Chunk, KeyPart};
+use crate::common::window::frames::Frames;
+use crate::common::window::two_stacks::TwoStacks;
 use crate::exec::normalized_key::native;
 use crate::functions::aggregate::compensated_sum::{Statistic, Total};
 use crate::functions::aggregate::statistical::{Variance, VarianceKind};
@@ -115,32 +114,28 @@ fn slide<S: State>(
             add(state, at);
         }
     };
-    // `old[i]` covers the last `i + 1` positions before `split`, and `new` covers `split..added`.
-    let (mut old, mut new) = (Vec::<S>::new(), S::default());
-    let (mut split, mut added) = (0, 0);
+    let mut stacks = TwoStacks::<S>::default();
     frames.iter().map(
         #[inline(always)]
         move |(start, end)| {
-            let has_moved_back = end < added || start + old.len() < split;
-            if start >= added || has_moved_back {
-                (new, split, added) = (S::default(), start, start);
+            let previous = stacks.frame();
+            let has_moved_back = end < previous.end || start < previous.start;
+            if start >= previous.end || has_moved_back {
+                stacks.restart_at(start);
             }
-            while added < end {
-                add(&mut new, added);
-                added += 1;
+            let entering = stacks.frame().end..end;
+            let newer = stacks.extend_to(end);
+            for at in entering {
+                add(newer, at);
             }
-            if start > split {
-                old.clear();
-                let mut suffix = S::default();
-                for at in (start..added).rev() {
-                    add(&mut suffix, at);
-                    old.push(suffix);
-                }
-                (new, split) = (S::default(), added);
-            }
-            old.truncate(split - start);
-            let mut state = new;
-            if let Some(older) = old.last() {
+            let mut suffix = S::default();
+            let Ok(()) = stacks.shrink_to(start, |at| {
+                add(&mut suffix, at);
+                Ok::<S, Infallible>(suffix)
+            });
+            let (older, newer) = stacks.states();
+            let mut state = *newer;
+            if let Some(older) = older {
                 state.combine(older);
             }
             state

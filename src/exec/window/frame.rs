@@ -1,9 +1,7 @@
-//! Window frames: the range of positions that each row of a chunk sees.
+//! Frames with constant offsets: their definitions, and the keys that RANGE offsets lead to.
 //!
 //! The starts and ends of the frames only decrease where an offset depends on the calendar: at a
 //! few month ends and clock changes. Sliding aggregates then start over.
-
-use std::iter::repeat_n;
 
 use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::arrow::compute::kernels::numeric::{add, sub};
@@ -13,7 +11,8 @@ use datafusion::logical_expr::{WindowFrameBound, WindowFrameUnits};
 use datafusion::physical_expr::window::WindowExpr;
 
 use super::function::is_literal;
-use super::sort::{Chunk, Partition};
+use super::sort::Chunk;
+use crate::common::window::frames::{BoundBuilder, Frames, Positions};
 use crate::exec::normalized_key::{ascending_words, native};
 use crate::functions::datetime::shift_saturating;
 use crate::functions::window::general::spec::{Bound as SpecBound, Exclude, Spec};
@@ -42,43 +41,6 @@ pub(super) struct RangeOffset {
 pub(super) struct Frame {
     pub(super) start: Bound,
     pub(super) end: Bound,
-}
-
-/// The frames of all positions of a chunk.
-pub(super) struct Frames {
-    starts: Positions,
-    ends: Positions,
-    len: usize,
-}
-
-/// The position of a bound for each row of a chunk.
-enum Positions {
-    Listed(Vec<u32>),
-    /// At this distance from the row, within a chunk that is one partition.
-    Shifted(i64),
-}
-
-impl Positions {
-    #[inline]
-    fn get(&self, at: usize, len: usize) -> usize {
-        match self {
-            Positions::Listed(positions) => positions[at] as usize,
-            Positions::Shifted(offset) => {
-                ((at as i64).wrapping_add(*offset).max(0) as usize).min(len)
-            }
-        }
-    }
-}
-
-impl Frames {
-    /// The start and the exclusive end of each frame.
-    #[inline]
-    pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = (usize, usize)> {
-        (0..self.len).map(|at| {
-            let start = self.starts.get(at, self.len);
-            (start, start.max(self.ends.get(at, self.len)))
-        })
-    }
 }
 
 impl Frame {
@@ -174,78 +136,30 @@ fn positions(
             Bound::Groups(_) | Bound::Range(_) => {}
         }
     }
-    let mut positions: Vec<u32> = Vec::with_capacity(chunk.len());
+    let mut builder = BoundBuilder::new(is_end, chunk.len());
     match bound {
-        Bound::Unbounded => {
-            for Partition { start, end, .. } in chunk.partitions() {
-                positions
-                    .extend(repeat_n(if is_end { end } else { start }, (end - start) as usize));
-            }
+        Bound::Unbounded => chunk.partitions().for_each(|rows| builder.add_unbounded(&rows)),
+        &Bound::Rows(offset) => {
+            chunk.partitions().for_each(|rows| builder.add_rows(&rows, move |_| offset))
         }
-        Bound::Rows(offset) => {
-            let offset = offset + i64::from(is_end);
-            for Partition { start, end, .. } in chunk.partitions() {
-                let shift = |at: u32| (i64::from(at) + offset).clamp(start.into(), end.into());
-                positions.extend((start..end).map(|at| shift(at) as u32));
-            }
-        }
-        Bound::Groups(offset) => {
-            let offset = offset + i64::from(is_end);
-            for partition in chunk.partitions() {
-                let last = partition.peers.len() as i64 - 1;
-                for (index, group) in partition.peer_groups().enumerate() {
-                    let position = partition.peers[(index as i64 + offset).clamp(0, last) as usize];
-                    positions.extend(repeat_n(position, group.len()));
-                }
-            }
+        &Bound::Groups(offset) => {
+            chunk.partitions().for_each(|rows| builder.add_groups(&rows, move |_| offset))
         }
         Bound::Range(offset) => {
             let Some(values) = sort_key else {
                 return internal_err!("a RANGE frame with an offset requires its sort key");
             };
-            offset.search(values, is_end, chunk, &mut positions)?;
+            let (keys, nulls) = (offset.ordered_keys(values)?, values.nulls());
+            let targets = offset.targets(values, &keys)?;
+            let is_before =
+                |other: usize, at: usize| keys[other] < targets[at].saturating_add(is_end.into());
+            chunk.partitions().for_each(|rows| builder.add_range(&rows, nulls, true, is_before));
         }
     }
-    Ok(Positions::Listed(positions))
+    Ok(Positions::Listed(builder.finish()))
 }
 
 impl RangeOffset {
-    /// Moves one cursor through each partition. The frame of a NULL ends with its peers.
-    fn search(
-        &self,
-        values: &ArrayRef,
-        is_end: bool,
-        chunk: &Chunk,
-        positions: &mut Vec<u32>,
-    ) -> Result<()> {
-        let keys = self.ordered_keys(values)?;
-        let targets = self.targets(values, &keys)?;
-        let nulls = values.nulls();
-        let is_null = |at: u32| nulls.is_some_and(|nulls| nulls.is_null(at as usize));
-        for partition in chunk.partitions() {
-            let Partition { start, end, peers } = partition;
-            let first = if is_null(start) { peers[1] } else { start };
-            let mut cursor = first;
-            let limit = if is_null(end - 1) { peers[peers.len() - 2] } else { end };
-            for group in partition.peer_groups() {
-                let position = if is_null(group.start) {
-                    if is_end { group.end } else { group.start }
-                } else {
-                    let target = targets[group.start as usize].saturating_add(is_end.into());
-                    while cursor < limit && keys[cursor as usize] < target {
-                        cursor += 1;
-                    }
-                    while cursor > first && keys[cursor as usize - 1] >= target {
-                        cursor -= 1;
-                    }
-                    cursor
-                };
-                positions.extend(repeat_n(position, group.len()));
-            }
-        }
-        Ok(())
-    }
-
     /// Integers that rise with the position within a partition.
     fn ordered_keys(&self, values: &ArrayRef) -> Result<Vec<i128>> {
         let mut keys: Vec<i128> = match values.data_type() {

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use datafusion::arrow::array::{ArrayRef, Float64Array, Int64Array, UInt32Array, UInt64Array};
 use datafusion::arrow::buffer::BooleanBuffer;
 
-use super::frame::Frames;
-use super::sort::{Chunk, Partition};
+use super::sort::Chunk;
+use crate::common::window::frames::{Frames, Partition};
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Ranking {

@@ -11,6 +11,7 @@ use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 
+use crate::common::window::frames::Partition;
 use crate::exec::normalized_key::{self, normalize, null_word};
 
 const INSERTION_SORT_ROWS_MAX: usize = 16;
@@ -177,21 +178,6 @@ impl Chunk {
             first = last;
             Partition { start: pair[0], end: pair[1], peers }
         })
-    }
-}
-
-/// The positions of a partition in its chunk.
-pub(super) struct Partition<'a> {
-    pub(super) start: u32,
-    pub(super) end: u32,
-    /// The first position of each peer group, then `end`.
-    pub(super) peers: &'a [u32],
-}
-
-impl Partition<'_> {
-    #[inline]
-    pub(super) fn peer_groups(&self) -> impl Iterator<Item = Range<u32>> {
-        self.peers.windows(2).map(|pair| pair[0]..pair[1])
     }
 }
 

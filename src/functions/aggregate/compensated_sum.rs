@@ -26,6 +26,7 @@ use datafusion::logical_expr::{
 use super::{avg, avg_interval, sum};
 use crate::common::cpu::with_best_instructions;
 use crate::common::error::{Error, ErrorCode};
+use crate::common::window::two_stacks::SlidingQueue;
 use crate::functions::errors::wrong_argument_type;
 
 /// `avg`, also called `mean`, under the name of the one it replaces.
@@ -194,12 +195,7 @@ pub(crate) fn accumulator(statistic: Statistic) -> Box<dyn Accumulator> {
 
 /// Adds up the rows of a window that moves on.
 pub(crate) fn sliding_accumulator(statistic: Statistic) -> Box<dyn Accumulator> {
-    Box::new(SlidingAccumulator {
-        statistic,
-        old: Vec::new(),
-        new: Vec::new(),
-        total: Total::default(),
-    })
+    Box::new(SlidingAccumulator { statistic, queue: SlidingQueue::default() })
 }
 
 /// Adds up the rows of each group.
@@ -337,40 +333,29 @@ impl Accumulator for CompensatedAccumulator {
     }
 }
 
-/// A window as two stacks: nothing is ever taken off a total, so that a value which has left it, be it
-/// infinite, NaN or 1e300, has left no trace. Each value is added twice, however long the window is.
+/// The total of a sliding frame.
 #[derive(Debug)]
 struct SlidingAccumulator {
     statistic: Statistic,
-    /// The oldest value is on top: the total of each with those below it.
-    old: Vec<Total>,
-    /// What came since, and its total.
-    new: Vec<Option<f64>>,
-    total: Total,
+    queue: SlidingQueue<Option<f64>, Total>,
 }
 
 impl Accumulator for SlidingAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        for value in values[0].as_primitive::<Float64Type>() {
-            self.new.push(value);
-            value.into_iter().for_each(|value| self.total.add(value));
-        }
+        let values = values[0].as_primitive::<Float64Type>();
+        let total = self.queue.push(values);
+        values.iter().flatten().for_each(|value| total.add(value));
         Ok(())
     }
 
     fn retract_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        for _ in 0..values[0].len() {
-            if self.old.is_empty() {
-                let mut total = Total::default();
-                for value in self.new.drain(..).rev() {
-                    value.into_iter().for_each(|value| total.add(value));
-                    self.old.push(total);
-                }
-                self.total = Total::default();
+        let mut total = Total::default();
+        self.queue.pop(values[0].len(), |value| {
+            if let Some(value) = value {
+                total.add(*value);
             }
-            self.old.pop();
-        }
-        Ok(())
+            Ok(total)
+        })
     }
 
     fn supports_retract_batch(&self) -> bool {
@@ -378,8 +363,11 @@ impl Accumulator for SlidingAccumulator {
     }
 
     fn evaluate(&mut self) -> Result<ScalarValue> {
-        let mut total = self.total;
-        self.old.last().filter(|old| old.count > 0).into_iter().for_each(|old| total.merge(*old));
+        let (older, newer) = self.queue.states();
+        let mut total = *newer;
+        if let Some(older) = older.filter(|older| older.count > 0) {
+            total.merge(*older);
+        }
         Ok(ScalarValue::Float64(total.value(self.statistic)))
     }
 
@@ -392,9 +380,8 @@ impl Accumulator for SlidingAccumulator {
     }
 
     fn size(&self) -> usize {
-        size_of::<Self>()
-            + self.old.capacity() * size_of::<Total>()
-            + self.new.capacity() * size_of::<Option<f64>>()
+        let (rows, states) = self.queue.contents();
+        size_of::<Self>() + size_of_val(rows) + size_of_val(states)
     }
 }
 

@@ -24,7 +24,9 @@ use datafusion::logical_expr::{
 use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
 use datafusion::prelude::SessionContext;
 
-/// Those whose states are a few numbers.
+use crate::common::window::two_stacks::SlidingQueue;
+
+/// Aggregates whose states are a few numbers.
 const OF_STATES: [&str; 20] = [
     "corr",
     "covar_pop",
@@ -48,7 +50,7 @@ const OF_STATES: [&str; 20] = [
     "var_pop",
 ];
 
-/// Those that need the rows of the window.
+/// Aggregates that need the rows of the frame.
 const OF_ROWS: [&str; 12] = [
     "approx_distinct",
     "approx_median",
@@ -64,7 +66,7 @@ const OF_ROWS: [&str; 12] = [
     "string_agg",
 ];
 
-/// Those that slide, but must not be turned around where rows are sorted the other way: their lists would be, too.
+/// Aggregates that slide but must not be reversed, because that would reverse their lists.
 const ONE_WAY: [&str; 1] = ["array_agg"];
 
 /// How an aggregate slides.
@@ -101,12 +103,9 @@ impl AggregateUDFImpl for SlidingAggregate {
         let made = || AccumulatorFactory::new(self.inner.clone(), &args);
         Ok(match self.how {
             How::OneWay => return self.inner.create_sliding_accumulator(args),
-            How::ByStates if !args.is_distinct => Box::new(StateMergingAccumulator {
-                of: made(),
-                old: Vec::new(),
-                new: Vec::new(),
-                total: None,
-            }),
+            How::ByStates if !args.is_distinct => {
+                Box::new(StateMergingAccumulator { of: made(), queue: SlidingQueue::default() })
+            }
             How::ByStates | How::ByRows => {
                 Box::new(RecomputingAccumulator { of: made(), rows: VecDeque::new() })
             }
@@ -219,47 +218,34 @@ fn state_of(accumulator: &mut dyn Accumulator) -> Result<State> {
     accumulator.state()?.iter().map(ScalarValue::to_array).collect()
 }
 
-/// A window as two stacks: the states of its older rows, each with those behind it, and its newer rows.
-/// Nothing is taken off a state.
+/// Aggregates a sliding frame by merging partial states.
 #[derive(Debug)]
 struct StateMergingAccumulator {
     of: AccumulatorFactory,
-    /// The oldest row is on top: the state of each with those below it.
-    old: Vec<State>,
-    /// What came since, a row each, and its state.
-    new: Vec<Vec<ArrayRef>>,
-    total: Option<Box<dyn Accumulator>>,
+    queue: SlidingQueue<Vec<ArrayRef>, State, Option<Box<dyn Accumulator>>>,
 }
 
 impl Accumulator for StateMergingAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        let total = match &mut self.total {
+        let row_count = values.first().map_or(0, |values| values.len());
+        let row = |row| values.iter().map(|values| values.slice(row, 1)).collect::<Vec<_>>();
+        let total = match self.queue.push((0..row_count).map(row)) {
             Some(total) => total,
             empty => empty.insert(self.of.accumulator()?),
         };
-        total.update_batch(values)?;
-        let row_count = values.first().map_or(0, |values| values.len());
-        let row = |row| values.iter().map(|values| values.slice(row, 1)).collect();
-        self.new.extend((0..row_count).map(row));
-        Ok(())
+        total.update_batch(values)
     }
 
     fn retract_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        for _ in 0..values.first().map_or(0, |values| values.len()) {
-            if self.old.is_empty() {
-                let mut total = self.of.accumulator()?;
-                for row in self.new.drain(..).rev() {
-                    total.update_batch(&row)?;
-                    let state = state_of(total.as_mut())?;
-                    total = self.of.accumulator()?;
-                    total.merge_batch(&state)?;
-                    self.old.push(state);
-                }
-                self.total = None;
+        let mut suffix: Option<State> = None;
+        self.queue.pop(values.first().map_or(0, |values| values.len()), |row| -> Result<State> {
+            let mut total = self.of.accumulator()?;
+            if let Some(state) = &suffix {
+                total.merge_batch(state)?;
             }
-            self.old.pop();
-        }
-        Ok(())
+            total.update_batch(row)?;
+            Ok(suffix.insert(state_of(total.as_mut())?).clone())
+        })
     }
 
     fn supports_retract_batch(&self) -> bool {
@@ -268,10 +254,11 @@ impl Accumulator for StateMergingAccumulator {
 
     fn evaluate(&mut self) -> Result<ScalarValue> {
         let mut all = self.of.accumulator()?;
-        if let Some(old) = self.old.last() {
-            all.merge_batch(old)?;
+        let (older, newer) = self.queue.states();
+        if let Some(older) = older {
+            all.merge_batch(older)?;
         }
-        if let Some(total) = &mut self.total {
+        if let Some(total) = newer {
             let state = state_of(total.as_mut())?;
             let mut again = self.of.accumulator()?;
             again.merge_batch(&state)?;
@@ -290,12 +277,13 @@ impl Accumulator for StateMergingAccumulator {
     }
 
     fn size(&self) -> usize {
-        let rows = self.new.iter().chain(&self.old);
+        let (rows, states) = self.queue.contents();
+        let rows = rows.iter().chain(states);
         size_of_val(self) + rows.flatten().map(|array| array.get_array_memory_size()).sum::<usize>()
     }
 }
 
-/// The rows of a window, which are looked at anew for each answer.
+/// Keeps the rows of the frame and aggregates them again for each result.
 #[derive(Debug)]
 struct RecomputingAccumulator {
     of: AccumulatorFactory,

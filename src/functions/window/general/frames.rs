@@ -1,4 +1,4 @@
-//! Window frames: the rows of a partition that each of its rows sees.
+//! The frames of a general call: offsets that differ by row, and EXCLUDE.
 
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -11,6 +11,7 @@ use datafusion::common::{DataFusionError, Result, internal_err};
 use super::keys;
 use super::spec::{Bound, Exclude, Spec, Units};
 use crate::common::error::Error;
+use crate::common::window::frames::{self, BoundBuilder, Partition, Positions};
 use crate::functions::datetime::shift_saturating;
 
 /// Ascending, disjoint ranges of rows: those before the excluded ones, the current row if only its
@@ -24,20 +25,23 @@ pub(super) fn len(frame: &Frame) -> usize {
 
 /// The frames of all rows of a partition.
 pub(super) struct Frames {
-    starts: Vec<usize>,
-    ends: Vec<usize>,
-    peers: Peers,
+    bounds: frames::Frames,
+    /// The peer group of each row.
+    peers: frames::Frames,
     exclude: Exclude,
 }
 
 impl Frames {
     pub(super) fn get(&self, row: usize) -> Frame {
-        let (start, end) = (self.starts[row], self.ends[row].max(self.starts[row]));
+        let (start, end) = self.bounds.get(row);
         let within = |rows: Range<usize>| rows.start.clamp(start, end)..rows.end.clamp(start, end);
         let excluded = within(match self.exclude {
             Exclude::NoOthers => end..end,
             Exclude::CurrentRow => row..row + 1,
-            Exclude::Group | Exclude::Ties => self.peers.of(row),
+            Exclude::Group | Exclude::Ties => {
+                let (first, limit) = self.peers.get(row);
+                first..limit
+            }
         });
         let kept = match self.exclude {
             Exclude::Ties => within(row..row + 1),
@@ -47,33 +51,17 @@ impl Frames {
     }
 }
 
-/// The groups of rows that have equal keys.
-struct Peers {
-    /// The number of the group of each row.
-    groups: Vec<usize>,
-    /// The first row of each group, and then the number of rows.
-    starts: Vec<usize>,
-}
-
-impl Peers {
-    fn try_new(keys: &[ArrayRef], row_count: usize) -> Result<Peers> {
-        let (mut groups, mut starts) = (vec![0; row_count], vec![0]);
-        if !keys.is_empty() {
-            let rows = keys::encode(keys, &[])?;
-            for (row, group) in groups.iter_mut().enumerate().skip(1) {
-                if rows.row(row) != rows.row(row - 1) {
-                    starts.push(row);
-                }
-                *group = starts.len() - 1;
-            }
-        }
-        starts.push(row_count);
-        Ok(Peers { groups, starts })
+/// The first row of each peer group, then the number of rows.
+fn find_peers(keys: &[ArrayRef], row_count: u32) -> Result<Vec<u32>> {
+    let mut starts = vec![0];
+    if !keys.is_empty() {
+        let rows = keys::encode(keys, &[])?;
+        starts.extend(
+            (1..row_count).filter(|at| rows.row(*at as usize) != rows.row(*at as usize - 1)),
+        );
     }
-
-    fn of(&self, row: usize) -> Range<usize> {
-        self.starts[self.groups[row]]..self.starts[self.groups[row] + 1]
-    }
+    starts.push(row_count);
+    Ok(starts)
 }
 
 /// Computes the frames of a partition that is not empty.
@@ -83,58 +71,75 @@ pub(super) fn compute(
     end: &ArrayRef,
     keys: &[ArrayRef],
 ) -> Result<Frames> {
-    let peers = Peers::try_new(keys, start.len())?;
-    let edge = |bound, is_end| Edge { spec, peers: &peers, bound, is_end };
-    let starts = edge(spec.start, false).positions(start, keys)?;
-    let ends = edge(spec.end, true).positions(end, keys)?;
-    Ok(Frames { starts, ends, peers, exclude: spec.exclude })
+    let len = start.len();
+    let Ok(row_count) = u32::try_from(len) else {
+        return Err(Error::unsupported("this window function over 2^32 rows or more").into());
+    };
+    let peers = find_peers(keys, row_count)?;
+    let partition = Partition { start: 0, end: row_count, peers: &peers };
+    let edge = |bound, is_end| Edge { spec, partition: &partition, bound, is_end };
+    let (first, last) = (edge(spec.start, false), edge(spec.end, true));
+    let listed = |starts, ends| frames::Frames {
+        starts: Positions::Listed(starts),
+        ends: Positions::Listed(ends),
+        len,
+    };
+    Ok(Frames {
+        bounds: listed(first.positions(start, keys)?, last.positions(end, keys)?),
+        peers: listed(first.step(Units::Groups, |_| 0), last.step(Units::Groups, |_| 0)),
+        exclude: spec.exclude,
+    })
 }
 
 /// The start of the frames, or their end, which is exclusive.
 struct Edge<'a> {
     spec: &'a Spec,
-    peers: &'a Peers,
+    partition: &'a Partition<'a>,
     bound: Bound,
     is_end: bool,
 }
 
 impl Edge<'_> {
-    fn positions(&self, values: &ArrayRef, keys: &[ArrayRef]) -> Result<Vec<usize>> {
-        let row_count = values.len();
+    fn positions(&self, values: &ArrayRef, keys: &[ArrayRef]) -> Result<Vec<u32>> {
         match (self.bound, self.spec.units) {
-            (Bound::Unbounded, _) => Ok(vec![if self.is_end { row_count } else { 0 }; row_count]),
-            (Bound::CurrentRow, _) => Ok((0..row_count).map(|row| self.step(row, 0)).collect()),
+            (Bound::Unbounded, _) => {
+                Ok(self.build(|builder| builder.add_unbounded(self.partition)))
+            }
+            (Bound::CurrentRow, units) => Ok(self.step(units, |_| 0)),
             (_, Units::Range) => self.search(values, keys),
             _ => {
                 let Some(offsets) = values.as_primitive_opt::<Int64Type>() else {
                     return internal_err!("a frame offset is not a BIGINT");
                 };
-                let position = |(row, offset): (usize, Option<i64>)| match offset {
-                    None => Err(invalid_offset("NULL")),
-                    Some(..0) => Err(invalid_offset("negative")),
-                    Some(count) if self.bound == Bound::Preceding => Ok(self.step(row, -count)),
-                    Some(count) => Ok(self.step(row, count)),
-                };
-                offsets.iter().enumerate().map(position).collect()
+                for offset in offsets {
+                    match offset {
+                        None => return Err(invalid_offset("NULL")),
+                        Some(..0) => return Err(invalid_offset("negative")),
+                        Some(_) => {}
+                    }
+                }
+                let sign: i64 = if self.bound == Bound::Preceding { -1 } else { 1 };
+                Ok(self.step(self.spec.units, |row| sign * offsets.value(row)))
             }
         }
     }
 
-    /// The edge of the row or group that lies `count` after that of `row`.
-    fn step(&self, row: usize, count: i64) -> usize {
-        let moved = |from: usize, limit: usize| {
-            let to = (from as i64 + i64::from(self.is_end)).saturating_add(count);
-            to.clamp(0, limit as i64) as usize
-        };
-        let Peers { groups, starts } = self.peers;
-        match self.spec.units {
-            Units::Rows => moved(row, groups.len()),
-            Units::Range | Units::Groups => starts[moved(groups[row], starts.len() - 1)],
-        }
+    fn build(&self, add: impl FnOnce(&mut BoundBuilder)) -> Vec<u32> {
+        let mut builder = BoundBuilder::new(self.is_end, self.partition.end as usize);
+        add(&mut builder);
+        builder.finish()
+    }
+
+    /// For each row, the edge of the row or group at its offset.
+    fn step(&self, units: Units, offset: impl Fn(usize) -> i64) -> Vec<u32> {
+        self.build(|builder| match units {
+            Units::Rows => builder.add_rows(self.partition, offset),
+            Units::Range | Units::Groups => builder.add_groups(self.partition, offset),
+        })
     }
 
     /// Finds the boundary value of each row among the keys.
-    fn search(&self, boundaries: &ArrayRef, keys: &[ArrayRef]) -> Result<Vec<usize>> {
+    fn search(&self, boundaries: &ArrayRef, keys: &[ArrayRef]) -> Result<Vec<u32>> {
         let [key] = keys else { return internal_err!("a RANGE offset requires one key") };
         let shifted = match boundaries.as_primitive_opt::<IntervalMonthDayNanoType>() {
             Some(offset) if matches!(key.data_type(), DataType::Timestamp(..)) => {
@@ -150,27 +155,28 @@ impl Edge<'_> {
         let boundaries = keys::comparable(boundaries);
         let options = SortOptions { descending: self.spec.is_descending, nulls_first: false };
         let compare = make_comparator(&key, &boundaries, options)?;
-        let first = if key.is_null(0) { key.null_count() } else { 0 };
-        let known: Vec<usize> = (first..first + key.len() - key.null_count()).collect();
+        let is_before = |other: usize, row: usize| match compare(other, row) {
+            Ordering::Equal => self.is_end,
+            order => order == Ordering::Less,
+        };
+        let found =
+            self.build(|builder| builder.add_range(self.partition, key.nulls(), false, is_before));
+        let at_peers = self.step(Units::Groups, |_| 0);
         let wrong_side =
             if self.bound == Bound::Preceding { Ordering::Less } else { Ordering::Greater };
         let position = |row: usize| {
             if key.is_null(row) {
-                return Ok(self.step(row, 0));
+                return Ok(found[row]);
             }
             if boundaries.is_null(row) {
                 return Err(invalid_offset("NULL"));
             }
             match compare(row, row) {
-                Ordering::Equal => return Ok(self.step(row, 0)),
-                side if side == wrong_side => return Err(invalid_offset("negative")),
-                _ => {}
+                // The cast may have made the keys of other groups equal to this one.
+                Ordering::Equal => Ok(at_peers[row]),
+                side if side == wrong_side => Err(invalid_offset("negative")),
+                _ => Ok(found[row]),
             }
-            let is_before = |other: &usize| match compare(*other, row) {
-                Ordering::Equal => self.is_end,
-                order => order == Ordering::Less,
-            };
-            Ok(first + known.partition_point(is_before))
         };
         (0..key.len()).map(position).collect()
     }
