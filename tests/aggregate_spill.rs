@@ -2,6 +2,7 @@
 
 use swath::Engine;
 
+use crate::join_spill::{open, run, run_spilling};
 use crate::slt::rows;
 
 #[test]
@@ -26,5 +27,22 @@ fn spilled_aggregates_agree_with_plain_plans() {
             let [plain, spilled] = sessions.each_ref().map(|one| rows(&one.query(sql).expect(sql)));
             assert_eq!(spilled, plain, "{sql}");
         }
+    }
+}
+
+#[test]
+fn aggregates_spill_under_a_limit() {
+    let setup = "CREATE VIEW t AS SELECT id, id * 7919 % 200003 AS k FROM range(400000) t(id)";
+    let (small, plain) = (open("10MB", false, setup), open("1GB", true, setup));
+    for sql in [
+        // Grouping hardly reduces these rows, so they are spilled as they are.
+        "SELECT count(*), sum(n * k), sum(s) FROM (SELECT k, count(*) AS n, sum(id) FILTER (id % 3 = 0) AS s FROM t GROUP BY k)",
+        // Each group is larger than the memory of a task.
+        "SELECT id % 2, count(DISTINCT id), count(DISTINCT k), median(k) FROM t GROUP BY 1 ORDER BY 1",
+        "SELECT count(DISTINCT id), count(DISTINCT k), median(k) FROM t",
+    ] {
+        assert_eq!(run_spilling(&small, sql), run(&plain, sql), "{sql}");
+        let plan = run(&small, &format!("EXPLAIN {sql}")).concat().concat();
+        assert!(!plan.contains("[fallback]"), "{plan}");
     }
 }

@@ -6,7 +6,7 @@ use crate::cli::swath_with_input;
 use crate::slt::rows;
 
 /// Joins build on their left input, because nothing reorders them.
-fn open(memory: &str, is_plain: bool, setup: &str) -> Session {
+pub(crate) fn open(memory: &str, is_plain: bool, setup: &str) -> Session {
     let builder =
         Engine::builder().threads(3).plain_plans(is_plain).memory(memory).expect("a size");
     let session = builder.build().expect("an engine").session();
@@ -14,19 +14,23 @@ fn open(memory: &str, is_plain: bool, setup: &str) -> Session {
     session
 }
 
-fn run(session: &Session, sql: &str) -> Vec<Vec<String>> {
+pub(crate) fn run(session: &Session, sql: &str) -> Vec<Vec<String>> {
     rows(&session.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}")))
+}
+
+/// The rows of a query that must spill.
+pub(crate) fn run_spilling(session: &Session, sql: &str) -> Vec<Vec<String>> {
+    let handle = Handle::default();
+    let answer =
+        session.query_stream(sql, &Params::new(), &handle).and_then(AnswerStream::collect_all);
+    let answer = answer.unwrap_or_else(|error| panic!("{sql}: {error}"));
+    assert!(handle.progress().is_some_and(|progress| progress.spilled_bytes > 0), "{sql}");
+    rows(&answer)
 }
 
 #[track_caller]
 fn check(spilling: &Session, plain: &Session, sql: &str) {
-    let handle = Handle::default();
-    let answer = spilling
-        .query_stream(sql, &Params::new(), &handle)
-        .and_then(AnswerStream::collect_all)
-        .unwrap_or_else(|error| panic!("{sql}: {error}"));
-    assert_eq!(rows(&answer), run(plain, sql), "{sql}");
-    assert!(handle.progress().is_some_and(|progress| progress.spilled_bytes > 0), "{sql}");
+    assert_eq!(run_spilling(spilling, sql), run(plain, sql), "{sql}");
     let plan = run(spilling, &format!("EXPLAIN {sql}")).concat();
     assert!(
         plan.iter().any(|line| line.contains("Hash join") && !line.contains("[fallback]")),

@@ -150,6 +150,7 @@ pub(super) fn is_fallback(plan: &Arc<dyn ExecutionPlan>) -> bool {
         "WindowAggExec",
     ];
     NAMES.contains(&plan.name())
+        || plan.downcast_ref::<HashWindowExec>().is_some_and(HashWindowExec::is_streaming)
         || plan
             .downcast_ref::<AggregateExec>()
             .is_some_and(|aggregate| !aggregate.group_expr().is_empty())

@@ -289,14 +289,15 @@ fn can_group(aggregate: &AggregateExec) -> bool {
     let types: Vec<DataType> = keys.map(|field| field.data_type().clone()).collect();
     fits_table(aggregate)
         && GroupKeys::can_hold(&types)
-        && aggregate.aggr_expr().iter().all(|call| accepts_any_order(call))
+        && aggregate
+            .aggr_expr()
+            .iter()
+            .all(|call| grouped::has_accumulator(call) && accepts_any_order(call))
 }
 
 /// Whether our table can hold the groups.
 fn fits_table(aggregate: &AggregateExec) -> bool {
-    is_plain(aggregate)
-        && !aggregate.group_expr().expr().is_empty()
-        && aggregate.aggr_expr().iter().all(|call| grouped::has_accumulator(call))
+    is_plain(aggregate) && !aggregate.group_expr().expr().is_empty()
 }
 
 /// Whether rows and states may reach an aggregate in any order. With ORDER BY, their order only

@@ -4,25 +4,21 @@
 //! evaluated in memory. Otherwise, and where hashing cannot divide a bucket, they are sorted
 //! externally. Both ways keep ties in their order.
 
-use std::fmt;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::{Result, internal_err};
-use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::{LexOrdering, PhysicalSortExpr};
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
+use datafusion::physical_plan::streaming::PartitionStream;
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
-use parking_lot::Mutex;
 
 use super::boundaries::Boundaries;
 use super::task::{Footprint, Task};
 use super::{Batches, OutputOrder, single_partition, sorted_runs};
 use crate::exec::YieldTimer;
 use crate::exec::external_sort::ExternalSortExec;
+use crate::exec::spill::stream_source;
 use crate::exec::spill::{Partitioner, SpilledRows};
 
 /// Buckets are evaluated together up to this size.
@@ -142,11 +138,7 @@ pub(super) fn sort(task: &Task, batches: Batches) -> Result<Batches> {
     let Some(ordering) = LexOrdering::new(keys) else {
         return internal_err!("a hash window requires a partition key or a sort key");
     };
-    let source = Source { schema: Arc::clone(&schema), batches: Mutex::new(Some(batches)) };
-    let sources: Vec<Arc<dyn PartitionStream>> = vec![Arc::new(source)];
-    let unsorted =
-        StreamingTableExec::try_new(schema, sources, None, None::<LexOrdering>, false, None)?;
-    let sorted = ExternalSortExec::plan(ordering, Arc::new(unsorted));
+    let sorted = ExternalSortExec::plan(ordering, stream_source(&schema, vec![batches], None)?);
     let output = sorted.execute(0, Arc::clone(&task.context))?;
     for metric in sorted.metrics().unwrap_or_default().iter() {
         if metric.value().name().starts_with("spill") {
@@ -154,29 +146,4 @@ pub(super) fn sort(task: &Task, batches: Batches) -> Result<Batches> {
         }
     }
     Ok(output.boxed())
-}
-
-/// Batches that can be read once.
-struct Source {
-    schema: SchemaRef,
-    batches: Mutex<Option<Batches>>,
-}
-
-impl fmt::Debug for Source {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Source").finish_non_exhaustive()
-    }
-}
-
-impl PartitionStream for Source {
-    fn schema(&self) -> &SchemaRef {
-        &self.schema
-    }
-
-    fn execute(&self, _: Arc<TaskContext>) -> SendableRecordBatchStream {
-        let batches = self.batches.lock().take().unwrap_or_else(|| {
-            stream::iter([internal_err!("the input of a window was read twice")]).boxed()
-        });
-        Box::pin(RecordBatchStreamAdapter::new(Arc::clone(&self.schema), batches))
-    }
 }

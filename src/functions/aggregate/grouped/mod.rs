@@ -24,6 +24,7 @@ use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, Documentation, EmitTo, GroupsAccumulator,
     ReversedUDAF, Signature,
 };
+use datafusion::physical_expr::GroupsAccumulatorAdapter;
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_expr::expressions::Literal;
 use datafusion::prelude::SessionContext;
@@ -65,7 +66,11 @@ pub(crate) fn create_accumulator(
 ) -> Result<Box<dyn GroupsAccumulator>> {
     match distinct_count_type(call).filter(|_| !call.groups_accumulator_supported()) {
         Some(value_type) => Ok(Box::new(ValueCounts::try_new(Summary::Count, &value_type)?)),
-        None => call.create_groups_accumulator(),
+        None if call.groups_accumulator_supported() => call.create_groups_accumulator(),
+        None => {
+            let call = call.clone();
+            Ok(Box::new(GroupsAccumulatorAdapter::new(move || call.create_accumulator())))
+        }
     }
 }
 
