@@ -78,6 +78,8 @@ mod queries;
 /// Range joins and ASOF joins give the same rows as joins that filter all pairs.
 mod range_joins;
 mod release;
+/// The bytes that CSV and JSON scans fetch from an object store.
+mod remote_text;
 /// Typed rows, serde, readers and writers of the library.
 mod results;
 /// The cache of partial aggregates.

@@ -290,6 +290,8 @@ impl EngineBuilder {
         let catalog = catalog.transpose()?;
         let RuntimeResources { environment, column_cache, spill_directory } =
             crate::exec::resources::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
+        let pool = Arc::clone(&environment.memory_pool);
+        self.places.objects = self.places.objects.with_memory_pool(pool);
         let workers = Workers::new(
             self.thread_count(),
             self.thread_pools.unwrap_or(1),

@@ -29,6 +29,7 @@ use datafusion::scalar::ScalarValue;
 use datafusion_datasource::projection::{ProjectionOpener, SplitProjection};
 use futures::StreamExt;
 use object_store::ObjectStore;
+use parking_lot::Mutex;
 
 use super::column_cache::{CacheRequest, ColumnCache};
 use super::csv::Piece;
@@ -38,6 +39,7 @@ use super::csv::reject::{OnError, Rejects};
 use super::csv::zone_map::ZoneMapBuilder;
 use super::declared_schema::DeclaredSchemaOpener;
 use super::parquet::RowGroup;
+use super::prefetch::{Prefetcher, SharedExtents};
 use super::source_file::SourceFile;
 use super::{FileLayout, FilePart, ReadRequest, Wanted};
 use crate::common::notes::{Counts, Notes};
@@ -131,6 +133,7 @@ pub(crate) struct RowSource {
     /// What rows must fulfil to be of use above; may be false of rows that come out all the same.
     predicate: Option<Arc<dyn PhysicalExpr>>,
     columns: Option<ColumnCache>,
+    extents: SharedExtents,
 }
 
 impl RowSource {
@@ -156,6 +159,7 @@ impl RowSource {
             rejects: Arc::new(Rejects::counted(options.max_rejects)),
             predicate: None,
             columns: None,
+            extents: SharedExtents::default(),
         }
     }
 
@@ -213,6 +217,7 @@ impl RowSource {
             notes: _,
             label: _,
             columns: _,
+            extents: _,
         } = self;
         format!("{wanted:?} {on_error:?} {:?}", rejects.row_count_max())
     }
@@ -252,7 +257,9 @@ impl FileSource for RowSource {
         let constants = self.table_schema.table_partition_cols().clone();
         let read = MetricBuilder::new(&self.metrics).counter(READ_BYTES, partition);
         let opener = RowOpener::new(self.request()?, self.predicate.clone(), constants, read);
-        let opener = Arc::new(RowOpener { columns: self.columns.clone(), ..opener });
+        let prefetcher = Prefetcher::new(&self.extents, base_config, partition);
+        let prefetcher = prefetcher.map(|prefetcher| Arc::new(Mutex::new(prefetcher)));
+        let opener = Arc::new(RowOpener { columns: self.columns.clone(), prefetcher, ..opener });
         let file_schema = self.table_schema.file_schema();
         let inner = ProjectionOpener::try_new(self.projection.clone(), opener, file_schema)?;
         Ok(Arc::new(DeclaredSchemaOpener { inner, schema: base_config.projected_schema()? }))
@@ -365,6 +372,7 @@ struct RowOpener {
     /// A predicate that differs from file to file, and the columns that are constant in each.
     varying: Option<(Arc<dyn PhysicalExpr>, Fields)>,
     columns: Option<ColumnCache>,
+    prefetcher: Option<Arc<Mutex<Prefetcher>>>,
 }
 
 impl RowOpener {
@@ -380,12 +388,24 @@ impl RowOpener {
         });
         if is_varying {
             let varying = predicate.map(|predicate| (predicate, constants));
-            return RowOpener { request: Arc::new(request), read, varying, columns: None };
+            return RowOpener {
+                request: Arc::new(request),
+                read,
+                varying,
+                columns: None,
+                prefetcher: None,
+            };
         }
         // A predicate on what the plan does not read is of no use to the reader.
         request.predicate =
             predicate.and_then(|predicate| reassign_expr_columns(predicate, &request.schema).ok());
-        RowOpener { request: Arc::new(request), read, varying: None, columns: None }
+        RowOpener {
+            request: Arc::new(request),
+            read,
+            varying: None,
+            columns: None,
+            prefetcher: None,
+        }
     }
 
     fn request_for(&self, file: &PartitionedFile) -> Result<Arc<ReadRequest>> {
@@ -410,7 +430,7 @@ impl FileOpener for RowOpener {
             .cloned()
             .ok_or_else(|| DataFusionError::Internal("a scanned file has no `FilePlan`".into()))?;
         let request = self.request_for(&file)?;
-        let read = self.read.clone();
+        let (read, prefetcher) = (self.read.clone(), self.prefetcher.clone());
         let ask = self.columns.as_ref().and_then(|columns| columns.ask(&plan, &request));
         Ok(Box::pin(async move {
             let counts = request.notes.counts();
@@ -429,6 +449,9 @@ impl FileOpener for RowOpener {
                     None => batch,
                 });
                 return Ok(futures::stream::iter(batches).boxed());
+            }
+            if let Some(prefetcher) = &prefetcher {
+                prefetcher.lock().advance_to(&plan);
             }
             Counts::bump(&counts.bytes_read, len);
             read.add(usize::try_from(len).unwrap_or(usize::MAX));

@@ -20,6 +20,7 @@ mod file_format;
 pub(crate) mod file_source;
 pub(crate) mod json;
 pub(crate) mod parquet;
+mod prefetch;
 pub(crate) mod source_file;
 pub(crate) mod text;
 

@@ -20,7 +20,7 @@ use parquet::file::reader::{ChunkReader, Length};
 
 use super::archive::{Entry, Member};
 use crate::common::error::{Error, Place, Result};
-use crate::storage::object_store::{Object, ObjectReader};
+use crate::storage::object_store::{Charge, Lease, Object, ObjectReader};
 use crate::storage::sandbox::Sandbox;
 
 /// A file that changed so shortly before could change again within the clock's granularity.
@@ -33,8 +33,9 @@ const CLOCK_NS: i128 = 50_000_000;
 const SMALL_LEN_MAX_BYTES: u64 = 16 * 1024;
 /// The same of objects: to ask for one again takes longer.
 const SMALL_OBJECT_LEN_MAX_BYTES: u64 = 256 * 1024;
-/// So much is kept of a longer object, since it is looked at more than once: what is sampled of text.
-const OBJECT_HEAD_LEN_BYTES: usize = 64 * 1024 + 1;
+/// A read of the start of a longer object is rounded up to the sample of plain or of compressed
+/// text, so that detection and inspection share a request.
+const OBJECT_HEAD_LENS_BYTES: [u64; 2] = [64 * 1024 + 1, 260 * 1024];
 /// A shorter read of an object is one of several close to one another.
 const LITTLE_LEN_MAX_BYTES: usize = 4 * 1024;
 /// What is asked for then.
@@ -425,7 +426,7 @@ impl SourceFile {
         }
     }
 
-    /// Fills `buffer` from `offset` on.
+    /// Fills `buffer` from `offset` on. An object keeps these bytes as a sample.
     ///
     /// # Errors
     /// When the file cannot be opened, or ends before.
@@ -435,37 +436,58 @@ impl SourceFile {
             .and_then(|small| small.get(usize::try_from(offset).ok()?..)?.get(..buffer.len()));
         match part {
             Some(part) => buffer.copy_from_slice(part),
-            None => self.open()?.read_exact_at(buffer, offset)?,
+            None => {
+                let end = offset.saturating_add(buffer.len() as u64);
+                let head_len = OBJECT_HEAD_LENS_BYTES.into_iter().find(|len| end <= *len);
+                let _lease = self.prefetch_sample(offset..head_len.unwrap_or(end));
+                self.open()?.read_exact_at(buffer, offset)?;
+            }
         }
         Ok(())
     }
 
-    /// The whole file, if it is small, and the head of an object: it is opened once, however often it
-    /// is looked at.
+    /// Starts to fetch a range of an object that inspection will read, and keeps it for the scan.
+    pub(crate) fn prefetch_sample(&self, range: Range<u64>) -> Option<Lease> {
+        let object = self.as_object().filter(|_| self.small.get().is_none())?;
+        Some(object.prefetch_sample(range))
+    }
+
+    /// Reads from the start, probably `likely_len` bytes. An object keeps them for the scan.
+    ///
+    /// # Errors
+    /// As [`SourceFile::read_range`].
+    pub(crate) fn read_sample(self: &Arc<Self>, likely_len: u64) -> Result<Box<dyn Read + Send>> {
+        match self.as_object().filter(|_| !self.is_small()) {
+            Some(object) => Ok(Box::new(ObjectReader::sampling(Arc::clone(object), likely_len))),
+            None => self.read_all(),
+        }
+    }
+
+    /// The whole file, if it is small: it is opened once, however often it is read.
     fn small(self: &Arc<Self>) -> Result<Option<&[u8]>> {
         if let Some(small) = self.small.get() {
-            return Ok(Some(&small.0));
+            return Ok(Some(&small.bytes));
         }
-        let len = match &self.bytes {
-            _ if self.is_small() => self.identity.len as usize,
-            Bytes::Object(_) => OBJECT_HEAD_LEN_BYTES,
-            _ => return Ok(None),
-        };
-        if !Small::fits(len) {
+        if !self.is_small() {
             return Ok(None);
         }
-        let mut small = Small(vec![0; len]);
+        let len = self.identity.len as usize;
+        let charge = self.as_object().map(|object| object.try_charge_copy());
+        if matches!(charge, Some(None)) || !Small::fits(len) {
+            return Ok(None);
+        }
+        let mut small = Small { bytes: vec![0; len], _charge: charge.flatten() };
         let open = self.open_unchecked()?;
-        let read = open.read_exact_at(&mut small.0, 0);
+        let read = open.read_exact_at(&mut small.bytes, 0);
         // Looked at after the bytes: whatever was written before they were read shows here.
         open.verify().and(read)?;
-        Ok(Some(&self.small.get_or_init(|| small).0))
+        Ok(Some(&self.small.get_or_init(|| small).bytes))
     }
 
     /// The bytes of a range, if an earlier read has left them in memory.
     pub(crate) fn in_memory(&self, range: &Range<u64>) -> Option<&[u8]> {
         let (start, end) = (usize::try_from(range.start).ok()?, usize::try_from(range.end).ok()?);
-        self.small.get()?.0.get(start..end)
+        self.small.get()?.bytes.get(start..end)
     }
 
     /// Whether the file is read as a whole, and only once.
@@ -565,7 +587,7 @@ impl Window {
     fn read(&mut self, object: &Arc<Object>, buffer: &mut [u8], offset: u64) -> Result<()> {
         let len = buffer.len();
         if self.holds(offset, len).is_none() {
-            if len > LITTLE_LEN_MAX_BYTES {
+            if len > LITTLE_LEN_MAX_BYTES || object.has_block_at(offset) {
                 return object.read_exact_at(buffer, offset);
             }
             // Whoever wants a little will want what comes next.
@@ -579,6 +601,12 @@ impl Window {
 }
 
 impl OpenFile {
+    /// A reader without read-ahead for a range, if this is an object that is not small.
+    pub(crate) fn object_reader(&self, range: Range<u64>) -> Option<ObjectReader> {
+        let object = self.source.as_object().filter(|_| !self.source.is_small())?;
+        Some(ObjectReader::new(Arc::clone(object), range.start, range.start, range.end))
+    }
+
     /// Fills `buffer` from `offset` on.
     ///
     /// # Errors
@@ -587,6 +615,11 @@ impl OpenFile {
         let file = match &self.bytes {
             OpenBytes::Local(file) => file,
             OpenBytes::Object(object, window) => {
+                let range = offset..offset.saturating_add(buffer.len() as u64);
+                if let Some(bytes) = self.source.in_memory(&range) {
+                    buffer.copy_from_slice(bytes);
+                    return Ok(());
+                }
                 let mut window = window.lock();
                 return window.read(object, buffer, offset);
             }
@@ -671,7 +704,10 @@ fn read_exact_at(file: &File, mut buffer: &mut [u8], mut offset: u64) -> io::Res
 
 /// The bytes of a small file, counted as long as they are held.
 #[derive(Debug)]
-struct Small(Vec<u8>);
+struct Small {
+    bytes: Vec<u8>,
+    _charge: Option<Charge>,
+}
 
 impl Small {
     /// Counts bytes in, unless there are too many already.
@@ -687,7 +723,7 @@ impl Small {
 
 impl Drop for Small {
     fn drop(&mut self) {
-        SMALL_BYTES.fetch_sub(self.0.len(), Ordering::Relaxed);
+        SMALL_BYTES.fetch_sub(self.bytes.len(), Ordering::Relaxed);
     }
 }
 

@@ -25,6 +25,8 @@ use crate::formats::{FileLayout, Wanted};
 
 /// Pieces for each task, about: enough to even out.
 const PIECES_FOR_TASK: u64 = 4;
+/// Up to this limit, one task reads objects: each further one would fetch as many rows in vain.
+const ONE_TASK_LIMIT_MAX: usize = 100_000;
 
 impl DatasetTable {
     /// A scan over files that are read as rows; None if nothing of them need be read.
@@ -46,6 +48,9 @@ impl DatasetTable {
         let schema = TableSchema::builder(Arc::new(Schema::new(fields)))
             .with_table_partition_cols(self.file_constants())
             .build();
+        let needs_one_task = limit.is_some_and(|limit| limit <= ONE_TASK_LIMIT_MAX)
+            && files.iter().all(|file| file.source.as_object().is_some());
+        let task_count = if needs_one_task { 1 } else { task_count };
         let total: u64 = files.iter().map(|file| file.source.identity.len).sum();
         let piece_len = match task_count {
             1 => u64::MAX,
@@ -88,6 +93,12 @@ impl DatasetTable {
     ) -> Result<Vec<PartitionedFile>> {
         let layout = file.layout.clone()?;
         let learner = self.learner(file, reading, projection);
+        // A piece of an object stays in memory between the two passes over it; see `Splits`.
+        let is_long = file.source.identity.len >= piece_len.saturating_add(piece_len / 2);
+        let piece_len = match file.source.as_object() {
+            Some(_) if is_long => RANGE_LEN_BYTES,
+            _ => piece_len,
+        };
         let splits = match (layout.csv(), reading) {
             (_, Reading::Nothing) => return Ok(Vec::new()),
             (Some(csv), Reading::Ranges { learned, survivors }) => {

@@ -185,13 +185,20 @@ pub fn inspect(
     // The end of an object costs a request, so the reader finds the footer of a small one. It cannot
     // do so for a file that is split between tasks.
     let is_small_object = file.as_object().is_some() && file.identity.len <= RANGE_LEN_BYTES;
+    let is_deep = is_plain && cut && !reads_all && depth == Depth::Deep;
+    // The samples of an object are requested together; the last one includes the footer.
+    let _leases: Vec<_> = sample_starts(file.identity.len)
+        .filter(|_| is_deep)
+        .map(|start| split::with_margins(start..start + SAMPLE_LEN_BYTES as u64))
+        .filter_map(|range| file.prefetch_sample(range))
+        .collect();
     if is_plain && (!is_small_object || reads_all || depth == Depth::Deep) {
         whole_file::resolve_footer(file, &mut sniffed)?;
     }
     if is_plain && cut && reads_all {
         look_through(file, &mut sniffed, options)?;
         all_seen = true;
-    } else if is_plain && cut && depth == Depth::Deep {
+    } else if is_deep {
         deepen(file, &mut sniffed, options)?;
     }
     Evidence::finish_file(&mut sniffed.evidence, !all_seen);
@@ -313,6 +320,13 @@ fn look_through(
     Ok(())
 }
 
+/// The offsets of the samples after the first, in data that ends at `len`.
+fn sample_starts(len: u64) -> impl Iterator<Item = u64> {
+    let sample = SAMPLE_LEN_BYTES as u64;
+    let starts = [len / 4, len / 2, len / 4 * 3, len.saturating_sub(sample)];
+    starts.into_iter().filter(move |&start| start >= sample)
+}
+
 /// Adds evidence from the middle and the end of a large file.
 fn deepen(
     file: &Arc<SourceFile>,
@@ -324,8 +338,7 @@ fn deepen(
     let sample = SAMPLE_LEN_BYTES as u64;
     let width = sniffed.names.len();
     let splits = Splits::new(Arc::clone(file), sniffed.dialect.clone(), sniffed.data_start, 1, 1);
-    let starts = [len / 4, len / 2, len / 4 * 3, len.saturating_sub(sample)];
-    for start in starts.into_iter().filter(|&start| start >= sample) {
+    for start in sample_starts(len) {
         let start = splits.record_behind(&open, start)?.min(len);
         let end = (start + sample).min(len);
         let mut text = vec![0; usize::try_from(end - start).unwrap_or(SAMPLE_LEN_BYTES)];

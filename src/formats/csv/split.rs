@@ -10,10 +10,14 @@
 //! exact start state, whichever task computes them, and each piece is summarized once. Only quote
 //! bytes are examined, so this pass runs at the speed of `memchr`.
 //!
+//! An object must not be downloaded once for each pass. Its pieces are short enough to be held in
+//! memory, and a task finds the state at the end of its piece while it holds it.
+//!
 //! This is the two-pass scheme of Ge, Li, Eilebrecht, Chandramouli and Kossmann, "Speculative
 //! Distributed CSV Data Parsing", SIGMOD 2019, with a third state for `""` across a boundary, and
 //! with the first pass skipped when a synchronizing word precedes the boundary.
 
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
@@ -27,6 +31,15 @@ const FIRST_LEN_BYTES: usize = 1 << 16;
 const BLOCK_LEN_BYTES: usize = 1 << 20;
 /// How far before a piece a task looks for quotes that tell its state.
 const LOOK_BACK_LEN_BYTES: u64 = 128 * 1024;
+/// How far the last record of a range is expected to extend past its end.
+const OVERHANG_LEN_BYTES: u64 = 32 * 1024;
+/// The read-ahead of a task that summarizes earlier pieces of an object.
+const AHEAD_LEN_BYTES: u64 = 32 << 20;
+
+/// The bytes that are usually read to find and parse the records that begin in a range.
+pub(super) fn with_margins(range: Range<u64>) -> Range<u64> {
+    range.start.saturating_sub(LOOK_BACK_LEN_BYTES + 1)..range.end + OVERHANG_LEN_BYTES
+}
 
 /// Where a byte position stands with respect to quotes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,6 +62,8 @@ pub struct Splits {
     cuts: Cuts,
     pub(crate) look_back_len_bytes: u64,
     transitions: Vec<OnceLock<Result<Transition>>>,
+    /// The state at the first byte of each piece, once it is known.
+    states: Vec<OnceLock<State>>,
 }
 
 /// Where a file is cut, as others may be told.
@@ -95,8 +110,9 @@ impl Splits {
     /// The pieces that someone else has cut.
     pub fn of(file: Arc<SourceFile>, dialect: Dialect, cuts: Cuts) -> Self {
         let transitions = cuts.bounds.iter().map(|_| OnceLock::new()).collect();
+        let states = cuts.bounds.iter().map(|_| OnceLock::new()).collect();
         let look_back_len_bytes = LOOK_BACK_LEN_BYTES;
-        Splits { file, dialect, cuts, look_back_len_bytes, transitions }
+        Splits { file, dialect, cuts, look_back_len_bytes, transitions, states }
     }
 
     /// Where the file is cut.
@@ -112,6 +128,15 @@ impl Splits {
     /// What a piece covers.
     pub fn bounds(&self, piece: usize) -> (u64, u64) {
         self.cuts.bounds[piece]
+    }
+
+    /// The bytes that the task of a piece is expected to read. They may exceed the file.
+    pub(crate) fn extent(&self, piece: usize) -> Range<u64> {
+        let (start, end) = self.bounds(piece);
+        match self.cuts.are_known {
+            true => start..end + OVERHANG_LEN_BYTES,
+            false => with_margins(start..end),
+        }
     }
 
     /// The length of a piece in bytes.
@@ -130,11 +155,15 @@ impl Splits {
         if self.cuts.are_known {
             return Ok((from, end));
         }
-        if piece == 0 {
-            return Ok((self.cuts.data_start, end));
+        let mut start = self.cuts.data_start;
+        if piece > 0 {
+            let file = self.file.open()?;
+            start = self.next_record_start(&file, from, self.state_at(&file, piece)?)?;
         }
-        let file = self.file.open()?;
-        let start = self.next_record_start(&file, from, self.state_at(&file, piece)?)?;
+        if self.file.as_object().is_some() && piece + 1 < self.piece_count() {
+            // Later, this piece would have to be fetched again.
+            self.state_at(&self.file.open()?, piece + 1)?;
+        }
         Ok((start, end))
     }
 
@@ -162,27 +191,34 @@ impl Splits {
         if self.dialect.quote.is_none() {
             return Ok(State::Outside);
         }
+        if let Some(state) = self.states[piece].get() {
+            return Ok(*state);
+        }
         let (from, _) = self.cuts.bounds[piece];
         if let [state, other, third] = self.condense_before(file, from)?.0
             && state == other
             && state == third
         {
-            return Ok(state);
+            return Ok(*self.states[piece].get_or_init(|| state));
         }
-        let mut state = State::Outside;
-        for before in 0..piece {
-            state = self.transition(before)?.0[state as usize];
+        let known = (0..piece).rev().find_map(|idx| Some((idx, *self.states[idx].get()?)));
+        let (first, mut state) = known.unwrap_or((0, State::Outside));
+        let mut lease = None;
+        for before in first..piece {
+            let (start, end) = self.cuts.bounds[before];
+            let transition = self.transitions[before].get_or_init(|| {
+                if let Some(object) = self.file.as_object() {
+                    let ahead = start.saturating_sub(1)..from.min(start + AHEAD_LEN_BYTES);
+                    // Releasing the previous piece first makes room for more read-ahead.
+                    lease.replace(object.lease_existing(ahead.clone()));
+                    lease.replace(object.prefetch(ahead));
+                }
+                self.condense(file, start, end)
+            });
+            let next = transition.clone()?.0[state as usize];
+            state = *self.states[before + 1].get_or_init(|| next);
         }
         Ok(state)
-    }
-
-    fn transition(&self, piece: usize) -> Result<Transition> {
-        self.transitions[piece]
-            .get_or_init(|| {
-                let (start, end) = self.cuts.bounds[piece];
-                self.condense(&self.file.open()?, start, end)
-            })
-            .clone()
     }
 
     fn condense(&self, file: &OpenFile, start: u64, end: u64) -> Result<Transition> {
@@ -229,14 +265,22 @@ fn for_blocks(
     end: u64,
     mut visit: impl FnMut(&[u8], Option<u8>) -> bool,
 ) -> Result<()> {
-    let mut buffer = vec![0; end.saturating_sub(start).min(FIRST_LEN_BYTES as u64) as usize];
-    let mut position = start;
     let mut previous = None;
     if start > 0 {
         let mut before = [0];
         file.read_exact_at(&mut before, start - 1)?;
         previous = Some(before[0]);
     }
+    if let Some(mut reader) = file.object_reader(start..end) {
+        while let Some(chunk) = reader.next_chunk()?
+            && visit(&chunk[..], previous)
+        {
+            previous = chunk.last().copied();
+        }
+        return Ok(());
+    }
+    let mut buffer = vec![0; end.saturating_sub(start).min(FIRST_LEN_BYTES as u64) as usize];
+    let mut position = start;
     while position < end {
         let len = buffer.len().min(usize::try_from(end - position).unwrap_or(buffer.len()));
         let block = &mut buffer[..len];

@@ -10,7 +10,7 @@ use std::io::Cursor;
 use std::sync::Arc;
 
 use super::observe::{COLUMNS_MAX, Observer};
-use super::records::{Next, Position, Records};
+use super::records::{BUFFER_LEN_BYTES, Next, Position, Records};
 use super::shape::{Member, Shape};
 use super::{JsonLayout, chunks, open_text, record_options, with_read_ahead};
 use crate::common::error::{Error, ErrorCode, Place, Result};
@@ -28,6 +28,8 @@ const SAMPLE_RECORDS_MIN: usize = 2000;
 const SAMPLE_LEN_BYTES: usize = 4 * 1024 * 1024;
 /// The same for most objects of a large dataset.
 const SHORT_SAMPLE_LEN_BYTES: usize = 256 * 1024;
+/// Decides how much of a compressed object is requested for its sample at first.
+const LIKELY_COMPRESSION_RATIO: usize = 4;
 /// A shorter file is always inspected completely.
 const PROVISIONAL_FILE_LEN_MIN_BYTES: u64 = 1024 * 1024;
 /// A provisional layout is inferred from this fraction of the length of a file, up to a maximum.
@@ -95,7 +97,13 @@ fn find(
         Some(_) => options.sample_rows.unwrap_or(0).max(SAMPLE_RECORDS_MIN),
         None => usize::MAX,
     };
-    let (input, is_utf8) = open_text(file.read_all()?, &file.name, compression, options.encoding)?;
+    let len = if depth == Depth::Deep { SAMPLE_LEN_BYTES } else { SHORT_SAMPLE_LEN_BYTES };
+    let bytes = match compression {
+        _ if record_count > SAMPLE_RECORDS_MIN => file.read_all()?,
+        Compression::None => file.read_sample((len + BUFFER_LEN_BYTES) as u64)?,
+        _ => file.read_sample((len / LIKELY_COMPRESSION_RATIO) as u64)?,
+    };
+    let (input, is_utf8) = open_text(bytes, &file.name, compression, options.encoding)?;
     if record_count == usize::MAX && is_utf8 && compression == Compression::None {
         drop(input);
         return chunks::inspect(file, options, chunks::CHUNK_LEN_BYTES);
@@ -103,7 +111,6 @@ fn find(
     let input = with_read_ahead(input, file, compression)?;
     let mut records =
         Records::new(input, &file.name, record_options(options), Position::default(), u64::MAX);
-    let len = if depth == Depth::Deep { SAMPLE_LEN_BYTES } else { SHORT_SAMPLE_LEN_BYTES };
     let mut observer = Observer::new(options);
     let is_enough = |count, offset| count >= record_count && offset >= len as u64;
     let is_sample = observe_records(&mut records, &mut observer, is_enough)?;

@@ -16,7 +16,7 @@ use super::tokenizer::{Kind, Problem, SyntaxError, Tape, Value};
 use crate::common::error::{Error, Place, Result};
 
 /// Small enough that the tokenizer finds the bytes in the CPU cache after a read.
-const BUFFER_LEN_BYTES: usize = 256 * 1024;
+pub(super) const BUFFER_LEN_BYTES: usize = 256 * 1024;
 /// The buffer grows to its usual length only if the input is longer than this.
 const FIRST_LEN_BYTES: usize = 16 * 1024;
 /// How far after a record or an opening bracket the next token is searched for.

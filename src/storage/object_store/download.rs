@@ -16,7 +16,7 @@ use object_store::{GetOptions, GetResult, ObjectMeta, ObjectStore};
 use parking_lot::Mutex;
 use tempfile::SpooledTempFile;
 
-use super::{Action, Object, failed, own_cause, shown};
+use super::{Action, Object, ReadBudget, failed, own_cause, shown};
 use crate::common::error::{Error, Result};
 
 /// A copy up to this length stays in memory, so that many small files need no file descriptors.
@@ -40,6 +40,7 @@ pub(super) async fn find(
     store: Arc<dyn ObjectStore>,
     key: Path,
     temp_dir: PathBuf,
+    budget: Arc<ReadBudget>,
 ) -> Result<Option<Object>> {
     use object_store::Error::NotFound;
     let first = get(store.as_ref(), &key, Some(0..1)).await;
@@ -51,12 +52,12 @@ pub(super) async fn find(
     };
     let response = if needs_whole { get(store.as_ref(), &key, None).await } else { first };
     match response {
-        Ok(Response::Partial(meta)) => Ok(Some(Object::new(url, store, meta))),
+        Ok(Response::Partial(meta)) => Ok(Some(Object::new(url, store, meta, budget))),
         Ok(Response::Whole(response)) => {
             let meta = response.meta.clone();
             let (copy, size) = copy_body(&url, response, &temp_dir).await?;
             let meta = ObjectMeta { location: key, size, ..meta };
-            Ok(Some(Object::new(url, store, meta).with_copy(copy)))
+            Ok(Some(Object::new(url, store, meta, budget).with_copy(copy)))
         }
         Err(NotFound { .. }) => Ok(None),
         Err(error) => Err(failed(Action::ReadMetadata, &url, &error)),

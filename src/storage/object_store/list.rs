@@ -91,7 +91,8 @@ impl Objects {
         let all = futures::stream::iter(listings).buffered(CONCURRENT_LISTINGS_MAX);
         let listed: Vec<Result<ListResult>> = wait(all.try_collect())??;
         let object = |meta: ObjectMeta| {
-            Object::new(format!("{bucket}/{}", meta.location), Arc::clone(&store), meta)
+            let url = format!("{bucket}/{}", meta.location);
+            Object::new(url, Arc::clone(&store), meta, self.budget())
         };
         let entries = |listed: ListResult| Entries {
             directories: listed.common_prefixes.iter().map(last_name).collect(),
@@ -114,7 +115,7 @@ impl Objects {
             version: None,
         };
         let object = |directory: &String| {
-            Object::new(format!("{directory}/"), Arc::clone(&store), meta.clone())
+            Object::new(format!("{directory}/"), Arc::clone(&store), meta.clone(), self.budget())
         };
         Ok(directories.iter().map(object).collect())
     }

@@ -4,7 +4,8 @@
 //! connect   builds the store for a bucket or host: credentials, retries and timeouts
 //! (here)    the store registry, lookup, and blocking on requests
 //! list      listings of prefixes, recursive or of one level
-//! read      range reads of one version of an object, with read-ahead
+//! read      range reads of one version of an object
+//! blocks    fetched ranges that readers share; `sequential` reads ahead, within a `budget`
 //! download  lookup on web servers, and local copies of what cannot be read in ranges
 //! write     atomic uploads
 //! trace     optional logging of each request
@@ -14,11 +15,14 @@
 //! error that names the object. Messages never contain keys or tokens. No request leaves the
 //! sandbox.
 
+mod blocks;
+mod budget;
 mod connect;
 mod delete;
 mod download;
 mod list;
 mod read;
+mod sequential;
 #[cfg(feature = "delta")]
 mod small_objects;
 mod trace;
@@ -33,6 +37,7 @@ use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::sync::{Arc, LazyLock, OnceLock};
 
+use datafusion::execution::memory_pool::MemoryPool;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
@@ -40,8 +45,12 @@ use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 
 use super::sandbox::Sandbox;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Place, Result};
+pub(crate) use blocks::Lease;
+pub(crate) use budget::Charge;
+use budget::ReadBudget;
 pub(crate) use list::{Entries, Scope};
-pub(crate) use read::{Object, ObjectReader, is_same_state};
+pub(crate) use read::{Object, is_same_state};
+pub(crate) use sequential::ObjectReader;
 use trace::{Trace, Traced};
 pub(crate) use write::already_exists;
 
@@ -70,6 +79,7 @@ struct Inner {
     aws_credentials: connect::CredentialCache,
     /// Where uploads and downloads are kept, if not in the system's temporary directory.
     temp_dir: Option<PathBuf>,
+    budget: Arc<ReadBudget>,
     trace: OnceLock<Trace>,
     roots: Sandbox,
     /// By the part of the URL before the key.
@@ -170,6 +180,16 @@ impl Objects {
         Objects(Arc::new(Inner { temp_dir, ..self.copy() }))
     }
 
+    /// Returns this registry with a pool in which read-ahead and samples are counted.
+    #[must_use]
+    pub(crate) fn with_memory_pool(&self, pool: Arc<dyn MemoryPool>) -> Self {
+        Objects(Arc::new(Inner { budget: Arc::new(ReadBudget::new(pool)), ..self.copy() }))
+    }
+
+    fn budget(&self) -> Arc<ReadBudget> {
+        Arc::clone(&self.0.budget)
+    }
+
     /// The directory for files that wait for their upload, and for downloads.
     pub(crate) fn temp_dir(&self) -> PathBuf {
         self.0.temp_dir.clone().unwrap_or_else(std::env::temp_dir)
@@ -189,6 +209,7 @@ impl Objects {
             #[cfg(feature = "cloud")]
             aws_credentials: connect::CredentialCache::default(),
             temp_dir: self.0.temp_dir.clone(),
+            budget: self.budget(),
             trace: self.0.trace.clone(),
             roots: self.0.roots.clone(),
             stores: Mutex::new(self.0.stores.lock().clone()),
@@ -209,7 +230,8 @@ impl Objects {
     pub fn find(&self, url: &str) -> Result<Option<Object>> {
         let (store, key) = self.place(url)?;
         if is_web(url) {
-            return wait(download::find(url.to_string(), store, key, self.temp_dir()))?;
+            let find = download::find(url.to_string(), store, key, self.temp_dir(), self.budget());
+            return wait(find)?;
         }
         if key.as_ref().is_empty() {
             return Ok(None);
@@ -217,7 +239,7 @@ impl Objects {
         let asked = Arc::clone(&store);
         let found = wait(async move { asked.head(&key).await })?;
         match found {
-            Ok(meta) => Ok(Some(Object::new(url.to_string(), store, meta))),
+            Ok(meta) => Ok(Some(Object::new(url.to_string(), store, meta, self.budget()))),
             Err(object_store::Error::NotFound { .. }) => Ok(None),
             Err(error) => Err(failed(Action::ReadMetadata, url, &error)),
         }
@@ -315,6 +337,9 @@ impl<T: Send + 'static> Pending<T> {
 
     /// Waits, as blocking code may: other tasks of the thread go on elsewhere.
     fn wait(self) -> Result<T> {
+        if let Ok(done) = self.receiver.try_recv() {
+            return Ok(done);
+        }
         let receive = || {
             self.receiver.recv().map_err(|_| Error::internal("an object store request was aborted"))
         };

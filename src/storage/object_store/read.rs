@@ -1,29 +1,27 @@
-//! Object reads: range requests and sequential read-ahead, pinned to one version of an object.
+//! Object reads: range requests, pinned to one version of an object.
 
-use std::collections::VecDeque;
 use std::fmt;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
 use object_store::{GetOptions, GetRange, GetResult, ObjectMeta, ObjectStore};
 use parking_lot::Mutex;
 use tempfile::SpooledTempFile;
 
+use super::blocks::Blocks;
+use super::budget::ReadBudget;
 use super::connect::is_azure;
 use super::download::copy_body;
-use super::{Action, GivenUp, Pending, changed, digest, failed, is_web, reason, shown, wait};
+use super::{Action, GivenUp, ObjectReader, changed, digest, failed, is_web, reason, shown, wait};
 use crate::common::error::{Error, Place, Result};
 
-/// What a reader asks for first; most of what is read to its end is shorter.
-const FIRST_LEN_BYTES: u64 = 1 << 20;
+/// A long range is fetched in requests of this length, ...
 const BLOCK_LEN_BYTES: u64 = 4 << 20;
-/// What is asked for past the end that was expected: the rest of a record.
-const REST_LEN_BYTES: u64 = 64 << 10;
-/// Requests of a reader that are under way at once.
-const AHEAD_MAX: usize = 2;
+/// ... this many at a time.
+const AHEAD_MAX: usize = 8;
 /// Ranges that lie nearer to one another are read as one.
 const GAP_LEN_MAX_BYTES: u64 = 1 << 20;
 
@@ -40,6 +38,8 @@ pub struct Object {
     /// All of it, where a server cannot give parts.
     whole: OnceLock<Mutex<SpooledTempFile>>,
     fetching: tokio::sync::Mutex<()>,
+    pub(super) blocks: Mutex<Blocks>,
+    pub(super) budget: Arc<ReadBudget>,
 }
 
 impl fmt::Debug for Object {
@@ -49,10 +49,15 @@ impl fmt::Debug for Object {
 }
 
 impl Object {
-    pub(super) fn new(url: String, store: Arc<dyn ObjectStore>, meta: ObjectMeta) -> Self {
+    pub(super) fn new(
+        url: String,
+        store: Arc<dyn ObjectStore>,
+        meta: ObjectMeta,
+        budget: Arc<ReadBudget>,
+    ) -> Self {
         let name = shown(&url);
-        let (first_tag, whole, fetching) = Default::default();
-        Object { url, name, store, meta, first_tag, whole, fetching }
+        let (first_tag, whole, fetching, blocks) = Default::default();
+        Object { url, name, store, meta, first_tag, whole, fetching, blocks, budget }
     }
 
     /// Returns this object with a local copy of its bytes, from which all reads are served.
@@ -129,7 +134,11 @@ impl Object {
     /// When the object is gone, or another one, or the store fails.
     pub fn read_exact_at(self: &Arc<Self>, buffer: &mut [u8], offset: u64) -> Result<()> {
         let end = offset.saturating_add(buffer.len() as u64);
-        buffer.copy_from_slice(&self.bytes(offset..end)?);
+        let (mut reader, mut filled) = (ObjectReader::eager(Arc::clone(self), offset, end), 0);
+        while let Some(chunk) = reader.next_chunk()? {
+            buffer[filled..filled + chunk.len()].copy_from_slice(&chunk);
+            filled += chunk.len();
+        }
         Ok(())
     }
 
@@ -159,22 +168,22 @@ impl Object {
     /// The bytes of a range, a long one with several requests at once: each has to end in time.
     async fn long_range(&self, range: Range<u64>) -> Result<Bytes> {
         if range.end.saturating_sub(range.start) <= 2 * BLOCK_LEN_BYTES {
-            return self.range(range).await;
+            return self.range_chunks(range).await.map(join_chunks);
         }
         let starts = range.clone().step_by(BLOCK_LEN_BYTES as usize);
         let blocks = starts.map(|start| start..range.end.min(start + BLOCK_LEN_BYTES));
-        let blocks: Vec<Bytes> = futures::stream::iter(blocks)
-            .map(|block| self.range(block))
+        let blocks: Vec<Vec<Bytes>> = futures::stream::iter(blocks)
+            .map(|block| self.range_chunks(block))
             .buffered(AHEAD_MAX)
             .try_collect()
             .await?;
-        Ok(blocks.concat().into())
+        Ok(join_chunks(blocks.into_iter().flatten().collect()))
     }
 
-    /// The bytes of a range, all of them.
-    async fn range(&self, range: Range<u64>) -> Result<Bytes> {
+    /// Fetches a range with one request, and returns it in the chunks in which it arrived.
+    pub(super) async fn range_chunks(&self, range: Range<u64>) -> Result<Vec<Bytes>> {
         if range.is_empty() {
-            return Ok(Bytes::new());
+            return Ok(Vec::new());
         }
         if range.end > self.meta.size {
             return Err(Error::data("the requested byte range extends past the end of the object")
@@ -185,29 +194,26 @@ impl Object {
             self.fetch().await?;
         }
         if self.whole.get().is_some() {
-            return self.of_whole(range);
+            return Ok(vec![self.of_whole(range)?]);
         }
         match self.get(Some(range.clone())).await {
             Err(error) if has_no_parts(&error) => {
                 self.fetch().await?;
-                self.of_whole(range)
+                Ok(vec![self.of_whole(range)?])
             }
             Err(error) => Err(failed(Action::Read, &self.url, &error)),
             Ok(response) => {
                 self.check(&response.meta)?;
                 let len = range.end - range.start;
                 let parts = response.into_stream().try_collect::<Vec<Bytes>>().await;
-                let mut parts = parts.map_err(|error| failed(Action::Read, &self.url, &error))?;
-                let bytes = match &mut parts[..] {
-                    [one] => std::mem::take(one),
-                    parts => parts.concat().into(),
-                };
-                if bytes.len() as u64 != len {
+                let parts = parts.map_err(|error| failed(Action::Read, &self.url, &error))?;
+                let found: usize = parts.iter().map(Bytes::len).sum();
+                if found as u64 != len {
                     let message =
-                        format!("the object store returned {} bytes, expected {len}", bytes.len());
+                        format!("the object store returned {found} bytes, expected {len}");
                     return Err(Error::data(message).at(Place::file(&self.name)).transient());
                 }
-                Ok(bytes)
+                Ok(parts)
             }
         }
     }
@@ -295,64 +301,10 @@ fn has_no_parts(error: &object_store::Error) -> bool {
         || reason(error).contains("non-partial response")
 }
 
-/// Reads a range from front to back, some requests ahead.
-pub(crate) struct ObjectReader {
-    object: Arc<Object>,
-    /// Where the next request begins.
-    next: u64,
-    /// Up to where all will be read, most likely.
-    likely_end: u64,
-    end: u64,
-    block_len: u64,
-    ahead: VecDeque<Pending<Result<Bytes>>>,
-    current: Bytes,
-}
-
-impl ObjectReader {
-    /// Reads `start..end`, of which what lies before `likely_end` may be asked for ahead.
-    pub(crate) fn new(object: Arc<Object>, start: u64, likely_end: u64, end: u64) -> Self {
-        ObjectReader {
-            object,
-            next: start,
-            likely_end: likely_end.min(end),
-            end,
-            block_len: FIRST_LEN_BYTES,
-            ahead: VecDeque::new(),
-            current: Bytes::new(),
-        }
-    }
-
-    fn ask(&mut self) -> Result<()> {
-        let len = match self.likely_end.checked_sub(self.next) {
-            None | Some(0) => REST_LEN_BYTES,
-            Some(left) => left.min(self.block_len),
-        };
-        let (start, end) = (self.next, self.end.min(self.next + len));
-        let object = Arc::clone(&self.object);
-        self.ahead.push_back(Pending::begin(async move { object.range(start..end).await })?);
-        self.next = end;
-        self.block_len = (self.block_len * 2).min(BLOCK_LEN_BYTES);
-        Ok(())
-    }
-}
-
-impl Read for ObjectReader {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.current.is_empty() && !buffer.is_empty() {
-            if self.ahead.is_empty() && self.next < self.end {
-                self.ask()?;
-            }
-            while self.ahead.len() < AHEAD_MAX && self.next < self.likely_end {
-                self.ask()?;
-            }
-            match self.ahead.pop_front() {
-                Some(pending) => self.current = pending.wait()??,
-                None => return Ok(0),
-            }
-        }
-        let count = self.current.len().min(buffer.len());
-        self.current.copy_to_slice(&mut buffer[..count]);
-        Ok(count)
+fn join_chunks(mut chunks: Vec<Bytes>) -> Bytes {
+    match &mut chunks[..] {
+        [one] => std::mem::take(one),
+        chunks => chunks.concat().into(),
     }
 }
 
@@ -375,6 +327,7 @@ mod tests {
     fn an_object_is_read_in_blocks_as_it_is() {
         let bytes: Vec<u8> = (0..5_000_000_u32).map(|at| (at % 251) as u8).collect();
         let (_store, object) = stored(&bytes);
+        let _leases = [150..160, 900_000..1_100_000, 155..300].map(|range| object.prefetch(range));
         for (start, likely_end, end) in [
             (0, 5_000_000, 5_000_000),
             (7, 1_000_000, 5_000_000),

@@ -35,7 +35,8 @@ impl Objects {
         })?;
         let (bucket, _) = bucket_and_key(directory)?;
         let object = |meta: ObjectMeta| {
-            Object::new(format!("{bucket}/{}", meta.location), Arc::clone(&store), meta)
+            let url = format!("{bucket}/{}", meta.location);
+            Object::new(url, Arc::clone(&store), meta, self.budget())
         };
         let metas = metas.map_err(|error| failed(Action::List, directory, &error))?;
         Ok(metas.into_iter().map(object).collect())

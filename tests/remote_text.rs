@@ -1,0 +1,140 @@
+//! CSV and JSON scans of an object store return the rows of local scans, and fetch each byte once.
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use futures::stream::BoxStream;
+use object_store::memory::InMemory;
+use object_store::path::Path;
+use object_store::{
+    CopyOptions, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta, ObjectStore,
+    ObjectStoreExt, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
+};
+use swath::{Engine, EngineBuilder};
+
+use super::slt::rows;
+
+const MIB: u64 = 1 << 20;
+const TOTALS: &str = "SELECT count(*), sum(id), max(name) FROM '@'";
+
+/// A store that counts the bytes that it returns.
+#[derive(Debug, Default)]
+struct Counting {
+    store: InMemory,
+    fetched: AtomicU64,
+}
+
+impl fmt::Display for Counting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Counting")
+    }
+}
+
+#[async_trait::async_trait]
+impl ObjectStore for Counting {
+    async fn get_opts(&self, key: &Path, options: GetOptions) -> Result<GetResult> {
+        let has_body = !options.head;
+        let result = self.store.get_opts(key, options).await?;
+        if has_body {
+            self.fetched.fetch_add(result.range.end - result.range.start, Ordering::Relaxed);
+        }
+        Ok(result)
+    }
+
+    async fn put_opts(
+        &self,
+        key: &Path,
+        body: PutPayload,
+        options: PutOptions,
+    ) -> Result<PutResult> {
+        self.store.put_opts(key, body, options).await
+    }
+
+    async fn put_multipart_opts(
+        &self,
+        key: &Path,
+        options: PutMultipartOptions,
+    ) -> Result<Box<dyn MultipartUpload>> {
+        self.store.put_multipart_opts(key, options).await
+    }
+
+    fn delete_stream(
+        &self,
+        keys: BoxStream<'static, Result<Path>>,
+    ) -> BoxStream<'static, Result<Path>> {
+        self.store.delete_stream(keys)
+    }
+
+    fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
+        self.store.list(prefix)
+    }
+
+    async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
+        self.store.list_with_delimiter(prefix).await
+    }
+
+    async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
+        self.store.copy_opts(from, to, options).await
+    }
+}
+
+/// Compares a query over the directory `@` with a local run, and returns the bytes that it fetched.
+fn check(builder: EngineBuilder, names: &[&str], text: &str, sql: &str) -> u64 {
+    let (store, dir) = (Arc::new(Counting::default()), tempfile::tempdir().expect("a directory"));
+    for name in names {
+        std::fs::write(dir.path().join(name), text).expect("written");
+        let key = Path::from(format!("t/{name}"));
+        pollster::block_on(store.put(&key, text.to_string().into())).expect("stored");
+    }
+    let engine = builder.object_store("memory://b", store.clone()).build().expect("an engine");
+    let run = |location: &str| rows(&engine.query(&sql.replace('@', location)).expect("a result"));
+    assert_eq!(run("memory://b/t"), run(dir.path().to_str().expect("a path")), "{sql}");
+    store.fetched.load(Ordering::Relaxed)
+}
+
+fn engine(threads: usize, memory: &str) -> EngineBuilder {
+    Engine::builder().threads(threads).memory(memory).expect("a size")
+}
+
+/// A CSV file without quotes, of about this length.
+fn csv(len: u64) -> String {
+    let name = "x".repeat(994);
+    (0..len / 1000).fold("id,name\n".to_string(), |text, id| text + &format!("{id},{name}\n"))
+}
+
+#[test]
+fn samples_are_not_fetched_again() {
+    let json = format!("{{\"id\": 1, \"name\": \"{}\"}}\n", "x".repeat(1000)).repeat(5000);
+    for (names, text) in [(&["a.csv", "b.csv", "c.csv"][..], csv(2 * MIB)), (&["a.json"][..], json)]
+    {
+        let fetched = check(engine(1, "1GB"), names, &text, TOTALS);
+        assert_eq!(fetched, (names.len() * text.len()) as u64, "{names:?}");
+    }
+}
+
+#[test]
+fn splitting_a_file_without_quotes_does_not_fetch_it_twice() {
+    let text = csv(20 * MIB);
+    // A task that is suspended just as it takes a piece may miss the blocks of its neighbor.
+    let is_fetched_once =
+        |_| check(engine(2, "1GB"), &["a.csv"], &text, TOTALS) == text.len() as u64;
+    assert!((0..3).any(is_fetched_once));
+}
+
+#[test]
+fn a_piece_may_start_deep_inside_a_quoted_field() {
+    let (half, field) = (csv(7 * MIB / 2), "1,not a row\n".repeat(100_000));
+    let text = format!("{half}7,\"{field}\"\n{}", half.trim_start_matches("id,name\n"));
+    // The smaller limit leaves no room to hold a piece.
+    for memory in ["1GB", "30MB"] {
+        check(engine(3, memory), &["a.csv"], &text, "SELECT count(*), sum(id) FROM '@'");
+    }
+}
+
+#[test]
+fn a_limit_fetches_the_samples_and_one_block() {
+    let builder = engine(4, "1GB").batch_rows(500);
+    let fetched = check(builder, &["a.csv"], &csv(20 * MIB), "SELECT id FROM '@' LIMIT 3");
+    assert!(fetched < 3 * MIB, "{fetched}");
+}
