@@ -8,30 +8,35 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use async_trait::async_trait;
 use ballista_core::JobId;
-use ballista_core::config::BALLISTA_JOB_NAME;
+use ballista_core::config::{
+    BALLISTA_JOB_NAME, BALLISTA_SHUFFLE_COMPRESSION_CODEC,
+    BALLISTA_SHUFFLE_READER_MAX_BYTES_IN_FLIGHT, BALLISTA_SHUFFLE_READER_REMOTE_PREFER_FLIGHT,
+    BALLISTA_SHUFFLE_WRITER_CHANNEL_CAPACITY,
+};
 use ballista_core::error::BallistaError;
 use ballista_core::execution_plans::{ShuffleWriterExec, SortShuffleWriterExec};
 use ballista_core::extension::SessionConfigExt;
 use ballista_core::serde::protobuf::ShuffleWritePartition;
 use ballista_core::utils::collect_plan_metrics;
-use ballista_executor::execution_engine::{ExecutionEngine, QueryStageExecutor};
+use ballista_executor::execution_engine::{
+    DefaultExecutionEngine, ExecutionEngine, QueryStageExecutor,
+};
 use datafusion::arrow::error::ArrowError;
-use datafusion::arrow::ipc::CompressionType;
 use datafusion::common::plan_err;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::TaskContext;
 use datafusion::execution::runtime_env::RuntimeEnv;
+use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::{
     ExecutionPlanMetricsSet, MetricBuilder, MetricValue, MetricsSet,
 };
-use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 use datafusion::prelude::SessionConfig;
 use parking_lot::Mutex;
+use tokio::sync::watch;
 
 use super::flight_actions::Busy;
 use super::scan_codec::{self, Layouts};
-use super::shuffle::{StageWriter, use_streaming_readers};
-use super::{FRUGAL_JOB_NAME, dynamic_filters};
+use super::{FRUGAL_JOB_NAME, dynamic_filters, stage_boundary};
 use crate::common::error::{Error, ErrorKind};
 use crate::common::notes::{Notes, Record};
 use crate::dataset::listing::StorageContext;
@@ -43,6 +48,9 @@ use crate::optimizer;
 
 /// What is known of more jobs than this is forgotten, as far as they have ended.
 const JOBS_MAX: usize = 64;
+/// The bounds of what a shuffle writer buffers, or a reader fetches ahead, for one partition.
+const SHUFFLE_BUFFER_MIN_BYTES: usize = 1 << 20;
+const SHUFFLE_BUFFER_MAX_BYTES: usize = 64 << 20;
 
 /// The machine that tasks run on.
 #[derive(Debug)]
@@ -128,23 +136,39 @@ pub(super) struct TaskEngine {
     /// The memory pool and the spill directory of all tasks.
     pub(super) resources: RuntimeResources,
     pub(super) cores: usize,
-    /// The compression of shuffle files.
-    pub(super) compression: Option<CompressionType>,
+    /// Ballista's name for the compression of shuffle files.
+    pub(super) compression: &'static str,
 }
 
 impl TaskEngine {
-    fn task_config(&self, job: &SessionConfig) -> SessionConfig {
+    /// The share of the memory limit for one buffer of one partition.
+    fn buffer_share_bytes(&self) -> usize {
+        self.host.memory_bytes.map_or(usize::MAX, |limit| limit / (16 * self.cores.max(1)))
+    }
+
+    fn shuffle_buffer_bytes(&self) -> usize {
+        self.buffer_share_bytes().clamp(SHUFFLE_BUFFER_MIN_BYTES, SHUFFLE_BUFFER_MAX_BYTES)
+    }
+
+    fn task_config(&self, job: &SessionConfig) -> Result<SessionConfig> {
         let mut config = job.clone();
         let ballista = job.ballista_config();
         if ballista.settings().get(BALLISTA_JOB_NAME).is_some_and(|name| name == FRUGAL_JOB_NAME) {
             config.set_extension(Arc::new(Frugal));
         }
-        if let Some(limit) = self.host.memory_bytes {
-            // The client has sized this reservation for its own memory.
-            let reserved = &mut config.options_mut().execution.sort_spill_reservation_bytes;
-            *reserved = (limit / (16 * self.cores.max(1))).min(*reserved);
-        }
-        config
+        let options = config.options_mut();
+        // The client has sized this reservation for its own memory.
+        let reserved = &mut options.execution.sort_spill_reservation_bytes;
+        *reserved = self.buffer_share_bytes().min(*reserved);
+        options.extensions.insert(ballista);
+        options.set(BALLISTA_SHUFFLE_COMPRESSION_CODEC, self.compression)?;
+        // Raw blocks are served without being decoded and encoded again.
+        options.set(BALLISTA_SHUFFLE_READER_REMOTE_PREFER_FLIGHT, "false")?;
+        // These two buffers are outside the pool. A larger remote block is fetched alone, but whole.
+        let in_flight_bytes = self.shuffle_buffer_bytes().to_string();
+        options.set(BALLISTA_SHUFFLE_READER_MAX_BYTES_IN_FLIGHT, &in_flight_bytes)?;
+        options.set(BALLISTA_SHUFFLE_WRITER_CHANNEL_CAPACITY, "4")?;
+        Ok(config)
     }
 }
 
@@ -167,33 +191,32 @@ impl ExecutionEngine for TaskEngine {
             return plan_err!("operator {} is not allowed as the root of a stage", plan.name());
         };
         let input = scan_codec::opened(input, &self.host, &notes, &in_flight).map_err(told)?;
-        let input = dynamic_filters::push_down(use_streaming_readers(input, work_dir)?)?;
+        let input = dynamic_filters::push_down(stage_boundary::wrap_readers(input, work_dir)?)?;
         // The rules keep the row order of the root, on which a later stage may rely.
         let input = optimizer::apply_executor_rules(input).map_err(told)?;
-        let (keys, outputs) = match plan.output_partitioning() {
-            Partitioning::Hash(keys, count) if plan.is::<SortShuffleWriterExec>() => {
-                (Some(keys.clone()), (0..*count).collect())
-            }
-            _ => {
-                let own = 0..input.output_partitioning().partition_count();
-                (None, own.map(|idx| partitions.get(idx).copied().unwrap_or(idx)).collect())
-            }
+        let (output, cancel_on_drop) = stage_boundary::wrap_output(Arc::clone(&input));
+        let (job, directory) = (job_id.clone(), work_dir.to_string());
+        let writer: Arc<dyn ExecutionPlan> = match plan.downcast_ref::<SortShuffleWriterExec>() {
+            Some(sent) => Arc::new(SortShuffleWriterExec::try_new(
+                job,
+                stage_id,
+                output,
+                directory,
+                sent.shuffle_output_partitioning().clone(),
+                sent.config().clone().with_memory_limit_per_task_bytes(self.shuffle_buffer_bytes()),
+            )?),
+            None => Arc::new(ShuffleWriterExec::try_new(job, stage_id, output, directory)?),
         };
+        let writer = DefaultExecutionEngine::new().create_query_stage_exec(
+            job_id, stage_id, task_id, partitions, writer, work_dir, config,
+        )?;
         // Ballista deletes idle directories in the work directory, and all of them on reconnecting.
         std::fs::create_dir_all(self.resources.spill_directory.path())?;
         Ok(Arc::new(Task {
-            writer: StageWriter {
-                plan: input,
-                keys,
-                outputs,
-                work_dir: work_dir.into(),
-                job_id,
-                stage_id,
-                task_id,
-                compression: self.compression,
-                metrics: ExecutionPlanMetricsSet::new(),
-            },
-            config: self.task_config(config),
+            writer,
+            operators: input,
+            _cancel_on_drop: cancel_on_drop,
+            config: self.task_config(config)?,
             environment: Arc::clone(&self.resources.environment),
             metrics_len: collect_plan_metrics(plan.as_ref()).len(),
             notes,
@@ -206,7 +229,10 @@ impl ExecutionEngine for TaskEngine {
 /// A task. Its notes are sent with its metrics.
 #[derive(Debug)]
 struct Task {
-    writer: StageWriter,
+    writer: Arc<dyn QueryStageExecutor>,
+    /// The plan below the writer, which sees it as a single leaf.
+    operators: Arc<dyn ExecutionPlan>,
+    _cancel_on_drop: watch::Sender<()>,
     config: SessionConfig,
     environment: Arc<RuntimeEnv>,
     /// The number of operators with metrics in the plan as it was received. The scheduler discards
@@ -220,7 +246,7 @@ struct Task {
 
 impl fmt::Display for Task {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "task {} of stage {}", self.writer.task_id, self.writer.stage_id)
+        fmt::Display::fmt(&self.writer, f)
     }
 }
 
@@ -228,7 +254,7 @@ impl fmt::Display for Task {
 impl QueryStageExecutor for Task {
     async fn execute_query_stage(
         &self,
-        _task_id: usize,
+        task_id: usize,
         context: Arc<TaskContext>,
     ) -> Result<Vec<ShuffleWritePartition>> {
         let context = TaskContext::new(
@@ -241,7 +267,7 @@ impl QueryStageExecutor for Task {
             context.window_functions().clone(),
             Arc::clone(&self.environment),
         );
-        let done = self.writer.run(Arc::new(context)).await;
+        let done = self.writer.execute_query_stage(task_id, Arc::new(context)).await;
         done.map_err(|error| match own(root(&error)) {
             Some(own) => self.located(own),
             None => error,
@@ -256,10 +282,10 @@ impl QueryStageExecutor for Task {
             MetricBuilder::new(&notes).counter(name_of(&record), 0).add(count);
         }
         let (notes, operators) =
-            (notes.clone_inner(), collect_plan_metrics(self.writer.plan.as_ref()));
+            (notes.clone_inner(), collect_plan_metrics(self.operators.as_ref()));
         let totals =
             operators.iter().flat_map(MetricsSet::iter).filter(|it| is_reported(it.value()));
-        let mut all = self.writer.metrics.clone_inner();
+        let mut all = self.writer.collect_plan_metrics().into_iter().next().unwrap_or_default();
         for metric in totals.chain(notes.iter()) {
             all.push(Arc::clone(metric));
         }
@@ -320,6 +346,12 @@ fn own(error: &DataFusionError) -> Option<Error> {
     // A value that cannot be computed is the statement's, a file or message that cannot be read is not.
     let is_of_disk =
         |error: &ArrowError| matches!(error, ArrowError::IoError(..) | ArrowError::IpcError(_));
+    if let DataFusionError::External(inner) = error
+        && let Some(BallistaError::ArrowError(inner)) = inner.downcast_ref::<BallistaError>()
+        && !is_of_disk(inner)
+    {
+        return Some(DataFusionError::Execution(inner.to_string()).into());
+    }
     let is_of_exchange = match error {
         DataFusionError::ArrowError(inner, _) => is_of_disk(inner),
         DataFusionError::External(inner) => inner.is::<BallistaError>(),

@@ -18,7 +18,7 @@ use ballista_executor::ArrowFlightServerProvider;
 use ballista_executor::executor_process::{ExecutorProcessConfig, start_executor_process};
 use ballista_executor::executor_server::TERMINATING;
 use ballista_executor::flight_service::BallistaFlightService;
-use datafusion::arrow::ipc::CompressionType;
+use datafusion::execution::memory_pool::UnboundedMemoryPool;
 use datafusion::prelude::SessionConfig;
 use futures::FutureExt;
 use tonic::Status;
@@ -65,7 +65,7 @@ pub struct ExecutorOptions {
     pub name: Option<String>,
     /// The number of concurrent tasks.
     pub cores: usize,
-    /// The memory limit for all tasks together, in bytes.
+    /// The memory limit for all tasks together, in bytes. 0 means no limit.
     pub memory_bytes: Option<u64>,
     /// The directory for shuffle files.
     pub work_dir: PathBuf,
@@ -96,11 +96,15 @@ pub async fn run_executor(
     options.key.guard(endpoints.tasks, task_address).await?;
     let default_name = || format!("{}:{}", endpoints.external_host, endpoints.data.port());
     let name = options.name.clone().unwrap_or_else(default_name);
-    let memory_bytes = match options.memory_bytes {
-        None | Some(0) => default_memory_bytes(),
-        Some(bytes) => bytes as usize,
-    };
-    let host = Arc::new(Host::new(name, options.places.clone().confined(), Some(memory_bytes)));
+    let memory_bytes =
+        options.memory_bytes.map_or_else(default_memory_bytes, |bytes| bytes as usize);
+    let memory_limit = (memory_bytes > 0).then_some(memory_bytes);
+    let mut resources = resources::runtime(memory_bytes, Some(options.work_dir.as_path()))?;
+    if memory_limit.is_none() {
+        Arc::make_mut(&mut resources.environment).memory_pool =
+            Arc::new(UnboundedMemoryPool::default());
+    }
+    let host = Arc::new(Host::new(name, options.places.clone().confined(), memory_limit));
     let has_joined = Arc::new(AtomicBool::new(false));
     let flight = flight_service(
         Arc::clone(&host),
@@ -110,10 +114,10 @@ pub async fn run_executor(
     );
     let engine = TaskEngine {
         host,
-        resources: resources::runtime(memory_bytes, Some(options.work_dir.as_path()))?,
+        resources,
         cores: options.cores,
         // Compression costs more time than it saves unless the rows cross a network.
-        compression: (!options.listen.is_loopback()).then_some(CompressionType::LZ4_FRAME),
+        compression: if options.listen.is_loopback() { "none" } else { "lz4" },
     };
     let config = process_config(&options, &endpoints, task_address, work_dir, engine, flight);
     let started = || started(Running { address: endpoints.data });

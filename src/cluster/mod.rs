@@ -3,7 +3,7 @@
 //! ```text
 //! client     physical plan -> distribute -> codec -> job on the scheduler -> rows
 //! scheduler  Ballista (stages, tasks, retries) and our actions (executor list, progress)
-//! executor   reopens the scans -> dynamic filters -> our operators -> shuffle files
+//! executor   reopens the scans -> dynamic filters -> our operators -> Ballista's shuffle writer
 //! ```
 //!
 //! Everything up to the physical plan happens in the client session, as it does locally: listing,
@@ -13,6 +13,7 @@ mod address;
 mod broadcast;
 mod client;
 mod codec;
+mod compact;
 mod distribute;
 mod dynamic_filters;
 mod executor;
@@ -26,8 +27,8 @@ mod jobs;
 mod operator;
 mod scan_codec;
 mod scheduler;
-mod shuffle;
 mod shuffle_audit;
+mod stage_boundary;
 mod tls;
 mod verify;
 

@@ -21,7 +21,7 @@ use futures::{Stream, StreamExt, TryStreamExt};
 use super::errors::unexpected_reply;
 use super::{CLEANUP_WAIT, Cluster};
 use crate::cluster::MESSAGE_LEN_MAX;
-use crate::cluster::shuffle::detach_buffers;
+use crate::cluster::compact::detach_buffers;
 use crate::common::error::{Error, ErrorCode, Result};
 
 pub(super) type Rows = BoxStream<'static, Result<RecordBatch>>;
