@@ -86,7 +86,7 @@ pub(super) async fn build(join: JoinContext, partition: usize) -> Result<Build> 
         .left()
         .execute(if spec.is_partitioned() { partition } else { 0 }, Arc::clone(context))?;
     if spec.runs_all_partitions {
-        crate::exec::parquet_scan::prefetch(spec.join.right(), context);
+        // STUB crate::exec::parquet_scan::prefetch(spec.join.right(), context);
     }
     let (mut batches, mut counter, mut row_count) =
         (Vec::new(), RecordBatchMemoryCounter::new(), 0);
