@@ -97,6 +97,7 @@ mod session_options;
 mod shell;
 /// The sqllogictest files, under several settings.
 mod slt;
+mod sorts;
 mod spreadsheets;
 /// Credentials, retries and web servers, against scripted servers.
 mod store_client;

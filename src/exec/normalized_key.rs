@@ -99,6 +99,15 @@ pub(crate) fn ascending_words(array: &dyn Array) -> Result<Vec<u64>> {
     })
 }
 
+/// The first eight bytes of a string, padded with zeros.
+#[inline]
+pub(crate) fn leading_bytes(bytes: &[u8]) -> u64 {
+    match bytes.first_chunk::<8>() {
+        Some(chunk) => u64::from_be_bytes(*chunk),
+        None => bytes.iter().enumerate().map(|(at, byte)| u64::from(*byte) << (56 - 8 * at)).sum(),
+    }
+}
+
 /// The values of a primitive array whose elements have the size of `T`.
 pub(crate) fn native<T: ArrowNativeType>(array: &dyn Array) -> ScalarBuffer<T> {
     let data = array.to_data();

@@ -19,7 +19,6 @@ use datafusion::arrow::compute::{concat_batches, take_record_batch};
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::utils::memory::get_record_batch_memory_size;
 use datafusion::common::{Result, internal_err};
-use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr, PhysicalSortExpr};
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
@@ -33,6 +32,7 @@ use futures::{StreamExt, TryStreamExt};
 
 use super::hash_aggregate::group_ids::GroupIds;
 use super::normalized_key::normalize;
+use super::spill::{Frugal, MemoryBudget};
 use crate::common::string_view;
 
 /// After this many rows, the operator must be selective. Until then most rows may start a group.
@@ -172,9 +172,7 @@ impl ExecutionPlan for PartitionedTopNExec {
         let schema = self.schema();
         let metrics = BaselineMetrics::new(&self.metrics, partition);
         let input = self.input.execute(partition, Arc::clone(&context))?;
-        let reservation =
-            MemoryConsumer::new("PartitionedTopNExec").register(context.memory_pool());
-        let top = TopNState::new(self, reservation, context.session_config().batch_size())?;
+        let top = TopNState::new(self, &context)?;
         let rows =
             futures::stream::try_unfold((Some(input), Some(top), metrics), step).try_flatten();
         Ok(Box::pin(RecordBatchStreamAdapter::new(schema, rows)))
@@ -258,19 +256,16 @@ struct TopNState {
     /// An estimate of the number of rows that pruning would keep.
     kept_rows: usize,
     seen_rows: usize,
-    reservation: MemoryReservation,
+    memory: MemoryBudget,
+    is_frugal: bool,
 }
 
 impl TopNState {
-    fn new(
-        plan: &PartitionedTopNExec,
-        reservation: MemoryReservation,
-        batch_size: usize,
-    ) -> Result<Self> {
+    fn new(plan: &PartitionedTopNExec, context: &TaskContext) -> Result<Self> {
         Ok(TopNState {
             order: plan.order.clone(),
             limit: plan.limit,
-            batch_size,
+            batch_size: context.session_config().batch_size(),
             groups: GroupIds::new(&plan.keys, &plan.input.schema())?,
             smallest: Vec::new(),
             candidates: Vec::new(),
@@ -278,7 +273,8 @@ impl TopNState {
             buffered_bytes: 0,
             kept_rows: 0,
             seen_rows: 0,
-            reservation,
+            memory: MemoryBudget::shared("PartitionedTopNExec", context),
+            is_frugal: Frugal::is_on(context),
         })
     }
 
@@ -287,14 +283,18 @@ impl TopNState {
         if batch.num_rows() > 0 {
             self.insert(batch)?;
         }
-        if self.buffered_rows > BUFFERED_ROWS_MIN + 4 * self.kept_rows {
+        let buffered_rows_max = match self.memory.try_resize(self.size()) {
+            true => BUFFERED_ROWS_MIN + 4 * self.kept_rows,
+            false => 2 * self.kept_rows,
+        };
+        if self.buffered_rows > buffered_rows_max {
             self.prune()?;
         }
         let is_selective = self.seen_rows < TRIAL_ROWS
             || (self.kept_rows as f64) < self.seen_rows as f64 * KEPT_SHARE_MAX;
         // A large count with many small groups leaves most words unused.
         let is_dense = self.smallest.len() <= 4 * self.seen_rows.max(TRIAL_ROWS);
-        Ok(is_selective && is_dense && self.reservation.try_resize(self.size()).is_ok())
+        Ok(is_selective && is_dense && !self.is_frugal && self.memory.try_resize(self.size()))
     }
 
     fn insert(&mut self, batch: RecordBatch) -> Result<()> {
@@ -422,7 +422,7 @@ mod tests {
     use datafusion::arrow::array::Int32Array;
     use datafusion::arrow::datatypes::{DataType, Field, Schema};
     use datafusion::catalog::memory::MemorySourceConfig;
-    use datafusion::execution::runtime_env::RuntimeEnvBuilder;
+    use datafusion::execution::config::SessionConfig;
     use datafusion::physical_expr::expressions::col;
     use datafusion::physical_plan::collect;
 
@@ -441,9 +441,8 @@ mod tests {
         let limit = GroupLimit { count: 2, keeps_ties: false };
         let top =
             PartitionedTopNExec::new(input.expect("a source"), vec![key()], order, limit, false);
-        let row_count = |limit: usize| {
-            let runtime = RuntimeEnvBuilder::new().with_memory_limit(limit, 1.0).build_arc();
-            let context = TaskContext::default().with_runtime(runtime.expect("a runtime"));
+        let row_count = |config: SessionConfig| {
+            let context = TaskContext::default().with_session_config(config);
             let top = PartitionedTopNExec::new(
                 Arc::clone(&top.input),
                 top.keys.clone(),
@@ -454,7 +453,7 @@ mod tests {
             let batches = futures::executor::block_on(collect(Arc::new(top), Arc::new(context)));
             batches.expect("rows").iter().map(RecordBatch::num_rows).sum::<usize>()
         };
-        assert_eq!(row_count(1 << 20), 6);
-        assert_eq!(row_count(1), 42);
+        assert_eq!(row_count(SessionConfig::new()), 6);
+        assert_eq!(row_count(SessionConfig::new().with_extension(Arc::new(Frugal))), 42);
     }
 }

@@ -1,9 +1,9 @@
 //! Top-N prefilter: drops the rows whose first sort key is already beaten by N earlier rows.
 //!
-//! DataFusion's top-N keeps a heap in row format and sorts it again whenever it holds many input
-//! batches. For a large N, such as that of a reservoir sample, this takes most of the time. This
-//! operator passes on a superset of the top N rows, in few and full batches. Unless a scan
-//! gains from an early bound of the top-N, it holds its candidates and filters them again at the end.
+//! A top-N sorts and copies its rows whenever it tightens its bound. For a large N, such as that of a
+//! reservoir sample, selecting among the keys alone is cheaper. This operator passes on a superset of
+//! the top N rows, in few and full batches. Unless a scan gains from an early bound of the top-N, it
+//! holds its candidates and filters them again at the end. When memory is short, it drops fewer rows.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -15,7 +15,6 @@ use datafusion::arrow::compute::{BatchCoalescer, SortOptions};
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::utils::memory::get_record_batch_memory_size;
 use datafusion::common::{DataFusionError, Result};
-use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet};
@@ -24,11 +23,14 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Pla
 use futures::TryStreamExt;
 
 use super::normalized_key::ascending_words;
+use super::spill::MemoryBudget;
 
 /// Held rows are filtered again once there are this many times N.
 const HELD_FACTOR: usize = 4;
 /// More is not held, so that the top-N itself does not run short of memory.
 const HELD_BYTES_MAX: usize = 32 << 20;
+/// A batch of wide rows is complete at about this size.
+const BATCH_BYTES_MAX: usize = 4 << 20;
 
 /// Keeps, in each partition, the rows that may be among the first `count` by one column.
 #[derive(Debug)]
@@ -116,14 +118,15 @@ struct Candidates {
     /// The rows and the bytes that `batches` has received while it is held.
     held_rows: usize,
     held_bytes: usize,
-    memory: MemoryReservation,
+    /// An estimate of the size of the incomplete batch in `coalescer`.
+    coalesced_bytes: usize,
+    memory: MemoryBudget,
 }
 
 impl Candidates {
     fn push(&mut self, batch: RecordBatch) -> Result<()> {
         let passes = self.threshold.update(batch.column(self.column).as_ref())?;
-        self.coalescer.push_batch_with_filter(batch, &passes)?;
-        self.collect_batches();
+        self.coalesce(batch, &passes)?;
         let count = self.threshold.count;
         if self.is_holding && self.held_rows > HELD_FACTOR * count {
             self.filter_again()?;
@@ -133,8 +136,25 @@ impl Candidates {
         let key_bytes = self.threshold.smallest.capacity() * size_of::<u64>();
         self.is_holding = self.is_holding
             && self.held_bytes <= HELD_BYTES_MAX
-            && self.memory.try_resize(key_bytes + self.held_bytes).is_ok();
-        if self.is_holding { Ok(()) } else { self.memory.try_resize(key_bytes) }
+            && self.memory.try_resize(key_bytes + self.held_bytes);
+        if !self.is_holding && !self.memory.try_resize(key_bytes) {
+            // The bound stays valid, and later keys can still lower it.
+            self.threshold.tighten();
+            self.threshold.smallest = Vec::new();
+            self.memory.resize(0);
+        }
+        Ok(())
+    }
+
+    fn coalesce(&mut self, batch: RecordBatch, passes: &BooleanArray) -> Result<()> {
+        let row_bytes = batch.get_array_memory_size() / batch.num_rows().max(1);
+        self.coalesced_bytes += row_bytes * passes.true_count();
+        self.coalescer.push_batch_with_filter(batch, passes)?;
+        if self.coalesced_bytes > BATCH_BYTES_MAX {
+            self.coalescer.finish_buffered_batch()?;
+        }
+        self.collect_batches();
+        Ok(())
     }
 
     fn finish(&mut self) -> Result<()> {
@@ -142,12 +162,14 @@ impl Candidates {
         self.coalescer.finish_buffered_batch()?;
         self.collect_batches();
         self.is_holding = false;
-        self.memory.free();
+        self.threshold.smallest = Vec::new();
+        self.memory.resize(0);
         Ok(())
     }
 
     fn collect_batches(&mut self) {
         while let Some(batch) = self.coalescer.next_completed_batch() {
+            self.coalesced_bytes = 0;
             self.held_rows += batch.num_rows();
             self.held_bytes += get_record_batch_memory_size(&batch);
             self.batches.push_back(batch);
@@ -164,9 +186,8 @@ impl Candidates {
             let keys = self.threshold.keys(batch.column(self.column).as_ref())?;
             let bound = self.threshold.bound;
             let passes = BooleanBuffer::collect_bool(keys.len(), |row| keys[row] <= bound);
-            self.coalescer.push_batch_with_filter(batch, &passes.into())?;
+            self.coalesce(batch, &passes.into())?;
         }
-        self.collect_batches();
         Ok(())
     }
 }
@@ -210,7 +231,7 @@ impl ExecutionPlan for TopNFilterExec {
         partition: usize,
         context: Arc<TaskContext>,
     ) -> Result<SendableRecordBatchStream> {
-        let memory = MemoryConsumer::new("TopNFilterExec").register(context.memory_pool());
+        let memory = MemoryBudget::shared("TopNFilterExec", &context);
         let (options, count) = (self.options, self.count);
         let candidates = Candidates {
             column: self.column,
@@ -220,6 +241,7 @@ impl ExecutionPlan for TopNFilterExec {
             is_holding: self.holds_rows,
             held_rows: 0,
             held_bytes: 0,
+            coalesced_bytes: 0,
             memory,
         };
         let state = (Some(self.input.execute(partition, context)?), candidates);

@@ -22,14 +22,13 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::partial_sort::PartialSortExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
-use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 
 use super::expr;
 use crate::common::units::{format_bytes, format_counted, show_count};
 use crate::exec::aggregate_cache::AggregateCacheExec;
-use crate::exec::external_sort::ExternalSortExec;
+use crate::exec::external_sort::{ExternalSortExec, SortedMergeExec};
 use crate::exec::hash_aggregate::{
     AggregatePhaseExec, HashAggregateExec, PartialHashAggregateExec,
 };
@@ -97,10 +96,11 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
     } else if let Some(filter) = plan.downcast_ref::<TopNFilterExec>() {
         return filter.describe();
     } else if let Some(sort) = plan.downcast_ref::<ExternalSortExec>() {
-        ("External sort".into(), expr::order(sort.order()))
+        let top = plan.fetch().map_or_else(String::new, |count| format!(", top {count}"));
+        ("Sort".into(), expr::order(sort.order()) + &top)
     } else if let Some(sort) = plan.downcast_ref::<PartialSortExec>() {
         ("Partial sort".into(), expr::order(sort.expr()))
-    } else if let Some(merge) = plan.downcast_ref::<SortPreservingMergeExec>() {
+    } else if let Some(merge) = SortedMergeExec::original(plan) {
         ("Sort-preserving merge".into(), expr::order(merge.expr()))
     } else if let Some(join) = SharedHashJoinExec::original(plan) {
         (format!("Hash join ({})", join.join_type()), joined_on(join.on(), join.filter()))

@@ -31,6 +31,7 @@ use super::expr;
 use super::operator::{describe, scan_of, skip_wrappers};
 use crate::common::units::{format_bytes, format_counted};
 use crate::exec::aggregate_cache::{AggregateCacheExec, FILES_REUSED};
+use crate::exec::external_sort::SortedMergeExec;
 use crate::exec::hash_aggregate::HashAggregateExec;
 use crate::exec::hash_join::SharedHashJoinExec;
 use crate::exec::ordered_coalesce;
@@ -223,7 +224,7 @@ fn exchange_of(node: &Plan, is_broadcast: bool) -> Option<(Plan, Exchange)> {
     if let Some(input) = ordered_coalesce::gathered(node) {
         return Some((Arc::clone(input), Exchange::Gather));
     }
-    let merge = node.downcast_ref::<SortPreservingMergeExec>()?;
+    let merge = SortedMergeExec::original(node)?;
     Some((Arc::clone(merge.input()), Exchange::Merge { order: order_of(merge) }))
 }
 

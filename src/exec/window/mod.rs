@@ -27,7 +27,7 @@ mod kernels;
 mod output;
 mod presorted;
 mod single_partition;
-mod sort;
+pub(super) mod sort;
 mod sorted_runs;
 mod spill;
 mod streaming;

@@ -182,7 +182,7 @@ impl Chunk {
 }
 
 /// Sorts both slices by the words.
-fn sort_by_words(words: &mut [u64], rows: &mut [u32]) {
+pub(in crate::exec) fn sort_by_words(words: &mut [u64], rows: &mut [u32]) {
     if words.len() <= INSERTION_SORT_ROWS_MAX {
         for next in 1..words.len() {
             let (word, row, mut at) = (words[next], rows[next], next);

@@ -697,7 +697,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "sort_spill_needs_memory",
-        files: &["src/exec/external_sort.rs"],
+        files: &["src/exec/external_sort/mod.rs"],
         defect: "A sort asks for more memory in order to spill, and fails when rows are long or \
                  other operators hold the pool.",
         plain: ByHand {

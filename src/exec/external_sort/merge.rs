@@ -1,0 +1,161 @@
+//! Stable k-way merge, many rows at a time.
+//!
+//! No row that is still unread precedes the smallest of the last buffered rows of the inputs. Each
+//! round cuts the buffers at that bound and sorts the pieces, which is cheap because the integer
+//! sort finds their runs. Ties go to the earlier input.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::common::{DataFusionError, Result};
+use futures::future::try_join_all;
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+
+use super::Batches;
+use super::keys::{BoundComparator, KeyColumn, SortKeys, compare_last_rows};
+use super::run::{Run, working_bytes};
+use crate::exec::spill::MemoryBudget;
+
+/// With one batch, some input would always be near the end of its buffer, and rounds would be short.
+pub(super) const BATCHES_PER_INPUT: usize = 2;
+
+/// The first `limit` rows of sorted inputs. The buffers are added to `memory`, which is freed at the
+/// end.
+pub(super) fn merge(
+    inputs: Vec<Batches>,
+    keys: Arc<SortKeys>,
+    limit: usize,
+    batch_bytes: usize,
+    memory: MemoryBudget,
+) -> Batches {
+    let input = |batches| Input { unread: Some(batches), buffer: VecDeque::new() };
+    let inputs = inputs.into_iter().map(input).collect();
+    let merge = Merge { inputs, keys, remaining: limit, input_bytes: memory.size(), memory };
+    let rounds = stream::try_unfold(merge, move |mut merge| async move {
+        let Some(run) = merge.next_round().await? else { return Ok(None) };
+        let batches: Batches = stream::iter(run.read(batch_bytes)).boxed();
+        Ok::<_, DataFusionError>(Some((batches, merge)))
+    });
+    rounds.try_flatten().boxed()
+}
+
+struct Input {
+    unread: Option<Batches>,
+    /// Batches that are not empty, each with the size that it had when it arrived.
+    buffer: VecDeque<(RecordBatch, usize)>,
+}
+
+impl Input {
+    /// Waits only if the buffer is empty, because a LIMIT above may need no further rows.
+    async fn fill(&mut self) -> Result<()> {
+        while self.buffer.len() < BATCHES_PER_INPUT {
+            let Some(unread) = &mut self.unread else { break };
+            let next = if self.buffer.is_empty() {
+                unread.next().await
+            } else {
+                let Some(next) = unread.next().now_or_never() else { break };
+                next
+            };
+            match next.transpose()? {
+                Some(batch) if batch.num_rows() == 0 => {}
+                Some(batch) => {
+                    let len_bytes = working_bytes(&batch);
+                    self.buffer.push_back((batch, len_bytes));
+                }
+                None => self.unread = None,
+            }
+        }
+        Ok(())
+    }
+
+    /// Moves the rows that precede the last row of `bound` to `pieces`.
+    fn cut(
+        &mut self,
+        keys: &[KeyColumn],
+        bound: &RecordBatch,
+        takes_ties: bool,
+        pieces: &mut Vec<RecordBatch>,
+    ) -> Result<()> {
+        while let Some((batch, len_bytes)) = self.buffer.pop_front() {
+            let comparator = BoundComparator::new(keys, &batch, bound)?;
+            let (mut low, mut high) = (0_usize, batch.num_rows());
+            while low < high {
+                let middle = low.midpoint(high);
+                let order = comparator.compare(middle);
+                if order.is_lt() || (takes_ties && order.is_eq()) {
+                    low = middle + 1;
+                } else {
+                    high = middle;
+                }
+            }
+            if low > 0 {
+                pieces.push(batch.slice(0, low));
+            }
+            if low < batch.num_rows() {
+                self.buffer.push_front((batch.slice(low, batch.num_rows() - low), len_bytes));
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+struct Merge {
+    inputs: Vec<Input>,
+    keys: Arc<SortKeys>,
+    remaining: usize,
+    /// What the inputs hold themselves.
+    input_bytes: usize,
+    memory: MemoryBudget,
+}
+
+impl Merge {
+    async fn next_round(&mut self) -> Result<Option<Run>> {
+        if self.remaining == 0 {
+            return Ok(None);
+        }
+        // All inputs are polled together, because one may wait for another to start.
+        let mut fills = Vec::with_capacity(self.inputs.len());
+        for input in &mut self.inputs {
+            fills.push(input.fill());
+        }
+        try_join_all(fills).await?;
+        self.sort_buffered()
+    }
+
+    fn sort_buffered(&mut self) -> Result<Option<Run>> {
+        let buffered = self.inputs.iter().flat_map(|input| &input.buffer);
+        let buffered_bytes: usize = buffered.map(|(_, len_bytes)| *len_bytes).sum();
+        self.memory.resize(self.input_bytes + buffered_bytes);
+        let (bound, mut pieces) = (self.find_bound()?, Vec::new());
+        for (index, input) in self.inputs.iter_mut().enumerate() {
+            match &bound {
+                Some((owner, bound)) if index != *owner => {
+                    input.cut(&self.keys.columns, bound, index < *owner, &mut pieces)?;
+                }
+                _ => pieces.extend(input.buffer.drain(..).map(|(batch, _)| batch)),
+            }
+        }
+        if pieces.is_empty() {
+            return Ok(None);
+        }
+        let run = Run::sort(pieces, &self.keys, self.remaining)?;
+        self.remaining -= run.row_count();
+        Ok(Some(run))
+    }
+
+    /// The first of the unfinished inputs whose buffer ends with the smallest row, and its last batch.
+    fn find_bound(&self) -> Result<Option<(usize, RecordBatch)>> {
+        let mut smallest: Option<(usize, &RecordBatch)> = None;
+        for (index, input) in self.inputs.iter().enumerate() {
+            let (Some(_), Some((last, _))) = (&input.unread, input.buffer.back()) else { continue };
+            match smallest {
+                Some((_, bound)) if compare_last_rows(&self.keys.columns, last, bound)?.is_ge() => {
+                }
+                _ => smallest = Some((index, last)),
+            }
+        }
+        Ok(smallest.map(|(index, batch)| (index, batch.clone())))
+    }
+}
