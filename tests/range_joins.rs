@@ -114,7 +114,7 @@ fn asof_joins_match_the_plain_plan() {
 fn plans_show_the_range_join() {
     let sessions = sessions();
     let sql = "EXPLAIN SELECT a.id FROM large a ASOF JOIN small b ON a.k = b.k AND a.x >= b.x";
-    let names = ["Hash join", "Range join", "Range join", "External range join"];
+    let names = ["Hash join", "Range join", "Range join", "Range join"];
     for (session, name) in sessions.iter().zip(names) {
         let plan = run(session, sql).concat().concat();
         assert!(plan.contains(name), "{plan}");

@@ -9,6 +9,7 @@ pub(crate) mod generated_docs;
 #[cfg(test)]
 pub(crate) mod mutations;
 pub(crate) mod nested_types;
+pub(crate) mod normalized_key;
 pub(crate) mod notes;
 pub(crate) mod parallel;
 pub(crate) mod replaced;

@@ -31,7 +31,6 @@ pub(crate) mod external_sort;
 pub(crate) mod hash_aggregate;
 pub(crate) mod hash_join;
 pub(crate) mod late_materialization;
-pub(crate) mod normalized_key;
 pub(crate) mod ordered_coalesce;
 pub(crate) mod parquet_scan;
 pub(crate) mod partitioned_top_n;

@@ -31,8 +31,8 @@ use datafusion::physical_plan::{
 use futures::{StreamExt, TryStreamExt};
 
 use super::hash_aggregate::group_ids::GroupIds;
-use super::normalized_key::normalize;
 use super::spill::{Frugal, MemoryBudget};
+use crate::common::normalized_key::normalize;
 use crate::common::string_view;
 
 /// After this many rows, the operator must be selective. Until then most rows may start a group.

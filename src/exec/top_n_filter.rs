@@ -22,8 +22,8 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::TryStreamExt;
 
-use super::normalized_key::ascending_words;
 use super::spill::MemoryBudget;
+use crate::common::normalized_key::prefix_words;
 
 /// Held rows are filtered again once there are this many times N.
 const HELD_FACTOR: usize = 4;
@@ -77,27 +77,19 @@ struct Threshold {
 }
 
 impl Threshold {
-    fn keys(&self, column: &dyn Array) -> Result<Vec<u64>> {
-        let mut keys = ascending_words(column)?;
-        if self.options.descending {
-            keys.iter_mut().for_each(|key| *key = !*key);
-        }
-        if let Some(nulls) = column.nulls() {
-            let null = if self.options.nulls_first { 0 } else { u64::MAX };
-            (!nulls.inner()).set_indices().for_each(|row| keys[row] = null);
-        }
-        Ok(keys)
+    fn keys(&self, column: &dyn Array) -> Vec<u64> {
+        prefix_words(column, self.options).0
     }
 
     /// Adds keys, and returns which are within the bound. Ties pass, because later keys order them.
-    fn update(&mut self, column: &dyn Array) -> Result<BooleanArray> {
-        let keys = self.keys(column)?;
+    fn update(&mut self, column: &dyn Array) -> BooleanArray {
+        let keys = self.keys(column);
         let passes = BooleanBuffer::collect_bool(keys.len(), |row| keys[row] <= self.bound);
         self.smallest.extend(passes.set_indices().map(|row| keys[row]));
         if self.smallest.len() >= self.count + self.count / 2 {
             self.tighten();
         }
-        Ok(BooleanArray::from(passes))
+        BooleanArray::from(passes)
     }
 
     fn tighten(&mut self) {
@@ -125,7 +117,7 @@ struct Candidates {
 
 impl Candidates {
     fn push(&mut self, batch: RecordBatch) -> Result<()> {
-        let passes = self.threshold.update(batch.column(self.column).as_ref())?;
+        let passes = self.threshold.update(batch.column(self.column).as_ref());
         self.coalesce(batch, &passes)?;
         let count = self.threshold.count;
         if self.is_holding && self.held_rows > HELD_FACTOR * count {
@@ -183,7 +175,7 @@ impl Candidates {
         self.threshold.tighten();
         (self.held_rows, self.held_bytes) = (0, 0);
         for batch in std::mem::take(&mut self.batches) {
-            let keys = self.threshold.keys(batch.column(self.column).as_ref())?;
+            let keys = self.threshold.keys(batch.column(self.column).as_ref());
             let bound = self.threshold.bound;
             let passes = BooleanBuffer::collect_bool(keys.len(), |row| keys[row] <= bound);
             self.coalesce(batch, &passes.into())?;

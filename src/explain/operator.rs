@@ -139,7 +139,7 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
 }
 
 /// Whether this is DataFusion's operator for work that ours usually does. An aggregate without groups
-/// and a top-N are always DataFusion's.
+/// does not count.
 pub(super) fn is_fallback(plan: &Arc<dyn ExecutionPlan>) -> bool {
     const NAMES: [&str; 6] = [
         "BoundedWindowAggExec",

@@ -11,7 +11,7 @@ use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::common::Result;
 
 use super::keys::KeyColumn;
-use crate::exec::normalized_key::{self, leading_bytes, normalize, null_word};
+use crate::common::normalized_key::{self, leading_bytes, normalize, null_word};
 use crate::exec::window::sort::sort_by_words;
 
 /// The working memory for each row that is being sorted.

@@ -620,7 +620,8 @@ impl Table {
         let Table { groups: Groups { keys, mut accumulators, .. }, mut held } = self;
         let keys = keys.finish()?;
         let mut columns = Vec::new();
-        for accumulator in &mut accumulators {
+        // Some accumulators cannot emit zero groups.
+        for accumulator in accumulators.iter_mut().filter(|_| keys.len() > 0) {
             give(accumulator.as_mut(), &mut columns)?;
         }
         let size = keys.size() + columns.iter().map(Array::get_array_memory_size).sum::<usize>();

@@ -6,13 +6,12 @@
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
 use datafusion::arrow::buffer::BooleanBuffer;
-use datafusion::arrow::datatypes::{ArrowNativeType, DataType, Decimal128Type};
+use datafusion::arrow::datatypes::Decimal128Type;
 use datafusion::arrow::row::{RowConverter, Rows, SortField};
 use datafusion::common::Result;
 
 use super::condition::Inequality;
-
-const SIGN: u64 = 1 << 63;
+use crate::common::normalized_key::fixed_width_words;
 
 /// The keys of one side of an inequality.
 pub(super) struct OrderKeys {
@@ -73,10 +72,11 @@ impl Encoding {
         let Ok((values, guarded)) = inequality.build.evaluate(batch) else {
             return Ok((Encoding::Unbounded, OrderKeys::unbounded(0, batch.num_rows())));
         };
-        let (encoding, mut keys) = match direct_keys(&values).filter(|_| fits_directly(&values)) {
-            Some(keys) => (Encoding::Direct, keys),
-            None => rank_values(&values)?,
-        };
+        let (encoding, mut keys) =
+            match fixed_width_words(&values).filter(|_| fits_directly(&values)) {
+                Some(keys) => (Encoding::Direct, keys),
+                None => rank_values(&values)?,
+            };
         if inequality.is_descending {
             keys.iter_mut().for_each(|key| *key = !*key);
         }
@@ -109,7 +109,7 @@ impl Encoding {
 
     fn encode(&self, values: &ArrayRef) -> Result<Option<Vec<u64>>> {
         Ok(match self {
-            Encoding::Direct => direct_keys(values),
+            Encoding::Direct => fixed_width_words(values),
             Encoding::Ranks { converter, rows, sorted } => {
                 let wanted = converter.convert_columns(std::slice::from_ref(values))?;
                 let ranks = wanted.iter().map(|value| {
@@ -162,39 +162,6 @@ fn null_rows(values: &ArrayRef) -> BooleanBuffer {
 /// lie strictly within the limits.
 fn fits_directly(values: &ArrayRef) -> bool {
     values.as_primitive_opt::<Decimal128Type>().is_none_or(|decimals| {
-        decimals.iter().flatten().all(|value| value.unsigned_abs() < u128::from(SIGN - 1))
-    })
-}
-
-/// Integers in the order of the values, for the types that have such a mapping.
-fn direct_keys(values: &ArrayRef) -> Option<Vec<u64>> {
-    fn map<T: ArrowNativeType>(values: &ArrayRef, key: impl Fn(T) -> u64) -> Vec<u64> {
-        values.to_data().buffer::<T>(0)[..values.len()].iter().map(|value| key(*value)).collect()
-    }
-    let signed = |value: i64| value as u64 ^ SIGN;
-    // The total order of IEEE 754, which DataFusion compares by.
-    let float = |bits: u64| if bits & SIGN == 0 { bits | SIGN } else { !bits };
-    Some(match values.data_type() {
-        DataType::Int8 => map(values, |value: i8| signed(value.into())),
-        DataType::Int16 => map(values, |value: i16| signed(value.into())),
-        DataType::Int32 | DataType::Date32 | DataType::Time32(_) | DataType::Decimal32(..) => {
-            map(values, |value: i32| signed(value.into()))
-        }
-        DataType::Int64
-        | DataType::Date64
-        | DataType::Time64(_)
-        | DataType::Timestamp(..)
-        | DataType::Duration(_)
-        | DataType::Decimal64(..) => map(values, signed),
-        DataType::Decimal128(..) => {
-            map(values, |value: i128| signed(value.clamp(i64::MIN.into(), i64::MAX.into()) as i64))
-        }
-        DataType::UInt8 => map(values, |value: u8| value.into()),
-        DataType::UInt16 => map(values, |value: u16| value.into()),
-        DataType::UInt32 => map(values, |value: u32| value.into()),
-        DataType::UInt64 => map(values, |value: u64| value),
-        DataType::Float32 => map(values, |bits: u32| float(u64::from(bits) << 32)),
-        DataType::Float64 => map(values, float),
-        _ => return None,
+        decimals.iter().flatten().all(|value| value.unsigned_abs() < i64::MAX as u128)
     })
 }

@@ -11,9 +11,9 @@ use datafusion::common::{Result, internal_err};
 
 use super::kernels;
 use super::sort::{self, Chunk, KeyPart};
+use crate::common::normalized_key::native;
 use crate::common::window::frames::Frames;
 use crate::common::window::two_stacks::TwoStacks;
-use crate::exec::normalized_key::native;
 use crate::functions::aggregate::compensated_sum::{Statistic, Total};
 use crate::functions::aggregate::statistical::{Variance, VarianceKind};
 use crate::functions::aggregate::{avg, sum};

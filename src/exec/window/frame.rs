@@ -12,8 +12,8 @@ use datafusion::physical_expr::window::WindowExpr;
 
 use super::function::is_literal;
 use super::sort::Chunk;
+use crate::common::normalized_key::{ascending_words, native};
 use crate::common::window::frames::{BoundBuilder, Frames, Positions};
-use crate::exec::normalized_key::{ascending_words, native};
 use crate::functions::datetime::shift_saturating;
 use crate::functions::window::general::spec::{Bound as SpecBound, Exclude, Spec};
 

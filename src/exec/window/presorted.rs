@@ -5,8 +5,8 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::common::Result;
 
 use super::Window;
+use crate::common::normalized_key::{self, normalize};
 use crate::exec::YieldTimer;
-use crate::exec::normalized_key::{self, normalize};
 
 /// What is known of the keys of a sorted batch.
 struct Run {

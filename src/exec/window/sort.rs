@@ -11,8 +11,8 @@ use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 
+use crate::common::normalized_key::{self, normalize, null_word};
 use crate::common::window::frames::Partition;
-use crate::exec::normalized_key::{self, normalize, null_word};
 
 const INSERTION_SORT_ROWS_MAX: usize = 16;
 /// A word of a string has this many of its bytes; the last byte of the word tells how many remain.

@@ -20,7 +20,7 @@ use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowUDFExpr};
 
-use crate::exec::normalized_key;
+use crate::common::normalized_key;
 use crate::exec::partitioned_top_n::{GroupLimit, PartitionedTopNExec};
 use crate::optimizer::rule::OperatorRule;
 

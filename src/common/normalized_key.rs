@@ -57,6 +57,34 @@ pub(crate) fn normalize(array: &dyn Array, options: SortOptions) -> Result<Vec<V
     Ok(columns)
 }
 
+/// One word for each value of any type, which is never greater than that of a value that sorts after
+/// it, also in another array. Also returns whether equal words in this array mean equal values.
+pub(crate) fn prefix_words(array: &dyn Array, options: SortOptions) -> (Vec<u64>, bool) {
+    fn strings<'a>(values: impl Iterator<Item = Option<&'a str>>) -> (Vec<u64>, bool) {
+        (values.map(|value| leading_bytes(value.unwrap_or_default().as_bytes())).collect(), false)
+    }
+    let (mut words, mut is_exact) = match (fixed_width_words(array), array.data_type()) {
+        (Some(words), DataType::Decimal128(..)) => {
+            let is_saturated = words.iter().any(|word| matches!(*word, 0 | u64::MAX));
+            (words, !is_saturated)
+        }
+        (Some(words), _) => (words, true),
+        (None, DataType::Utf8View) => strings(array.as_string_view().iter()),
+        (None, DataType::Utf8) => strings(array.as_string::<i32>().iter()),
+        (None, DataType::LargeUtf8) => strings(array.as_string::<i64>().iter()),
+        (None, _) => (vec![0; array.len()], false),
+    };
+    if options.descending {
+        words.iter_mut().for_each(|word| *word = !*word);
+    }
+    if let Some(nulls) = array.logical_nulls().filter(|nulls| nulls.null_count() > 0) {
+        (!nulls.inner()).set_indices().for_each(|row| words[row] = null_word(options));
+        // An extreme value has the same word.
+        is_exact = false;
+    }
+    (words, is_exact)
+}
+
 /// The word of NULL.
 #[inline]
 pub(crate) fn null_word(options: SortOptions) -> u64 {
@@ -69,23 +97,32 @@ pub(crate) fn null_word(options: SortOptions) -> u64 {
 /// # Errors
 /// If the type is not supported.
 pub(crate) fn ascending_words(array: &dyn Array) -> Result<Vec<u64>> {
+    match fixed_width_words(array) {
+        Some(words) => Ok(words),
+        None => internal_err!("cannot normalize a sort key of type {}", array.data_type()),
+    }
+}
+
+/// [`ascending_words`], or None for a type that has none.
+pub(crate) fn fixed_width_words(array: &dyn Array) -> Option<Vec<u64>> {
     fn convert<T: ArrowNativeType>(array: &dyn Array, word: impl Fn(T) -> u64) -> Vec<u64> {
         native::<T>(array).iter().map(|value| word(*value)).collect()
     }
-    Ok(match array.data_type() {
+    Some(match array.data_type() {
         DataType::Boolean => {
             array.as_boolean().values().iter().map(|value| signed(value.into())).collect()
         }
         DataType::Int8 => convert(array, |value: i8| signed(value.into())),
         DataType::Int16 => convert(array, |value: i16| signed(value.into())),
-        DataType::Int32 | DataType::Date32 | DataType::Time32(_) => {
+        DataType::Int32 | DataType::Date32 | DataType::Time32(_) | DataType::Decimal32(..) => {
             convert(array, |value: i32| signed(value.into()))
         }
         DataType::Int64
         | DataType::Date64
         | DataType::Time64(_)
         | DataType::Timestamp(..)
-        | DataType::Duration(_) => convert(array, signed),
+        | DataType::Duration(_)
+        | DataType::Decimal64(..) => convert(array, signed),
         DataType::UInt8 => convert(array, |value: u8| signed(value.into())),
         DataType::UInt16 => convert(array, |value: u16| signed(value.into())),
         DataType::UInt32 => convert(array, |value: u32| signed(value.into())),
@@ -95,7 +132,7 @@ pub(crate) fn ascending_words(array: &dyn Array) -> Result<Vec<u64>> {
         DataType::Decimal128(..) => convert(array, |value: i128| {
             signed(value.clamp(i64::MIN.into(), i64::MAX.into()) as i64)
         }),
-        other => return internal_err!("cannot normalize a sort key of type {other}"),
+        _ => return None,
     })
 }
 
@@ -131,8 +168,9 @@ mod tests {
 
     use datafusion::arrow::array::{
         ArrayRef, BooleanArray, Decimal128Array, Float32Array, Float64Array, Int64Array,
-        UInt64Array, make_comparator,
+        StringArray, UInt64Array, make_comparator,
     };
+    use datafusion::arrow::compute::cast;
 
     use super::*;
 
@@ -158,6 +196,44 @@ mod tests {
                     for right in 0..array.len() {
                         let found = key(left).cmp(&key(right));
                         assert_eq!(found, compare(left, right), "{array:?} {options:?}");
+                    }
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn prefixes_agree_with_the_comparator() {
+        let integers = [Some(i64::MAX), None, Some(-1), Some(i64::MIN), Some(0), Some(100)];
+        let integers: ArrayRef = Arc::new(Int64Array::from(integers.to_vec()));
+        let doubles = vec![f64::NAN, -0.0, f64::NEG_INFINITY, 0.0, -1.5, -2.5, 1e300];
+        let doubles: ArrayRef = Arc::new(Float64Array::from(doubles));
+        let strings = vec!["", "é", "abcdefgh2", "abcdefgh1", "a\0", "a", "abcdefg"];
+        let strings: ArrayRef = Arc::new(StringArray::from(strings));
+        let casts = [
+            (&integers, DataType::Int64),
+            (&integers, DataType::Int8),
+            (&integers, DataType::UInt32),
+            (&integers, DataType::Boolean),
+            (&integers, DataType::Decimal128(38, 2)),
+            (&doubles, DataType::Float64),
+            (&doubles, DataType::Float32),
+            (&strings, DataType::Utf8),
+            (&strings, DataType::Utf8View),
+        ];
+        for (values, data_type) in casts {
+            let whole = cast(values, &data_type).expect("a cast");
+            for key in [whole.slice(2, 4), whole] {
+                for flags in 0..4 {
+                    let options = SortOptions::new(flags & 1 > 0, flags & 2 > 0);
+                    let compare = make_comparator(&key, &key, options).expect("comparable");
+                    let (prefixes, is_exact) = prefix_words(&key, options);
+                    for (left, right) in
+                        (0..key.len().pow(2)).map(|n| (n / key.len(), n % key.len()))
+                    {
+                        let order = prefixes[left].cmp(&prefixes[right]);
+                        let agrees = order == compare(left, right) || order.is_eq() && !is_exact;
+                        assert!(agrees, "{key:?} {options:?} {left} {right}");
                     }
                 }
             }
