@@ -16,7 +16,7 @@ pub(super) struct Settings {
     pub(super) reuse: bool,
     /// Whether columns that are read more than once stay in memory.
     pub(super) column_cache: bool,
-    /// Whether statements begin with the plan that they would get when memory is short.
+    /// Whether operators spill without waiting for memory to run out.
     pub(super) frugal: bool,
     /// Whether a statement gives the same rows in the same order whatever the tasks, at the price of time.
     pub(super) repeatable: bool,
@@ -138,7 +138,7 @@ impl ExtensionOptions for Settings {
         let descriptions = [
             "Cache the partial aggregates of files, and read only new or changed files",
             "Keep columns that are read more than once in memory",
-            "Start with the plan that spills to disk, instead of switching to it when memory runs out",
+            "Operators spill to disk from the start, instead of when memory runs out",
             "Make ties and row order independent of the thread count, at some cost in speed",
             "Maximum time for planning a statement",
             "Maximum number of bytes that a statement may read from files",

@@ -39,11 +39,10 @@ use physical::{
     partitioned_top_n, predicate_reorder, top_n_filter,
 };
 use workarounds::{
-    aggregate_order_by, computed_sort_keys, constant_equivalence, disabled_rules,
-    dynamic_filter_deadlock, filter_barriers, functional_dependencies, in_list_simplify,
-    join_literal_order, mark_join_fields, not_in_nulls, null_equality, range_ordering,
-    regex_match_all, shadowed_columns, sort_properties, sort_pushdown, unwrap_lossy_cast,
-    volatile_predicates, window_key_aliases,
+    aggregate_order_by, computed_sort_keys, constant_equivalence, disabled_rules, filter_barriers,
+    functional_dependencies, in_list_simplify, join_literal_order, mark_join_fields, not_in_nulls,
+    null_equality, range_ordering, regex_match_all, shadowed_columns, sort_properties,
+    sort_pushdown, unwrap_lossy_cast, volatile_predicates, window_key_aliases,
 };
 
 pub(crate) mod analyzer;
@@ -177,9 +176,7 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
     rules.insert(0, Arc::new(range_ordering::RULE));
     rules.insert(0, Arc::new(workarounds::lambda_positions::RULE));
     rules.insert(0, Arc::new(physical::recursive_cte::RULE));
-    if purpose != PlanTarget::Cluster {
-        rules.push(Arc::new(dynamic_filter_deadlock::RULE));
-    }
+
     if purpose == PlanTarget::Plain {
         rules.push(Arc::new(predicate_reorder::PredicateReorder));
     }
@@ -274,9 +271,6 @@ mod tests {
         assert_eq!(at(&names, last) + 1, at(&names, "normalize_nan_pruning"));
         assert_eq!(at(&names, last) + 2, at(&names, "parquet_filter_pushdown"));
         assert!(at(&names, "parquet_filter_pushdown") < at(&names, "SanityCheckPlan"));
-        assert_eq!(
-            names.last_chunk(),
-            Some(&["dynamic_filter_deadlock", "predicate_reorder", "memoize_expr"])
-        );
+        assert_eq!(names.last_chunk(), Some(&["predicate_reorder", "memoize_expr"]));
     }
 }

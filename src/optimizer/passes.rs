@@ -90,9 +90,9 @@ impl Passes {
         // Our rules let a scan return rows that fail its predicate, so the filter must stay above it.
         options.execution.parquet.pushdown_filters = false;
         options.optimizer.prefer_hash_join = true;
-        // The tasks of our hash join share one build side.
-        options.optimizer.repartition_joins &=
-            self.target != PlanTarget::Local && !self.is_for_view();
+        // Within one process, the tasks of a hash join share one build side. A partitioned join of
+        // DataFusion above such a join could also deadlock with its dynamic filter.
+        options.optimizer.repartition_joins &= self.target == PlanTarget::Cluster;
     }
 
     /// `shared_count` numbers the shared subplans of the statement.

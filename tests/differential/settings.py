@@ -29,8 +29,6 @@ class Setting:
         return f"{self.name} ({'; '.join([self.flags, *self.statements])})"
 
 
-JOIN_THRESHOLD = "SET datafusion.optimizer.hash_join_single_partition_threshold"
-
 # Every query runs under one of these, which use our own operators on local Parquet files,
 LOCAL = [
     Setting("threads-1", 2, "--threads 1 --no-cache"),
@@ -38,7 +36,7 @@ LOCAL = [
     Setting("threads-8", 1, "--threads 8 --no-cache"),
     Setting("small-batches", 2, "--threads 2 --no-cache", ("SET datafusion.execution.batch_size = 1000",)),
 ]
-# and under one of these, which get other plans.
+# and under one of these, which add to that plan.
 SPECIAL = [
     Setting("spill", 4, "--threads 3 --no-cache", ("SET swath.frugal = on",)),
     Setting("memory", 3, "--threads 2 --no-cache --memory 100MB"),
@@ -46,8 +44,6 @@ SPECIAL = [
     Setting("csv-cached", 1, "--threads 2", format="csv", repeats=3),
     Setting("delta", 3, "--threads 2", format="delta", has_file_order=False),
     Setting("reuse", 2, "--threads 2 --reuse", passes=2),
-    # Without our hash join, DataFusion's partitions its inputs above these sizes.
-    Setting("partitioned-joins", 1, "--threads 3 --reuse", (f"{JOIN_THRESHOLD} = 1000", f"{JOIN_THRESHOLD}_rows = 100")),
     Setting("store", 2, "--threads 2", is_in_store=True),
     Setting("cluster", 1, "--threads 2 --no-cache", is_on_cluster=True, has_file_order=False),
 ]

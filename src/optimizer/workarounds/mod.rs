@@ -10,7 +10,6 @@ pub(crate) mod aggregate_order_by;
 pub(crate) mod computed_sort_keys;
 pub(crate) mod constant_equivalence;
 pub(crate) mod disabled_rules;
-pub(crate) mod dynamic_filter_deadlock;
 pub(crate) mod filter_barriers;
 pub(crate) mod filter_below_global_aggregate;
 pub(crate) mod functional_dependencies;

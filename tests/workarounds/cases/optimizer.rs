@@ -409,7 +409,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "dynamic_filter_deadlock",
-        files: &["src/optimizer/workarounds/dynamic_filter_deadlock.rs"],
+        files: &["src/optimizer/passes.rs"],
         defect: "A `CollectLeft` hash join with a dynamic filter waits for all its partitions, \
                  even those that a join above never reads.",
         setup: &[
