@@ -20,6 +20,7 @@ use super::key_filter::build_filter;
 use super::keys::KeyEncoder;
 use super::spill::{SpilledBuild, partition_build};
 use super::{JoinContext, Spec};
+use crate::exec::parquet_scan;
 use crate::exec::shared_subplan::finished;
 use crate::exec::spill::{Frugal, MemoryBudget, SpilledRows};
 
@@ -86,7 +87,7 @@ pub(super) async fn build(join: JoinContext, partition: usize) -> Result<Build> 
         .left()
         .execute(if spec.is_partitioned() { partition } else { 0 }, Arc::clone(context))?;
     if spec.runs_all_partitions {
-        // STUB crate::exec::parquet_scan::prefetch(spec.join.right(), context);
+        parquet_scan::prefetch(spec.join.right());
     }
     let (mut batches, mut counter, mut row_count) =
         (Vec::new(), RecordBatchMemoryCounter::new(), 0);

@@ -13,15 +13,17 @@
 mod filter;
 mod program;
 mod pruning;
+mod read_ahead;
 mod reader;
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::Result;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::parquet::ParquetAccessPlan;
 use datafusion::datasource::physical_plan::parquet::source::ParquetSource;
 use datafusion::datasource::physical_plan::{
     FileOpenFuture, FileOpener, FileScanConfig, FileScanConfigBuilder, FileSource,
@@ -46,6 +48,8 @@ use parking_lot::Mutex;
 use self::filter::Filters;
 use self::program::Program;
 use self::pruning::Pruner;
+use self::read_ahead::ReadAhead;
+pub(crate) use self::read_ahead::prefetch;
 use self::reader::FileReader;
 use super::expr::adaptive_filter::strip_adaptive_filters;
 use super::expr::conjunction::written;
@@ -71,6 +75,7 @@ pub(crate) struct SelectiveParquetSource {
     /// The column by whose bounds row groups are ordered, and whether that order is descending.
     preferred_order: Option<(String, bool)>,
     batch_rows: usize,
+    read_ahead: Arc<OnceLock<Option<Arc<Mutex<ReadAhead>>>>>,
 }
 
 impl SelectiveParquetSource {
@@ -108,8 +113,9 @@ impl SelectiveParquetSource {
             pruning,
             preferred_order: None,
             batch_rows: 1,
+            read_ahead: Arc::default(),
         };
-        let program = local_plan(first).map(|(plan, _)| Program::new(&source, plan)).transpose()?;
+        let program = file_plan(first).map(|(plan, _)| Program::new(&source, plan)).transpose()?;
         Ok(program.flatten().map(|_| source))
     }
 
@@ -161,6 +167,12 @@ impl SelectiveParquetSource {
         self.preferred_order = Some((column.to_string(), is_descending));
     }
 
+    fn read_ahead(&self, config: &FileScanConfig) -> Option<Arc<Mutex<ReadAhead>>> {
+        self.read_ahead
+            .get_or_init(|| ReadAhead::new(self, config).map(|scan| Arc::new(Mutex::new(scan))))
+            .clone()
+    }
+
     /// The same scan with this source.
     pub(crate) fn into_config(self, config: &FileScanConfig) -> FileScanConfigBuilder {
         let is_filtered = self.fallback_filter.is_some();
@@ -177,10 +189,12 @@ fn is_dynamic(filter: &Expr) -> bool {
     DynamicFilterTracking::classify(filter).contains_dynamic_filter()
 }
 
-/// The plan and the readers of a file, unless it is in an object store. There, DataFusion's source
-/// saves requests by fetching ranges together and by using the page index.
-fn local_plan(file: &PartitionedFile) -> Option<(&FilePlan, &ParquetReaderFactory)> {
-    let plan = file.extension::<FilePlan>().filter(|plan| plan.file.as_object().is_none())?;
+/// The plan and the readers of a file. Of an object with an access plan, DataFusion's source fetches
+/// less, because it uses the page index.
+fn file_plan(file: &PartitionedFile) -> Option<(&FilePlan, &ParquetReaderFactory)> {
+    let plan = file.extension::<FilePlan>().filter(|plan| {
+        plan.file.as_object().is_none() || file.extension::<ParquetAccessPlan>().is_none()
+    })?;
     Some((plan, file.extension::<Arc<ParquetReaderFactory>>()?))
 }
 
@@ -191,13 +205,19 @@ impl FileSource for SelectiveParquetSource {
         config: &FileScanConfig,
         partition: usize,
     ) -> Result<Arc<dyn FileOpener>> {
+        let read_ahead = self.read_ahead(config);
         let mut config = config.clone();
         // The limit counts filtered rows.
         config.limit.take_if(|_| self.fallback_filter.is_some());
         let fallback = self.fallback.with_batch_size(self.batch_rows);
         Ok(Arc::new(Opener {
             fallback: fallback.create_morselizer(object_store, &config, partition)?,
-            task: Arc::new(Task { source: self.clone(), partition, state: Mutex::default() }),
+            task: Arc::new(Task {
+                source: self.clone(),
+                partition,
+                read_ahead,
+                state: Mutex::default(),
+            }),
         }))
     }
 
@@ -246,6 +266,7 @@ impl FileSource for SelectiveParquetSource {
 struct Task {
     source: SelectiveParquetSource,
     partition: usize,
+    read_ahead: Option<Arc<Mutex<ReadAhead>>>,
     state: Mutex<TaskState>,
 }
 

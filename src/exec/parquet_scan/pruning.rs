@@ -11,6 +11,7 @@ use datafusion::physical_optimizer::pruning::{PruningPredicate, PruningPredicate
 
 use super::SelectiveParquetSource;
 use super::program::Program;
+use crate::formats::parquet::ParquetLayout;
 use crate::formats::parquet::decode::FlatColumn;
 
 /// A longer IN list is not looked up in Bloom filters.
@@ -52,6 +53,24 @@ impl Pruner {
             );
             predicate.prune(&statistics).is_ok_and(|may_match| may_match == [false])
         })
+    }
+}
+
+/// The row groups of a file that the latest pruning predicate allows.
+#[derive(Default)]
+pub(super) struct Survivors(Option<(Arc<PruningPredicate>, Vec<bool>)>);
+
+impl Survivors {
+    pub(super) fn contains(
+        &mut self,
+        predicate: &Arc<PruningPredicate>,
+        layout: &ParquetLayout,
+        group: usize,
+    ) -> bool {
+        self.0.take_if(|(known, _)| !Arc::ptr_eq(known, predicate));
+        self.0
+            .get_or_insert_with(|| (Arc::clone(predicate), layout.surviving_row_groups(predicate)))
+            .1[group]
     }
 }
 

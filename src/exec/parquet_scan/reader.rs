@@ -11,19 +11,20 @@ use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::FileSource;
 use datafusion::datasource::physical_plan::parquet::{ParquetAccessPlan, RowGroupAccess};
-use datafusion::physical_optimizer::pruning::PruningPredicate;
 use futures::StreamExt;
 use parquet::arrow::arrow_reader::RowSelection;
 use parquet::file::metadata::RowGroupMetaData;
 
 use super::filter::Filters;
 use super::program::{Input, Program};
-use super::pruning::required_values;
-use super::{Batches, Task, local_plan};
+use super::pruning::{Survivors, required_values};
+use super::read_ahead::{FileCursor, chunk_ranges, has_bloom_filters};
+use super::{Batches, Task, file_plan};
 use crate::common::string_view;
 use crate::exec::YieldTimer;
 use crate::formats::parquet::decode::{ColumnReader, Decoded, FlatColumn};
 use crate::formats::parquet::{ParquetLayout, Reader};
+use crate::storage::object_store::Lease;
 
 /// A window has at most this many batches.
 const WINDOW_BATCHES_MAX: usize = 8;
@@ -43,8 +44,8 @@ pub(super) struct FileReader {
     groups: VecDeque<(usize, i64)>,
     /// Whether the bounds in the footer are of the types of the table.
     has_bounds: bool,
-    /// Which row groups a pruning predicate allows.
-    survivors: Option<(Arc<PruningPredicate>, Vec<bool>)>,
+    survivors: Survivors,
+    cursor: Option<FileCursor>,
     bloom_lookups: Vec<(FlatColumn, Vec<ScalarValue>)>,
     window_rows: usize,
 }
@@ -59,6 +60,8 @@ struct Group {
     /// For each input, its reader and its bytes per row.
     readers: Vec<Option<ColumnReader>>,
     widths: Vec<f64>,
+    /// The fetched column chunks of an object.
+    _blocks: Vec<Lease>,
 }
 
 /// The rows of a window that have passed the predicates so far.
@@ -79,9 +82,10 @@ impl Window {
 impl FileReader {
     /// The batches of a file; `None` if it needs DataFusion's source.
     pub(super) fn open(task: &Arc<Task>, file: &PartitionedFile) -> Result<Option<Batches>> {
-        let Some((plan, readers)) = local_plan(file) else { return Ok(None) };
+        let Some((plan, readers)) = file_plan(file) else { return Ok(None) };
         let Some(layout) = plan.layout.parquet() else { return Ok(None) };
         let (source, mut state) = (&task.source, task.state.lock());
+        let cursor = task.read_ahead.as_ref().and_then(|scan| FileCursor::open(scan, file));
         let is_dynamic = source.dynamic_filters().next().is_some();
         if is_dynamic
             && file.statistics.as_ref().is_some_and(|known| state.pruner.rules_out(source, known))
@@ -96,6 +100,9 @@ impl FileReader {
                 (Arc::new(program), filters)
             }
         };
+        if plan.file.as_object().is_some() && has_bloom_filters(&program, layout) {
+            return Ok(None);
+        }
         let has_bounds = plan.statistics.is_some() && layout.metadata.num_row_groups() > 1;
         let order = source.preferred_order.as_ref().filter(|_| has_bounds);
         let reader = FileReader {
@@ -109,7 +116,8 @@ impl FileReader {
             constants: file.partition_values.clone(),
             access: file.extension::<ParquetAccessPlan>().cloned(),
             has_bounds,
-            survivors: None,
+            survivors: Survivors::default(),
+            cursor,
             window_rows: source.batch_rows,
         };
         Ok(Some(reader.into_stream()))
@@ -177,19 +185,20 @@ impl FileReader {
             }
         }
         self.source.will_read(&ranges)?;
-        Ok(Some(Group { first_row, rows: 0..row_count, wanted, readers, widths }))
+        let blocks = self.source.hold(|| chunk_ranges(&self.program, &self.layout, idx))?;
+        if let Some(cursor) = &self.cursor {
+            cursor.advance(&self.task.source, idx);
+        }
+        Ok(Some(Group { first_row, rows: 0..row_count, wanted, readers, widths, _blocks: blocks }))
     }
 
     fn is_pruned(&mut self, group: usize) -> bool {
         let mut state = self.task.state.lock();
         if self.has_bounds
             && let Some(predicate) = state.pruner.current(&self.task.source)
+            && !self.survivors.contains(predicate, &self.layout, group)
         {
-            self.survivors.take_if(|(known, _)| !Arc::ptr_eq(known, predicate));
-            let prune = || (Arc::clone(predicate), self.layout.surviving_row_groups(predicate));
-            if !self.survivors.get_or_insert_with(prune).1[group] {
-                return true;
-            }
+            return true;
         }
         let metadata = self.layout.metadata.row_group(group);
         self.bloom_lookups
@@ -314,7 +323,7 @@ fn selected_rows(selection: &RowSelection) -> VecDeque<usize> {
 }
 
 /// The row groups that start in the byte range of a task, each with the number of its first row.
-fn list_row_groups(
+pub(super) fn list_row_groups(
     layout: &ParquetLayout,
     file: &PartitionedFile,
     order: Option<&(String, bool)>,

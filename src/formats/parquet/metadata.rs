@@ -111,14 +111,9 @@ fn read_footer(file: &Arc<SourceFile>) -> Result<(ParquetMetaData, BTreeSet<usiz
     if len < TAIL_LEN_BYTES + 4 {
         return Err(fail(format!("it has only {len} bytes")));
     }
-    // A small file is read as a whole, and once.
-    let read = |bytes: &mut [u8], offset| match file.path().is_some() || file.is_small() {
-        true => file.read_at(bytes, offset),
-        false => file.open()?.read_exact_at(bytes, offset),
-    };
     let guess = FOOTER_GUESS_LEN_BYTES.min(len);
     let mut tail = vec![0; guess as usize];
-    read(&mut tail, len - guess)?;
+    file.read_at(&mut tail, len - guess)?;
     let (rest, end) = tail.split_at(tail.len() - TAIL_LEN_BYTES as usize);
     if &end[4..] == b"PARE" {
         return Err(Error::data("encrypted Parquet files are not supported")
@@ -141,7 +136,7 @@ fn read_footer(file: &Arc<SourceFile>) -> Result<(ParquetMetaData, BTreeSet<usiz
         rest[rest.len() - footer_len as usize..].to_vec()
     } else {
         let mut footer = vec![0; footer_len as usize];
-        read(&mut footer, len - TAIL_LEN_BYTES - footer_len)?;
+        file.read_at(&mut footer, len - TAIL_LEN_BYTES - footer_len)?;
         footer
     };
     let inexact = validate_metadata::check_footer(&footer)

@@ -39,7 +39,7 @@ use crate::formats::column_cache::{ColumnCache, file_key};
 use crate::formats::file_source::{FilePlan, READ_BYTES};
 use crate::formats::source_file::{OpenFile, SourceFile};
 use crate::formats::{FileLayout, ReadRequest, Rows};
-use crate::storage::object_store::Object;
+use crate::storage::object_store::{Lease, Object};
 
 /// The source that reads the pages of Parquet files of such a schema.
 pub(crate) fn source(
@@ -270,6 +270,19 @@ impl Reader {
             self.open()?.will_read(ranges);
         }
         Ok(())
+    }
+
+    /// Requests ranges of an object that will be read in small parts, and keeps them in memory.
+    ///
+    /// # Errors
+    /// When a request cannot be started.
+    pub(crate) fn hold(&self, ranges: impl FnOnce() -> Vec<Range<u64>>) -> Result<Vec<Lease>> {
+        let Some(object) = self.file.as_object() else { return Ok(Vec::new()) };
+        ranges()
+            .into_iter()
+            .filter(|range| self.file.in_memory(range).is_none())
+            .map(|range| object.hold(range))
+            .collect()
     }
 
     /// Ranges of a local file: the disk hears of all before the first is waited for.

@@ -7,7 +7,7 @@
 //! | `list_unnest` | yes | Unnesting one list does not copy its items |
 //! | `memoize_expr` | yes | Expensive functions run once per distinct string |
 //! | `parquet_filter_pushdown` | yes | Selective filters are applied while decoding Parquet |
-//! | `parquet_scan` | yes | Local Parquet files are decoded for selected rows only |
+//! | `parquet_scan` | yes | Parquet files are decoded for selected rows only |
 //! | `partition_wise_aggregate` | yes | GROUP BY a Hive partition key needs no exchange |
 //! | `partitioned_top_n` | yes | `rank() <= n` and `row_number() <= n` sort only the top rows of each group |
 //! | `predicate_reorder` | no | Cheap conjuncts run first, and those that can fail last |

@@ -1,4 +1,4 @@
-//! Selection of [`crate::exec::parquet_scan`] for local Parquet files, which takes over the filter
+//! Selection of [`crate::exec::parquet_scan`] for Parquet files, which takes over the filter
 //! above the scan.
 //!
 //! The rule runs on a finished plan, so a replacement has the properties of what it replaces.

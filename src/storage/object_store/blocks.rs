@@ -53,15 +53,24 @@ pub(super) enum Need {
 impl Object {
     /// Starts to fetch a range, as far as memory allows. Errors are left to its readers.
     pub(crate) fn prefetch(self: &Arc<Self>, range: Range<u64>) -> Lease {
+        self.lease(range, Need::Later).unwrap_or(Lease(Vec::new()))
+    }
+
+    /// Starts to fetch a range that a reader cannot do without.
+    pub(crate) fn hold(self: &Arc<Self>, range: Range<u64>) -> Result<Lease> {
+        self.lease(range, Need::Now)
+    }
+
+    fn lease(self: &Arc<Self>, range: Range<u64>, need: Need) -> Result<Lease> {
         let (mut next, end) = (range.start, range.end.min(self.len_bytes()));
         let mut blocks = Vec::new();
         while next < end
-            && let Ok(Some(block)) = self.first_block(next..end, Need::Later)
+            && let Some(block) = self.first_block(next..end, need)?
         {
             next = block.range.end;
             blocks.push(block);
         }
-        Lease(blocks)
+        Ok(Lease(blocks))
     }
 
     /// Prefetches a range, and keeps it beyond the lease if the budget for samples allows.
