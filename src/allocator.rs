@@ -12,6 +12,8 @@ use crate::engine::{count_allocation, granted};
 /// What one statement frees the next one needs again, and the kernel would clear each page anew: statements of many
 /// groups take two thirds of the time that they took with the allocator's own second.
 const KEPT_MS: std::ffi::c_long = 10_000;
+/// Under a memory limit, only long enough for the next batch or partition to reuse it.
+const KEPT_UNDER_LIMIT_MS: std::ffi::c_long = 25;
 
 /// Huge pages speed up large hash tables and buffers, but the first use of each clears 2 MB. So they
 /// are enabled only once this much is allocated in blocks of at least `COUNTED_BLOCK_BYTES`.
@@ -35,7 +37,7 @@ pub fn defer_huge_pages() {
 
 /// What is kept counts against a limit, and so does all of a huge page of which little is used.
 pub fn minimize_retained_memory() {
-    keep_free_memory(0);
+    keep_free_memory(KEPT_UNDER_LIMIT_MS);
     AWAITS_HUGE_PAGES.store(false, Relaxed);
     allow_huge_pages(false);
 }

@@ -21,6 +21,7 @@ fn spilled_aggregates_agree_with_plain_plans() {
             "SELECT count(DISTINCT x), count(DISTINCT s), median(x), sum(x) FROM t",
             "SELECT count(DISTINCT x), count(DISTINCT s), median(x) FROM t WHERE x < 0",
             "SELECT k, count(DISTINCT x), count(DISTINCT s), mode(x) FROM t GROUP BY k ORDER BY k",
+            "SELECT k, count(DISTINCT x::VARCHAR), sum(DISTINCT x) FROM t GROUP BY k ORDER BY k",
             "SELECT x, list(id), string_agg(s, ',') FROM t GROUP BY x ORDER BY x",
             "SELECT [k, x], min(id), median(id) FROM t GROUP BY 1 ORDER BY 2",
         ] {

@@ -96,3 +96,15 @@ fn executors_spill_when_the_session_is_frugal() {
         fixture.check(sql);
     }
 }
+
+#[test]
+fn partial_aggregation_is_skipped_where_it_does_not_reduce_rows() {
+    let fixture = Fixture::new();
+    let median = "SELECT g, median(k) FROM 'DIR/a' GROUP BY g ORDER BY g";
+    assert!(!fixture.explain("", median).contains("(partial)"));
+    fixture.check(median);
+    let copy =
+        "COPY (SELECT n % 550000 AS k, n::INT AS n FROM range(600000) t(n)) TO 'DIR/c.parquet'";
+    fixture.local.query(&fixture.in_dir(copy)).expect("written");
+    fixture.check("SELECT count(*), sum(c * k), sum(s), sum(a) FROM (SELECT k, count(*) AS c, sum(n) FILTER (n % 3 = 0) AS s, avg(n) AS a FROM 'DIR/c.parquet' GROUP BY k)");
+}

@@ -79,7 +79,7 @@ mod queries;
 mod range_joins;
 mod release;
 /// The bytes that CSV and JSON scans fetch from an object store.
-mod remote_text;
+mod remote_scans;
 /// Typed rows, serde, readers and writers of the library.
 mod results;
 /// The cache of partial aggregates.

@@ -27,6 +27,7 @@ pub(crate) fn physical_rules() -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Syn
     let mut rules = optimizer::physical(PlanTarget::Cluster);
     if let Some(position) = rules.iter().position(|rule| rule.name() == "join_selection") {
         rules.insert(position + 1, Arc::new(BroadcastJoins));
+        rules.insert(position + 1, Arc::new(super::holistic::SinglePhase));
     }
     rules
 }

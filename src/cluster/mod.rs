@@ -21,6 +21,7 @@ mod executor_process;
 mod explain;
 mod flight_actions;
 mod functions;
+mod holistic;
 mod idempotence;
 mod job_ids;
 mod jobs;

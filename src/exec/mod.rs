@@ -158,7 +158,7 @@ impl YieldTimer {
 }
 
 /// One phase of an aggregate, over rows or over the states that another phase has made.
-fn phase(
+pub(crate) fn phase(
     aggregate: &AggregateExec,
     mode: AggregateMode,
     input: Arc<dyn ExecutionPlan>,

@@ -14,6 +14,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::tree_node::TreeNodeRecursion;
@@ -71,6 +72,9 @@ use table::{GroupingSpec, Table};
 use top_keys::{KeyBound, TopKeys};
 
 type Plan = Arc<dyn ExecutionPlan>;
+
+/// With fewer groups, it is too early to tell whether a partial phase pays.
+const BYPASS_GROUPS_MIN: usize = 1 << 17;
 
 /// An aggregation: the operators of DataFusion that ours stand for.
 #[derive(Debug)]
@@ -228,12 +232,14 @@ pub(crate) fn partial_states(
     plan: &Plan,
     context: Arc<TaskContext>,
 ) -> Result<SendableRecordBatchStream> {
-    partial_states_of(plan, 0, context)
+    partial_states_of(plan, 0, false, context)
 }
 
+/// With `may_bypass`, rows are no longer grouped once a large table has hardly reduced them.
 fn partial_states_of(
     plan: &Plan,
     partition: usize,
+    may_bypass: bool,
     context: Arc<TaskContext>,
 ) -> Result<SendableRecordBatchStream> {
     let partial = plan.downcast_ref::<AggregateExec>().filter(|partial| fits_table(partial));
@@ -244,15 +250,31 @@ fn partial_states_of(
     let memory = Arc::new(consumer.register(context.memory_pool()));
     let batch_size = context.session_config().batch_size();
     let input = partial.input().execute(partition, context)?.fuse();
-    // A table is handed on when it is full.
-    let tables = futures::stream::try_unfold(input, move |mut input| {
+    let may_bypass = may_bypass
+        && partial.aggr_expr().iter().all(|call| {
+            !call.is_distinct() && has_property(call.fun().name(), Property::OrderInsensitive)
+        });
+    // A table is emitted when it is full.
+    let tables = futures::stream::try_unfold((input, false), move |(mut input, mut bypasses)| {
         let (spec, memory) = (Arc::clone(&spec), Arc::clone(&memory));
         async move {
             let (mut table, mut pace) = (Table::new(&spec, &memory)?, YieldTimer::new());
+            let mut row_count = 0;
             while let Some(batch) = input.try_next().await? {
                 pace.rest().await;
-                table.groups.update(&spec.look_at(&batch)?)?;
-                if !table.book() {
+                let rows = spec.look_at(&batch)?;
+                if bypasses {
+                    let states = RecordBatch::try_new(
+                        Arc::clone(spec.states()),
+                        table.groups.states_of_each(&rows)?,
+                    )?;
+                    return Ok(Some((futures::stream::iter([Ok(states)]).boxed(), (input, true))));
+                }
+                table.groups.update(&rows)?;
+                row_count += rows.len();
+                bypasses =
+                    may_bypass && table.groups.len() >= BYPASS_GROUPS_MIN.max(row_count / 5 * 4);
+                if bypasses || !table.book() {
                     break;
                 }
             }
@@ -260,7 +282,7 @@ fn partial_states_of(
                 return Ok::<_, DataFusionError>(None);
             }
             let states = table.into_states()?.batches(Arc::clone(spec.states()), batch_size);
-            Ok(Some((futures::stream::iter(states), input)))
+            Ok(Some((futures::stream::iter(states).boxed(), (input, bypasses))))
         }
     });
     Ok(Box::pin(RecordBatchStreamAdapter::new(plan.schema(), tables.try_flatten())))

@@ -1,5 +1,5 @@
-//! One phase of an aggregate whose partitions run independently. Rows and states reach each group
-//! in input order, also after spilling, and states have DataFusion's schema.
+//! One phase of an aggregate whose partitions run independently. Order-sensitive functions get their
+//! rows and states in input order, also after spilling. States have DataFusion's schema.
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,6 +17,7 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::{StreamExt, TryFutureExt, TryStreamExt};
 
+use super::driver::Aggregation;
 use super::partitioning::Exchange;
 use super::spill::{self, SpillContext};
 use super::table::GroupingSpec;
@@ -46,7 +47,7 @@ impl AggregatePhaseExec {
             return internal_err!("cannot partition by the group keys");
         };
         if merges_states(aggregate) {
-            return Ok(GroupingSpec::for_merging(aggregate, by));
+            return GroupingSpec::for_merging(aggregate, by);
         }
         let partial = phase(aggregate, AggregateMode::Partial, Arc::clone(aggregate.input()))?;
         Ok(GroupingSpec::new(&partial, by))
@@ -96,12 +97,19 @@ impl ExecutionPlan for AggregatePhaseExec {
         let has_keys = !aggregate.group_expr().expr().is_empty();
         let batches = if has_keys && *aggregate.mode() == AggregateMode::Partial {
             let plan: Plan = aggregate;
-            partial_states_of(&plan, partition, task)?.boxed()
+            partial_states_of(&plan, partition, true, task)?.boxed()
         } else {
             let metrics = SpillMetrics::new(&self.metrics, partition);
             let context = Arc::new(SpillContext::new(Arc::new(self.spec()?), &task, metrics));
             let input = aggregate.input().execute(partition, task)?;
             match has_keys {
+                true if super::can_group(&aggregate) => {
+                    let metrics = BaselineMetrics::new(&self.metrics, partition).intermediate();
+                    Arc::new(Aggregation::new(context, 1, None))
+                        .alone(input, metrics, self.schema())
+                        .try_flatten_stream()
+                        .boxed()
+                }
                 true => spill::in_order(aggregate, input, context).try_flatten_stream().boxed(),
                 false => {
                     ungrouped::aggregate(aggregate, input, context).try_flatten_stream().boxed()

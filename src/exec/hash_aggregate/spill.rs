@@ -20,10 +20,10 @@ use datafusion::physical_plan::metrics::SpillMetrics;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 
+use super::large_group;
 use super::partitioning::{HashPartitions, chunks};
 use super::table::{Finished, GroupingSpec, Rows, Table};
 use super::table_keys::TableKeys;
-use super::{large_group, merges_states};
 use crate::exec::YieldTimer;
 use crate::exec::spill::{Frugal, RowWriter, SpilledRows};
 use crate::functions::aggregate::grouped;
@@ -172,10 +172,7 @@ pub(super) async fn in_order(
     let mut disk = Frugal::is_on(&context.task).then(SpillWriter::within);
     while let Some(batch) = input.try_next().await? {
         pace.rest().await;
-        match merges_states(&phase) {
-            true => table.groups.merge(batch.columns())?,
-            false => table.groups.update(&context.spec.look_at(&batch)?)?,
-        }
+        table.groups.update(&context.spec.look_at(&batch)?)?;
         if !table.book() {
             disk.get_or_insert_with(SpillWriter::within).put(&mut table, &context)?;
         }

@@ -22,7 +22,7 @@ use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_expr::expressions::{CastExpr, Literal};
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::aggregates::AggregateExec;
+use datafusion::physical_plan::aggregates::{AggregateExec, aggregate_expressions};
 use futures::StreamExt;
 use futures::stream::BoxStream;
 
@@ -57,6 +57,8 @@ pub(super) struct GroupingSpec {
     states: SchemaRef,
     exchange: Exchange,
     has_texts: bool,
+    /// Whether the arguments are the states of an earlier phase.
+    merges_states: bool,
 }
 
 /// Groups of a table that has grown to its end, with the states or the values of their aggregates.
@@ -98,6 +100,7 @@ pub(super) struct Groups {
     /// How many columns the state of each aggregate has.
     state_widths: Vec<usize>,
     key_count: usize,
+    merges_states: bool,
     row_groups: Vec<usize>,
 }
 
@@ -178,23 +181,30 @@ impl GroupingSpec {
             states,
             exchange,
             has_texts,
+            merges_states: false,
         }
     }
 
     /// For a final phase, which only merges states.
-    pub(super) fn for_merging(phase: &AggregateExec, exchange: Exchange) -> Self {
-        let input = phase.input_schema();
-        GroupingSpec {
+    pub(super) fn for_merging(phase: &AggregateExec, exchange: Exchange) -> Result<Self> {
+        let (input, states) = (phase.input_schema(), phase.input().schema());
+        let arguments = aggregate_expressions(
+            phase.aggr_expr(),
+            phase.mode(),
+            phase.group_expr().expr().len(),
+        )?;
+        Ok(GroupingSpec {
             keys: phase.group_expr().input_exprs(),
             aggregates: phase.aggr_expr().to_vec(),
-            arguments: Vec::new(),
-            widened: Vec::new(),
-            filters: Filters::new(Vec::new(), &input),
+            widened: arguments.iter().map(|columns| vec![None; columns.len()]).collect(),
+            filters: Filters::new(vec![None; arguments.len()], &input),
+            arguments,
             input,
-            states: phase.input().schema(),
+            has_texts: !states.fields().iter().all(|field| field.data_type().is_primitive()),
+            states,
             exchange,
-            has_texts: true,
-        }
+            merges_states: true,
+        })
     }
 
     pub(super) fn key_types(&self) -> Vec<DataType> {
@@ -265,6 +275,7 @@ impl GroupingSpec {
             widened: self.widened.clone(),
             state_widths: widths.collect::<Result<_>>()?,
             key_count,
+            merges_states: self.merges_states,
             row_groups: Vec::new(),
         })
     }
@@ -508,7 +519,9 @@ impl Groups {
             let mut groups = Cow::Borrowed(&self.row_groups[..]);
             // Accumulators test a filter row by row, so the rows of a selective one are gathered.
             let mut gathered = None;
-            if let Some(sparse) = mask.take_if(|mask| mask.count_set_bits() * 2 <= mask.len()) {
+            if let Some(sparse) =
+                mask.take_if(|mask| self.merges_states || mask.count_set_bits() * 2 <= mask.len())
+            {
                 let rows: Vec<u32> = sparse.set_indices_u32().collect();
                 groups = rows.iter().map(|row| self.row_groups[*row as usize]).collect();
                 // Without any filter, accumulators assume that every new group has a row.
@@ -527,9 +540,35 @@ impl Groups {
             });
             let columns = columns.collect::<Result<Vec<_>>>()?;
             let filter = mask.map(BooleanArray::from);
-            accumulator.update_batch(&columns, &groups, filter.as_ref(), self.keys.len())?;
+            match self.merges_states {
+                true => accumulator.merge_batch(&columns, &groups, self.keys.len())?,
+                false => {
+                    accumulator.update_batch(&columns, &groups, filter.as_ref(), self.keys.len())?
+                }
+            }
         }
         Ok(())
+    }
+
+    /// The keys and states of rows that each form their own group.
+    pub(super) fn states_of_each(&self, rows: &Rows) -> Result<Vec<ArrayRef>> {
+        let mut states = rows.keys.clone();
+        for (idx, accumulator) in self.accumulators.iter().enumerate() {
+            let columns =
+                rows.arguments[idx].iter().zip(&self.widened[idx]).map(|(argument, widened)| {
+                    let column = argument.to_array(rows.len())?;
+                    widened
+                        .as_ref()
+                        .map_or_else(|| Ok(Arc::clone(&column)), |to| widen(&column, to))
+                });
+            let filter =
+                rows.filters[idx].as_ref().map(|filter| BooleanArray::from(passing(filter)));
+            states.extend(
+                accumulator
+                    .convert_to_state(&columns.collect::<Result<Vec<_>>>()?, filter.as_ref())?,
+            );
+        }
+        Ok(states)
     }
 
     /// Adds what other tables have added up.

@@ -189,7 +189,15 @@ impl GroupsAccumulator for ValueCounts {
     ) -> Result<()> {
         self.group_count = group_count;
         let lists = states[0].as_list::<i32>();
-        let (rows, groups) = list_items(lists, group_indices);
+        let (mut rows, mut groups) = list_items(lists, group_indices);
+        // DataFusion's state of a distinct count of strings lists NULL too.
+        if let (Summary::Count, Some(nulls)) = (&self.summary, lists.values().logical_nulls()) {
+            (rows, groups) = rows
+                .into_iter()
+                .zip(groups)
+                .filter(|(row, _)| nulls.is_valid(*row as usize))
+                .unzip();
+        }
         let mut counts: Vec<u64> = Vec::new();
         if let Some(lists) = states.get(1).map(|state| state.as_list::<i32>()) {
             let all = lists.values().as_primitive::<UInt64Type>();

@@ -1,4 +1,4 @@
-//! CSV and JSON scans of an object store return the rows of local scans, and fetch each byte once.
+//! Scans of an object store return the rows of local scans, and fetch each byte once.
 
 use std::fmt;
 use std::sync::Arc;
@@ -80,12 +80,12 @@ impl ObjectStore for Counting {
 }
 
 /// Compares a query over the directory `@` with a local run, and returns the bytes that it fetched.
-fn check(builder: EngineBuilder, names: &[&str], text: &str, sql: &str) -> u64 {
+fn check(builder: EngineBuilder, names: &[&str], text: &impl AsRef<[u8]>, sql: &str) -> u64 {
     let (store, dir) = (Arc::new(Counting::default()), tempfile::tempdir().expect("a directory"));
     for name in names {
         std::fs::write(dir.path().join(name), text).expect("written");
         let key = Path::from(format!("t/{name}"));
-        pollster::block_on(store.put(&key, text.to_string().into())).expect("stored");
+        pollster::block_on(store.put(&key, text.as_ref().to_vec().into())).expect("stored");
     }
     let engine = builder.object_store("memory://b", store.clone()).build().expect("an engine");
     let run = |location: &str| rows(&engine.query(&sql.replace('@', location)).expect("a result"));
@@ -137,4 +137,25 @@ fn a_limit_fetches_the_samples_and_one_block() {
     let builder = engine(4, "1GB").batch_rows(500);
     let fetched = check(builder, &["a.csv"], &csv(20 * MIB), "SELECT id FROM '@' LIMIT 3");
     assert!(fetched < 3 * MIB, "{fetched}");
+}
+
+#[test]
+fn our_parquet_scan_fetches_each_needed_byte_once() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("a.parquet");
+    let copy = format!(
+        "COPY (SELECT id, md5(id::VARCHAR) AS name FROM range(100000) t(id) ORDER BY id) TO '{}' (ROW_GROUP_SIZE 10000)",
+        path.display()
+    );
+    Engine::open().and_then(|engine| engine.query(&copy)).expect("written");
+    let (file, names) =
+        (std::fs::read(path).expect("a file"), ["a.parquet", "b.parquet", "c.parquet"]);
+    let total = (names.len() * file.len()) as u64;
+    for threads in [1, 4] {
+        let fetched = |sql| check(engine(threads, "1GB"), &names, &file, sql);
+        assert!(fetched("SELECT sum(id), sum(ascii(name)) FROM '@'") <= total);
+        assert!(fetched("SELECT sum(ascii(name)) FROM '@' WHERE id < 5") < total / 4);
+        assert!(fetched("FROM '@' LIMIT 3") < total / 4);
+        fetched("SELECT count(*) FROM (EXPLAIN FROM '@') WHERE plan LIKE '%[fallback]%'");
+    }
 }
