@@ -156,6 +156,10 @@ fn our_parquet_scan_fetches_each_needed_byte_once() {
         assert!(fetched("SELECT sum(id), sum(ascii(name)) FROM '@'") <= total);
         assert!(fetched("SELECT sum(ascii(name)) FROM '@' WHERE id < 5") < total / 4);
         assert!(fetched("FROM '@' LIMIT 3") < total / 4);
-        fetched("SELECT count(*) FROM (EXPLAIN FROM '@') WHERE plan LIKE '%[fallback]%'");
     }
+    let store = Arc::new(InMemory::new());
+    pollster::block_on(store.put(&Path::from("a.parquet"), file.into())).expect("stored");
+    let engine = Engine::builder().object_store("memory://b", store).build().expect("an engine");
+    let plan = engine.query("EXPLAIN FROM 'memory://b/a.parquet'").expect("a plan").to_string();
+    assert!(plan.contains("Scan parquet") && !plan.contains("[fallback]"), "{plan}");
 }

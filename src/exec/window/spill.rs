@@ -9,7 +9,6 @@ use std::sync::Arc;
 use datafusion::common::{Result, internal_err};
 use datafusion::physical_expr::{LexOrdering, PhysicalSortExpr};
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
-use datafusion::physical_plan::streaming::PartitionStream;
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 
