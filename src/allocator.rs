@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicIsize};
 
 use mimalloc::MiMalloc;
 
-use crate::engine::{count_allocation, granted};
+use crate::engine::{RELEASE_FREE_MEMORY, count_allocation, granted};
 
 /// What one statement frees the next one needs again, and the kernel would clear each page anew: statements of many
 /// groups take two thirds of the time that they took with the allocator's own second.
@@ -38,6 +38,7 @@ pub fn defer_huge_pages() {
 /// What is kept counts against a limit, and so does all of a huge page of which little is used.
 pub fn minimize_retained_memory() {
     keep_free_memory(KEPT_UNDER_LIMIT_MS);
+    RELEASE_FREE_MEMORY.get_or_init(|| release_free_memory);
     AWAITS_HUGE_PAGES.store(false, Relaxed);
     allow_huge_pages(false);
 }
@@ -65,6 +66,14 @@ fn count_block(old_bytes: usize, new_bytes: usize) {
         if total >= HUGE_PAGES_FROM_BYTES && AWAITS_HUGE_PAGES.swap(false, Relaxed) {
             allow_huge_pages(true);
         }
+    }
+}
+
+fn release_free_memory() {
+    #[expect(unsafe_code, reason = "the allocator is a library in C")]
+    // SAFETY: any thread may start a collection at any time.
+    unsafe {
+        libmimalloc_sys::mi_collect(true);
     }
 }
 

@@ -204,7 +204,11 @@ async fn holds_more(engine: &EngineBuilder, is_at_fault: impl Fn() -> bool) -> E
     // Most statements end before that, and need not know.
     tokio::time::sleep(LOOKED_AT_EVERY).await;
     let limit = engine.process_bytes();
-    while let Some((limit, held)) = limit.zip(resident_bytes()) {
+    while let Some((limit, mut held)) = limit.zip(resident_bytes()) {
+        if let Some(release) = super::RELEASE_FREE_MEMORY.get().filter(|_| held > limit) {
+            release();
+            held = resident_bytes().unwrap_or(held);
+        }
         if held > held_max_bytes(limit) && is_at_fault() {
             let (held, limit) = (format_bytes(held as u64), format_bytes(limit as u64));
             let message = format!("out of memory: the statement used {held} (limit: {limit})");

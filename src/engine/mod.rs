@@ -55,6 +55,6 @@ pub use self::session::Session;
 pub use self::session_options::SessionOptions;
 pub use self::statement::Statement;
 pub use self::watch::Watch;
-#[cfg(feature = "shell")]
-pub(crate) use runtime::count_allocation;
 pub use runtime::granted;
+#[cfg(feature = "shell")]
+pub(crate) use runtime::{RELEASE_FREE_MEMORY, count_allocation};

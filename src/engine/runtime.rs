@@ -63,6 +63,9 @@ pub fn granted(
     }
 }
 
+/// Set by an allocator that keeps freed memory. It is called when the process exceeds its limit.
+pub(crate) static RELEASE_FREE_MEMORY: OnceLock<fn()> = OnceLock::new();
+
 /// For the allocator of a program: attributes a change in allocated memory to the pool of this
 /// thread. It decides which statement fails when the process holds too much.
 #[inline]
