@@ -12,7 +12,6 @@ use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
 
 use super::{contains_call, has_calls, is_call, replace, shared_column};
 use crate::common::error::Error;
-use crate::common::units::HIDDEN;
 use crate::functions::annotation::{self, CALL_SITE};
 use crate::functions::list::higher_order;
 use crate::optimizer::analyzer::decorrelate::outer_refs::subquery_of;
@@ -35,8 +34,7 @@ pub(super) fn bind_calls(
                 if condition.exists(|part| Ok(subquery_of(part).is_some()))? {
                     return Err(join_subquery_error());
                 }
-                parts
-                    .push(with_column(with_parameters(condition, name_count)?, join.left.schema()));
+                parts.push(with_parameters(condition, name_count)?);
             }
             join.filter = conjunction(parts);
         }
@@ -100,19 +98,4 @@ fn with_parameters(expr: Expr, name_count: &mut usize) -> Result<Expr> {
         calls.into_iter().map(|found| (found.name, found.call)).unzip();
     args.push(Expr::Lambda(Lambda { params, body: Box::new(body.data) }));
     Ok(Expr::HigherOrderFunction(HigherOrderFunction::new(Arc::new(higher_order::bound()), args)))
-}
-
-/// DataFusion's sort-merge join ignores or rejects a filter that reads no column, so such a condition
-/// gets one as an unused parameter.
-fn with_column(mut condition: Expr, input: &DFSchema) -> Expr {
-    if !condition.any_column_refs()
-        && let Some(column) = input.iter().next()
-        && let Expr::HigherOrderFunction(call) = &mut condition
-        && call.func.name() == higher_order::bound().name()
-        && let Some(Expr::Lambda(lambda)) = call.args.last_mut()
-    {
-        lambda.params.push(format!("{HIDDEN}unused"));
-        call.args.insert(call.args.len() - 1, Expr::from(column));
-    }
-    condition
 }
