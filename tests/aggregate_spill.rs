@@ -47,3 +47,12 @@ fn aggregates_spill_under_a_limit() {
         assert!(!plan.contains("[fallback]"), "{plan}");
     }
 }
+
+#[test]
+fn the_strings_of_a_list_count_as_its_memory() {
+    let sql = "SELECT sum(len(l)) FROM (SELECT list(repeat(n::VARCHAR, 200)::VARCHAR) AS l FROM range(40000) t(n) GROUP BY n % 5000)";
+    assert_eq!(
+        run_spilling(&open("30MB", false, "SET datafusion.execution.batch_size = 500"), sql),
+        [["40000"]]
+    );
+}

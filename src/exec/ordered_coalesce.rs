@@ -220,9 +220,11 @@ impl ExecutionPlan for OrderedCoalesceExec {
         let input = Arc::clone(&self.input);
         let partitions = 0..input.output_partitioning().partition_count();
         if self.is_side_by_side {
+            // One batch of states can be as large as the memory of its task.
+            let capacity = if input.is::<AggregateExec>() { 1 } else { WAITING_BATCHES_MAX };
             let begin = |partition| {
                 let rows = input.execute(partition, Arc::clone(&context))?;
-                Ok(spawn_buffered(rows, WAITING_BATCHES_MAX))
+                Ok(spawn_buffered(rows, capacity))
             };
             let streams: Vec<_> = partitions.map(begin).collect::<Result<_>>()?;
             let rows = stream::iter(streams).flatten();

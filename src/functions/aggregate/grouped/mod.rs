@@ -7,6 +7,7 @@
 mod arrays;
 pub(crate) mod list_head;
 mod ordered;
+mod retained_strings;
 mod sort;
 pub(super) mod value_counts;
 
@@ -31,6 +32,7 @@ use datafusion::prelude::SessionContext;
 use datafusion_functions_aggregate_common::utils::ordering_fields;
 
 use ordered::{OrderedAccumulator, OrderedCall, Output, SingleGroup};
+use retained_strings::RetainedStrings;
 use sort::RowOrder;
 use value_counts::{Summary, ValueCounts};
 
@@ -208,7 +210,10 @@ impl AggregateUDFImpl for Vectorized {
             Some(Method::Distinct(summary)) => {
                 Ok(Box::new(ValueCounts::try_new(summary, args.expr_fields[0].data_type())?))
             }
-            None => self.inner.create_groups_accumulator(args),
+            None => match self.inner.create_groups_accumulator(args)? {
+                lists if self.kind == Kind::List => Ok(RetainedStrings::wrap(lists)),
+                other => Ok(other),
+            },
         }
     }
 
