@@ -205,7 +205,7 @@ async fn holds_more(engine: &EngineBuilder, is_at_fault: impl Fn() -> bool) -> E
     tokio::time::sleep(LOOKED_AT_EVERY).await;
     let limit = engine.process_bytes();
     while let Some((limit, mut held)) = limit.zip(resident_bytes()) {
-        if let Some(release) = super::RELEASE_FREE_MEMORY.get().filter(|_| held > limit) {
+        if let Some(release) = super::runtime::RELEASE_FREE_MEMORY.get().filter(|_| held > limit) {
             release();
             held = resident_bytes().unwrap_or(held);
         }

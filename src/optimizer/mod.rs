@@ -17,12 +17,14 @@
 
 use std::sync::Arc;
 
+#[cfg(feature = "cluster")]
 use datafusion::common::Result;
 #[cfg(feature = "cluster")]
 use datafusion::common::config::ConfigOptions;
 use datafusion::optimizer::{Analyzer, AnalyzerRule, Optimizer, OptimizerRule};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
+#[cfg(feature = "cluster")]
 use datafusion::physical_plan::ExecutionPlan;
 
 use analyzer::{

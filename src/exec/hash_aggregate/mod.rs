@@ -153,7 +153,6 @@ pub(crate) fn replacement(plan: &Plan) -> Result<Option<Plan>> {
 ///
 /// # Errors
 /// Those of rebuilding the aggregate.
-#[cfg(feature = "cluster")]
 pub(crate) fn replacement_in_task(plan: &Plan) -> Result<Option<Plan>> {
     let Some(aggregate) = plan.downcast_ref::<AggregateExec>() else { return Ok(None) };
     let has_keys = !aggregate.group_expr().expr().is_empty();
