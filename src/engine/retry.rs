@@ -1,9 +1,8 @@
 //! Retries of a statement that has not returned a row yet.
 //!
 //! A statement runs again when a value does not fit the inferred type of its column (the type is
-//! widened), when a file changes under it,
-//! when a sample of its files or of their rows is not enough, and when it needs other types than the
-//! inferred ones.
+//! widened), when a file changes under it, when a sample of its files or of their rows is not enough,
+//! and when it needs other types than the inferred ones.
 
 use super::answer::AnswerStream;
 use super::attempt::{Attempt, catch_panic};

@@ -45,7 +45,7 @@ const LOGICAL_PASSES: [(&str, LogicalPass); 5] = [
     ("not_in", |plan, _| not_in::use_plain_anti_joins(plan)),
 ];
 
-/// These put our operators in the place of DataFusion's. They come last, because no rule knows ours.
+/// Replace DataFusion's operators with swath's. They run last: optimizer rules match only DataFusion's.
 const OPERATOR_PASSES: [(&str, OperatorPass); 6] = [
     ("hash_window", |plan, _| hash_window::use_hash_windows(plan)),
     ("range_join", |plan, _| range_join::use_range_joins(plan)),
