@@ -31,7 +31,7 @@ use datafusion::physical_plan::{
 use futures::{StreamExt, TryStreamExt};
 
 use super::hash_aggregate::group_ids::GroupIds;
-use super::spill::{Frugal, MemoryBudget};
+use super::spill::{Batches, Frugal, MemoryBudget};
 use crate::common::normalized_key::normalize;
 use crate::common::string_view;
 
@@ -183,7 +183,6 @@ impl ExecutionPlan for PartitionedTopNExec {
     }
 }
 
-type Batches = futures::stream::Iter<std::vec::IntoIter<Result<RecordBatch>>>;
 /// The input until it has ended, and the rows that are kept until all go through.
 type Work = (Option<SendableRecordBatchStream>, Option<TopNState>, BaselineMetrics);
 
@@ -216,7 +215,7 @@ async fn step((input, top, metrics): Work) -> Result<Option<(Batches, Work)>> {
     });
     let given: Vec<Result<RecordBatch>> = given.into_iter().map(Ok).collect();
     let rest = (!has_ended).then_some(input);
-    Ok(Some((futures::stream::iter(given), (rest, None, metrics))))
+    Ok(Some((futures::stream::iter(given).boxed(), (rest, None, metrics))))
 }
 
 /// Buffered rows, with the group and the normalized key of each.

@@ -32,18 +32,18 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
     replace_children_if_necessary,
 };
-use futures::stream::{self, BoxStream};
+use futures::stream;
 use futures::{StreamExt, TryFutureExt, TryStreamExt};
 
 use self::keys::SortKeys;
 pub(crate) use self::merge_exec::SortedMergeExec;
 use self::sorter::Sorter;
 use self::top_n::{SharedBound, TopN};
+use super::spill::Batches;
 use super::{Expr, YieldTimer};
 use crate::common::string_view::compact_batch;
 
 type Plan = Arc<dyn ExecutionPlan>;
-type Batches = BoxStream<'static, Result<RecordBatch>>;
 
 /// Our operator for a sort, a top-N or a sort-preserving merge of DataFusion.
 ///

@@ -40,7 +40,6 @@ use datafusion::physical_plan::filter::{FilterExec, batch_filter};
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use datafusion::physical_plan::{DisplayFormatType, apply_expression_roots};
 use datafusion_datasource::morsel::Morselizer;
-use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
 use object_store::ObjectStore;
 use parking_lot::Mutex;
@@ -53,6 +52,7 @@ pub(crate) use self::read_ahead::prefetch;
 use self::reader::FileReader;
 use super::expr::adaptive_filter::strip_adaptive_filters;
 use super::expr::conjunction::written;
+use super::spill::Batches;
 use super::{Expr, substitute_columns};
 use crate::formats::canonical_nan;
 use crate::formats::file_source::FilePlan;
@@ -282,8 +282,6 @@ struct Opener {
     task: Arc<Task>,
     fallback: Box<dyn Morselizer>,
 }
-
-type Batches = BoxStream<'static, Result<RecordBatch>>;
 
 impl FileOpener for Opener {
     fn open(&self, file: PartitionedFile) -> Result<FileOpenFuture> {

@@ -58,10 +58,10 @@ use datafusion::physical_plan::{
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryFutureExt, TryStreamExt, future};
 
+use super::spill::Batches;
 use function::Function;
 use task::Task;
 
-type Batches = BoxStream<'static, Result<RecordBatch>>;
 /// Batches with the number of the input partition that they come from.
 type NumberedBatches = BoxStream<'static, Result<(usize, RecordBatch)>>;
 
