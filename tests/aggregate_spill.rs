@@ -24,6 +24,14 @@ fn spilled_aggregates_agree_with_plain_plans() {
             "SELECT k, count(DISTINCT x::VARCHAR), sum(DISTINCT x) FROM t GROUP BY k ORDER BY k",
             "SELECT x, list(id), string_agg(s, ',') FROM t GROUP BY x ORDER BY x",
             "SELECT [k, x], min(id), median(id) FROM t GROUP BY 1 ORDER BY 2",
+            "SELECT k, x, grouping(k, x), count(DISTINCT s), median(id), sum(k) FILTER (id > 9) FROM t GROUP BY CUBE (k, x) ORDER BY ALL",
+            "SELECT k, s, mode(x) FROM t GROUP BY GROUPING SETS ((k), (s), (k), (), ()) ORDER BY ALL",
+            "SELECT [k] AS l, list(id ORDER BY id) FROM t GROUP BY ROLLUP (l) ORDER BY l",
+            "SELECT id, count(DISTINCT x) FROM t GROUP BY ROLLUP (id) ORDER BY id NULLS FIRST LIMIT 3",
+            // Without input, only grand totals have a row.
+            "SELECT k, count(*), count(DISTINCT s), median(x), sum(x), min(s) FROM t WHERE x < 0 GROUP BY GROUPING SETS ((), (k), ())",
+            "SELECT k FROM t WHERE x < 0 GROUP BY ROLLUP (k)",
+            "SELECT k, s, count(*) FROM t WHERE x < 0 GROUP BY k, ROLLUP (s)",
         ] {
             let [plain, spilled] = sessions.each_ref().map(|one| rows(&one.query(sql).expect(sql)));
             assert_eq!(spilled, plain, "{sql}");
@@ -46,6 +54,15 @@ fn aggregates_spill_under_a_limit() {
         let plan = run(&small, &format!("EXPLAIN {sql}")).concat().concat();
         assert!(!plan.contains("[fallback]"), "{plan}");
     }
+}
+
+#[test]
+fn grouping_sets_spill_under_a_limit() {
+    let sql = "SELECT id % 2 AS k, count(DISTINCT id), median(id) FROM range(300000) t(id) GROUP BY ROLLUP (k) ORDER BY k";
+    let (small, plain) = (open("10MB", false, "SELECT 1"), open("1GB", true, "SELECT 1"));
+    assert_eq!(run_spilling(&small, sql), run(&plain, sql));
+    let plan = run(&small, &format!("EXPLAIN {sql}")).concat().concat();
+    assert!(!plan.contains("[fallback]"), "{plan}");
 }
 
 #[test]

@@ -110,6 +110,7 @@ SHAPES = {
     # Aggregates
     "shared_cte": Shape("WITH g AS (SELECT «cust|item» AS k, $aggregate(s:sales) AS x, count(*) AS n FROM $sales s GROUP BY k) SELECT a.k, a.x, b.x FROM g a «|LEFT» JOIN g b ON a.k = b.k + 1 WHERE a.n > (SELECT min(n) FROM g)"),
     "eager_aggregate": Shape("SELECT i.code, i.tag, «sum(s.price)|count(s.qty)|max(s.day)», count(*) FROM $sales s JOIN $items i ON s.item = i.item GROUP BY ALL", size=LARGE),
+    "rollup_distinct": Shape("SELECT store, tag, grouping(store, tag), count(DISTINCT «item|code»), median(qty) FROM $sales «|WHERE id % 2 = 3» GROUP BY «ROLLUP|CUBE» (store, tag)", size=SMALL, setting="spill"),
     "rollup": Shape("SELECT store, tag, sum(«price|qty»), count(*), min(day) FROM $sales GROUP BY «ROLLUP|CUBE» (store, tag)", size=LARGE),
     "partition_keys": Shape("SELECT year, region, «tag|flag», $aggregate(r:returns) FROM $returns r GROUP BY ALL", size=SMALL, setting="threads-3"),
     "cached_aggregate": Shape("SELECT «store|tag|due», sum(«price|qty|weight»), «min|max|count»(odd) FROM $sales GROUP BY ALL", size=SMALL, setting="reuse"),

@@ -23,6 +23,7 @@ use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 
+use super::input::Input;
 use super::partitioning::{HashPartitions, chunks, ranges};
 use super::spill::{self, SpillContext, SpillWriter};
 use super::table::{Finished, Rows, Table, TableReservation};
@@ -371,7 +372,7 @@ impl Aggregation {
     async fn take_in(
         &self,
         task: usize,
-        mut input: SendableRecordBatchStream,
+        input: SendableRecordBatchStream,
         metrics: &BaselineMetrics,
     ) -> Result<Table> {
         let mut table = Table::new(&self.context.spec, &self.context.memory)?;
@@ -383,10 +384,10 @@ impl Aggregation {
         let (mut table_rows, mut is_clustered) = (0, false);
         let (mut waiting, mut waiting_bytes) = (Vec::new(), 0);
         let mut pace = YieldTimer::new();
-        while let Some(batch) = input.try_next().await? {
+        let mut input = Input::new(&self.context.spec, input, metrics.elapsed_compute().clone());
+        while let Some(mut rows) = input.next_rows().await? {
             pace.rest().await;
             let _timer = metrics.elapsed_compute().timer();
-            let mut rows = self.context.spec.look_at(&batch)?;
             if let Some(bound) = &self.bound {
                 rows = bound.filter_rows(rows, table.groups.len())?;
                 if rows.len() == 0 {

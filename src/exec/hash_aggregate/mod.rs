@@ -28,7 +28,7 @@ use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coop::cooperative;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::metrics::{
-    BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, SpillMetrics,
+    BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, SpillMetrics, Time,
 };
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
@@ -47,6 +47,7 @@ mod filters;
 pub(super) mod group_ids;
 mod group_keys;
 pub(super) mod hash_index;
+mod input;
 mod large_group;
 mod partitioning;
 mod perfect_hash;
@@ -65,6 +66,7 @@ use crate::functions::aggregate::partial_state::is_combinator;
 use crate::functions::registry::{Property, has_property};
 use driver::{Aggregation, Done};
 use group_keys::GroupKeys;
+use input::{GroupingSet, Input};
 use partitioning::Exchange;
 pub(crate) use single_phase::AggregatePhaseExec;
 use spill::SpillContext;
@@ -242,13 +244,14 @@ fn partial_states_of(
     context: Arc<TaskContext>,
 ) -> Result<SendableRecordBatchStream> {
     let partial = plan.downcast_ref::<AggregateExec>().filter(|partial| fits_table(partial));
-    let by = partial.and_then(|partial| Exchange::new(None, partial.group_expr().expr().len()));
+    let by =
+        partial.and_then(|partial| Exchange::new(None, partial.group_expr().num_group_exprs()));
     let Some((partial, by)) = partial.zip(by) else { return plan.execute(partition, context) };
     let spec = Arc::new(GroupingSpec::new(partial, by));
     let consumer = MemoryConsumer::new("HashAggregateExec").with_can_spill(true);
     let memory = Arc::new(consumer.register(context.memory_pool()));
     let batch_size = context.session_config().batch_size();
-    let input = partial.input().execute(partition, context)?.fuse();
+    let input = Input::new(&spec, partial.input().execute(partition, context)?, Time::new());
     let may_bypass = may_bypass
         && partial.aggr_expr().iter().all(|call| {
             !call.is_distinct() && has_property(call.fun().name(), Property::OrderInsensitive)
@@ -259,9 +262,8 @@ fn partial_states_of(
         async move {
             let (mut table, mut pace) = (Table::new(&spec, &memory)?, YieldTimer::new());
             let mut row_count = 0;
-            while let Some(batch) = input.try_next().await? {
+            while let Some(rows) = input.next_rows().await? {
                 pace.rest().await;
-                let rows = spec.look_at(&batch)?;
                 if bypasses {
                     let states = RecordBatch::try_new(
                         Arc::clone(spec.states()),
@@ -301,12 +303,11 @@ fn is_plain(aggregate: &AggregateExec) -> bool {
     (*aggregate.input_order_mode() == InputOrderMode::Linear
         || is_unordered(aggregate.input().as_ref()) && is_unordered(aggregate))
         && aggregate.limit_options().is_none()
-        && aggregate.group_expr().is_single()
 }
 
 fn can_group(aggregate: &AggregateExec) -> bool {
     let schema = aggregate.schema();
-    let keys = schema.fields()[..aggregate.group_expr().expr().len()].iter();
+    let keys = schema.fields()[..aggregate.group_expr().num_group_exprs()].iter();
     let types: Vec<DataType> = keys.map(|field| field.data_type().clone()).collect();
     fits_table(aggregate)
         && GroupKeys::can_hold(&types)
@@ -318,7 +319,10 @@ fn can_group(aggregate: &AggregateExec) -> bool {
 
 /// Whether our table can hold the groups.
 fn fits_table(aggregate: &AggregateExec) -> bool {
-    is_plain(aggregate) && !aggregate.group_expr().expr().is_empty()
+    let keys = aggregate.group_expr();
+    is_plain(aggregate)
+        && !keys.is_empty()
+        && (keys.is_single() || keys.expr().len() <= GroupingSet::KEYS_MAX)
 }
 
 /// Whether rows and states may reach an aggregate in any order. With ORDER BY, their order only
@@ -353,7 +357,7 @@ impl Template {
         partial: AggregateExec,
         exchange: Option<Partitioning>,
     ) -> Option<Self> {
-        let by = Exchange::new(exchange.as_ref(), partial.group_expr().expr().len())?;
+        let by = Exchange::new(exchange.as_ref(), partial.group_expr().num_group_exprs())?;
         let spec = Arc::new(GroupingSpec::new(&partial, by));
         Some(Template { whole: Arc::new(whole), partial: Arc::new(partial), exchange, spec })
     }

@@ -43,7 +43,7 @@ impl AggregatePhaseExec {
 
     fn spec(&self) -> Result<GroupingSpec> {
         let aggregate = self.aggregate();
-        let Some(by) = Exchange::new(None, aggregate.group_expr().expr().len()) else {
+        let Some(by) = Exchange::new(None, aggregate.group_expr().num_group_exprs()) else {
             return internal_err!("cannot partition by the group keys");
         };
         if merges_states(aggregate) {

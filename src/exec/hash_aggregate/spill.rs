@@ -16,10 +16,11 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::EmitTo;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::AggregateExec;
-use datafusion::physical_plan::metrics::SpillMetrics;
+use datafusion::physical_plan::metrics::{SpillMetrics, Time};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 
+use super::input::Input;
 use super::large_group;
 use super::partitioning::{HashPartitions, chunks};
 use super::table::{Finished, GroupingSpec, Rows, Table};
@@ -165,14 +166,15 @@ pub(super) fn answers(
 /// Aggregates one stream of rows or states. Each group receives them in input order.
 pub(super) async fn in_order(
     phase: Arc<AggregateExec>,
-    mut input: SendableRecordBatchStream,
+    input: SendableRecordBatchStream,
     context: Arc<SpillContext>,
 ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
     let (mut table, mut pace) = (Table::new(&context.spec, &context.memory)?, YieldTimer::new());
     let mut disk = Frugal::is_on(&context.task).then(SpillWriter::within);
-    while let Some(batch) = input.try_next().await? {
+    let mut input = Input::new(&context.spec, input, Time::new());
+    while let Some(rows) = input.next_rows().await? {
         pace.rest().await;
-        table.groups.update(&context.spec.look_at(&batch)?)?;
+        table.groups.update(&rows)?;
         if !table.book() {
             disk.get_or_insert_with(SpillWriter::within).put(&mut table, &context)?;
         }

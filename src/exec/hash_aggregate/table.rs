@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, BooleanArray, NullArray, RecordBatch, UInt32Array,
+    Array, ArrayRef, AsArray, BooleanArray, NullArray, RecordBatch, UInt32Array, new_null_array,
 };
 use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::{cast, concat, take};
@@ -29,6 +29,7 @@ use futures::stream::BoxStream;
 use super::coded_keys;
 use super::filters::{Filters, passing};
 use super::hash_index::UNKNOWN;
+use super::input::GroupingSet;
 use super::partitioning::Exchange;
 use super::table_keys::{FinishedKeys, TableKeys};
 use crate::exec::expr::accelerate;
@@ -46,6 +47,7 @@ const LONG_TEXT_WEIGHT: usize = 4;
 #[derive(Debug)]
 pub(super) struct GroupingSpec {
     keys: Vec<Arc<dyn PhysicalExpr>>,
+    pub(super) sets: Vec<GroupingSet>,
     /// The schema that the arguments refer to.
     pub(super) input: SchemaRef,
     pub(super) aggregates: Vec<Arc<AggregateFunctionExpr>>,
@@ -173,6 +175,7 @@ impl GroupingSpec {
             || !states.fields().iter().all(|field| field.data_type().is_primitive());
         GroupingSpec {
             keys,
+            sets: GroupingSet::list(partial.group_expr()),
             input,
             aggregates,
             arguments,
@@ -195,6 +198,7 @@ impl GroupingSpec {
         )?;
         Ok(GroupingSpec {
             keys: phase.group_expr().input_exprs(),
+            sets: Vec::new(),
             aggregates: phase.aggr_expr().to_vec(),
             widened: arguments.iter().map(|columns| vec![None; columns.len()]).collect(),
             filters: Filters::new(vec![None; arguments.len()], &input),
@@ -207,13 +211,18 @@ impl GroupingSpec {
         })
     }
 
+    /// Includes the grouping ID.
+    fn key_count(&self) -> usize {
+        self.keys.len() + usize::from(!self.sets.is_empty())
+    }
+
     pub(super) fn key_types(&self) -> Vec<DataType> {
-        let keys = self.states.fields()[..self.keys.len()].iter();
+        let keys = self.states.fields()[..self.key_count()].iter();
         keys.map(|field| field.data_type().clone()).collect()
     }
 
     /// Evaluates keys and arguments.
-    pub(super) fn look_at(&self, batch: &RecordBatch) -> Result<Rows> {
+    pub(super) fn evaluate(&self, batch: &RecordBatch) -> Result<Rows> {
         let evaluate = |expr: &Arc<dyn PhysicalExpr>| date_cast::evaluate(expr, batch);
         let argument = |expr: &Arc<dyn PhysicalExpr>| match expr.downcast_ref::<Literal>() {
             Some(constant) => Ok(ColumnarValue::Scalar(constant.value().clone())),
@@ -228,10 +237,27 @@ impl GroupingSpec {
         })
     }
 
+    /// A row of NULLs that creates its group but passes the filter of no aggregate.
+    pub(super) fn placeholder_row(&self) -> Result<Rows> {
+        let null = |expr: &Arc<dyn PhysicalExpr>| -> Result<ArrayRef> {
+            Ok(new_null_array(&expr.data_type(&self.input)?, 1))
+        };
+        let argument = |expr: &Arc<dyn PhysicalExpr>| match expr.downcast_ref::<Literal>() {
+            Some(constant) => Ok(ColumnarValue::Scalar(constant.value().clone())),
+            None => null(expr).map(ColumnarValue::Array),
+        };
+        let arguments = |exprs: &Vec<_>| exprs.iter().map(argument).collect();
+        Ok(Rows {
+            keys: self.keys.iter().map(null).collect::<Result<_>>()?,
+            filters: vec![Some(BooleanArray::from(vec![false])); self.aggregates.len()],
+            arguments: self.arguments.iter().map(arguments).collect::<Result<_>>()?,
+        })
+    }
+
     /// The inverse of [`Rows::to_batch`].
     pub(super) fn rows_from_batch(&self, batch: &RecordBatch) -> Rows {
         let mut columns = batch.columns().iter().cloned();
-        let keys = columns.by_ref().take(self.keys.len()).collect();
+        let keys = columns.by_ref().take(self.key_count()).collect();
         let mut argument = |expr: &Arc<dyn PhysicalExpr>| match expr.downcast_ref::<Literal>() {
             Some(constant) => Some(ColumnarValue::Scalar(constant.value().clone())),
             None => columns.next().map(ColumnarValue::Array),
@@ -265,7 +291,7 @@ impl GroupingSpec {
 
     /// An empty table.
     pub(super) fn groups(&self) -> Result<Groups> {
-        let key_count = self.keys.len();
+        let key_count = self.key_count();
         let types = self.key_types();
         let widths = self.aggregates.iter().map(|one| Ok(one.state_fields()?.len()));
         let accumulators = self.aggregates.iter().map(|one| grouped::create_accumulator(one));
@@ -293,6 +319,10 @@ impl Rows {
 
     pub(super) fn keys(&self) -> &[ArrayRef] {
         &self.keys
+    }
+
+    pub(super) fn with_keys(&self, keys: Vec<ArrayRef>) -> Rows {
+        Rows { keys, arguments: self.arguments.clone(), filters: self.filters.clone() }
     }
 
     /// Bytes that the rows keep, about.

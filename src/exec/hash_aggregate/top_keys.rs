@@ -58,6 +58,10 @@ pub(super) fn push_down(plan: &Plan, sort: &SortExec) -> Result<Option<Plan>> {
     let below = projection.map_or(sort.input(), ProjectionExec::input);
     let Some(aggregate) = below.downcast_ref::<HashAggregateExec>() else { return Ok(None) };
     let (partial, schema) = (&aggregate.template.partial, aggregate.schema());
+    // A row beyond the bound still counts for the sets that omit the key.
+    if partial.group_expr().has_grouping_set() {
+        return Ok(None);
+    }
     let group_key = |expr: &Expr| {
         let mut idx = expr.downcast_ref::<Column>()?.index();
         if let Some(projection) = projection {
