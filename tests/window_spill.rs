@@ -65,7 +65,25 @@ fn aggregates_of_large_partitions() {
 #[test]
 fn every_kind_of_function_in_one_large_partition() {
     let window = "ORDER BY k ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING";
-    check(&checksum("sum(k) OVER w + row_number() OVER w + ntile(7) OVER w", window));
+    check(&checksum(
+        "sum(k) OVER w + row_number() OVER w + ntile(7) OVER w + nth_value(k, 3) OVER w",
+        window,
+    ));
+}
+
+const RELATIVE_RANKS: &str = "(percent_rank() OVER w * 1e6 + cume_dist() OVER w * 1e7)::BIGINT";
+
+#[test]
+fn distribution_of_one_large_partition() {
+    let value = format!("ntile(101) OVER w + ntile(50000) OVER w + {RELATIVE_RANKS}");
+    check(&checksum(&value, "ORDER BY k DESC"));
+}
+
+#[test]
+fn peer_groups_span_batches() {
+    for window in ["ORDER BY skewed", "PARTITION BY few ORDER BY many"] {
+        check(&checksum(RELATIVE_RANKS, window));
+    }
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Finds where partitions start in a sequence of batches in which their rows are adjacent.
+//! Finds where partitions or peer groups start in batches in which their rows are adjacent.
 
 use std::sync::Arc;
 
@@ -7,6 +7,7 @@ use datafusion::arrow::compute::partition;
 use datafusion::common::utils::get_row_at_idx;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::window::WindowExpr;
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 
 use super::Window;
@@ -21,7 +22,13 @@ impl Boundaries {
         Boundaries { keys: window.partition_by().to_vec(), last_key: None }
     }
 
-    /// The rows of the next batch that start a partition.
+    /// For the peer groups of a single partition.
+    pub(super) fn of_peers(expr: &dyn WindowExpr) -> Self {
+        let keys = expr.order_by().iter().map(|key| Arc::clone(&key.expr)).collect();
+        Boundaries { keys, last_key: None }
+    }
+
+    /// The rows of the next batch that start a partition or a peer group.
     pub(super) fn find_starts(&mut self, batch: &RecordBatch) -> Result<Vec<usize>> {
         let mut starts = Vec::new();
         let Some(last_row) = batch.num_rows().checked_sub(1) else { return Ok(starts) };

@@ -77,7 +77,7 @@ pub(super) fn is_literal(expr: &Arc<dyn PhysicalExpr>) -> bool {
     expr.is::<Literal>()
 }
 
-fn window_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function> {
+pub(super) fn window_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function> {
     let standard = expr.as_any().downcast_ref::<StandardWindowExpr>()?;
     let call = standard.get_standard_func_expr().as_any().downcast_ref::<WindowUDFExpr>()?;
     if let Some(name) = call.fun().name().strip_prefix(general::PREFIX) {

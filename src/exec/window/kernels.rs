@@ -43,10 +43,11 @@ impl Ranking {
 }
 
 /// `value` gets the index of a row in its partition, and the length of the partition.
-fn by_row(chunk: &Chunk, value: impl Fn(u32, u32) -> u32) -> Vec<u64> {
+fn by_row(chunk: &Chunk, value: impl Fn(u64, u64) -> u64) -> Vec<u64> {
     let mut values = Vec::with_capacity(chunk.len());
     for Partition { start, end, .. } in chunk.partitions() {
-        values.extend((0..end - start).map(|index| u64::from(value(index, end - start))));
+        let len = u64::from(end - start);
+        values.extend((0..len).map(|index| value(index, len)));
     }
     values
 }
@@ -65,7 +66,8 @@ fn by_peer_group<T: Clone>(chunk: &Chunk, value: impl Fn(usize, Range<u32>, u32)
 }
 
 /// The first `len % count` tiles have one row more than the others.
-fn tile(index: u32, len: u32, count: u32) -> u32 {
+pub(super) fn tile(index: u64, len: u64, count: u32) -> u64 {
+    let count = u64::from(count);
     let (size, large_count) = (len / count, len % count);
     match index.checked_sub(large_count * (size + 1)) {
         None => index / (size + 1) + 1,

@@ -19,6 +19,7 @@
 mod aggregate;
 mod boundaries;
 pub(crate) mod calls;
+mod distribution;
 mod evaluate;
 mod frame;
 mod function;

@@ -1,6 +1,6 @@
 //! Evaluates one sorted partition of any size in two passes over its rows, which may be on disk.
 //!
-//! The first pass computes the aggregates of the whole partition, and the second streams the other
+//! The first pass computes the totals of the whole partition, and the second streams the other
 //! functions. Only a function that can do neither loads the partition into memory.
 
 use std::sync::Arc;
@@ -15,6 +15,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 
 use super::Batches;
 use super::calls::has_filter;
+use super::distribution::Distribution;
 use super::streaming::{self, Column};
 use super::task::{Task, into_stream};
 use crate::exec::YieldTimer;
@@ -39,6 +40,7 @@ pub(super) async fn evaluate(task: &Task, mut sorted: Batches) -> Result<Batches
 pub(super) struct PartitionBuffer {
     task: Task,
     batches: Vec<RecordBatch>,
+    row_count: usize,
     counter: RecordBatchMemoryCounter,
     memory: MemoryBudget,
     is_spilled: bool,
@@ -52,6 +54,7 @@ impl PartitionBuffer {
         PartitionBuffer {
             task: task.clone(),
             batches: Vec::new(),
+            row_count: 0,
             counter: RecordBatchMemoryCounter::new(),
             memory: task.new_budget(),
             is_spilled: Frugal::is_on(&task.context),
@@ -66,6 +69,7 @@ impl PartitionBuffer {
             self.counter.count_batch(&batch);
             self.is_spilled = !self.memory.try_resize(self.counter.memory_usage());
         }
+        self.row_count += batch.num_rows();
         self.batches.push(batch);
         if self.is_spilled {
             for batch in std::mem::take(&mut self.batches) {
@@ -90,6 +94,13 @@ impl PartitionBuffer {
         let accumulators = self.accumulate().await?;
         let (mut columns, mut loaded) = (Vec::new(), None::<RecordBatch>);
         for (expr, accumulator) in plan.window.exprs.iter().zip(accumulators) {
+            let (schema, rows) = (plan.input.schema(), self.read());
+            let distribution =
+                Distribution::new(expr.as_ref(), &schema, rows, self.row_count).await?;
+            if let Some(distribution) = distribution {
+                columns.push(Column::Distribution(distribution));
+                continue;
+            }
             columns.push(match accumulator {
                 Some(mut accumulator) => Column::Constant(accumulator.evaluate()?),
                 None if plan.window.is_streamable

@@ -18,6 +18,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 
 use super::Batches;
 use super::boundaries::Boundaries;
+use super::distribution::Distribution;
 use super::input::concat;
 use super::task::Task;
 use crate::common::string_view::{compact, compact_batch};
@@ -55,6 +56,7 @@ pub(super) fn append_columns(
 pub(super) enum Column {
     Constant(ScalarValue),
     Computed(Results),
+    Distribution(Distribution),
     Streamed { expr: Arc<dyn WindowExpr>, states: PartitionWindowAggStates, results: Results },
 }
 
@@ -70,14 +72,16 @@ impl Column {
 
     fn has_results(&self, count: usize) -> bool {
         match self {
-            Column::Constant(_) => true,
+            Column::Constant(_) | Column::Distribution(_) => true,
             Column::Computed(results) | Column::Streamed { results, .. } => results.len >= count,
         }
     }
 
-    fn take_results(&mut self, count: usize) -> Result<ArrayRef> {
+    fn take_results(&mut self, batch: &RecordBatch) -> Result<ArrayRef> {
+        let count = batch.num_rows();
         match self {
             Column::Constant(value) => value.to_array_of_size(count),
+            Column::Distribution(distribution) => distribution.evaluate(batch),
             Column::Computed(results) | Column::Streamed { results, .. } => results.pop(count),
         }
     }
@@ -171,7 +175,7 @@ impl Evaluator {
         }
         let mut arrays = batch.columns().to_vec();
         for column in &mut self.columns {
-            arrays.push(column.take_results(batch.num_rows())?);
+            arrays.push(column.take_results(batch)?);
         }
         self.waiting.pop_front();
         Ok(Some(RecordBatch::try_new(self.task.plan.window.schema(), arrays)?))
