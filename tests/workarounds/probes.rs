@@ -6,11 +6,12 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use datafusion::arrow::array::{ArrayRef, AsArray, Int64Array, RecordBatch};
+use datafusion::arrow::array::{ArrayRef, AsArray, Int64Array, RecordBatch, StringViewArray};
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::functions_aggregate::array_agg::array_agg_udaf;
 use datafusion::functions_aggregate::min_max::max_udaf;
 use datafusion::logical_expr::EmitTo;
 use datafusion::object_store::memory::InMemory;
@@ -115,4 +116,15 @@ pub(super) fn struct_max_panics_without_groups() -> Result<bool> {
     let max = AggregateExprBuilder::new(max_udaf(), vec![col("s", &schema)?]);
     let mut accumulator = max.schema(schema).alias("m").build()?.create_groups_accumulator()?;
     Ok(catch_unwind(AssertUnwindSafe(|| accumulator.evaluate(EmitTo::All))).is_err())
+}
+
+/// An accumulator that holds one long string reports less than its length.
+pub(super) fn array_agg_size_omits_string_buffers() -> Result<bool> {
+    const LEN_BYTES: usize = 100_000;
+    let schema = Arc::new(Schema::new(vec![Field::new("s", DataType::Utf8View, true)]));
+    let list = AggregateExprBuilder::new(array_agg_udaf(), vec![col("s", &schema)?]);
+    let mut accumulator = list.schema(schema).alias("l").build()?.create_groups_accumulator()?;
+    let strings: ArrayRef = Arc::new(StringViewArray::from_iter_values(["x".repeat(LEN_BYTES)]));
+    accumulator.update_batch(&[strings], &[0], None, 1)?;
+    Ok(accumulator.size() < LEN_BYTES)
 }

@@ -47,6 +47,14 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "array_agg_string_buffers",
+        files: &["src/functions/aggregate/grouped/retained_strings.rs"],
+        defect: "The size of a grouped `array_agg` omits the buffers of the string views that it \
+                 retains.",
+        plain: Probe(probes::array_agg_size_omits_string_buffers),
+        ..DEFAULT
+    },
+    Workaround {
         name: "grouped_struct_min_max",
         files: &["src/functions/aggregate/min_max.rs"],
         defect: "The grouped accumulator for `min` and `max` of structs panics when it has no \
