@@ -8,6 +8,7 @@ mod append_types;
 mod archives;
 /// The metadata cache, across processes.
 mod cache;
+mod cached_plans;
 /// The persistent catalog.
 mod catalog;
 /// Charts in the terminal and as images.
@@ -49,6 +50,7 @@ mod layers;
 mod library;
 /// Materialized views equal their queries, and read only what has changed.
 mod materialized_views;
+mod mock_store;
 /// Inferred notations: their notes, and values beyond the sample.
 mod notation;
 /// The requests that list object stores.

@@ -27,7 +27,9 @@ use datafusion::physical_expr::{
     Distribution, EquivalenceProperties, LexOrdering, OrderingRequirements, PhysicalExpr,
 };
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
-use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet};
+use datafusion::physical_plan::metrics::{
+    BaselineMetrics, Count, ExecutionPlanMetricsSet, MetricBuilder, MetricsSet,
+};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties,
@@ -36,7 +38,7 @@ use datafusion::physical_plan::{
 use futures::TryStreamExt;
 use parquet::arrow::arrow_reader::RowSelection;
 
-use super::parquet_scan::SelectiveParquetSource;
+use super::parquet_scan::{FALLBACK_FILES, SelectiveParquetSource, count_fallback_files};
 use crate::common::units::format_counted;
 use crate::formats::file_source::FilePlan;
 
@@ -87,7 +89,12 @@ impl LateMaterializationExec {
 
 impl LateColumns {
     /// The columns of rows, each named by its file and its number there.
-    async fn read(&self, named: &RecordBatch, context: Arc<TaskContext>) -> Result<RecordBatch> {
+    async fn read(
+        &self,
+        named: &RecordBatch,
+        fallbacks: &Count,
+        context: Arc<TaskContext>,
+    ) -> Result<RecordBatch> {
         let rows = places_of(named)?;
         if rows.is_empty() {
             return Ok(RecordBatch::new_empty(Arc::clone(&self.schema)));
@@ -109,6 +116,7 @@ impl LateColumns {
             Some(source) => source.into_config(&scan).build(),
             None => scan,
         };
+        fallbacks.add(count_fallback_files(&scan));
         let scan: Arc<dyn ExecutionPlan> = DataSourceExec::from_data_source(scan);
         let schema = scan.schema();
         let found = collect_partitioned(scan, context).await?;
@@ -240,13 +248,14 @@ impl ExecutionPlan for LateMaterializationExec {
         context: Arc<TaskContext>,
     ) -> Result<SendableRecordBatchStream> {
         let metrics = BaselineMetrics::new(&self.metrics, partition);
+        let fallbacks = MetricBuilder::new(&self.metrics).counter(FALLBACK_FILES, partition);
         let input = self.input.execute(partition, Arc::clone(&context))?;
         let late = Arc::clone(&self.late);
         let rows = async move {
             let schema = input.schema();
             let named: Vec<RecordBatch> = input.try_collect().await?;
             let named = concat_batches(&schema, &named)?;
-            let rows = late.read(&named, context).await?;
+            let rows = late.read(&named, &fallbacks, context).await?;
             metrics.record_output(rows.num_rows());
             Ok(rows)
         };

@@ -175,6 +175,11 @@ impl SharedSubplanExec {
         &self.inner
     }
 
+    /// The same for all uses of one subplan. Ids are not unique: each materialized view has its own.
+    pub(crate) fn identity(&self) -> usize {
+        Arc::as_ptr(&self.inner).addr()
+    }
+
     fn outcome(&self, context: &Arc<TaskContext>) -> Shared<BoxFuture<'static, Outcome>> {
         let mut state = self.state.0.lock();
         let started = state.get_or_insert_with(|| {

@@ -17,6 +17,7 @@ use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 
 use crate::common::error::{Error, Result};
+use crate::exec::aggregate_cache::AggregateCacheExec;
 use crate::exec::hash_aggregate::HashAggregateExec;
 use crate::exec::shared_subplan::SharedSubplanExec;
 
@@ -46,12 +47,13 @@ fn draw_node(
     text: &mut String,
 ) {
     let plan = operator::skip_wrappers(plan);
-    let mark = if operator::is_fallback(plan) { " [fallback]" } else { "" };
+    let mark = operator::fallback_mark(plan);
     let _ = writeln!(text, "{own_prefix}{}{mark}", operator::describe(plan));
     let shared = plan.downcast_ref::<SharedSubplanExec>();
-    let children = match shared.filter(|shared| shown.insert(shared.id())) {
+    let cached = plan.downcast_ref::<AggregateCacheExec>().and_then(AggregateCacheExec::input);
+    let children = match shared.filter(|shared| shown.insert(shared.identity())) {
         Some(shared) => vec![shared.inner()],
-        None => plan.children(),
+        None => plan.children().into_iter().chain(&cached).collect(),
     };
     // This one has its exchange within.
     let exchange = plan.downcast_ref::<HashAggregateExec>().and_then(HashAggregateExec::exchange);

@@ -33,6 +33,7 @@ use crate::exec::hash_aggregate::{
     AggregatePhaseExec, HashAggregateExec, PartialHashAggregateExec,
 };
 use crate::exec::hash_join::SharedHashJoinExec;
+use crate::exec::parquet_scan::count_fallback_files;
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::exec::range_join::{JoinSpec, RangeJoinExec};
 use crate::exec::recursive_cte::{RecursiveCteExec, WorkTableScanExec};
@@ -138,9 +139,26 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
     if about.is_empty() { what } else { format!("{what}: {about}") }
 }
 
+/// The mark of an operator that is DataFusion's, or that leaves some files to DataFusion's scan.
+pub(super) fn fallback_mark(plan: &Arc<dyn ExecutionPlan>) -> String {
+    if is_fallback(plan) {
+        return " [fallback]".into();
+    }
+    let scan = plan.downcast_ref::<DataSourceExec>();
+    let config = scan.and_then(|scan| scan.data_source().downcast_ref::<FileScanConfig>());
+    file_fallback_mark(config.map_or(0, count_fallback_files))
+}
+
+pub(super) fn file_fallback_mark(file_count: usize) -> String {
+    match file_count {
+        0 => String::new(),
+        count => format!(" [fallback for {}]", format_counted(count as u64, "file")),
+    }
+}
+
 /// Whether this is DataFusion's operator for work that ours usually does. An aggregate without groups
 /// does not count.
-pub(super) fn is_fallback(plan: &Arc<dyn ExecutionPlan>) -> bool {
+fn is_fallback(plan: &Arc<dyn ExecutionPlan>) -> bool {
     const NAMES: [&str; 6] = [
         "BoundedWindowAggExec",
         "CrossJoinExec",

@@ -28,13 +28,14 @@ use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 
 use super::expr;
-use super::operator::{describe, scan_of, skip_wrappers};
+use super::operator::{describe, file_fallback_mark, scan_of, skip_wrappers};
 use crate::common::units::{format_bytes, format_counted};
 use crate::exec::aggregate_cache::{AggregateCacheExec, FILES_REUSED};
 use crate::exec::external_sort::SortedMergeExec;
 use crate::exec::hash_aggregate::HashAggregateExec;
 use crate::exec::hash_join::SharedHashJoinExec;
 use crate::exec::ordered_coalesce;
+use crate::exec::parquet_scan::FALLBACK_FILES;
 use crate::exec::range_join::RangeJoinExec;
 use crate::exec::shared_subplan::SharedSubplanExec;
 use crate::exec::stage_graph::{Exchange, Measured, Scan, Stage, StageGraph};
@@ -95,15 +96,17 @@ impl StageSplitter {
 
     /// An operator in a line, with the rows that left it if it has run.
     fn describe(&self, node: &Plan) -> String {
-        let rows = node.metrics().filter(|_| self.measured).and_then(|m| m.output_rows());
+        let metrics = node.metrics().filter(|_| self.measured).unwrap_or_default();
+        let fallbacks = metrics.sum_by_name(FALLBACK_FILES).map_or(0, |count| count.as_usize());
+        let rows = metrics.output_rows();
         let rows = rows.map(|rows| format!(" [{}]", format_counted(rows as u64, "row")));
-        describe(node) + &rows.unwrap_or_default()
+        describe(node) + &rows.unwrap_or_default() + &file_fallback_mark(fallbacks)
     }
 
     fn walk(&mut self, node: &Plan, draft: &mut StageBuilder, is_broadcast: bool) {
         let node = skip_wrappers(node);
         if let Some((input, exchange)) = exchange_of(node, is_broadcast) {
-            let shared = node.downcast_ref::<SharedSubplanExec>().map(SharedSubplanExec::id);
+            let shared = node.downcast_ref::<SharedSubplanExec>().map(SharedSubplanExec::identity);
             let known = shared.and_then(|shared| self.shared.get(&shared).copied());
             let id = known.unwrap_or_else(|| self.stage(&input, exchange));
             if let Some(shared) = shared {

@@ -6,7 +6,8 @@
 //! ```
 //!
 //! Every statement and each of its shared subplans takes this path. On a cluster, the executors run the
-//! last list on each stage. A plain plan skips all but DataFusion's planner and the cache.
+//! last list on each stage, and the aggregate cache runs it on the plan of each file that it reads. A
+//! plain plan skips all but DataFusion's planner and the cache.
 
 use std::sync::Arc;
 
@@ -25,20 +26,20 @@ use super::tree::replace_operators;
 use super::workarounds::{aggregate_dynamic_filter, unmet_distribution, window_string_view};
 use super::{PlanTarget, any_node, cardinality, trace};
 use crate::common::notes::Notes;
-use crate::exec::aggregate_cache::{self, AggregateCache};
+use crate::exec::aggregate_cache::{self, AggregateCache, OperatorPasses};
 use crate::exec::ordered_coalesce::preserve_order_where_observable;
 use crate::exec::shared_subplan::SharedTable;
 use crate::exec::{external_sort, hash_aggregate, hash_join};
 
 type Plan = Arc<dyn ExecutionPlan>;
-type LogicalPass = fn(LogicalPlan, &Passes) -> Result<LogicalPlan>;
+type LogicalPass = fn(LogicalPlan, Goal) -> Result<LogicalPlan>;
 type OperatorPass = fn(Plan, PlanTarget) -> Result<Plan>;
 
 const LOGICAL_PASSES: [(&str, LogicalPass); 5] = [
     ("hash_window", |plan, _| hash_window::move_filters_into_arguments(plan)),
-    ("eager_aggregation", |plan, passes| match passes.is_for_view() {
-        true => Ok(plan),
-        false => eager_aggregation::aggregate_before_joins(plan),
+    ("eager_aggregation", |plan, goal| match goal {
+        Goal::Incremental => Ok(plan),
+        Goal::Fastest => eager_aggregation::aggregate_before_joins(plan),
     }),
     ("window_string_view", |plan, _| window_string_view::copied(plan)),
     ("aggregate_join_keys", |plan, _| aggregate_join_keys::move_to_filters(plan)),
@@ -60,6 +61,15 @@ const OPERATOR_PASSES: [(&str, OperatorPass); 6] = [
     ("external_sort", |plan, _| replace_operators(plan, external_sort::replacement)),
 ];
 
+/// What a plan is optimized for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Goal {
+    Fastest,
+    /// A materialized view caches its aggregate together with the joins below it, so the aggregate is
+    /// not split or shared, and the joins have no dynamic filters.
+    Incremental,
+}
+
 /// The aggregate cache as one statement uses it.
 pub(crate) struct CacheUse {
     pub(crate) cache: AggregateCache,
@@ -77,11 +87,6 @@ pub(crate) struct Passes {
 }
 
 impl Passes {
-    /// A materialized view caches its aggregate together with the joins below it, so it is not split.
-    fn is_for_view(&self) -> bool {
-        self.cache.as_ref().is_some_and(|used| used.cache.is_for_view())
-    }
-
     /// Sets the options of DataFusion that the passes rely on.
     pub(crate) fn configure(&self, state: &mut SessionState) {
         let options = state.config_mut().options_mut();
@@ -98,19 +103,43 @@ impl Passes {
     /// `shared_count` numbers the shared subplans of the statement.
     pub(crate) async fn plan(
         &self,
+        state: SessionState,
+        logical: LogicalPlan,
+        shared_count: &mut usize,
+    ) -> Result<Plan> {
+        let Some(view) = self.cache.as_ref().filter(|used| used.cache.is_for_view()) else {
+            return self.plan_for(Goal::Fastest, state, logical, shared_count).await;
+        };
+        let predicted = aggregate_cache::predict_obstacles(&logical)?;
+        let goal = if predicted.contains(&None) { Goal::Incremental } else { Goal::Fastest };
+        let physical = self.plan_for(goal, state, logical, shared_count).await?;
+        // The reason must describe the query, not the aggregates that the passes derived from it.
+        if goal == Goal::Fastest
+            && let Some(reason) = predicted.into_iter().flatten().next()
+            && let Some(found) = view.obstacle.lock().as_mut()
+        {
+            *found = reason;
+        }
+        Ok(physical)
+    }
+
+    async fn plan_for(
+        &self,
+        goal: Goal,
         mut state: SessionState,
         mut logical: LogicalPlan,
         shared_count: &mut usize,
     ) -> Result<Plan> {
-        self.restrict_dynamic_filters(&mut state, &logical)?;
-        if self.target == PlanTarget::Local && !self.is_for_view() {
+        self.restrict_dynamic_filters(goal, &mut state, &logical)?;
+        if self.target == PlanTarget::Local && goal == Goal::Fastest {
             logical = self.share_aggregates(&state, logical, shared_count).await?;
         }
-        self.plan_operators(state, logical).await
+        self.plan_operators(goal, state, logical).await
     }
 
     fn restrict_dynamic_filters(
         &self,
+        goal: Goal,
         state: &mut SessionState,
         logical: &LogicalPlan,
     ) -> Result<()> {
@@ -119,24 +148,28 @@ impl Passes {
             trace::record_rule("aggregate_dynamic_filter");
         }
         // A dynamic filter would make the partial aggregate of a file depend on other files.
-        let may_cache = self.cache.is_some()
+        let may_cache = self
+            .cache
+            .as_ref()
+            .is_some_and(|used| !used.cache.is_for_view() || goal == Goal::Incremental)
             && any_node(logical, |node| Ok(matches!(node, LogicalPlan::Aggregate(_))))?;
         let options = &mut state.config_mut().options_mut().optimizer;
         options.enable_aggregate_dynamic_filter_pushdown &= are_bounds && !may_cache;
         options.enable_topk_dynamic_filter_pushdown &= !may_cache;
         options.enable_join_dynamic_filter_pushdown &=
-            !(normalize_zero::joins_doubles(logical)? || may_cache && self.is_for_view());
+            !(normalize_zero::joins_doubles(logical)? || goal == Goal::Incremental);
         Ok(())
     }
 
     async fn plan_operators(
         &self,
+        goal: Goal,
         mut state: SessionState,
         mut logical: LogicalPlan,
     ) -> Result<Plan> {
         if self.target != PlanTarget::Plain {
             for (name, pass) in LOGICAL_PASSES {
-                logical = trace::logical(name, logical, |plan| pass(plan, self))?;
+                logical = trace::logical(name, logical, |plan| pass(plan, goal))?;
             }
             logical = choose_build_sides(&mut state, logical)?;
         }
@@ -148,8 +181,14 @@ impl Passes {
         }
         let mut physical = physical?;
         if let Some(CacheUse { cache, environment, notes, obstacle }) = &self.cache {
-            physical = aggregate_cache::reuse(physical, cache, environment, notes)?;
-            *obstacle.lock() = aggregate_cache::find_obstacle(&physical);
+            let passes: OperatorPasses = |plan| use_own_operators(plan, PlanTarget::Local);
+            let passes = (self.target == PlanTarget::Local).then_some(passes);
+            physical = aggregate_cache::reuse(physical, cache, environment, notes, passes)?;
+            if cache.is_for_view()
+                && let Some(found) = aggregate_cache::find_obstacle(&physical)
+            {
+                *obstacle.lock() = Some(found);
+            }
         }
         match self.target {
             PlanTarget::Local => use_own_operators(physical, self.target),
@@ -192,7 +231,8 @@ impl Passes {
         shared_count: &mut usize,
     ) -> Result<LogicalPlan> {
         for aggregate in aggregates {
-            let physical = self.plan_operators(state.clone(), aggregate.clone()).await?;
+            let physical =
+                self.plan_operators(Goal::Fastest, state.clone(), aggregate.clone()).await?;
             logical = replace_with_shared(
                 logical,
                 |node| node == aggregate,

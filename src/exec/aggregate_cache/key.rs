@@ -11,7 +11,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
-use datafusion::common::JoinType;
 use datafusion::common::pruning::PrunableStatistics;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::FileScanConfig;
@@ -30,16 +29,14 @@ use datafusion::physical_plan::projection::ProjectionExec;
 
 use super::digest::{digest, digest_expr, digest_exprs};
 use super::is_exchange;
-use super::join::{
-    SMALL_INPUT_LEN_MAX_BYTES, as_file_scan, hash_memory_scan, is_row_by_row, memory_row_count,
-    reads_files,
+use super::join::{as_file_scan, hash_memory_scan, is_row_by_row, memory_row_count, reads_files};
+use super::obstacle::{
+    GROUPING_SETS, NOT_EQUI_JOIN, OTHER_OPERATOR, check_function, join_obstacle,
 };
-use crate::common::units::format_bytes;
 use crate::exec::expr::adaptive_filter::strip_adaptive_filters;
 use crate::exec::expr::conjunction::written;
 use crate::formats::file_source::{FilePlan, RowSource};
 use crate::formats::{FileLayout, canonical_nan};
-use crate::functions::registry::{Property, has_property};
 
 /// A cached join tests all pairs of rows with equal keys. Beyond this, a range join is faster.
 const FILTERED_JOIN_ROWS_MAX: usize = 1000;
@@ -125,23 +122,14 @@ struct Description {
 impl Description {
     fn add_aggregate(&mut self, aggregate: &AggregateExec) -> Result<(), String> {
         if aggregate.group_expr().has_grouping_set() {
-            return Err("it has grouping sets".into());
+            return Err(GROUPING_SETS.into());
         }
         for (function, filter) in aggregate.aggr_expr().iter().zip(aggregate.filter_expr()) {
-            let name = function.fun().name().trim_start_matches("swath_");
-            if function.is_distinct() {
-                return Err(format!("{name}(DISTINCT ...) needs the values of all files"));
-            }
-            if has_property(function.fun().name(), Property::Holistic) {
-                return Err(format!("{name}() needs the values of all files"));
-            }
-            if !has_property(function.fun().name(), Property::OrderInsensitive)
-                || !function.order_bys().is_empty()
-            {
-                return Err(format!(
-                    "{name}() cannot be combined from the results of single files"
-                ));
-            }
+            check_function(
+                function.fun().name(),
+                function.is_distinct(),
+                !function.order_bys().is_empty(),
+            )?;
             let call = digest(&(function.fun(), function.ignore_nulls(), function.is_reversed()));
             let (arguments, filter) =
                 (digest_exprs(&function.expressions())?, digest_exprs(filter)?);
@@ -173,11 +161,9 @@ impl Description {
             } else if is_exchange(node) {
                 node.children()[0]
             } else if node.name().contains("Join") {
-                return Err("it has a join that is not on equal keys alone".into());
+                return Err(NOT_EQUI_JOIN.into());
             } else {
-                return Err(
-                    "only filters and joins with small tables may come before its aggregate".into(),
-                );
+                return Err(OTHER_OPERATOR.into());
             };
         }
         Ok(node)
@@ -220,15 +206,7 @@ impl Description {
         let (scanned, fixed) =
             if is_left_scanned { (join.left(), join.right()) } else { (join.right(), join.left()) };
         if reads_files(fixed) || !is_row_by_row(*join.join_type(), is_left_scanned) {
-            return Err(match *join.join_type() == JoinType::Inner {
-                true => format!(
-                    "it joins inputs that each exceed {}",
-                    format_bytes(SMALL_INPUT_LEN_MAX_BYTES)
-                ),
-                false => {
-                    "it has a join whose result depends on which rows of all files match".into()
-                }
-            });
+            return Err(join_obstacle(*join.join_type()));
         }
         // Files are not assigned to tasks by the join key.
         if *join.partition_mode() != PartitionMode::CollectLeft {

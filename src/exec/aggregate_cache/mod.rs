@@ -10,13 +10,14 @@
 //!
 //! The part of the plan that is cached is called a fragment, as in Presto's fragment result cache
 //! (presto#15155). `key` defines what the states of a file depend on, `multi_file` decides which
-//! files share an entry, and `task` loads or computes the states.
+//! files share an entry, `fragment` computes the states, and `task` loads and stores them.
 //!
 //! Invariant: the result is the same with and without the cache. Only functions that are known to
 //! be deterministic are cached. A file is not cached if it produced a note, was modified too
 //! recently, or has states that are too large to be worth storing.
 
 mod digest;
+mod fragment;
 mod join;
 mod key;
 mod multi_file;
@@ -47,13 +48,16 @@ use parking_lot::Mutex;
 
 use super::phase;
 use crate::common::notes::Notes;
-use crate::formats::file_source::{FilePlan, SkippedRanges};
+use crate::formats::file_source::{FilePlan, READ_BYTES, SkippedRanges};
+use crate::formats::parquet::ParquetReaderFactory;
 use crate::storage::disk_cache::DiskCache;
 pub(crate) use digest::{Digest, digest, environment_key};
+use fragment::Fragment;
+pub(crate) use fragment::OperatorPasses;
 pub(crate) use join::{SMALL_INPUT_LEN_MAX_BYTES, hash_memory_scan, is_row_by_row};
 use key::CacheKey;
 use multi_file::{Bundle, Index};
-pub(crate) use obstacle::find_obstacle;
+pub(crate) use obstacle::{find_obstacle, predict_obstacles};
 use task::{Queue, Task};
 
 /// All states together are not longer than this.
@@ -105,7 +109,8 @@ impl AggregateCache {
 }
 
 /// Rewrites a plan to store and reuse the partial aggregates of single files, wherever that is sure
-/// to give the same result. `environment` is the [`environment_key`] of the session.
+/// to give the same result. `environment` is the [`environment_key`] of the session. `passes` run on
+/// the plan of each file that must be read.
 ///
 /// # Errors
 /// When a plan cannot be put together again.
@@ -114,12 +119,13 @@ pub(crate) fn reuse(
     fragments: &AggregateCache,
     environment: &str,
     notes: &Notes,
+    passes: Option<OperatorPasses>,
 ) -> Result<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| {
         let Some(aggregate) = node.downcast_ref::<AggregateExec>() else {
             return Ok(Transformed::no(node));
         };
-        let Some(reused) = rewrite(aggregate, fragments, environment, notes)? else {
+        let Some(reused) = rewrite(aggregate, fragments, environment, notes, passes)? else {
             return Ok(Transformed::no(node));
         };
         Ok(Transformed::yes(reused))
@@ -140,6 +146,7 @@ fn rewrite(
     fragments: &AggregateCache,
     environment: &str,
     notes: &Notes,
+    passes: Option<OperatorPasses>,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     if aggregate.limit_options().is_some() {
         return Ok(None);
@@ -168,11 +175,13 @@ fn rewrite(
         let surplus = tasks.split_off(partition_count).concat();
         tasks[0].extend(surplus);
     }
+    let scan_metrics = scan.file_source().metrics().clone();
     let store = fragments.store.clone();
     let index = (may_move(&partial) && has_sketches(&partial)).then(|| Index::load(&store, &key));
     let is_by_file = fragments.is_by_file || index.is_none();
     let fragment = Arc::new(Fragment {
         partial,
+        passes,
         key,
         store,
         index,
@@ -186,6 +195,7 @@ fn rewrite(
         bundles: OnceLock::new(),
         queues: Mutex::default(),
         metrics,
+        scan_metrics,
     };
     let reused = reduced(Arc::new(reused), aggregate, file_count)?;
     if *aggregate.mode() == AggregateMode::Partial {
@@ -271,20 +281,10 @@ fn whole(file: &PartitionedFile, plan: &FilePlan) -> PartitionedFile {
     let mut whole = PartitionedFile::new(plan.file.name.clone(), plan.file.identity.len)
         .with_partition_values(file.partition_values.clone());
     whole.statistics.clone_from(&plan.statistics);
+    if let Some(readers) = file.extension::<Arc<ParquetReaderFactory>>() {
+        whole = whole.with_extension(Arc::clone(readers));
+    }
     plan.attach_to(whole)
-}
-
-/// What the tasks of a statement share.
-struct Fragment {
-    /// The partial aggregate over all files.
-    partial: Arc<AggregateExec>,
-    key: CacheKey,
-    store: DiskCache,
-    /// None where each file has its own states.
-    index: Option<Index>,
-    /// So many files are read together at most.
-    bundle_files_max: usize,
-    notes: Notes,
 }
 
 /// Gives the partial states of each file, from the store or from the file.
@@ -296,6 +296,8 @@ pub(crate) struct AggregateCacheExec {
     /// The same queue for each task that has not begun; one that runs again begins another.
     queues: Mutex<HashMap<usize, Queue>>,
     metrics: ExecutionPlanMetricsSet,
+    /// The scans of all files share these.
+    scan_metrics: ExecutionPlanMetricsSet,
 }
 
 impl fmt::Debug for AggregateCacheExec {
@@ -308,6 +310,12 @@ impl AggregateCacheExec {
     /// The partial aggregate that it stands for, over all files.
     pub(crate) fn template(&self) -> Arc<dyn ExecutionPlan> {
         Arc::clone(&self.fragment.partial) as _
+    }
+
+    /// For EXPLAIN: the input of the partial aggregate as it runs, but over all files at once.
+    pub(crate) fn input(&self) -> Option<Arc<dyn ExecutionPlan>> {
+        let partial = self.fragment.plan(&self.tasks.concat(), &Notes::default()).ok()?;
+        partial.children().pop().cloned()
     }
 
     fn queue(&self, task: usize) -> Queue {
@@ -390,6 +398,10 @@ impl ExecutionPlan for AggregateCacheExec {
     }
 
     fn metrics(&self) -> Option<MetricsSet> {
-        Some(self.metrics.clone_inner())
+        let (mut metrics, scan) = (self.metrics.clone_inner(), self.scan_metrics.clone_inner());
+        for metric in scan.iter().filter(|metric| metric.value().name() == READ_BYTES) {
+            metrics.push(Arc::clone(metric));
+        }
+        Some(metrics)
     }
 }

@@ -2,11 +2,25 @@
 
 use std::sync::Arc;
 
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::{JoinType, Result};
+use datafusion::datasource::source_as_provider;
+use datafusion::logical_expr::utils::find_aggregate_exprs;
+use datafusion::logical_expr::{Aggregate, Expr, Join, LogicalPlan};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::AggregateExec;
 
-use super::join::as_file_scan;
+use super::join::{SMALL_INPUT_LEN_MAX_BYTES, as_file_scan, is_row_by_row};
 use super::key::CacheKey;
+use crate::common::units::format_bytes;
+use crate::dataset::provider::file_count;
+use crate::functions::registry::{Property, has_property};
+
+const NOT_AGGREGATED: &str = "it returns rows that are not aggregated";
+pub(super) const GROUPING_SETS: &str = "it has grouping sets";
+pub(super) const NOT_EQUI_JOIN: &str = "it has a join that is not on equal keys alone";
+pub(super) const OTHER_OPERATOR: &str =
+    "only filters and joins with small tables may come before its aggregate";
 
 /// The first reason, as a clause such as "it joins two large inputs"; `None` if the cache covers
 /// every scan of files. The plan must have been through [`super::reuse`].
@@ -20,11 +34,116 @@ fn find_below(node: &Arc<dyn ExecutionPlan>, nearest: Option<&AggregateExec>) ->
         return node.children().into_iter().find_map(|child| find_below(child, nearest));
     }
     Some(match nearest.map(|aggregate| (aggregate, CacheKey::new(aggregate, ""))) {
-        None => "it returns rows that are not aggregated".into(),
+        None => NOT_AGGREGATED.into(),
         Some((_, Err(reason))) => reason,
         Some((aggregate, _)) if aggregate.limit_options().is_some() => {
             "it has a LIMIT on its groups".into()
         }
         Some(_) => "it reads a single large file".into(),
     })
+}
+
+/// For each scan of files in an optimized logical plan, why it cannot be cached; `None` if only the
+/// physical plan can tell. This selects optimizations; [`CacheKey`] alone decides what is cached.
+///
+/// # Errors
+/// Those of walking the plan.
+pub(crate) fn predict_obstacles(plan: &LogicalPlan) -> Result<Vec<Option<String>>> {
+    let mut found = Vec::new();
+    predict_below(plan, Some(NOT_AGGREGATED.into()), &mut found)?;
+    Ok(found)
+}
+
+/// `above` is the first obstacle on the way from the nearest aggregate down to `node`.
+fn predict_below(
+    node: &LogicalPlan,
+    above: Option<String>,
+    found: &mut Vec<Option<String>>,
+) -> Result<()> {
+    let obstacle = match node {
+        LogicalPlan::Aggregate(aggregate) => check_aggregate(aggregate).err(),
+        LogicalPlan::Join(join) => above.or_else(|| check_join(join).err()),
+        LogicalPlan::Union(_) | LogicalPlan::Unnest(_) | LogicalPlan::Window(_) => {
+            above.or_else(|| Some(OTHER_OPERATOR.into()))
+        }
+        _ => above,
+    };
+    for input in node.inputs() {
+        predict_below(input, obstacle.clone(), found)?;
+    }
+    if is_file_scan(node) {
+        found.push(obstacle);
+    }
+    node.apply_subqueries(|subquery| {
+        found.extend(predict_obstacles(subquery)?);
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(())
+}
+
+fn is_file_scan(node: &LogicalPlan) -> bool {
+    let LogicalPlan::TableScan(scan) = node else { return false };
+    source_as_provider(&scan.source).is_ok_and(|table| file_count(table.as_ref()).is_some())
+}
+
+fn has_file_scan(plan: &LogicalPlan) -> bool {
+    is_file_scan(plan) || plan.inputs().into_iter().any(has_file_scan)
+}
+
+fn check_aggregate(aggregate: &Aggregate) -> Result<(), String> {
+    if matches!(aggregate.group_expr[..], [Expr::GroupingSet(_)]) {
+        return Err(GROUPING_SETS.into());
+    }
+    for call in find_aggregate_exprs(&aggregate.aggr_expr) {
+        if let Expr::AggregateFunction(call) = call {
+            check_function(
+                call.func.name(),
+                call.params.distinct,
+                !call.params.order_by.is_empty(),
+            )?;
+        }
+    }
+    Ok(())
+}
+
+fn check_join(join: &Join) -> Result<(), String> {
+    if join.on.is_empty() {
+        return Err(NOT_EQUI_JOIN.into());
+    }
+    let is_left_scanned = has_file_scan(&join.left);
+    if is_left_scanned && has_file_scan(&join.right)
+        || !is_row_by_row(join.join_type, is_left_scanned)
+    {
+        return Err(join_obstacle(join.join_type));
+    }
+    Ok(())
+}
+
+/// Fails with the reason if the states of an aggregate function cannot be cached.
+pub(super) fn check_function(
+    function: &str,
+    is_distinct: bool,
+    is_ordered: bool,
+) -> Result<(), String> {
+    let name = function.trim_start_matches("swath_");
+    if is_distinct {
+        return Err(format!("{name}(DISTINCT ...) needs the values of all files"));
+    }
+    if has_property(function, Property::Holistic) {
+        return Err(format!("{name}() needs the values of all files"));
+    }
+    if is_ordered || !has_property(function, Property::OrderInsensitive) {
+        return Err(format!("{name}() cannot be combined from the results of single files"));
+    }
+    Ok(())
+}
+
+/// The reason for a join that cannot be computed file by file.
+pub(super) fn join_obstacle(join_type: JoinType) -> String {
+    match join_type {
+        JoinType::Inner => {
+            format!("it joins inputs that each exceed {}", format_bytes(SMALL_INPUT_LEN_MAX_BYTES))
+        }
+        _ => "it has a join whose result depends on which rows of all files match".into(),
+    }
 }

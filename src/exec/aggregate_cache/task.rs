@@ -12,15 +12,9 @@ use datafusion::arrow::ipc::reader::StreamDecoder;
 use datafusion::arrow::ipc::writer::StreamWriter;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::memory::MemorySourceConfig;
-use datafusion::datasource::physical_plan::parquet::source::ParquetSource;
-use datafusion::datasource::physical_plan::{FileGroup, FileScanConfigBuilder};
-use datafusion::datasource::source::DataSourceExec;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::aggregates::AggregateMode;
-use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
-use datafusion::physical_plan::execution_plan::{ChildrenPropertiesMode, ReplaceChildrenOptions};
-use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::metrics::{Count, ExecutionPlanMetricsSet, MetricBuilder, Time};
 use datafusion::physical_plan::{ExecutionPlan, collect};
 use futures::stream::{self, BoxStream};
@@ -28,13 +22,11 @@ use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 use zstd::bulk::{Compressor, Decompressor};
 
-use super::is_exchange;
-use super::join::as_file_scan;
 use super::multi_file::Bundle;
 use super::{FILES_REUSED, Fragment};
 use crate::common::notes::{Counts, NoteKind, Notes};
-use crate::exec::{hash_aggregate, phase};
-use crate::formats::file_source::{FilePlan, READ_BYTES, RowSource};
+use crate::exec::phase;
+use crate::formats::file_source::FilePlan;
 
 /// States of one file are kept up to this length when packed, whatever the file's, ...
 const STATE_LEN_SMALL_BYTES: usize = 64 * 1024;
@@ -90,7 +82,6 @@ pub(super) struct Task {
     /// How often states were too large to keep.
     refused_count: usize,
     reused: Count,
-    read: Count,
     work: Time,
 }
 
@@ -115,7 +106,6 @@ impl Task {
             unpacker: Decompressor::new()?,
             refused_count: 0,
             reused: MetricBuilder::new(metrics).counter(FILES_REUSED, partition),
-            read: MetricBuilder::new(metrics).counter(READ_BYTES, partition),
             work: MetricBuilder::new(metrics).elapsed_compute(partition),
         })
     }
@@ -241,11 +231,9 @@ impl Task {
     /// and `has_notes` says whether there were any.
     fn execute(&self, files: &[PartitionedFile], has_notes: Arc<AtomicBool>) -> Result<States> {
         let own_notes = Notes::default();
-        let plan = with_leaf(&(Arc::clone(&self.fragment.partial) as _), files, &own_notes)?;
-        let states = hash_aggregate::partial_states(&plan, Arc::clone(&self.context))?;
-        let (notes, read) = (self.fragment.notes.clone(), self.read.clone());
+        let states = self.fragment.execute(files, &own_notes, Arc::clone(&self.context))?;
+        let notes = self.fragment.notes.clone();
         let end = stream::poll_fn(move |_| {
-            read.add(read_bytes(&plan));
             has_notes.fetch_or(!own_notes.is_empty(), Ordering::Relaxed);
             notes.absorb(&own_notes);
             Poll::Ready(None)
@@ -335,49 +323,4 @@ fn len_bytes(files: &[PartitionedFile]) -> u64 {
 
 fn is_settled(file: &PartitionedFile) -> bool {
     file.extension::<FilePlan>().is_some_and(|plan| plan.file.is_settled())
-}
-
-/// What a fragment has read from files.
-fn read_bytes(fragment: &Arc<dyn ExecutionPlan>) -> usize {
-    let own = fragment.metrics().and_then(|metrics| metrics.sum_by_name(READ_BYTES));
-    let below = fragment.children().into_iter().map(read_bytes).sum::<usize>();
-    own.map_or(0, |bytes| bytes.as_usize()) + below
-}
-
-/// The fragment over some files, its notes apart from those of the statement.
-fn with_leaf(
-    node: &Arc<dyn ExecutionPlan>,
-    files: &[PartitionedFile],
-    notes: &Notes,
-) -> Result<Arc<dyn ExecutionPlan>> {
-    if is_exchange(node) {
-        return with_leaf(node.children()[0], files, notes);
-    }
-    if node.is::<DataSourceExec>() {
-        let Some(config) = as_file_scan(node) else {
-            // The other input of a join.
-            return Ok(Arc::new(CoalescePartitionsExec::new(Arc::clone(node))));
-        };
-        // The reader of a Parquet file takes its notes from the file.
-        let files = files.iter().map(|file| file.clone().with_extension(notes.clone()));
-        let mut builder = FileScanConfigBuilder::from(config.clone())
-            .with_file_groups(vec![FileGroup::new(files.collect())]);
-        if let Some(rows) = config.file_source().downcast_ref::<RowSource>() {
-            builder = builder.with_source(Arc::new(rows.with_notes(notes.clone())));
-        }
-        debug_assert!(
-            config.file_source().is::<RowSource>() || config.file_source().is::<ParquetSource>()
-        );
-        return Ok(DataSourceExec::from_data_source(builder.build()));
-    }
-    let children = node
-        .children()
-        .into_iter()
-        .map(|child| with_leaf(child, files, notes))
-        .collect::<Result<Vec<_>>>()?;
-    if let Some(join) = node.downcast_ref::<HashJoinExec>() {
-        return join.builder().reset_state().with_new_children(children)?.build_exec();
-    }
-    let options = ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute);
-    Arc::clone(node).replace_children(children, options)
 }

@@ -10,6 +10,7 @@
 //! with a column that [`crate::formats::parquet::decode`] does not support is still read by that
 //! source.
 
+mod fallback;
 mod filter;
 mod program;
 mod pruning;
@@ -44,6 +45,7 @@ use futures::{FutureExt, StreamExt};
 use object_store::ObjectStore;
 use parking_lot::Mutex;
 
+pub(crate) use self::fallback::{FALLBACK_FILES, count_fallback_files};
 use self::filter::Filters;
 use self::program::Program;
 use self::pruning::Pruner;

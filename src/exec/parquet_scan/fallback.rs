@@ -1,0 +1,40 @@
+//! Counts the files of a scan that DataFusion's source reads, for EXPLAIN.
+
+use std::collections::HashSet;
+
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::{FileScanConfig, ParquetSource};
+
+use super::program::Program;
+use super::read_ahead::has_bloom_filters;
+use super::{SelectiveParquetSource, file_plan};
+
+/// The metric for that count, in an operator that chooses its files while it runs.
+pub(crate) const FALLBACK_FILES: &str = "fallback_files";
+
+/// The number of files that DataFusion's Parquet source reads. It follows from their footers.
+pub(crate) fn count_fallback_files(config: &FileScanConfig) -> usize {
+    let (source, mut program) = (config.file_source(), None);
+    let files = config.file_groups.iter().flat_map(|group| group.files());
+    let files = files.filter(|file| match source.downcast_ref::<SelectiveParquetSource>() {
+        Some(source) => !can_read(source, file, &mut program),
+        None => source.is::<ParquetSource>(),
+    });
+    files.map(PartitionedFile::path).collect::<HashSet<_>>().len()
+}
+
+/// Whether [`super::reader::FileReader::open`] accepts a file. `last` is the program of the one before.
+fn can_read(
+    source: &SelectiveParquetSource,
+    file: &PartitionedFile,
+    last: &mut Option<Program>,
+) -> bool {
+    let Some((plan, _)) = file_plan(file) else { return false };
+    let Some(layout) = plan.layout.parquet() else { return false };
+    if !last.as_ref().is_some_and(|program| program.fits(layout)) {
+        *last = Program::new(source, plan).ok().flatten();
+    }
+    last.as_ref().is_some_and(|program| {
+        plan.file.as_object().is_none() || !has_bloom_filters(program, layout)
+    })
+}
