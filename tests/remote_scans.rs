@@ -1,96 +1,31 @@
 //! Scans of an object store return the rows of local scans, and fetch each byte once.
 
-use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
-use futures::stream::BoxStream;
+use object_store::ObjectStoreExt;
 use object_store::memory::InMemory;
 use object_store::path::Path;
-use object_store::{
-    CopyOptions, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta, ObjectStore,
-    ObjectStoreExt, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
-};
 use swath::{Engine, EngineBuilder};
 
+use super::mock_store::MockStore;
 use super::slt::rows;
 
 const MIB: u64 = 1 << 20;
 const TOTALS: &str = "SELECT count(*), sum(id), max(name) FROM '@'";
 
-/// A store that counts the bytes that it returns.
-#[derive(Debug, Default)]
-struct Counting {
-    store: InMemory,
-    fetched: AtomicU64,
-}
-
-impl fmt::Display for Counting {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Counting")
-    }
-}
-
-#[async_trait::async_trait]
-impl ObjectStore for Counting {
-    async fn get_opts(&self, key: &Path, options: GetOptions) -> Result<GetResult> {
-        let has_body = !options.head;
-        let result = self.store.get_opts(key, options).await?;
-        if has_body {
-            self.fetched.fetch_add(result.range.end - result.range.start, Ordering::Relaxed);
-        }
-        Ok(result)
-    }
-
-    async fn put_opts(
-        &self,
-        key: &Path,
-        body: PutPayload,
-        options: PutOptions,
-    ) -> Result<PutResult> {
-        self.store.put_opts(key, body, options).await
-    }
-
-    async fn put_multipart_opts(
-        &self,
-        key: &Path,
-        options: PutMultipartOptions,
-    ) -> Result<Box<dyn MultipartUpload>> {
-        self.store.put_multipart_opts(key, options).await
-    }
-
-    fn delete_stream(
-        &self,
-        keys: BoxStream<'static, Result<Path>>,
-    ) -> BoxStream<'static, Result<Path>> {
-        self.store.delete_stream(keys)
-    }
-
-    fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
-        self.store.list(prefix)
-    }
-
-    async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
-        self.store.list_with_delimiter(prefix).await
-    }
-
-    async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
-        self.store.copy_opts(from, to, options).await
-    }
-}
-
 /// Compares a query over the directory `@` with a local run, and returns the bytes that it fetched.
 fn check(builder: EngineBuilder, names: &[&str], text: &impl AsRef<[u8]>, sql: &str) -> u64 {
-    let (store, dir) = (Arc::new(Counting::default()), tempfile::tempdir().expect("a directory"));
+    let (store, dir) = (Arc::new(InMemory::new()), tempfile::tempdir().expect("a directory"));
     for name in names {
         std::fs::write(dir.path().join(name), text).expect("written");
         let key = Path::from(format!("t/{name}"));
         pollster::block_on(store.put(&key, text.as_ref().to_vec().into())).expect("stored");
     }
+    let store = Arc::new(MockStore::new(store, |_| None));
     let engine = builder.object_store("memory://b", store.clone()).build().expect("an engine");
     let run = |location: &str| rows(&engine.query(&sql.replace('@', location)).expect("a result"));
     assert_eq!(run("memory://b/t"), run(dir.path().to_str().expect("a path")), "{sql}");
-    store.fetched.load(Ordering::Relaxed)
+    store.fetched_bytes()
 }
 
 fn engine(threads: usize, memory: &str) -> EngineBuilder {
@@ -161,5 +96,5 @@ fn our_parquet_scan_fetches_each_needed_byte_once() {
     pollster::block_on(store.put(&Path::from("a.parquet"), file.into())).expect("stored");
     let engine = Engine::builder().object_store("memory://b", store).build().expect("an engine");
     let plan = engine.query("EXPLAIN FROM 'memory://b/a.parquet'").expect("a plan").to_string();
-    assert!(plan.contains("Scan parquet") && !plan.contains("[fallback]"), "{plan}");
+    assert!(plan.contains("Scan parquet") && !plan.contains("[fallback"), "{plan}");
 }
