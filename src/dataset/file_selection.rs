@@ -20,7 +20,7 @@ use super::OpenRequest;
 use super::limit::RowCounts;
 use super::listing::{self, Deferral, Listing, RemoteAccess};
 use super::unlisted::is_placeholder;
-use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::error::{Error, Result};
 use crate::formats::json::{Confirmation, unconfirmed};
 use crate::formats::source_file::SourceFile;
 use crate::storage::object_store::{Scope, is_url};
@@ -46,7 +46,7 @@ pub(super) struct Deferred {
     pub limit: Option<usize>,
 }
 
-/// What the attempts at one statement have found that they must see; all clones are one.
+/// The files that one statement must inspect. All clones share them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FileSelection(Arc<Mutex<Inner>>);
 
@@ -54,8 +54,10 @@ pub(crate) struct FileSelection(Arc<Mutex<Inner>>);
 struct Inner {
     /// Files that scans have asked for, by name.
     wanted: HashSet<String>,
-    /// Whether a scan has asked since the last attempt.
-    has_asked: bool,
+    /// Whether the planner is making a plan, which it discards if there are requests.
+    accepts_requests: bool,
+    /// Whether a scan of that plan lacks files.
+    has_requests: bool,
     /// Whether some location of this attempt was only sampled.
     is_partial: bool,
     /// Whether a sample would not do.
@@ -64,7 +66,7 @@ struct Inner {
     is_glance: bool,
     /// The large listings of this attempt, by their locations.
     listings: HashMap<Vec<String>, Listing>,
-    /// Those of the previous attempt, if it ended only to inspect more files.
+    /// Those of the previous plan, if it only lacked files or types.
     reusable_listings: HashMap<Vec<String>, Listing>,
     /// The listings of object stores, which all attempts share.
     remote: RemoteAccess,
@@ -139,7 +141,7 @@ impl FileSelection {
         if files.all(|file| file.is_complete()) { Ok(()) } else { Err(unconfirmed()) }
     }
 
-    /// Ends a failed attempt. Returns whether it had provisional layouts; later ones then have none.
+    /// Returns whether there were provisional layouts; later plans then have none.
     pub(crate) fn discard_provisional_layouts(&self) -> bool {
         let mut inner = self.0.lock();
         let had_any = !std::mem::take(&mut inner.provisional).is_empty();
@@ -180,11 +182,6 @@ impl FileSelection {
         inner.listed_reads.extend(read_key(request));
         inner.deferred.insert(request.id, Deferred { unlisted, limit });
         Ok(listing)
-    }
-
-    /// Makes this attempt list local directories again, instead of using the previous listings.
-    pub(crate) fn discard_listings(&self) {
-        self.0.lock().reusable_listings.clear();
     }
 
     /// Whether the same read of an object store has used a listing before, so that there is no need
@@ -246,10 +243,18 @@ impl FileSelection {
         self.0.lock().row_counts.get(&dataset).cloned()
     }
 
-    /// Asks for files that a scan would read, and for the listings of placeholders. The error says
-    /// that the scan cannot run yet.
-    pub(super) fn ask<'a>(&self, files: impl Iterator<Item = (&'a SourceFile, Scope)>) -> Error {
+    /// Requests files that a scan would read, and the listings of placeholders.
+    ///
+    /// # Errors
+    /// Outside the planner, where nothing would keep the incomplete scan from running.
+    pub(super) fn request<'a>(
+        &self,
+        files: impl Iterator<Item = (&'a SourceFile, Scope)>,
+    ) -> Result<()> {
         let mut inner = self.0.lock();
+        if !inner.accepts_requests {
+            return Err(not_inspected());
+        }
         for (file, scope) in files {
             if is_placeholder(file) {
                 inner.remote.cache.lock().request(file, scope);
@@ -257,14 +262,15 @@ impl FileSelection {
                 inner.wanted.insert(file.name.clone());
             }
         }
-        inner.has_asked = true;
-        unseen()
+        inner.has_requests = true;
+        Ok(())
     }
 
-    /// Asks for the listings of all directories; the error says that this attempt lacks them.
-    pub(super) fn ask_for_all_directories(&self) -> Error {
-        self.0.lock().lists_all = true;
-        self.ask(std::iter::empty())
+    /// Abandons the inspection of a partly listed dataset. From now on all directories are listed.
+    pub(super) fn list_all_directories(&self, dataset: u64) {
+        let mut inner = self.0.lock();
+        inner.lists_all = true;
+        inner.provisional.remove(&dataset);
     }
 
     /// From now on all files are looked at.
@@ -272,10 +278,9 @@ impl FileSelection {
         self.0.lock().all = true;
     }
 
-    /// Asks for all files; the error says that this attempt has not seen them.
-    pub(crate) fn ask_for_all(&self) -> Error {
-        self.see_all();
-        self.ask(std::iter::empty())
+    /// Whether a scan of the current plan lacks files.
+    pub(crate) fn has_requests(&self) -> bool {
+        self.0.lock().has_requests
     }
 
     /// Whether a sample stands for files of this attempt that a statement to be run may need.
@@ -283,34 +288,26 @@ impl FileSelection {
         self.0.lock().is_partial
     }
 
-    /// The statement is planned: what fails from now on has other reasons.
-    pub(crate) fn settle(&self) {
+    /// Lets scans request files until [`Self::end_plan`].
+    pub(crate) fn begin_plan(&self) {
         let mut inner = self.0.lock();
-        inner.is_partial = false;
-        inner.listings.clear();
-        inner.reusable_listings.clear();
+        (inner.accepts_requests, inner.has_requests, inner.is_partial) = (true, false, false);
     }
 
-    /// Whether another attempt would see files that this one, which failed, did not.
-    pub(crate) fn sees_more_after(&self, error: &Error) -> bool {
+    /// If the plan `is_discarded`, the next one reuses its listings.
+    pub(crate) fn end_plan(&self, is_discarded: bool) {
         let mut inner = self.0.lock();
-        let was_partial = std::mem::take(&mut inner.is_partial);
+        inner.accepts_requests = false;
         let listings = std::mem::take(&mut inner.listings);
-        inner.reusable_listings.clear();
-        if error.is_transient() {
-            // Objects have changed since they were listed.
-            inner.remote = RemoteAccess::default();
-            inner.samples.clear();
-            inner.listed_reads.clear();
-        }
-        if std::mem::take(&mut inner.has_asked) {
-            inner.reusable_listings = listings;
-            return true;
-        }
-        // Perhaps a column is missing that another file has.
-        let may_help = was_partial && matches!(error.kind(), ErrorKind::Sql | ErrorKind::Data);
-        inner.all |= may_help;
-        may_help
+        inner.reusable_listings = if is_discarded { listings } else { HashMap::new() };
+    }
+
+    /// Discards the listings of object stores, because objects have changed.
+    pub(crate) fn discard_remote_listings(&self) {
+        let mut inner = self.0.lock();
+        inner.remote = RemoteAccess::default();
+        inner.samples.clear();
+        inner.listed_reads.clear();
     }
 }
 
@@ -348,6 +345,6 @@ pub(super) fn sample_files(files: &[Arc<SourceFile>]) -> Vec<Arc<SourceFile>> {
 }
 
 /// What stands for the layout of a file that was not looked at.
-pub(super) fn unseen() -> Error {
+pub(super) fn not_inspected() -> Error {
     Error::internal("a scan would read a file that was not inspected")
 }

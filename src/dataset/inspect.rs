@@ -40,12 +40,16 @@ const DEEP_FILES_MAX: usize = 24;
 const SMALL_SAMPLE_FILES: usize = 4;
 
 impl Dataset {
-    /// Inspects the files of a snapshot and merges their schemas. Blocks on I/O.
+    /// Inspects the files of a snapshot and merges their schemas. Blocks on I/O. Returns `None` if
+    /// the types of the partition keys depend on directories that were not listed.
     ///
     /// # Errors
     /// When no file can be read, or the schemas cannot be merged.
-    pub(super) fn from_snapshot(mut snapshot: Snapshot, request: OpenRequest<'_>) -> Result<Self> {
-        let OpenRequest { locations, options, notes, .. } = &request;
+    pub(super) fn from_snapshot(
+        mut snapshot: Snapshot,
+        request: &OpenRequest<'_>,
+    ) -> Result<Option<Self>> {
+        let OpenRequest { locations, options, notes, .. } = request;
         let Deferred { unlisted, limit } = request.seen.take_deferred(request.id);
         let listed_count = snapshot.files.len();
         let listed = add_placeholders(&mut snapshot, unlisted, !options.no_partitions);
@@ -116,11 +120,11 @@ impl Dataset {
         let typed = partitions.assign_types(&names, &typing, notes);
         if listed.is_some_and(|listed| typed.is_err() || !listed.agrees_with(&partitions, &typing))
         {
-            return Err(request.seen.ask_for_all_directories());
+            return Ok(None);
         }
         typed?;
-        let entries = load_cache_entries(files, &layouts, &request);
-        let mut columns = merge_columns(&readable, &entries, &partitions, &options, &request)?;
+        let entries = load_cache_entries(files, &layouts, request);
+        let mut columns = merge_columns(&readable, &entries, &partitions, &options, request)?;
         if columns.is_empty() {
             return Err(no_columns_error(&readable).at(Place::file(names[0])));
         }
@@ -178,13 +182,13 @@ impl Dataset {
             notes: request.notes.clone(),
             in_flight: request.in_flight.clone(),
             cache: request.cache.filter(|_| request.uses_zone_maps).cloned(),
-            column_cache: request.column_cache,
+            column_cache: request.column_cache.clone(),
             seen: request.seen.clone(),
         };
         if let Some(limit) = limit {
             dataset.count_first_rows(limit);
         }
-        Ok(dataset)
+        Ok(Some(dataset))
     }
 
     /// Counts the rows of the files that a scan with a limit may read, unless all are inspected.
@@ -375,7 +379,7 @@ fn inspect_files(
     };
     let look = |idx: usize| match seen[idx] {
         true => inspect(idx),
-        false => Err(file_selection::unseen()),
+        false => Err(file_selection::not_inspected()),
     };
     let died = |idx: usize| {
         Error::data("cannot decode the file: malformed data")

@@ -159,8 +159,15 @@ impl Dataset {
             // Loading the cache entries of all files takes longer than inspecting a few.
             request.cache = None;
         }
-        let snapshot = Snapshot::from_listing(&request)?;
-        Dataset::from_snapshot(snapshot, request)
+        let checkpoint = request.notes.checkpoint();
+        loop {
+            let snapshot = Snapshot::from_listing(&request)?;
+            if let Some(dataset) = Dataset::from_snapshot(snapshot, &request)? {
+                return Ok(dataset);
+            }
+            request.seen.list_all_directories(request.id);
+            request.notes.restore(&checkpoint);
+        }
     }
 }
 

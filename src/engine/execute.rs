@@ -118,7 +118,6 @@ impl Session {
                 planned = conform(planned, schema)?;
             }
         }
-        attempt.seen.settle();
         let Planned { kind, schema, plan, ready, target } = planned;
         let Some(plan) = plan else {
             attempt.seen.check_confirmed()?;

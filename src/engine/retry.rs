@@ -1,8 +1,7 @@
 //! Retries of a statement that has not returned a row yet.
 //!
-//! A statement runs again when a value does not fit the inferred type of its column (the type is
-//! widened), when a file changes under it, when a sample of its files or of their rows is not enough,
-//! and when it needs other types than the inferred ones.
+//! A statement runs again only when a file changes under it, or when inference was too narrow: a
+//! value does not fit the type of its column, or a provisional JSON layout is not confirmed.
 
 use super::answer::AnswerStream;
 use super::attempt::{Attempt, catch_panic};
@@ -63,7 +62,7 @@ impl Session {
         let repeatable = self.settings().repeatable;
         let mut change_count = 0;
         let seen = FileSelection::new(self.may_sample(&statement));
-        let mut overrides = TypeOverrides::default();
+        let overrides = TypeOverrides::default();
         loop {
             let notes = Notes::default();
             for note in &widened {
@@ -91,18 +90,16 @@ impl Session {
             if attempt.has_emitted_rows {
                 return Err(attempt.locate_error(error, &self.shared.engine).await);
             }
+            if error.is_transient() {
+                seen.discard_remote_listings();
+            }
             // Whatever failed may be due to a provisional layout, and so may the chosen types.
             if seen.discard_provisional_layouts() {
-                overrides = TypeOverrides::default();
+                overrides.clear();
                 if !matches!(error.kind(), ErrorKind::Limit | ErrorKind::Interrupted) {
-                    // The next attempt inspects at least the same files.
-                    seen.sees_more_after(&error);
                     attempt.stop.handle.watch(None);
                     continue;
                 }
-            }
-            if overrides.take_changed() || seen.sees_more_after(&error) {
-                continue;
             }
             if error.is_transient() && change_count < CHANGES_MAX && !reads_stdin(&attempt.sources)
             {

@@ -57,6 +57,11 @@ fn update(change: impl FnOnce(&mut Trace)) {
     }
 }
 
+/// Discards the trace of a plan that is not used.
+pub(crate) fn clear() {
+    update(|trace| *trace = Trace::default());
+}
+
 /// Records that a rule had an effect.
 pub(crate) fn record_rule(name: &str) {
     update(|trace| {

@@ -199,6 +199,13 @@ struct Shared {
     tallies: Mutex<BTreeMap<(NoteKind, String), Tally>>,
 }
 
+/// The notes and counts of a statement at one time.
+pub(crate) struct Checkpoint {
+    counts: [u64; 9],
+    notes: NoteList,
+    tallies: BTreeMap<(NoteKind, String), Tally>,
+}
+
 /// Orders positions in the input: a file name, the offset of a split and a line within it.
 pub(crate) type InputOrder = (String, u64, u64);
 
@@ -330,6 +337,23 @@ impl Notes {
         tallies.insert(key, Tally { count, first: first(), order, file: self.file.clone() });
     }
 
+    pub(crate) fn checkpoint(&self) -> Checkpoint {
+        Checkpoint {
+            counts: self.counts().all().map(|count| count.load(Ordering::Relaxed)),
+            notes: self.shared.notes.lock().clone(),
+            tallies: self.shared.tallies.lock().clone(),
+        }
+    }
+
+    /// Discards what was added and counted since a checkpoint.
+    pub(crate) fn restore(&self, checkpoint: &Checkpoint) {
+        for (count, value) in self.counts().all().into_iter().zip(checkpoint.counts) {
+            count.store(value, Ordering::Relaxed);
+        }
+        self.shared.notes.lock().clone_from(&checkpoint.notes);
+        self.shared.tallies.lock().clone_from(&checkpoint.tallies);
+    }
+
     /// Whether there are no notes. Counts are ignored.
     pub fn is_empty(&self) -> bool {
         self.shared.notes.lock().is_empty() && self.shared.tallies.lock().is_empty()
@@ -440,6 +464,20 @@ impl Notes {
 }
 
 impl Counts {
+    fn all(&self) -> [&AtomicU64; 9] {
+        [
+            &self.files_total,
+            &self.files_read,
+            &self.partitions_total,
+            &self.partitions_read,
+            &self.rows_read,
+            &self.bytes_read,
+            &self.files_reused,
+            &self.bytes_passed,
+            &self.bytes_in_memory,
+        ]
+    }
+
     /// Adds to one of the counts.
     pub fn bump(count: &AtomicU64, by: u64) {
         count.fetch_add(by, Ordering::Relaxed);

@@ -28,7 +28,7 @@ pub(crate) struct ScopedNote {
     pub(crate) columns: Vec<String>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Entry {
     note: Note,
     tags: Vec<NoteTag>,
@@ -37,7 +37,7 @@ struct Entry {
 }
 
 /// Distinct notes in the order in which they arose.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct NoteList {
     entries: Vec<Entry>,
     positions: HashMap<String, Vec<usize>>,

@@ -37,8 +37,8 @@ type Needed<'a> = (&'a DatasetFile, Scope);
 impl DatasetTable {
     /// The files to read, given those that partition pruning has kept.
     ///
-    /// # Errors
-    /// When files must be listed or inspected first. The statement is then planned again.
+    /// If some must be listed or inspected first, it requests them and returns none. The planner
+    /// then discards the plan.
     pub(super) fn required_files<'a>(
         &'a self,
         state: &dyn Session,
@@ -66,7 +66,8 @@ impl DatasetTable {
             return Ok(needed.into_iter().map(|(file, _)| file).collect());
         }
         let sources = needed.iter().map(|(file, scope)| (file.source.as_ref(), *scope));
-        Err(self.dataset.seen.ask(sources).into())
+        self.dataset.seen.request(sources)?;
+        Ok(Vec::new())
     }
 
     /// The unlisted directories that may hold files for which the filters are true.

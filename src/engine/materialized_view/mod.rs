@@ -27,6 +27,7 @@ pub(super) use self::store::Rows;
 use self::store::{ResultWriter, StoredResult, ViewStore};
 use super::attempt::Attempt;
 use super::params::Params;
+use super::planner::rebind::Planning;
 use super::planner::{Bound, Planned, Request};
 use super::remote::Remote;
 use super::session::Session;
@@ -239,17 +240,28 @@ impl Session {
         attempt.view_summaries = refresh.is_explained.then(ViewSummaries::default);
         let mut statement = request.statement.parsed.clone();
         self.resolve_table_case(&mut statement);
-        let Bound { statement, headers, keeps_order, tables: _tables, timer: _timer } =
-            self.bind_statement(statement, request, attempt).await?;
-        let (query, logical_types) = self.logical_with_types(statement.clone(), attempt).await?;
+        self.plan_with(&statement, request, attempt, async |attempt, bound| {
+            self.plan_view_query(refresh, bound, attempt).await
+        })
+        .await
+    }
+
+    async fn plan_view_query(
+        &self,
+        refresh: &Refresh,
+        bound: &Bound<'_>,
+        attempt: &Attempt,
+    ) -> Planning<Planned> {
+        let statement = &bound.statement;
+        let (query, logical_types) = self.logical_with_types(statement, attempt).await?;
         let query = tie_break::break_ties(query, attempt.ties)?;
         // This comes first, because it settles which files are read.
-        let plan = self.runnable(&query, keeps_order, attempt).await?;
-        let planned = Planned::from_plan(Arc::clone(&plan), headers);
-        let volatility = self.find_volatility(&statement, &query)?;
+        let plan = self.runnable(&query, bound.keeps_order, attempt).await?;
+        let planned = Planned::from_plan(Arc::clone(&plan), bound.headers.clone());
+        let volatility = self.find_volatility(statement, &query)?;
         let key = match volatility {
             Some(_) => None,
-            None => self.fingerprint(&statement, &query, &attempt.sources).await?,
+            None => self.fingerprint(statement, &query, &attempt.sources).await?,
         };
         let mut findings = refresh.findings.lock();
         if findings.obstacle.is_none() && !is_reused(&plan)? {

@@ -14,6 +14,7 @@ use super::memory_table;
 use crate::common::error::Result;
 use crate::dataset::provider::{file_bytes, file_count};
 use crate::engine::attempt::{Attempt, relabel};
+use crate::engine::planner::rebind::Planning;
 use crate::engine::session::Session;
 use crate::exec::aggregate_cache::{SMALL_INPUT_LEN_MAX_BYTES, is_row_by_row};
 use crate::exec::shared_subplan::numbered_schema;
@@ -26,7 +27,7 @@ impl Session {
         &self,
         mut plan: LogicalPlan,
         attempt: &Attempt,
-    ) -> Result<LogicalPlan> {
+    ) -> Planning<LogicalPlan> {
         let mut inputs = Vec::new();
         plan.apply_with_subqueries(|node| {
             if let LogicalPlan::Aggregate(aggregate) = node {
@@ -37,7 +38,8 @@ impl Session {
         let plain = Attempt { refresh: None, ..attempt.clone() };
         let session = Session { reuses: false, ..self.clone() };
         for (idx, input) in inputs.iter().enumerate() {
-            let batches = Box::pin(session.rows_in_order(input, &plain)).await?;
+            let physical = Box::pin(session.plan_in_order(input, &plain)).await?;
+            let batches = self.collect(physical, attempt).await?.concat();
             let written = batches
                 .first()
                 .map_or_else(|| Arc::clone(input.schema().inner()), |it| it.schema());

@@ -10,6 +10,7 @@ use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast;
 
 use super::lineage::Usage;
+use super::rebind::{Need, Planning, Unplanned};
 use crate::common::error::{Error, Result};
 use crate::engine::attempt::Attempt;
 use crate::engine::session::Session;
@@ -38,20 +39,20 @@ impl Session {
     /// The logical plan of a statement whose tables are open, checked for what swath does not support.
     pub(in crate::engine) async fn logical(
         &self,
-        statement: DfStatement,
+        statement: &DfStatement,
         attempt: &Attempt,
-    ) -> Result<LogicalPlan> {
+    ) -> Planning<LogicalPlan> {
         Ok(self.logical_with_types(statement, attempt).await?.0)
     }
 
     /// Also returns the logical types of the result or of the new table.
     pub(in crate::engine) async fn logical_with_types(
         &self,
-        statement: DfStatement,
+        statement: &DfStatement,
         attempt: &Attempt,
-    ) -> Result<(LogicalPlan, LogicalTypes)> {
+    ) -> Planning<(LogicalPlan, LogicalTypes)> {
         let BoundPlan { plan, logical_types: types, string_requests } =
-            self.bind_plan(&statement, attempt).await?;
+            self.bind_plan(statement, attempt).await?;
         attempt.clock.check()?;
         unsupported::check_plan(&plan)?;
         check_sample(&plan, attempt)?;
@@ -80,7 +81,7 @@ impl Session {
         &self,
         statement: &DfStatement,
         attempt: &Attempt,
-    ) -> Result<BoundPlan> {
+    ) -> Planning<BoundPlan> {
         let (state, virtual_columns) = (&self.shared.context.state(), &attempt.virtual_columns);
         if !binder::has_query_or_expressions(statement) {
             let plan = state.statement_to_plan(statement.clone()).await?;
@@ -107,11 +108,15 @@ impl Session {
                 Binding::Plan(bound) => return Ok(bound),
                 Binding::NeedsValues(query) => query,
                 Binding::NeedsTypes(requests) => {
-                    attempt.inputs.iter().try_for_each(|inputs| inputs.change_types(&requests))?;
-                    return Err(Error::internal("the binder requested no type"));
+                    let answer =
+                        attempt.inputs.as_ref().and_then(|it| it.answer_requests(&requests));
+                    return Err(answer.unwrap_or_else(|| {
+                        Error::internal("the binder requested no type").into()
+                    }));
                 }
             };
-            values.push(first_column(&self.rows(state.clone(), &query, attempt).await?)?);
+            let plan = self.physical(state.clone(), &query, attempt).await?;
+            values.push(first_column(&self.collect(plan, attempt).await?.concat())?);
         }
     }
 }
@@ -156,9 +161,9 @@ pub(in crate::engine) fn is_query(plan: &LogicalPlan) -> bool {
 
 /// Asks for all files instead of a sample if a name that the sample lacks could resolve to an outer
 /// column, or if no scan would ask for them.
-fn check_sample(plan: &LogicalPlan, attempt: &Attempt) -> Result<()> {
+fn check_sample(plan: &LogicalPlan, attempt: &Attempt) -> Planning<()> {
     let needs_all = attempt.seen.is_partial()
         && (matches!(plan, LogicalPlan::DescribeTable(_))
             || identifiers::has_outer_references(plan)?);
-    if needs_all { Err(attempt.seen.ask_for_all()) } else { Ok(()) }
+    if needs_all { Err(Unplanned::Needs(Need::AllFiles)) } else { Ok(()) }
 }

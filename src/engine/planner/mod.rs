@@ -8,7 +8,7 @@
 //! physical  the optimizer and the physical planner
 //! ```
 //!
-//! [`Session::bind_statement`] runs the first three steps.
+//! `rebind` is the entry point. It repeats these steps if they need more files or other types.
 
 pub(super) mod column_use;
 mod constants;
@@ -17,6 +17,7 @@ pub(super) mod logical;
 pub(super) mod open;
 mod parameter_types;
 pub(super) mod physical;
+pub(super) mod rebind;
 mod resolve;
 mod scan_hints;
 mod session_functions;
@@ -34,7 +35,6 @@ use self::open::Registered;
 use super::answer::AnswerKind;
 use super::attempt::Attempt;
 use super::params::Params;
-use super::planning_timeout;
 use super::session::Session;
 use super::statement::Statement;
 use super::statements::copy::Target;
@@ -47,8 +47,7 @@ pub(super) struct Request<'a> {
     pub(super) params: &'a Params,
 }
 
-/// A desugared statement whose datasets are open. They stay registered as tables, and the planning
-/// timer runs, until it is dropped.
+/// A desugared statement whose datasets are open. They stay registered as tables until it is dropped.
 pub(super) struct Bound<'a> {
     pub(super) statement: DfStatement,
     /// The column names as the user wrote them, if the statement is a query.
@@ -56,7 +55,6 @@ pub(super) struct Bound<'a> {
     /// Whether the result depends on the order of the rows in their files.
     pub(super) keeps_order: bool,
     pub(super) tables: Registered<'a>,
-    pub(super) timer: planning_timeout::Running,
 }
 
 /// A planned statement that has not returned a row yet.
@@ -110,13 +108,12 @@ impl Planned {
 
 impl Session {
     /// Resolves a statement, opens its datasets and desugars it.
-    pub(super) async fn bind_statement(
+    async fn bind_statement(
         &self,
         mut statement: DfStatement,
         request: Request<'_>,
         attempt: &mut Attempt,
     ) -> Result<Bound<'_>> {
-        let timer = attempt.clock.run();
         // Taken first, because every later step changes how expressions print.
         let headers = headers(&statement);
         self.resolve(&mut statement, request, attempt).await?;
@@ -127,7 +124,7 @@ impl Session {
         attempt.inputs = Inputs::new(&statement, is_summary, &tables, attempt);
         let state = self.shared.context.state();
         let keeps_order = Self::desugar(&mut statement, is_summary, &state)?;
-        Ok(Bound { statement, headers, keeps_order, tables, timer })
+        Ok(Bound { statement, headers, keeps_order, tables })
     }
 }
 

@@ -13,7 +13,7 @@ use datafusion::sql::sqlparser::ast::{
     AssignmentTarget, Expr, SelectItem, SetExpr, Statement as SqlStatement, TableObject,
 };
 
-use super::{Bound, Request};
+use super::Request;
 use crate::common::error::Result;
 use crate::common::notes::Notes;
 use crate::engine::attempt::Attempt;
@@ -87,9 +87,10 @@ impl Session {
         // Placeholders must not influence the types that the statement chooses for columns.
         let mut attempt = Attempt { overrides: None, notes: Notes::default(), ..attempt.clone() };
         self.resolve_table_case(&mut query);
-        let Bound { statement, tables: _tables, timer: _timer, .. } =
-            self.bind_statement(query, request, &mut attempt).await?;
-        Ok(self.bind_plan(&statement, &attempt).await?.plan)
+        self.plan_with(&query, request, &mut attempt, async |attempt, bound| {
+            Ok(self.bind_plan(&bound.statement, attempt).await?.plan)
+        })
+        .await
     }
 }
 

@@ -4,31 +4,47 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use datafusion::arrow::array::RecordBatch;
+use datafusion::catalog::TableProvider;
 use datafusion::common::SchemaError;
+use datafusion::datasource::provider_as_source;
 use datafusion::error::DataFusionError;
 use datafusion::execution::session_state::SessionState;
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 use datafusion::physical_plan::{ExecutionPlan, collect_partitioned};
+use datafusion::sql::parser::Statement as DfStatement;
 
+use super::Planned;
+use super::rebind::{Need, Planning, Unplanned};
 use crate::common::error::{Error, Result};
 use crate::engine::attempt::Attempt;
 use crate::engine::preserve_order::comes_in_order;
 use crate::engine::remote::Remote;
 use crate::engine::session::Session;
-use crate::exec::aggregate_cache;
-use crate::exec::aggregate_cache::AggregateCache;
+use crate::exec::aggregate_cache::{self, AggregateCache};
 use crate::exec::ordered_coalesce::{preserve_order_where_observable, preserve_partition_order};
+use crate::optimizer::logical::tie_break;
 use crate::optimizer::passes::{CacheUse, Passes, replace_with_shared, with_partitions};
 use crate::optimizer::{PlanTarget, cte_marker, trace};
 
 impl Session {
+    /// Plans a desugared query over the open tables.
+    pub(in crate::engine) async fn plan_query(
+        &self,
+        query: &DfStatement,
+        keeps_order: bool,
+        attempt: &Attempt,
+    ) -> Planning<Planned> {
+        let logical = tie_break::break_ties(self.logical(query, attempt).await?, attempt.ties)?;
+        Ok(Planned::from_plan(self.runnable(&logical, keeps_order, attempt).await?, None))
+    }
+
     /// The physical plan of a query, with as many partitions as its row order allows.
     pub(in crate::engine) async fn runnable(
         &self,
         logical: &LogicalPlan,
         keeps_order: bool,
         attempt: &Attempt,
-    ) -> Result<Arc<dyn ExecutionPlan>> {
+    ) -> Planning<Arc<dyn ExecutionPlan>> {
         let state = self.shared.context.state();
         // A single partition reads the files in order.
         let in_order = keeps_order || comes_in_order(logical, attempt.ties);
@@ -50,7 +66,7 @@ impl Session {
         state: SessionState,
         logical: &LogicalPlan,
         attempt: &Attempt,
-    ) -> Result<Arc<dyn ExecutionPlan>> {
+    ) -> Planning<Arc<dyn ExecutionPlan>> {
         let (mut logical, mut shared_count) = (logical.clone(), 0);
         while let Some((id, cte)) = cte_marker::next_repeated(&logical)? {
             let local = Attempt { remote: Remote::default(), refresh: None, ..attempt.clone() };
@@ -69,7 +85,7 @@ impl Session {
         logical: &LogicalPlan,
         attempt: &Attempt,
         shared_count: &mut usize,
-    ) -> Result<Arc<dyn ExecutionPlan>> {
+    ) -> Planning<Arc<dyn ExecutionPlan>> {
         let cache = self.aggregate_cache(attempt)?.map(|cache| CacheUse {
             cache,
             environment: aggregate_cache::environment_key(state.config_options()),
@@ -95,6 +111,10 @@ impl Session {
             logical = self.read_small_inputs(logical, attempt).await?;
         }
         let physical = passes.plan(state, logical, shared_count).await.map_err(not_decorrelated)?;
+        // Every physical plan passes here, so none with an incomplete scan can run.
+        if attempt.seen.has_requests() {
+            return Err(Unplanned::Needs(Need::RequestedFiles));
+        }
         if let Some((refresh, cache)) = attempt.refresh.as_ref().zip(passes.cache) {
             refresh.set_obstacle(cache.obstacle.into_inner());
         }
@@ -118,23 +138,26 @@ impl Session {
         }
     }
 
-    /// All rows of a query over the open tables, in the order in which they are stored.
-    pub(in crate::engine) async fn rows_in_order(
+    /// A plan that returns the rows of a query in the order in which they are stored.
+    pub(in crate::engine) async fn plan_in_order(
         &self,
         logical: &LogicalPlan,
         attempt: &Attempt,
-    ) -> Result<Vec<RecordBatch>> {
-        self.rows(with_partitions(self.shared.context.state(), 1), logical, attempt).await
+    ) -> Planning<Arc<dyn ExecutionPlan>> {
+        self.physical(with_partitions(self.shared.context.state(), 1), logical, attempt).await
     }
 
-    pub(super) async fn rows(
+    /// A plan that reads all rows of a table with a declared schema, in order.
+    pub(in crate::engine) async fn plan_full_scan(
         &self,
-        state: SessionState,
-        logical: &LogicalPlan,
+        table: Arc<dyn TableProvider>,
         attempt: &Attempt,
-    ) -> Result<Vec<RecordBatch>> {
-        let physical = self.physical(state, logical, attempt).await?;
-        Ok(self.collect(physical, attempt).await?.concat())
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let scan = LogicalPlanBuilder::scan("rows", provider_as_source(table), None)?.build()?;
+        self.plan_in_order(&scan, attempt).await.map_err(|unplanned| match unplanned {
+            Unplanned::Failed(error) => error,
+            Unplanned::Needs(_) => Error::internal("a table with a declared schema was sampled"),
+        })
     }
 
     /// Runs a plan while its statement is being planned. Returns the batches of each partition.

@@ -20,7 +20,7 @@ use crate::engine::description::ParameterTypes;
 use crate::engine::params::{Param, Params};
 use crate::engine::planner::logical::is_query;
 use crate::engine::planner::open::{reads_pipe, reads_stdin};
-use crate::engine::planner::{Bound, Planned, Request};
+use crate::engine::planner::{Planned, Request};
 use crate::engine::remote::Remote;
 use crate::engine::session::Session;
 use crate::engine::statement::{Mode, Statement};
@@ -126,14 +126,17 @@ impl Session {
         let mut rows = None;
         if let Some(mut query) = query.filter(|_| !inserts_values(&statement.parsed)) {
             self.resolve_table_case(&mut query);
-            let Bound { statement: query, headers, keeps_order, tables: _tables, timer: _timer } =
-                self.bind_statement(query, request, attempt).await?;
-            let logical = self.logical(query, attempt).await?;
-            // SELECT INTO is not a query.
-            if is_query(&logical) {
-                let physical = self.runnable(&logical, keeps_order, attempt).await?;
-                rows = Some(Planned::from_plan(physical, headers));
-            }
+            rows = self
+                .plan_with(&query, request, attempt, async |attempt, bound| {
+                    let logical = self.logical(&bound.statement, attempt).await?;
+                    // SELECT INTO is not a query.
+                    if !is_query(&logical) {
+                        return Ok(None);
+                    }
+                    let physical = self.runnable(&logical, bound.keeps_order, attempt).await?;
+                    Ok(Some(Planned::from_plan(physical, bound.headers.clone())))
+                })
+                .await?;
         }
         let count = |data_type| Schema::new(vec![Field::new("count", data_type, false)]);
         let schema = match &statement.parsed {

@@ -47,16 +47,22 @@ impl Session {
         let change = dml::as_query(&mut statement)?
             .ok_or_else(|| Error::internal("expected UPDATE, DELETE or TRUNCATE"))?;
         let table = self.load_table(&change.table, request, attempt).await?;
-        let bound = self.bind_statement(statement, request, attempt).await?;
-        let rows = self.logical(bound.statement, attempt).await?;
-        drop(bound.timer);
-        let schema = table.provider.schema();
-        let assigned = change.assigned.as_deref().map(|names| positions(names, &schema));
-        let assigned = assigned.transpose()?;
-        let rows = typed(rows, &schema, assigned.as_deref().unwrap_or_default())?;
-        let changes = self.rows_in_order(&rows, attempt).await?;
-        let changes = concat_batches(&Arc::new(rows.schema().as_arrow().clone()), &changes)
-            .map_err(DataFusionError::from)?;
+        let (schema, plan, assigned) = self
+            .plan_with(&statement, request, attempt, async |attempt, bound| {
+                let rows = self.logical(&bound.statement, attempt).await?;
+                let schema = table.provider.schema();
+                let assigned = change.assigned.as_deref().map(|names| positions(names, &schema));
+                let assigned = assigned.transpose()?;
+                let rows = typed(rows, &schema, assigned.as_deref().unwrap_or_default())?;
+                Ok((
+                    Arc::clone(rows.schema().inner()),
+                    self.plan_in_order(&rows, attempt).await?,
+                    assigned,
+                ))
+            })
+            .await?;
+        let changes = self.collect(plan, attempt).await?.concat();
+        let changes = concat_batches(&schema, &changes).map_err(DataFusionError::from)?;
         let count = changes.num_rows();
         let after = (count > 0).then(|| changed(&table.rows, &changes, assigned.as_deref()));
         self.save_table(&table, after.transpose()?, Vec::new(), attempt).await?;

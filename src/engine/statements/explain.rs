@@ -30,36 +30,34 @@ impl Session {
         attempt: &mut Attempt,
     ) -> Result<Planned> {
         let written = crate::explain::unwrap_write_statement(&mut explain.statement)?;
+        let analyze = explain.options.analyze;
+        let is_drawn_by_datafusion = explain.options.verbose || explain.options.format.is_some();
         let mut statement = DfStatement::Explain(explain);
         self.resolve_table_case(&mut statement);
         let summaries = Arc::clone(attempt.view_summaries.insert(Arc::default()));
-        let bound = self.bind_statement(statement, request, attempt).await?;
-        let explain = match &bound.statement {
-            DfStatement::Explain(explain)
-                if !explain.options.verbose && explain.options.format.is_none() =>
-            {
-                explain
-            }
-            // DataFusion draws its own formats.
-            _ => return self.plan_bound(bound, attempt).await,
-        };
-        let logical = self.logical(explain.statement.as_ref().clone(), attempt).await?;
-        let logical = tie_break::break_ties(logical, attempt.ties)?;
-        let mut state = self.shared.context.state();
-        if tie_break::needs_single_task(&logical, attempt.ties) {
-            state = with_partitions(state, 1);
+        if is_drawn_by_datafusion {
+            return self
+                .plan_with(&statement, request, attempt, async |attempt, bound| {
+                    self.plan_query(&bound.statement, bound.keeps_order, attempt).await
+                })
+                .await;
         }
-        let physical = self.physical(state, &logical, attempt).await?;
-        drop(bound.timer);
-        let text = self
-            .render_plan(
-                physical,
-                explain.options.analyze,
-                request.statement.view,
-                written,
-                attempt,
-            )
+        let physical = self
+            .plan_with(&statement, request, attempt, async |attempt, bound| {
+                let DfStatement::Explain(explain) = &bound.statement else {
+                    return Err(Error::internal("expected EXPLAIN").into());
+                };
+                let logical = self.logical(&explain.statement, attempt).await?;
+                let logical = tie_break::break_ties(logical, attempt.ties)?;
+                let mut state = self.shared.context.state();
+                if tie_break::needs_single_task(&logical, attempt.ties) {
+                    state = with_partitions(state, 1);
+                }
+                self.physical(state, &logical, attempt).await
+            })
             .await?;
+        let text =
+            self.render_plan(physical, analyze, request.statement.view, written, attempt).await?;
         let mut lines: Vec<String> = text.lines().map(str::to_string).collect();
         if request.statement.view != ExplainView::Json {
             lines.append(&mut summaries.lock());

@@ -20,7 +20,7 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::units::unique_names;
 use crate::engine::attempt::{Attempt, relabel};
 use crate::engine::params::{self, Params};
-use crate::engine::planner::{Bound, Planned, Request};
+use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
@@ -265,12 +265,20 @@ impl Session {
         request: Request<'_>,
         attempt: &mut Attempt,
     ) -> Result<TypedRows> {
-        let Bound { statement, tables: _tables, timer: _timer, .. } =
-            self.bind_statement(build::statement(query), request, attempt).await?;
-        let (plan, types) = self.logical_with_types(statement, attempt).await?;
-        let columns = columns(&plan);
-        let plan = LogicalPlanBuilder::from(plan).project(columns)?.build()?;
-        let rows = concat(plan.schema().as_arrow(), &self.rows_in_order(&plan, attempt).await?)?;
+        let statement = build::statement(query);
+        let (schema, physical, types) = self
+            .plan_with(&statement, request, attempt, async |attempt, bound| {
+                let (plan, types) = self.logical_with_types(&bound.statement, attempt).await?;
+                let columns = columns(&plan);
+                let plan = LogicalPlanBuilder::from(plan).project(columns)?.build()?;
+                Ok((
+                    Arc::clone(plan.schema().inner()),
+                    self.plan_in_order(&plan, attempt).await?,
+                    types,
+                ))
+            })
+            .await?;
+        let rows = concat(&schema, &self.collect(physical, attempt).await?.concat())?;
         Ok(TypedRows { rows, types })
     }
 }

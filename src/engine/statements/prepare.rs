@@ -19,7 +19,8 @@ impl Session {
         attempt: &mut Attempt,
     ) -> Result<Planned> {
         let Some(parsed) = self.apply_prepared(action)? else { return Ok(Planned::done()) };
-        let statement = Statement::new(parsed, Arc::clone(&request.statement.text));
+        let mut statement = Statement::new(parsed, Arc::clone(&request.statement.text));
+        statement.mode = request.statement.mode.clone();
         Box::pin(self.plan(&statement, request.params, attempt)).await
     }
 

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::Schema;
 use datafusion::common::TableReference;
-use datafusion::logical_expr::{DdlStatement, LogicalPlan, Statement as LogicalStatement};
+use datafusion::logical_expr::{
+    CreateMemoryTable, DdlStatement, LogicalPlan, Statement as LogicalStatement,
+};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{ColumnDef, ObjectType, Query, Statement as SqlStatement};
@@ -15,22 +17,33 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::sql_type::sql_type_name;
 use crate::engine::answer::AnswerKind;
 use crate::engine::attempt::Attempt;
+use crate::engine::description::conform;
 use crate::engine::names::relation_key;
 use crate::engine::planner::logical::is_query;
+use crate::engine::planner::rebind::Planning;
 use crate::engine::planner::{Bound, Planned, Request};
 use crate::engine::session::Session;
 use crate::engine::settings;
+use crate::engine::statement::Mode;
 use crate::engine::stored::SessionSchema;
-use crate::optimizer::logical::tie_break;
-use crate::optimizer::logical::tie_break::Ties;
+use crate::optimizer::logical::tie_break::{self, Ties};
 use crate::optimizer::passes::with_partitions;
 use crate::sql::binder::identifiers;
+use crate::sql::types::logical::LogicalTypes;
 
 /// What the plan of a CREATE TABLE does not say.
 #[derive(Debug, Default)]
 struct NewTable {
     is_temporary: bool,
     columns: Vec<ColumnDef>,
+}
+
+/// What remains to be done once a statement is planned.
+enum Action {
+    Return(Box<Planned>),
+    CreateStoredTable(Box<CreateMemoryTable>, Arc<dyn ExecutionPlan>),
+    /// A command for DataFusion, with the plan of its input if that must run first.
+    Execute(Box<LogicalPlan>, Option<Arc<dyn ExecutionPlan>>),
 }
 
 impl Session {
@@ -58,35 +71,59 @@ impl Session {
             self.drop_stored(&[relation_key(&name)], false, attempt)?;
             return Ok(Planned::done());
         }
-        let bound = self.bind_statement(statement, request, attempt).await?;
-        self.plan_command_or_query(bound, create.unwrap_or_default(), attempt).await
+        let new_table = create.unwrap_or_default();
+        let (action, types) = self
+            .plan_with(&statement, request, attempt, async |attempt, bound| {
+                let (plan, types) = self.logical_with_types(&bound.statement, attempt).await?;
+                let mode = &request.statement.mode;
+                Ok((self.plan_action(plan, bound, &new_table, mode, attempt).await?, types))
+            })
+            .await?;
+        match action {
+            Action::Return(planned) => Ok(*planned),
+            Action::CreateStoredTable(create, rows) => {
+                self.create_stored_table(&create, &types, &new_table.columns, rows, attempt).await
+            }
+            Action::Execute(mut command, input) => {
+                if let Some(input) = input {
+                    self.materialize_input(&mut command, input, attempt).await?;
+                }
+                self.execute_command(*command, types, attempt).await
+            }
+        }
     }
 
-    pub(super) async fn plan_bound(&self, bound: Bound<'_>, attempt: &Attempt) -> Result<Planned> {
-        self.plan_command_or_query(bound, NewTable::default(), attempt).await
-    }
-
-    async fn plan_command_or_query(
+    async fn plan_action(
         &self,
-        bound: Bound<'_>,
-        new_table: NewTable,
+        plan: LogicalPlan,
+        bound: &Bound<'_>,
+        new_table: &NewTable,
+        mode: &Mode,
         attempt: &Attempt,
-    ) -> Result<Planned> {
-        let Bound { statement, headers, keeps_order, tables: _tables, timer } = bound;
-        let has_query = !matches!(identifiers::sql_of(&statement),
-            Some(SqlStatement::CreateTable(table)) if table.query.is_none());
-        let (plan, types) = self.logical_with_types(statement, attempt).await?;
-        match plan {
-            LogicalPlan::DescribeTable(describe) => describe_columns(&describe.schema),
+    ) -> Planning<Action> {
+        let planned = match plan {
+            LogicalPlan::DescribeTable(describe) => describe_columns(&describe.schema)?,
             query if is_query(&query) => {
                 let query = tie_break::break_ties(query, attempt.ties)?;
-                Ok(Planned::from_plan(self.runnable(&query, keeps_order, attempt).await?, headers))
+                let physical = self.runnable(&query, bound.keeps_order, attempt).await?;
+                let planned = Planned::from_plan(physical, bound.headers.clone());
+                match mode {
+                    // Checked here too, because the expected schema may be that of all files.
+                    Mode::Expect(schema) if attempt.seen.is_partial() => conform(planned, schema)?,
+                    _ => planned,
+                }
             }
             LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create))
                 if self.has_catalog() && !new_table.is_temporary =>
             {
-                self.create_stored_table(&create, &types, &new_table.columns, keeps_order, attempt)
-                    .await
+                match self.plan_stored_table(&create, bound.keeps_order, attempt).await? {
+                    Some(rows) => return Ok(Action::CreateStoredTable(Box::new(create), rows)),
+                    None => Planned::done(),
+                }
+            }
+            // A program's own table receives the rows as a stream.
+            LogicalPlan::Dml(change) if !is_in_memory(&change.target) => {
+                rows_or_nothing(self.runnable(&LogicalPlan::Dml(change), false, attempt).await?)
             }
             mut command => {
                 if let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = &mut command
@@ -98,21 +135,11 @@ impl Session {
                 if let Some(name) = check_setting(&command)? {
                     self.check_setting_access(&name)?;
                 }
-                let command =
-                    self.materialize_input(command, has_query, keeps_order, attempt).await?;
-                drop(timer);
-                attempt.seen.check_confirmed()?;
-                let created = self.new_table_name(&command)?;
-                let done = self.execute_command(command, attempt).await?;
-                if let Some(name) = created {
-                    self.shared
-                        .schema
-                        .logical_types
-                        .set(&self.shared.context.table_provider(name).await?, types);
-                }
-                Ok(done)
+                let input = self.plan_input(&command, bound, attempt).await?;
+                return Ok(Action::Execute(Box::new(command), input));
             }
-        }
+        };
+        Ok(Action::Return(Box::new(planned)))
     }
 
     /// The table that a command is going to create or replace.
@@ -126,49 +153,70 @@ impl Session {
     }
 
     /// Executes a statement that changes the tables or the settings of the session.
-    async fn execute_command(&self, logical: LogicalPlan, attempt: &Attempt) -> Result<Planned> {
-        attempt.clock.check()?;
-        if matches!(&logical, LogicalPlan::Dml(change) if !is_in_memory(&change.target)) {
-            // A program's own table receives the rows as a stream.
-            return Ok(rows_or_nothing(self.runnable(&logical, false, attempt).await?));
-        }
-        attempt.stop.gate.pass()?;
+    async fn execute_command(
+        &self,
+        logical: LogicalPlan,
+        types: LogicalTypes,
+        attempt: &Attempt,
+    ) -> Result<Planned> {
+        attempt.seen.check_confirmed()?;
+        let created = self.new_table_name(&logical)?;
+        attempt.commit()?;
         let (state, logical) =
             self.shared.context.execute_logical_plan(logical).await?.into_parts();
         SessionSchema::replace_new_schemas(&self.shared.context)?;
-        Ok(rows_or_nothing(with_partitions(state, 1).create_physical_plan(&logical).await?))
+        let plan = with_partitions(state, 1).create_physical_plan(&logical).await?;
+        if let Some(name) = created {
+            let table = self.shared.context.table_provider(name).await?;
+            self.shared.schema.logical_types.set(&table, types);
+        }
+        Ok(rows_or_nothing(plan))
     }
 
-    /// Runs the query of a CREATE TABLE or INSERT like any other, and replaces it by its rows.
-    /// DataFusion would drop the old table first, and would apply neither swath's operators nor its
-    /// limits.
-    async fn materialize_input(
+    /// Plans the query of a CREATE TABLE or INSERT like any other. DataFusion would drop the old table
+    /// first, and would apply neither swath's operators nor its limits.
+    async fn plan_input(
         &self,
-        mut logical: LogicalPlan,
-        has_query: bool,
-        keeps_order: bool,
+        command: &LogicalPlan,
+        bound: &Bound<'_>,
         attempt: &Attempt,
-    ) -> Result<LogicalPlan> {
-        let is_insertion = matches!(logical, LogicalPlan::Dml(_));
-        let rows = match &mut logical {
+    ) -> Planning<Option<Arc<dyn ExecutionPlan>>> {
+        let sql = identifiers::sql_of(&bound.statement);
+        let has_query =
+            !matches!(sql, Some(SqlStatement::CreateTable(table)) if table.query.is_none());
+        let rows = match command {
             LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(table))
                 if has_query
                     && (table.or_replace
                         || !self.shared.context.table_exist(table.name.clone())?) =>
             {
-                &mut table.input
+                &table.input
             }
-            LogicalPlan::Dml(insertion) if is_in_memory(&insertion.target) => &mut insertion.input,
-            _ => return Ok(logical),
+            LogicalPlan::Dml(insertion) => &insertion.input,
+            _ => return Ok(None),
         };
         let query = tie_break::break_ties(rows.as_ref().clone(), attempt.ties)?;
         // The order of the rows is visible when the table is read later.
-        let physical =
-            self.runnable(&query, keeps_order || attempt.ties == Ties::All, attempt).await?;
-        let (schema, parts) = (physical.schema(), self.collect(physical, attempt).await?);
-        *rows =
-            Arc::new(scan_of(&schema, &if is_insertion { vec![parts.concat()] } else { parts })?);
-        Ok(logical)
+        self.runnable(&query, bound.keeps_order || attempt.ties == Ties::All, attempt)
+            .await
+            .map(Some)
+    }
+
+    /// Runs the query of a CREATE TABLE or INSERT, and replaces it by its rows.
+    async fn materialize_input(
+        &self,
+        command: &mut LogicalPlan,
+        input: Arc<dyn ExecutionPlan>,
+        attempt: &Attempt,
+    ) -> Result<()> {
+        let (schema, parts) = (input.schema(), self.collect(input, attempt).await?);
+        let (rows, parts) = match command {
+            LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(table)) => (&mut table.input, parts),
+            LogicalPlan::Dml(insertion) => (&mut insertion.input, vec![parts.concat()]),
+            _ => return Err(Error::internal("expected CREATE TABLE or INSERT")),
+        };
+        *rows = Arc::new(scan_of(&schema, &parts)?);
+        Ok(())
     }
 }
 

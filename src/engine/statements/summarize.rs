@@ -10,13 +10,13 @@ use datafusion::sql::sqlparser::ast::{
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
 use crate::engine::attempt::Attempt;
+use crate::engine::planner::rebind::Planning;
 use crate::engine::planner::{Bound, Planned, Request};
 use crate::engine::session::Session;
 use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::walk;
-use crate::sql::binder::identifiers;
-use crate::sql::binder::identifiers::view_key;
+use crate::sql::binder::identifiers::{self, view_key};
 use crate::sql::statement::summarize;
 
 /// Quantiles are exact for files up to this size, because they keep all values in memory.
@@ -29,7 +29,13 @@ impl Session {
         request: Request<'_>,
         attempt: &mut Attempt,
     ) -> Result<Planned> {
-        let bound = self.bind_statement(query, request, attempt).await?;
+        self.plan_with(&query, request, attempt, async |attempt, bound| {
+            self.plan_summary_query(bound, attempt).await
+        })
+        .await
+    }
+
+    async fn plan_summary_query(&self, bound: &Bound<'_>, attempt: &Attempt) -> Planning<Planned> {
         let len_bytes = bound.tables.len_bytes();
         // The size of a generated series is unknown.
         let is_exact = len_bytes <= EXACT_LEN_MAX_BYTES
@@ -37,7 +43,8 @@ impl Session {
         let Some(SqlStatement::Query(query)) = identifiers::sql_of(&bound.statement).cloned()
         else {
             return Err(Error::sql("SUMMARIZE requires a table or a query")
-                .with_code(ErrorCode::SyntaxError));
+                .with_code(ErrorCode::SyntaxError)
+                .into());
         };
         let plan = self.bind_plan(&bound.statement, attempt).await?.plan;
         if !is_exact {
@@ -47,7 +54,7 @@ impl Session {
         }
         let statement =
             build::statement(summarize::build_query(*query, plan.schema().as_arrow(), is_exact));
-        self.plan_bound(Bound { statement, headers: None, ..bound }, attempt).await
+        self.plan_query(&statement, bound.keeps_order, attempt).await
     }
 }
 

@@ -15,14 +15,13 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::provider::file_bytes;
 use crate::engine::attempt::Attempt;
 use crate::engine::params::Params;
-use crate::engine::planner::{Bound, Planned, Request};
+use crate::engine::planner::{Planned, Request};
 use crate::engine::session::{Session, View};
 use crate::engine::statement::Statement;
 use crate::engine::stored::IfExists;
 use crate::optimizer::logical::tie_break;
 use crate::sql::ast::build;
-use crate::sql::binder::identifiers;
-use crate::sql::binder::identifiers::view_key;
+use crate::sql::binder::identifiers::{self, view_key};
 use crate::sql::binder::tables::check_no_nested_statement;
 use crate::sql::desugar;
 use crate::sql::parser::markers::without_markers;
@@ -98,18 +97,19 @@ impl Session {
         let mut parsed = statement.parsed.clone();
         self.resolve_table_case(&mut parsed);
         let request = Request { statement, params: &Params::new() };
-        let Bound { statement, keeps_order, tables: _tables, timer: _timer, .. } =
-            self.bind_statement(parsed, request, attempt).await?;
-        let query = self.logical(statement, attempt).await?;
-        if let Some(table) = only_table(&query) {
-            // Only the files can be at fault, and a scan of no columns finds that.
-            let state = self.shared.context.state();
-            table.scan(&state, Some(&Vec::new()), &[], None).await?;
-        } else {
-            let query = tie_break::break_ties(query, attempt.ties)?;
-            self.runnable(&query, keeps_order, attempt).await?;
-        }
-        Ok(())
+        self.plan_with(&parsed, request, attempt, async |attempt, bound| {
+            let query = self.logical(&bound.statement, attempt).await?;
+            if let Some(table) = only_table(&query) {
+                // Only the files can be at fault, and a scan of no columns finds that.
+                let state = self.shared.context.state();
+                table.scan(&state, Some(&Vec::new()), &[], None).await?;
+            } else {
+                let query = tie_break::break_ties(query, attempt.ties)?;
+                self.runnable(&query, bound.keeps_order, attempt).await?;
+            }
+            Ok(())
+        })
+        .await
     }
 
     pub(super) fn drops_views(&self, object_type: &ObjectType, names: &[ObjectName]) -> bool {

@@ -150,9 +150,10 @@ impl Session {
         own.catalog.is_described = true;
         own.seen.see_all();
         let _paused = attempt.clock.pause();
-        let bound =
-            Box::pin(self.bind_statement(statement.parsed.clone(), request, &mut own)).await?;
-        Ok(Arc::clone(self.logical(bound.statement, &own).await?.schema().inner()))
+        self.plan_with(&statement.parsed, request, &mut own, async |attempt, bound| {
+            Ok(Arc::clone(self.logical(&bound.statement, attempt).await?.schema().inner()))
+        })
+        .await
     }
 }
 

@@ -12,13 +12,10 @@ use datafusion::arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
 use datafusion::common::tree_node::TreeNode;
-use datafusion::datasource::provider_as_source;
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::dml::InsertOp;
-use datafusion::logical_expr::{
-    CreateMemoryTable, DdlStatement, LogicalPlan, LogicalPlanBuilder, WriteOp,
-};
-use datafusion::physical_plan::execute_stream;
+use datafusion::logical_expr::{CreateMemoryTable, DdlStatement, LogicalPlan, WriteOp};
+use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use datafusion::sql::sqlparser::ast::{
     ColumnDef, DataType as SqlType, Insert, Statement as SqlStatement, TableObject,
@@ -33,7 +30,8 @@ use crate::common::error::{Error, Result};
 use crate::common::time_zone::schema_in_time_zone;
 use crate::common::units::unique_names;
 use crate::engine::attempt::{Attempt, Batches};
-use crate::engine::planner::{Bound, Planned, Request};
+use crate::engine::planner::rebind::Planning;
+use crate::engine::planner::{Planned, Request};
 use crate::engine::session::Session;
 use crate::engine::statements::dml::{check_not_null, row_count};
 use crate::optimizer::logical::tie_break::{self, Ties};
@@ -54,23 +52,35 @@ pub(in crate::engine) enum NewRows {
 }
 
 impl Session {
+    /// The plan for the rows of a new table, or `None` if an existing table is kept.
+    pub(in crate::engine) async fn plan_stored_table(
+        &self,
+        create: &CreateMemoryTable,
+        keeps_order: bool,
+        attempt: &Attempt,
+    ) -> Planning<Option<Arc<dyn ExecutionPlan>>> {
+        let name = stored_name(&create.name)?.to_string();
+        let if_exists = IfExists::new(create.or_replace, create.if_not_exists);
+        if !if_exists.creates(Kind::Table, &name, self.relation_kind(&name.to_lowercase()))? {
+            return Ok(None);
+        }
+        self.plan_stored_rows(&create.input, keeps_order, attempt).await.map(Some)
+    }
+
     /// CREATE TABLE. `declared` has the columns of the statement, if it lists them.
     pub(in crate::engine) async fn create_stored_table(
         &self,
         create: &CreateMemoryTable,
         types: &LogicalTypes,
         declared: &[ColumnDef],
-        keeps_order: bool,
+        plan: Arc<dyn ExecutionPlan>,
         attempt: &Attempt,
     ) -> Result<Planned> {
         let (reference, catalog) = (stored_name(&create.name)?, &self.open_snapshot()?.catalog);
         let name = &reference.to_string();
         let key = name.to_lowercase();
         let if_exists = IfExists::new(create.or_replace, create.if_not_exists);
-        if !if_exists.creates(Kind::Table, name, self.relation_kind(&key))? {
-            return Ok(Planned::done());
-        }
-        let (schema, rows) = self.stream_rows(&create.input, keeps_order, attempt).await?;
+        let (schema, rows) = (plan.schema(), self.stream_rows(plan, attempt).await?);
         let names = unique_names(schema.fields().iter().map(|field| field.name().clone()));
         let fields = schema.fields().iter().zip(names);
         let fields = fields.map(|(field, name)| field.as_ref().clone().with_name(name));
@@ -111,15 +121,21 @@ impl Session {
         let target = self.empty_copy(table, request, attempt).await?;
         insert.table = TableObject::TableName(self.add_hidden_table(target, attempt));
         let statement = build::statement(SqlStatement::Insert(insert));
-        let Bound { statement, keeps_order, tables: _tables, timer: _timer, .. } =
-            self.bind_statement(statement, request, attempt).await?;
-        let LogicalPlan::Dml(insertion) = self.logical(statement, attempt).await? else {
-            return Err(Error::internal("expected INSERT"));
-        };
-        if insertion.op != WriteOp::Insert(InsertOp::Append) {
-            return Err(Error::unsupported("this form of INSERT").hint("use MERGE INTO"));
-        }
-        let (_, rows) = self.stream_rows(&insertion.input, keeps_order, attempt).await?;
+        let plan = self
+            .plan_with(&statement, request, attempt, async |attempt, bound| {
+                let LogicalPlan::Dml(insertion) = self.logical(&bound.statement, attempt).await?
+                else {
+                    return Err(Error::internal("expected INSERT").into());
+                };
+                if insertion.op != WriteOp::Insert(InsertOp::Append) {
+                    return Err(Error::unsupported("this form of INSERT")
+                        .hint("use MERGE INTO")
+                        .into());
+                }
+                self.plan_stored_rows(&insertion.input, bound.keeps_order, attempt).await
+            })
+            .await?;
+        let rows = self.stream_rows(plan, attempt).await?;
         row_count(self.write_stored(table, NewRows::Appended(rows), attempt).await?)
     }
 
@@ -144,11 +160,13 @@ impl Session {
         if !columns.is_empty() {
             let create = CreateTableBuilder::new(build::name("defaults").into()).columns(columns);
             let mut own = Attempt { overrides: None, ..attempt.clone() };
-            let bound =
-                self.bind_statement(build::statement(create.build()), request, &mut own).await?;
-            if let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) =
-                self.logical(bound.statement, &own).await?
-            {
+            let statement = build::statement(create.build());
+            let plan = self
+                .plan_with(&statement, request, &mut own, async |attempt, bound| {
+                    self.logical(&bound.statement, attempt).await
+                })
+                .await?;
+            if let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = plan {
                 defaults.extend(create.column_defaults);
             }
         }
@@ -178,8 +196,8 @@ impl Session {
         }
         let snapshot = self.open_snapshot()?;
         let schema = schema_in_time_zone(table.schema()?.as_ref(), &snapshot.time_zone);
-        let source = provider_as_source(snapshot.catalog.scan(&schema, files)?);
-        self.rows_in_order(&LogicalPlanBuilder::scan("rows", source, None)?.build()?, attempt).await
+        let plan = self.plan_full_scan(snapshot.catalog.scan(&schema, files)?, attempt).await?;
+        Ok(self.collect(plan, attempt).await?.concat())
     }
 
     /// Writes rows and commits them. Returns their number.
@@ -210,20 +228,27 @@ impl Session {
         Ok(count - merged_count as u64)
     }
 
-    async fn stream_rows(
+    async fn plan_stored_rows(
         &self,
         query: &LogicalPlan,
         keeps_order: bool,
         attempt: &Attempt,
-    ) -> Result<(SchemaRef, Batches)> {
+    ) -> Planning<Arc<dyn ExecutionPlan>> {
         let query = tie_break::break_ties(query.clone(), attempt.ties)?;
         let keeps_order = keeps_order || attempt.ties == Ties::All || !reorders_rows(&query)?;
-        let plan = self.runnable(&query, keeps_order, attempt).await?;
-        let schema = plan.schema();
+        self.runnable(&query, keeps_order, attempt).await
+    }
+
+    /// Starts a plan whose rows the statement itself consumes.
+    async fn stream_rows(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        attempt: &Attempt,
+    ) -> Result<Batches> {
         let _paused = attempt.clock.pause();
         let plan = self.prepare_to_run(plan, attempt).await?;
         let rows = execute_stream(plan, self.task_context())?;
-        Ok((schema, rows.map_err(Error::from).boxed()))
+        Ok(rows.map(|batch| batch.map_err(Error::from)).boxed())
     }
 
     /// Writes a data file, unless there are no rows. Also returns the number of rows.

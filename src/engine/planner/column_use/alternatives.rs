@@ -4,9 +4,9 @@ use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::logical_expr::Expr;
 
 use super::overrides::Override;
-use super::{Inference, InferredColumn, Inputs, explain};
-use crate::common::error::{Error, Result};
+use super::{Inference, InferredColumn, Inputs, TypeChange, explain};
 use crate::engine::planner::lineage::trace_value;
+use crate::engine::planner::rebind::{Need, Unplanned};
 use crate::sql::binder::inferred_types::{Context, InferredColumns, TypeRequest};
 
 impl InferredColumn {
@@ -41,6 +41,14 @@ impl InferredColumn {
                 })
             }
         }
+    }
+
+    pub(super) fn read_as(&self, data_type: &DataType) -> Option<TypeChange> {
+        self.override_for(data_type).map(|how| self.change_to(how))
+    }
+
+    pub(super) fn change_to(&self, how: Override) -> TypeChange {
+        TypeChange { source: self.source, column: self.name().to_string(), how }
     }
 
     fn has_type(&self, data_type: &DataType) -> bool {
@@ -88,30 +96,16 @@ impl InferredColumns for Inputs {
 }
 
 impl Inputs {
-    /// Gives columns the requested types for the next attempt.
-    ///
-    /// # Errors
-    /// Unless there are no requests. The error ends this attempt, and is final if no type has changed.
-    pub(in crate::engine) fn change_types(&self, requests: &[TypeRequest]) -> Result<()> {
-        let Some(first) = requests.first() else { return Ok(()) };
-        for request in requests.iter().rev() {
-            self.read_as(&self.columns[request.column], &request.data_type);
+    /// The need for the requested types, or the binder's error if no column can change its type.
+    /// `None` if there are no requests.
+    pub(in crate::engine) fn answer_requests(&self, requests: &[TypeRequest]) -> Option<Unplanned> {
+        let first = requests.first()?;
+        let change =
+            |request: &TypeRequest| self.columns[request.column].read_as(&request.data_type);
+        let changes: Vec<TypeChange> = requests.iter().rev().filter_map(change).collect();
+        if !changes.is_empty() {
+            return Some(Unplanned::Needs(Need::Types(changes)));
         }
-        self.check_unchanged()?;
-        Err(explain::explain_type_error(first.error.clone(), &self.columns[first.column]))
-    }
-
-    pub(super) fn read_as(&self, column: &InferredColumn, data_type: &DataType) {
-        if let Some(how) = column.override_for(data_type) {
-            self.overrides.set(column.source, column.name(), how);
-        }
-    }
-
-    /// Ends the attempt if its datasets must be opened with other types.
-    pub(super) fn check_unchanged(&self) -> Result<()> {
-        match self.overrides.has_changed() {
-            true => Err(Error::internal("the statement needs other column types")),
-            false => Ok(()),
-        }
+        Some(explain::explain_type_error(first.error.clone(), &self.columns[first.column]).into())
     }
 }

@@ -24,9 +24,10 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::Statement as DfStatement;
 
 use self::overrides::Override;
-pub(in crate::engine) use self::overrides::TypeOverrides;
+pub(in crate::engine) use self::overrides::{TypeChange, TypeOverrides};
 use super::lineage::{Origin, Usage, Use};
 use super::open::Registered;
+use super::rebind::{Need, Planning, Unplanned};
 use crate::common::error::{Error, Result};
 use crate::dataset::Dataset;
 use crate::dataset::options::ReadOptions;
@@ -46,7 +47,6 @@ pub(in crate::engine) struct Inputs {
     is_summary: bool,
     datasets: Vec<Arc<Dataset>>,
     columns: Vec<InferredColumn>,
-    overrides: TypeOverrides,
     /// Set once there is a logical plan.
     usage: OnceLock<Usage>,
 }
@@ -211,7 +211,7 @@ impl InferredColumn {
             && layouts.all(|layout| layout.json().is_none())
     }
 
-    /// The override that makes the next attempt read the strings.
+    /// The override that reads the strings.
     fn as_written(&self) -> Override {
         let inferred = self.field().data_type().clone();
         Override::AsWritten { inferred, sorts_differently: self.needs_conversion() }
@@ -251,22 +251,18 @@ impl Inputs {
                 is_summary,
                 datasets,
                 columns,
-                overrides,
                 usage: OnceLock::new(),
             })
         })
     }
 
     /// Analyzes the plan of the statement, adds and hides notes, and returns the plan to run.
-    ///
-    /// # Errors
-    /// When the statement must be planned again with other types.
     pub(super) fn review(
         &self,
         plan: LogicalPlan,
         mut string_requests: Vec<TypeRequest>,
         attempt: &Attempt,
-    ) -> Result<LogicalPlan> {
+    ) -> Planning<LogicalPlan> {
         // DESCRIBE is about all columns, and its plan does not contain the query.
         if matches!(plan, LogicalPlan::DescribeTable(_)) {
             return Ok(plan);
@@ -276,21 +272,26 @@ impl Inputs {
         let mut usage = Usage::of(&plan, &traced, self.is_summary);
         attempt.insert_columns.record_uses(&plan, &mut usage);
         let respelled = key_spellings::restore_spellings(&plan, &self.columns, &usage)?;
+        let mut changes = Vec::new();
         for column in &self.columns {
-            self.check_string_uses(column, &usage, respelled.is_some());
+            changes.extend(Self::check_string_uses(column, &usage, respelled.is_some()));
             if column.is_used_as_number(&usage) {
-                self.read_as(column, &DataType::Float64);
+                changes.extend(column.read_as(&DataType::Float64));
             } else if column.inference == Inference::NoValues
                 && usage.has(column.origin, &Use::Boolean)
             {
-                self.read_as(column, &DataType::Boolean);
+                changes.extend(column.read_as(&DataType::Boolean));
             }
         }
-        self.check_unchanged()?;
+        if !changes.is_empty() {
+            return Err(Unplanned::Needs(Need::Types(changes)));
+        }
         string_requests.retain(|request| {
             respelled.is_none() || !self.columns[request.column].has_lookup(&usage)
         });
-        self.change_types(&string_requests)?;
+        if let Some(unplanned) = self.answer_requests(&string_requests) {
+            return Err(unplanned);
+        }
         for dataset in &self.datasets {
             let used = usage.used.iter().filter(|origin| origin.dataset == dataset.id);
             let fields = used.map(|origin| dataset.schema.field(origin.column));
@@ -307,8 +308,12 @@ impl Inputs {
     }
 
     /// Asks for the strings of a converted column if the statement needs them, or says why not.
-    fn check_string_uses(&self, column: &InferredColumn, usage: &Usage, is_respelled: bool) {
-        let Inference::Converted { is_final } = column.inference else { return };
+    fn check_string_uses(
+        column: &InferredColumn,
+        usage: &Usage,
+        is_respelled: bool,
+    ) -> Option<TypeChange> {
+        let Inference::Converted { is_final } = column.inference else { return None };
         let is_served = |how: &Use| *how == Use::String && is_respelled && column.has_lookup(usage);
         let uses = usage.uses(column.origin);
         let uses: Vec<&Use> =
@@ -316,20 +321,19 @@ impl Inputs {
         if uses.is_empty() {
             // Later statements may use the column as a string, and could not get it as written.
             let is_inferred = column.spec().is_some_and(|spec| spec.guessed);
-            if !is_final && is_inferred && column.is_only_stored(usage) {
-                self.overrides.set(column.source, column.name(), column.as_written());
-            }
-            return;
+            let keeps_strings = !is_final && is_inferred && column.is_only_stored(usage);
+            return keeps_strings.then(|| column.change_to(column.as_written()));
         }
         // With strings, `price > 5` would fail, and `day > '2024-02-01'` would be wrong.
         let needs_values = column.needs_conversion()
             && (usage.has(column.origin, &Use::Typed)
                 || column.is_compared_as(column.field().data_type(), usage))
             && uses.iter().all(|how| **how == Use::String);
-        match is_final || needs_values {
-            true => explain::report_both_ways(column),
-            false => self.overrides.set(column.source, column.name(), column.as_written()),
+        if is_final || needs_values {
+            explain::report_both_ways(column);
+            return None;
         }
+        Some(column.change_to(column.as_written()))
     }
 }
 

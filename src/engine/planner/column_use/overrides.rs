@@ -1,6 +1,6 @@
-//! Type overrides: the column types that one attempt at a statement chooses for the next.
+//! Type overrides: the column types that a statement needs instead of the inferred ones.
 //!
-//! Invariant: the override of a column never returns to an earlier one, so the attempts come to an end.
+//! Invariant: the override of a column never returns to an earlier one, so planning terminates.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,7 +30,13 @@ pub(in crate::engine) struct TypeOverrides(Arc<Mutex<State>>);
 struct State {
     /// By the position of the source in the statement, then by the lower-case column name.
     columns: BTreeMap<usize, BTreeMap<String, Override>>,
-    has_changed: bool,
+}
+
+/// A new override for one column.
+pub(in crate::engine) struct TypeChange {
+    pub(super) source: usize,
+    pub(super) column: String,
+    pub(super) how: Override,
 }
 
 impl TypeOverrides {
@@ -38,19 +44,16 @@ impl TypeOverrides {
         self.0.lock().columns.get(&source)?.get(&column.to_lowercase()).cloned()
     }
 
-    pub(super) fn set(&self, source: usize, column: &str, how: Override) {
+    /// Of several changes to one column, the last applies.
+    pub(in crate::engine) fn change(&self, changes: &[TypeChange]) {
         let mut state = self.0.lock();
-        state.columns.entry(source).or_default().insert(column.to_lowercase(), how);
-        state.has_changed = true;
+        for TypeChange { source, column, how } in changes {
+            state.columns.entry(*source).or_default().insert(column.to_lowercase(), how.clone());
+        }
     }
 
-    pub(super) fn has_changed(&self) -> bool {
-        self.0.lock().has_changed
-    }
-
-    /// Whether the attempt that just failed has asked for other types.
-    pub(in crate::engine) fn take_changed(&self) -> bool {
-        std::mem::take(&mut self.0.lock().has_changed)
+    pub(in crate::engine) fn clear(&self) {
+        self.0.lock().columns.clear();
     }
 
     /// Adds the types of one source to its options.

@@ -23,14 +23,14 @@ use self::options::CopyOptions;
 #[cfg(feature = "shell")]
 pub(crate) use self::options::OPTION_DOCS;
 use self::type_guard::TypeGuard;
-use super::append_check;
-use super::append_check::DirectoryColumn;
+use super::append_check::{self, DirectoryColumn};
 use crate::common::error::{Error, Result};
 use crate::dataset::listing::{self, StorageContext};
 use crate::dataset::{Dataset, hive_partitions};
 use crate::engine::attempt::Attempt;
 use crate::engine::planner::logical::is_query;
-use crate::engine::planner::{Planned, Request};
+use crate::engine::planner::rebind::Planning;
+use crate::engine::planner::{Bound, Planned, Request};
 use crate::engine::read_set::ReadSet;
 use crate::engine::session::Session;
 use crate::engine::stored::quote_name;
@@ -169,22 +169,32 @@ impl Session {
     pub(super) async fn plan_write(
         &self,
         query: DfStatement,
-        mut target: Target,
+        target: Target,
         columns: &[String],
         request: Request<'_>,
         attempt: &mut Attempt,
     ) -> Result<Planned> {
-        if target.folder.as_ref().is_some_and(|folder| folder.options.made_from.is_some()) {
-            // A listing from before that version would hide a commit that came in between.
-            attempt.seen.discard_listings();
-        }
         let read_set = ReadSet::default();
         let reader = Session { read_set: Some(read_set.clone()), ..self.clone() };
-        let bound = reader.bind_statement(query, request, attempt).await?;
-        target.record_inputs(&read_set);
-        let logical = self.logical(bound.statement, attempt).await?;
+        reader
+            .plan_with(&query, request, attempt, async |attempt, bound| {
+                self.plan_written_rows(bound, target.clone(), columns, &read_set, attempt).await
+            })
+            .await
+    }
+
+    async fn plan_written_rows(
+        &self,
+        bound: &Bound<'_>,
+        mut target: Target,
+        columns: &[String],
+        read_set: &ReadSet,
+        attempt: &Attempt,
+    ) -> Planning<Planned> {
+        target.record_inputs(read_set);
+        let logical = self.logical(&bound.statement, attempt).await?;
         if !is_query(&logical) {
-            return Err(Error::sql("only the result of a query can be written to files"));
+            return Err(Error::sql("only the result of a query can be written to files").into());
         }
         attempt.insert_columns.check_numbers(&logical)?;
         let names = shape::names(&logical, bound.headers.as_deref());
@@ -200,9 +210,9 @@ impl Session {
         let logical = target.shape(logical, columns, bound.headers.as_deref(), &attempt.notes)?;
         let physical = self.runnable(&logical, bound.keeps_order, attempt).await?;
         // Columns that were cast for a directory already have its names.
-        let headers = bound.headers.filter(|_| !target.has_columns());
+        let headers = bound.headers.clone().filter(|_| !target.has_columns());
         let planned = Planned::from_plan(physical, headers);
-        target.guard = self.plan_type_guard(&target, &planned.schema, &read_set, attempt).await;
+        target.guard = self.plan_type_guard(&target, &planned.schema, read_set, attempt).await;
         Ok(Planned { target: Some(target), ..planned })
     }
 }
