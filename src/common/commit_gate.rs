@@ -38,7 +38,7 @@ impl CommitGate {
     }
 
     /// Says that the step behind the gate has failed, and changed nothing.
-    pub(crate) fn come_back(&self) {
+    pub(crate) fn reopen(&self) {
         self.turn(State::Passed, State::Open);
     }
 
@@ -79,9 +79,9 @@ mod tests {
         assert!(gate.pass().is_ok());
         let mut closing = Box::pin(gate.close());
         assert_eq!((&mut closing).now_or_never(), None);
-        gate.come_back();
+        gate.reopen();
         assert_eq!(closing.now_or_never(), Some(()));
-        gate.come_back();
+        gate.reopen();
         assert!(gate.pass().is_err());
     }
 }

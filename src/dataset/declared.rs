@@ -61,7 +61,7 @@ impl Dataset {
             in_flight: Default::default(),
             cache: None,
             column_cache: None,
-            seen: Default::default(),
+            selection: Default::default(),
         })
     }
 }

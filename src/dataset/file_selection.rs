@@ -58,13 +58,13 @@ struct Inner {
     accepts_requests: bool,
     /// Whether a scan of that plan lacks files.
     has_requests: bool,
-    /// Whether some location of this attempt was only sampled.
+    /// Whether some location of the current plan was only sampled.
     is_partial: bool,
     /// Whether a sample would not do.
     all: bool,
     /// Whether the heads of a few files will do: only names are asked for.
-    is_glance: bool,
-    /// The large listings of this attempt, by their locations.
+    is_quick_sample: bool,
+    /// The large listings of the current plan, by their locations.
     listings: HashMap<Vec<String>, Listing>,
     /// Those of the previous plan, if it only lacked files or types.
     reusable_listings: HashMap<Vec<String>, Listing>,
@@ -150,12 +150,12 @@ impl FileSelection {
     }
 
     /// For statements that are planned only for the names of their columns.
-    pub(crate) fn glance() -> Self {
-        FileSelection(Arc::new(Mutex::new(Inner { is_glance: true, ..Inner::default() })))
+    pub(crate) fn quick_sample() -> Self {
+        FileSelection(Arc::new(Mutex::new(Inner { is_quick_sample: true, ..Inner::default() })))
     }
 
-    pub(crate) fn is_glance(&self) -> bool {
-        self.0.lock().is_glance
+    pub(crate) fn is_quick_sample(&self) -> bool {
+        self.0.lock().is_quick_sample
     }
 
     /// Lists the locations of a dataset, as far as earlier attempts have not done so.
@@ -164,7 +164,7 @@ impl FileSelection {
         let (reused, remote, limit) = {
             let mut inner = self.0.lock();
             let may_skip =
-                !inner.all && !inner.is_glance && locations.iter().all(|one| is_url(one));
+                !inner.all && !inner.is_quick_sample && locations.iter().all(|one| is_url(one));
             let deferral = choose_deferral(request).filter(|_| may_skip && !inner.lists_all);
             let remote = RemoteAccess { deferral, ..inner.remote.clone() };
             let limit = request.hints.limit.filter(|_| may_skip);
@@ -176,7 +176,10 @@ impl FileSelection {
         };
         let unlisted = std::mem::take(&mut listing.unlisted);
         let mut inner = self.0.lock();
-        if unlisted.is_empty() && listing.files.len() > INSPECTED_FILES_MAX && !inner.is_glance {
+        if unlisted.is_empty()
+            && listing.files.len() > INSPECTED_FILES_MAX
+            && !inner.is_quick_sample
+        {
             inner.listings.insert(locations.to_vec(), listing.duplicate());
         }
         inner.listed_reads.extend(read_key(request));
@@ -273,8 +276,8 @@ impl FileSelection {
         inner.provisional.remove(&dataset);
     }
 
-    /// From now on all files are looked at.
-    pub(crate) fn see_all(&self) {
+    /// From now on all files are inspected.
+    pub(crate) fn select_all(&self) {
         self.0.lock().all = true;
     }
 

@@ -50,7 +50,7 @@ impl Dataset {
         request: &OpenRequest<'_>,
     ) -> Result<Option<Self>> {
         let OpenRequest { locations, options, notes, .. } = request;
-        let Deferred { unlisted, limit } = request.seen.take_deferred(request.id);
+        let Deferred { unlisted, limit } = request.selection.take_deferred(request.id);
         let listed_count = snapshot.files.len();
         let listed = add_placeholders(&mut snapshot, unlisted, !options.no_partitions);
         let is_partly_listed = listed.is_some();
@@ -64,29 +64,29 @@ impl Dataset {
         let known =
             Layouts::load(request.layouts, request.cache, &location_key, files, &options.format);
         let names = snapshot.file_names();
-        let is_glance = request.seen.is_glance();
+        let is_quick_sample = request.selection.is_quick_sample();
         let is_mentioned = |field: &Field| request.mentioned.contains(&field.name().to_lowercase());
         let chooses_by_path = options.filename || partitions.fields.iter().any(is_mentioned);
         let sample = is_partly_listed
-            .then(|| request.seen.fixed_sample(locations, files, SMALL_SAMPLE_FILES));
+            .then(|| request.selection.fixed_sample(locations, files, SMALL_SAMPLE_FILES));
         let depth = |idx: usize| match &sample {
             Some(sample) if sample.contains(names[idx]) => Depth::Deep,
-            None if !is_glance => depth_of(idx, names.len()),
+            None if !is_quick_sample => depth_of(idx, names.len()),
             _ => Depth::Head,
         };
         let is_sampled = |idx| depth(idx) == Depth::Deep;
-        let seen = request.seen.choose(files, |idx| match limit {
+        let seen = request.selection.choose(files, |idx| match limit {
             _ if is_partly_listed => is_sampled(idx),
             _ if names.len() <= INSPECTED_FILES_MAX => true,
             Some(_) => is_in_small_sample(idx, names.len()),
             None => !chooses_by_path || is_sampled(idx),
         });
         // A file that is pruned by its path is not read, so no scan would confirm its layout.
-        let may_sample = request.seen.may_sample() && !chooses_by_path;
+        let may_sample = request.selection.may_sample() && !chooses_by_path;
         let look = |idx: usize| known.of(&files[idx], depth(idx), may_sample);
         let layouts = inspect_files(files, &seen, look, request.thread_count);
         let provisional = layouts.iter().flatten().filter_map(|layout| layout.confirmation());
-        request.seen.add_provisional_layouts(request.id, provisional.cloned().collect());
+        request.selection.add_provisional_layouts(request.id, provisional.cloned().collect());
         let readable: Vec<(&str, &FileLayout)> = names
             .iter()
             .zip(&layouts)
@@ -111,7 +111,7 @@ impl Dataset {
         // The sample is the same for every statement, so the types are too.
         let was_varchar = |key: &str| {
             let sampled =
-                layouts.iter().enumerate().filter(|(idx, _)| is_glance || is_sampled(*idx));
+                layouts.iter().enumerate().filter(|(idx, _)| is_quick_sample || is_sampled(*idx));
             let mut sampled = sampled.filter_map(|(_, layout)| layout.as_ref().ok()).peekable();
             sampled.peek().is_some() && sampled.all(|layout| records_varchar_key(layout, key))
         };
@@ -128,7 +128,7 @@ impl Dataset {
         if columns.is_empty() {
             return Err(no_columns_error(&readable).at(Place::file(names[0])));
         }
-        let fingerprints = match is_glance {
+        let fingerprints = match is_quick_sample {
             true => Vec::new(),
             false => report_duplicates(files, &seen, &known, &partitions.values, notes),
         };
@@ -143,7 +143,9 @@ impl Dataset {
         check_unpartitioned_files(&readable, &columns, &partitions)?;
         drop_shadowed(&mut columns, &partitions, notes);
         check_types_option(&options, &columns, &partitions)?;
-        request.seen.name_columns(request.id, columns.iter().map(|column| column.name.clone()));
+        request
+            .selection
+            .name_columns(request.id, columns.iter().map(|column| column.name.clone()));
         let has = |name: &str| columns.iter().any(|column| column.name.eq_ignore_ascii_case(name));
         // A column of that name in the files comes first.
         options.filename &= !has(provider::FILENAME);
@@ -183,7 +185,7 @@ impl Dataset {
             in_flight: request.in_flight.clone(),
             cache: request.cache.filter(|_| request.uses_zone_maps).cloned(),
             column_cache: request.column_cache.clone(),
-            seen: request.seen.clone(),
+            selection: request.selection.clone(),
         };
         if let Some(limit) = limit {
             dataset.count_first_rows(limit);
@@ -198,11 +200,11 @@ impl Dataset {
         }
         let first = self.files.iter().position(|file| !is_placeholder(&file.source));
         let is_needed = |(idx, file): &(usize, &DatasetFile)| {
-            file.is_seen && (Some(*idx) == first || self.seen.is_wanted(&file.source.name))
+            file.is_seen && (Some(*idx) == first || self.selection.is_wanted(&file.source.name))
         };
         let files = self.files.iter().enumerate().filter(is_needed);
         let files: Vec<&DatasetFile> = files.map(|(_, file)| file).collect();
-        self.seen.set_row_counts(self.id, RowCounts::count(self, &files, limit));
+        self.selection.set_row_counts(self.id, RowCounts::count(self, &files, limit));
     }
 }
 
@@ -214,7 +216,7 @@ fn merge_columns(
     options: &ReadOptions,
     request: &OpenRequest<'_>,
 ) -> Result<Vec<ColumnSpec>> {
-    let mut misfits = request.misfits.clone();
+    let mut misfits = request.mismatches.clone();
     for (column, texts) in entries.iter().flatten().flat_map(|entry| &entry.misfits) {
         misfits.entry(column.clone()).or_default().extend(texts.iter().cloned());
     }

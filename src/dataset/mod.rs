@@ -87,7 +87,7 @@ pub(crate) struct Dataset {
     /// Where columns are kept that are read more than once.
     pub column_cache: Option<ColumnCache>,
     /// Where scans ask for files that were not looked at.
-    pub seen: FileSelection,
+    pub selection: FileSelection,
 }
 
 /// One file of a dataset.
@@ -118,16 +118,16 @@ pub(crate) struct OpenRequest<'a> {
     pub options: ReadOptions,
     /// Where locations are looked up.
     pub places: &'a StorageContext,
-    /// Texts that did not fit guessed types in an earlier try.
-    pub misfits: &'a TypeMismatches,
+    /// Values that did not fit the inferred types in an earlier attempt.
+    pub mismatches: &'a TypeMismatches,
     /// Spellings of column names that the statement uses elsewhere, by lower-case name.
     pub spelling: &'a HashMap<String, String>,
     /// What the statement mentions, in lower case; columns among it.
     pub mentioned: &'a HashSet<String>,
     /// Whether the statement may need only some of the files.
     pub hints: file_selection::ScanHints,
-    /// What earlier tries have found that they must see.
-    pub seen: &'a FileSelection,
+    /// The files that the statement must inspect.
+    pub selection: &'a FileSelection,
     /// Layouts seen before.
     pub layouts: &'a Arc<LayoutCache>,
     /// The zone in which instants are shown, if it is not UTC.
@@ -155,7 +155,7 @@ impl Dataset {
     /// # Errors
     /// When nothing matches, no file can be read, or columns cannot be unified.
     pub(crate) fn open(mut request: OpenRequest<'_>) -> Result<Self> {
-        if request.seen.is_glance() {
+        if request.selection.is_quick_sample() {
             // Loading the cache entries of all files takes longer than inspecting a few.
             request.cache = None;
         }
@@ -165,7 +165,7 @@ impl Dataset {
             if let Some(dataset) = Dataset::from_snapshot(snapshot, &request)? {
                 return Ok(dataset);
             }
-            request.seen.list_all_directories(request.id);
+            request.selection.list_all_directories(request.id);
             request.notes.restore(&checkpoint);
         }
     }

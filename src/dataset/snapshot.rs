@@ -35,7 +35,7 @@ impl Snapshot {
         if request.options.requires_log() {
             return Err(no_delta_support());
         }
-        let mut listing = request.seen.list(request)?;
+        let mut listing = request.selection.list(request)?;
         if let Some(table) = listing.find_table(request.locations, request.places)? {
             if !request.options.ignore_table_log {
                 return Err(table_error(&table, request.locations));
@@ -53,7 +53,7 @@ impl Snapshot {
         let Listing { mut files, mut skipped, notes, .. } = listing;
         notes.into_iter().for_each(|(kind, message)| request.notes.add(kind, message));
         skipped.retain(|entry| entry.reason != SkipReason::NotData);
-        if request.seen.is_glance() {
+        if request.selection.is_quick_sample() {
             files = file_selection::sample_files(&files);
         }
         let values = vec![Vec::new(); files.len()];

@@ -15,8 +15,9 @@ use futures::Stream;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
-use super::attempt::Attempt;
-use super::session::Session;
+use super::executor::Executor;
+use super::session_catalog::SessionCatalog;
+use super::session_runtime::SessionRuntime;
 use super::statement::Statement;
 use crate::common::error::Result;
 use crate::common::notes::{Note, Notes};
@@ -50,8 +51,8 @@ pub(super) struct Running {
     pub(super) notes: Notes,
     pub(super) memory: Arc<dyn MemoryPool>,
     pub(super) started: Instant,
-    /// How far it has come, if it runs elsewhere.
-    pub(super) elsewhere: RemoteProgress,
+    /// Its progress, if it runs on a cluster.
+    pub(super) remote: RemoteProgress,
 }
 
 impl Default for Handle {
@@ -114,7 +115,7 @@ impl Handle {
             memory_bytes: running.memory.reserved() as u64,
             spilled_bytes: measured().map(|measured| measured.spilled_bytes).sum(),
         };
-        running.elsewhere.put_into(&mut progress);
+        running.remote.put_into(&mut progress);
         Some(progress)
     }
 
@@ -157,27 +158,29 @@ pub(super) struct Origin {
     pub(super) row_group_len_max_bytes: Option<usize>,
 }
 
-impl Session {
-    pub(super) fn describe_origin(&self, statement: &Statement) -> Origin {
-        let executed = || {
-            let Some(PreparedAction::Run(name, values)) = prepare::action(&statement.parsed) else {
-                return None;
-            };
-            let parsed = self.shared.prepared.lock().get(&name)?.with(&values).ok()?;
-            Some(Statement::new(parsed, "".into()).gives_count())
+pub(super) fn describe_origin(
+    catalog: &SessionCatalog,
+    runtime: &SessionRuntime,
+    statement: &Statement,
+) -> Origin {
+    let executed = || {
+        let Some(action @ PreparedAction::Run(..)) = prepare::action(&statement.parsed) else {
+            return None;
         };
-        // Copying a syntax tree is recursive, and the caller's stack may be small.
-        let executes_count = match &statement.parsed {
-            DfStatement::Statement(sql) if matches!(**sql, SqlStatement::Execute { .. }) => {
-                crate::sql::parser::with_stack(executed)
-            }
-            _ => None,
-        };
-        Origin {
-            gives_count: executes_count.unwrap_or_else(|| statement.gives_count()),
-            thread_count: self.thread_count(),
-            row_group_len_max_bytes: Some(self.row_group_len_max_bytes()),
+        let parsed = catalog.apply_prepared(action).ok()??;
+        Some(Statement::new(parsed, "".into()).gives_count())
+    };
+    // Copying a syntax tree is recursive, and the caller's stack may be small.
+    let executes_count = match &statement.parsed {
+        DfStatement::Statement(sql) if matches!(**sql, SqlStatement::Execute { .. }) => {
+            crate::sql::parser::with_stack(executed)
         }
+        _ => None,
+    };
+    Origin {
+        gives_count: executes_count.unwrap_or_else(|| statement.gives_count()),
+        thread_count: runtime.thread_count(),
+        row_group_len_max_bytes: Some(runtime.row_group_len_max_bytes()),
     }
 }
 
@@ -199,9 +202,9 @@ impl AnswerStream {
         schema: SchemaRef,
         kind: AnswerKind,
         receiver: mpsc::Receiver<Message>,
-        attempt: &Attempt,
+        executor: &Executor,
     ) -> Self {
-        let (notes, cancel) = (attempt.notes.clone(), attempt.stop.handle.clone());
+        let (notes, cancel) = (executor.notes.clone(), executor.cancellation.handle.clone());
         AnswerStream {
             schema,
             kind,
@@ -209,7 +212,7 @@ impl AnswerStream {
             cancel,
             receiver,
             done: false,
-            started: attempt.started,
+            started: executor.started,
             origin: Origin::default(),
         }
     }
@@ -224,14 +227,14 @@ impl AnswerStream {
         schema: SchemaRef,
         kind: AnswerKind,
         batches: Vec<RecordBatch>,
-        attempt: &Attempt,
+        executor: &Executor,
     ) -> Self {
         let (sender, receiver) = mpsc::channel(batches.len() + 1);
         for message in batches.into_iter().map(Message::Batch).chain([Message::End]) {
             // The channel has room for every message.
             let _ = sender.try_send(message);
         }
-        AnswerStream::new(schema, kind, receiver, attempt)
+        AnswerStream::new(schema, kind, receiver, executor)
     }
 
     /// The schema of all batches.

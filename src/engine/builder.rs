@@ -8,12 +8,12 @@ use std::time::Duration;
 use datafusion::arrow::datatypes::DataType;
 use object_store::ObjectStore;
 
-use super::attempt::held_max_bytes;
 use super::remote::Remote;
 use super::runtime::Workers;
 use super::session::Session;
 use super::session_options::SessionOptions;
 use super::stored::Catalog;
+use super::watchdog::held_max_bytes;
 use super::{Engine, Inner};
 use crate::common::error::{Error, Result};
 use crate::dataset::listing::StorageContext;
@@ -39,7 +39,7 @@ pub struct EngineBuilder {
     pub(super) places: StorageContext,
     pub(super) csv_options: Vec<(String, OptionValue)>,
     pub(super) cache: Option<MetadataCache>,
-    pub(super) fragments: Option<AggregateCache>,
+    pub(super) aggregate_cache: Option<AggregateCache>,
     pub(super) reuse: bool,
     pub(super) max_scan_bytes: Option<u64>,
     pub(super) plain_plans: bool,
@@ -246,7 +246,7 @@ impl EngineBuilder {
     #[must_use]
     pub fn cache_dir(mut self, folder: impl Into<PathBuf>) -> Self {
         let folder = folder.into();
-        self.fragments = Some(AggregateCache::new(&folder));
+        self.aggregate_cache = Some(AggregateCache::new(&folder));
         self.cache = Some(MetadataCache::new(folder));
         self
     }
@@ -255,7 +255,7 @@ impl EngineBuilder {
     /// only new and changed files. A session can turn it off with `SET swath.reuse = off`.
     #[must_use]
     pub fn reuse(mut self, folder: impl Into<PathBuf>) -> Self {
-        self.fragments = Some(AggregateCache::new(folder));
+        self.aggregate_cache = Some(AggregateCache::new(folder));
         self.reuse = true;
         self
     }

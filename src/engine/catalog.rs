@@ -1,4 +1,4 @@
-//! The catalog of a session: its tables, views and functions, and registration of new ones.
+//! Registration of tables, and the lists of tables and functions of a session.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,15 +6,14 @@ use std::sync::Arc;
 use datafusion::arrow::array::{RecordBatch, RecordBatchReader};
 use datafusion::arrow::datatypes::Schema;
 use datafusion::arrow::error::ArrowError;
-use datafusion::catalog::{MemTable, SchemaProvider, TableProvider};
+use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
-use datafusion::sql::sqlparser::ast::Query;
 
-use super::session::{Session, View};
+use super::session::Session;
+use super::session_catalog::SessionCatalog;
 use crate::common::error::{Detail, Error, ErrorCode, Result, nearest};
 use crate::common::units::format_counted;
-use crate::functions::registry;
-use crate::functions::registry::FunctionDoc;
+use crate::functions::registry::{self, FunctionDoc};
 use crate::sql::binder::tables;
 use crate::sql::macros;
 
@@ -22,64 +21,23 @@ impl Session {
     /// The names of all tables and views, sorted.
     pub fn table_names(&self) -> Vec<String> {
         // The next statement reports a catalog that cannot be read.
-        let _ = self.refresh_catalog();
-        self.listed_table_names()
-    }
-
-    /// [`Session::table_names`] as the running statement sees them.
-    pub(super) fn listed_table_names(&self) -> Vec<String> {
-        let mut names = self.known_table_names();
-        let files = self.directory_table_names().into_iter();
-        names.extend(files.filter(|name| self.relation_kind(name).is_none()));
-        names.sort();
-        names
-    }
-
-    /// The names of the tables and views of the session and its catalog.
-    pub(super) fn known_table_names(&self) -> Vec<String> {
-        let mut names = self.shared.schema.table_names();
-        names.extend(self.shared.views.lock().keys().cloned());
-        names.sort();
-        names.dedup();
-        names
-    }
-
-    /// The query of the view with this lower-case name.
-    pub(super) fn view(&self, name: &str) -> Option<Query> {
-        self.view_definition(name).map(|view| view.query)
-    }
-
-    pub(super) fn view_definition(&self, name: &str) -> Option<View> {
-        let own = self.shared.views.lock().get(name).cloned();
-        let mut view =
-            own.or_else(|| self.stored_view(name)).or_else(|| self.directory_table(name))?;
-        self.pin_references(&mut view.query);
-        Some(view)
+        let _ = self.catalog.refresh_catalog();
+        self.catalog.listed_table_names()
     }
 
     /// Names of all prepared statements, sorted.
     pub(crate) fn prepared_names(&self) -> Vec<String> {
-        let mut names: Vec<String> = self.shared.prepared.lock().keys().cloned().collect();
-        names.sort();
-        names
+        self.catalog.prepared_names()
     }
 
     /// The name and syntax of every function, such as `round(number [, decimals])`, sorted by name.
     pub fn function_signatures(&self) -> Vec<(String, String)> {
-        let _ = self.refresh_catalog();
-        let state = self.shared.context.state();
-        let built_in = registry::describe(&state).into_iter().map(|doc| (doc.name, doc.syntax));
-        let mut signatures: BTreeMap<String, String> = built_in.collect();
-        signatures.extend(macros::signatures(&self.macros()));
-        signatures.into_iter().collect()
+        self.catalog.function_signatures()
     }
 
     /// The description of every function that no macro of the user replaces, sorted by name.
     pub(crate) fn function_docs(&self) -> Vec<FunctionDoc> {
-        let mut docs = registry::describe(&self.shared.context.state());
-        let macros = self.macros();
-        docs.retain(|doc| macros.keys().all(|(name, _)| *name != doc.name));
-        docs
+        self.catalog.function_docs()
     }
 
     /// Gives a location a name, as `CREATE TEMP VIEW name AS SELECT * FROM 'location'` does.
@@ -120,7 +78,7 @@ impl Session {
         })?;
         let table = MemTable::try_new(schema, vec![batches])
             .map_err(|_| failure("a batch does not have the schema of the reader".into()))?;
-        self.drop_own_relation(&name.to_lowercase())?;
+        self.catalog.drop_own_relation(&name.to_lowercase())?;
         self.register_table(name, Arc::new(table))
     }
 
@@ -129,61 +87,88 @@ impl Session {
     /// # Errors
     /// When a table of that name exists.
     pub fn register_table(&self, name: &str, table: Arc<dyn TableProvider>) -> Result<()> {
-        self.shared.context.register_table(TableReference::bare(name), table)?;
+        self.catalog.context().register_table(TableReference::bare(name), table)?;
         Ok(())
     }
 
     /// Removes a registered table, if there is one of that name.
     pub fn deregister(&self, name: &str) {
-        let _ = self.shared.context.deregister_table(TableReference::bare(name));
+        let _ = self.catalog.context().deregister_table(TableReference::bare(name));
+    }
+}
+
+impl SessionCatalog {
+    /// [`Session::table_names`] as the running statement sees them.
+    pub(super) fn listed_table_names(&self) -> Vec<String> {
+        let mut names = self.known_table_names();
+        let files = self.directory_table_names().into_iter();
+        names.extend(files.filter(|name| self.relation_kind(name).is_none()));
+        names.sort();
+        names
     }
 
-    /// Adds to an error about an unknown table or function the name or the syntax that was probably
-    /// meant.
-    pub(super) fn with_name_hints(&self, error: Error) -> Error {
-        let Some(name) = error.subjects().next().map(str::to_string) else { return error };
-        let name = name.as_str();
-        let registered = self.registered_table_functions();
-        let mut all: Vec<&str> = tables::TABLE_FUNCTIONS.to_vec();
-        all.extend(registered.iter().map(String::as_str));
-        if error.has_detail(&Detail::TableFunction) {
-            return match nearest(name, all.iter().copied()) {
-                Some(nearest) => error.hint(format!("did you mean {nearest}?")),
-                None => error.hint(format!("available table functions: {}", all.join(", "))),
-            };
-        }
-        if error.code() == ErrorCode::UndefinedFunction {
-            if let Some(failure) = self.macro_failure(name) {
-                return failure;
-            }
-            let macros = self.macros();
-            let mut same = macros.keys().filter(|(known, _)| known.eq_ignore_ascii_case(name));
-            if let Some((_, count)) = same.next() {
-                let arguments = format_counted(*count as u64, "argument");
-                return Error::sql(format!("`{name}` expects {arguments}"))
-                    .with_code(ErrorCode::UndefinedFunction);
-            }
-            if all.iter().any(|known| known.eq_ignore_ascii_case(name)) {
-                return Error::sql(format!("`{name}` is a table function"))
-                    .with_code(ErrorCode::UndefinedFunction)
-                    .hint(format!("use it in FROM: SELECT * FROM {name}(...)"));
-            }
-            let signatures = self.function_signatures();
-            let known = signatures.iter().filter(|(known, _)| known.eq_ignore_ascii_case(name));
-            let calls: Vec<&str> = known.map(|(_, call)| call.as_str()).collect();
-            return match calls[..] {
-                [] => error,
-                _ => Error::sql(format!("`{name}` does not accept these arguments"))
-                    .with_code(ErrorCode::UndefinedFunction)
-                    .hint(format!("usage: {}", calls.join(" or "))),
-            };
-        }
-        if error.code() != ErrorCode::UndefinedTable {
-            return error;
-        }
-        match nearest(name, self.listed_table_names().iter().map(String::as_str)) {
+    fn function_signatures(&self) -> Vec<(String, String)> {
+        let _ = self.refresh_catalog();
+        let state = self.context().state();
+        let built_in = registry::describe(&state).into_iter().map(|doc| (doc.name, doc.syntax));
+        let mut signatures: BTreeMap<String, String> = built_in.collect();
+        signatures.extend(macros::signatures(&self.macros()));
+        signatures.into_iter().collect()
+    }
+
+    pub(super) fn function_docs(&self) -> Vec<FunctionDoc> {
+        let mut docs = registry::describe(&self.context().state());
+        let macros = self.macros();
+        docs.retain(|doc| macros.keys().all(|(name, _)| *name != doc.name));
+        docs
+    }
+}
+
+/// Adds to an error about an unknown table or function the name or the syntax that was probably
+/// meant.
+pub(super) fn with_name_hints(catalog: &SessionCatalog, error: Error) -> Error {
+    let Some(name) = error.subjects().next().map(str::to_string) else { return error };
+    let name = name.as_str();
+    let registered = catalog.registered_table_functions();
+    let mut all: Vec<&str> = tables::TABLE_FUNCTIONS.to_vec();
+    all.extend(registered.iter().map(String::as_str));
+    if error.has_detail(&Detail::TableFunction) {
+        return match nearest(name, all.iter().copied()) {
             Some(nearest) => error.hint(format!("did you mean {nearest}?")),
-            None => error,
+            None => error.hint(format!("available table functions: {}", all.join(", "))),
+        };
+    }
+    if error.code() == ErrorCode::UndefinedFunction {
+        if let Some(failure) = catalog.macro_failure(name) {
+            return failure;
         }
+        let macros = catalog.macros();
+        let mut same = macros.keys().filter(|(known, _)| known.eq_ignore_ascii_case(name));
+        if let Some((_, count)) = same.next() {
+            let arguments = format_counted(*count as u64, "argument");
+            return Error::sql(format!("`{name}` expects {arguments}"))
+                .with_code(ErrorCode::UndefinedFunction);
+        }
+        if all.iter().any(|known| known.eq_ignore_ascii_case(name)) {
+            return Error::sql(format!("`{name}` is a table function"))
+                .with_code(ErrorCode::UndefinedFunction)
+                .hint(format!("use it in FROM: SELECT * FROM {name}(...)"));
+        }
+        let signatures = catalog.function_signatures();
+        let known = signatures.iter().filter(|(known, _)| known.eq_ignore_ascii_case(name));
+        let calls: Vec<&str> = known.map(|(_, call)| call.as_str()).collect();
+        return match calls[..] {
+            [] => error,
+            _ => Error::sql(format!("`{name}` does not accept these arguments"))
+                .with_code(ErrorCode::UndefinedFunction)
+                .hint(format!("usage: {}", calls.join(" or "))),
+        };
+    }
+    if error.code() != ErrorCode::UndefinedTable {
+        return error;
+    }
+    match nearest(name, catalog.listed_table_names().iter().map(String::as_str)) {
+        Some(nearest) => error.hint(format!("did you mean {nearest}?")),
+        None => error,
     }
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Statement as SqlStatement};
 
-use super::session::{Session, View};
+use super::session_catalog::{SessionCatalog, View};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::listing::is_hidden;
 use crate::formats::InputFormat;
@@ -18,13 +18,13 @@ use crate::sql::binder::identifiers::view_key;
 /// A subdirectory is a table if a data file is among this many of its entries, breadth first.
 const SEARCHED_ENTRIES_MAX: usize = 10_000;
 
-impl Session {
+impl SessionCatalog {
     /// The lower-case names of the tables in the directory, including those that others hide.
     pub(super) fn directory_table_names(&self) -> Vec<String> {
         let entries = self.directory_entries().into_iter();
         let is_table = |path: &Path| path.is_file() || contains_data(path);
         entries
-            .filter(|(_, path)| self.places().roots.holds(path) && is_table(path))
+            .filter(|(_, path)| self.sandbox().holds(path) && is_table(path))
             .map(|(name, _)| name)
             .collect()
     }
@@ -48,13 +48,13 @@ impl Session {
     }
 
     fn directory_entry(&self, name: &str) -> Option<PathBuf> {
-        self.shared.engine.options.table_directory.as_ref()?;
+        self.table_directory()?;
         self.relation_kind(name).is_none().then(|| self.directory_entries().remove(name))?
     }
 
     /// The data files and the subdirectories, by table name.
     fn directory_entries(&self) -> BTreeMap<String, PathBuf> {
-        let Some(directory) = &self.shared.engine.options.table_directory else {
+        let Some(directory) = self.table_directory() else {
             return BTreeMap::new();
         };
         let catalog = self.catalog_directory();

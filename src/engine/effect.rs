@@ -10,6 +10,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use super::session::Session;
+use super::session_catalog::SessionCatalog;
 use super::statement::Statement;
 use super::statements::describe::only_inspects;
 use super::statements::macros::dropped_names;
@@ -35,6 +36,12 @@ pub enum Effect {
 impl Session {
     /// What a statement would change if it ran now.
     pub fn effect(&self, statement: &Statement) -> Effect {
+        self.catalog.effect(statement)
+    }
+}
+
+impl SessionCatalog {
+    pub(super) fn effect(&self, statement: &Statement) -> Effect {
         with_stack(|| self.classify(&statement.parsed))
     }
 
@@ -53,13 +60,10 @@ impl Session {
             DfStatement::CopyTo(_) | DfStatement::CreateExternalTable(_) => return Effect::Write,
         };
         match prepare::action(statement) {
-            Some(PreparedAction::Run(name, values)) => {
-                let prepared =
-                    self.shared.prepared.lock().get(&name).map(|kept| kept.with(&values));
+            Some(action @ PreparedAction::Run(..)) => {
+                let prepared = self.apply_prepared(action);
                 // Otherwise the statement fails.
-                return prepared
-                    .and_then(Result::ok)
-                    .map_or(Effect::Read, |run| self.classify(&run));
+                return prepared.ok().flatten().map_or(Effect::Read, |run| self.classify(&run));
             }
             Some(_) => return Effect::Setting,
             None => {}
@@ -88,7 +92,7 @@ impl Session {
             }
             SqlStatement::Drop { object_type: ObjectType::View, names, if_exists, .. }
                 if names.iter().map(|name| self.resolve_key(name)).all(|name| {
-                    self.shared.views.lock().contains_key(&name)
+                    self.has_temporary_view(&name)
                         || *if_exists && self.relation_kind(&name).is_none()
                 }) =>
             {

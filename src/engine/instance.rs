@@ -60,8 +60,8 @@ impl Inner {
     /// Writes the metadata and aggregate caches to disk.
     pub(super) fn flush_caches(&self) {
         let cache = self.options.cache.as_ref().map(MetadataCache::store);
-        let fragments = self.options.fragments.as_ref().map(AggregateCache::store);
-        cache.into_iter().chain(fragments).for_each(DiskCache::flush);
+        let aggregate_cache = self.options.aggregate_cache.as_ref().map(AggregateCache::store);
+        cache.into_iter().chain(aggregate_cache).for_each(DiskCache::flush);
     }
 
     /// Runs a future on the engine's threads; await it from anywhere.

@@ -1,12 +1,11 @@
 //! The public library: [`Engine`], [`Session`], [`Answer`].
 //!
 //! An engine owns threads, limits and caches; a session owns tables, views and settings. A
-//! statement goes from `session` (parsing) through `execute` and `retry` to its handler in
-//! `statements`, which uses the pipeline in `planner`. Its result is an [`AnswerStream`], or
+//! statement goes from `session` (parsing) through `runner` to its handler in `statements`, which
+//! plans it with `planner` and runs it with `executor`. Its result is an [`AnswerStream`], or
 //! collected, an [`Answer`].
 
 mod answer;
-mod attempt;
 mod builder;
 mod cancel;
 mod catalog;
@@ -15,30 +14,35 @@ mod config;
 mod description;
 mod directory_tables;
 mod effect;
-mod execute;
+mod executor;
 mod export;
+mod forward;
 mod instance;
 mod logical_types;
 mod materialized_view;
 mod names;
+mod opener;
 mod params;
 mod planner;
 mod planning_timeout;
 mod preserve_order;
 mod read_set;
 mod remote;
-mod retry;
 mod rows;
+mod runner;
 mod runtime;
 mod sampling;
 mod session;
+mod session_catalog;
 mod session_options;
+mod session_runtime;
 mod settings;
 mod statement;
 pub(crate) mod statements;
 mod stored;
 mod udfs;
 mod watch;
+mod watchdog;
 mod zoned_table;
 
 pub use self::answer::{Answer, AnswerKind, AnswerStream, Handle};

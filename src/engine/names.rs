@@ -11,7 +11,7 @@ use datafusion::sql::sqlparser::ast::{
     Statement as SqlStatement,
 };
 
-use super::session::Session;
+use super::session_catalog::SessionCatalog;
 use super::stored::quote_name;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
@@ -22,6 +22,7 @@ use crate::sql::statement::copy::from_create_table;
 use crate::sql::statement::table_names::{
     MAIN_SCHEMA, change_references, created_name, is_in_main,
 };
+use crate::storage::catalog::Kind;
 
 pub(super) const DATABASE: &str = "swath";
 /// The name of the database in DataFusion, and so in `information_schema`.
@@ -74,7 +75,7 @@ fn find_name(mut known: Vec<String>, written: &Ident) -> Option<String> {
     if known.len() == 1 { known.pop() } else { known.into_iter().find(|name| *name == exact) }
 }
 
-impl Session {
+impl SessionCatalog {
     /// Resolves all table names of a statement.
     pub(super) fn resolve_names(&self, statement: &mut DfStatement) -> Result<()> {
         if let Some(SqlStatement::Drop { names, .. }) = identifiers::sql_of_mut(statement) {
@@ -227,11 +228,7 @@ impl Session {
     /// Whether CREATE DATABASE has added this database. DataFusion resolves the names in it.
     pub(super) fn is_other_database(&self, name: &Ident) -> bool {
         let name = normalize(name);
-        name != DATAFUSION_CATALOG && self.shared.context.catalog(&name).is_some()
-    }
-
-    pub(super) fn search_path(&self) -> Vec<String> {
-        self.shared.search_path.lock().clone()
+        name != DATAFUSION_CATALOG && self.context().catalog(&name).is_some()
     }
 
     /// The schema of new tables and views.
@@ -261,5 +258,23 @@ impl Session {
         found.sort();
         found.dedup();
         found
+    }
+
+    /// Whether a view has this lower-case name, even if its definition is invalid.
+    pub(super) fn is_view(&self, name: &str) -> bool {
+        self.relation_kind(name) == Some(Kind::View)
+    }
+
+    /// Gives unquoted table names the case of the tables that they refer to.
+    pub(super) fn resolve_table_case(&self, statement: &mut DfStatement) {
+        identifiers::resolve_table_case(statement, &self.known_table_names());
+    }
+
+    /// The kind of the table or view with this lower-case name, stored or not.
+    pub(super) fn relation_kind(&self, key: &str) -> Option<Kind> {
+        if self.has_temporary_view(key) {
+            return Some(Kind::View);
+        }
+        self.own_table(key).map(|_| Kind::Table).or_else(|| self.stored_kind(key))
     }
 }

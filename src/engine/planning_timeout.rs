@@ -317,34 +317,34 @@ mod tests {
     /// Whoever was told that a statement is too large must not find its file later.
     #[test]
     fn what_was_given_up_does_nothing_any_more() {
-        let clock = PlanningTimer::new(Some(Duration::ZERO), Handle::default());
-        let running = clock.run();
-        assert_eq!(wait(clock.given_up()).kind(), ErrorKind::Limit);
+        let timer = PlanningTimer::new(Some(Duration::ZERO), Handle::default());
+        let running = timer.run();
+        assert_eq!(wait(timer.given_up()).kind(), ErrorKind::Limit);
         drop(running);
-        assert_eq!(clock.check().expect_err("given up").kind(), ErrorKind::Limit);
-        drop(clock.run());
-        assert_eq!(clock.check().expect_err("for good").kind(), ErrorKind::Limit);
+        assert_eq!(timer.check().expect_err("given up").kind(), ErrorKind::Limit);
+        drop(timer.run());
+        assert_eq!(timer.check().expect_err("for good").kind(), ErrorKind::Limit);
     }
 
     #[test]
     fn without_a_limit_the_timer_never_runs() {
-        let clock = PlanningTimer::new(None, Handle::default());
-        let _running = clock.run();
-        assert_eq!(*clock.0.state.borrow(), TimerState::Still);
-        assert!(clock.check().is_ok());
+        let timer = PlanningTimer::new(None, Handle::default());
+        let _running = timer.run();
+        assert_eq!(*timer.0.state.borrow(), TimerState::Still);
+        assert!(timer.check().is_ok());
     }
 
     #[test]
     fn opening_files_does_not_count() {
-        let clock = PlanningTimer::new(Some(Duration::from_secs(3600)), Handle::default());
-        let running = clock.run();
-        let paused = clock.pause();
-        assert_eq!(*clock.0.state.borrow(), TimerState::Still);
+        let timer = PlanningTimer::new(Some(Duration::from_secs(3600)), Handle::default());
+        let running = timer.run();
+        let paused = timer.pause();
+        assert_eq!(*timer.0.state.borrow(), TimerState::Still);
         drop(paused);
-        assert!(matches!(*clock.0.state.borrow(), TimerState::Since(_)));
+        assert!(matches!(*timer.0.state.borrow(), TimerState::Since(_)));
         drop(running);
-        drop(clock.pause());
-        assert_eq!(*clock.0.state.borrow(), TimerState::Still);
-        assert!(clock.check().is_ok());
+        drop(timer.pause());
+        assert_eq!(*timer.0.state.borrow(), TimerState::Still);
+        assert!(timer.check().is_ok());
     }
 }

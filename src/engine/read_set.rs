@@ -1,8 +1,8 @@
 //! The read set of a write: everything that its query opens, at any depth of nested statements.
 //!
 //! A write that reads its own target must not commit after another writer has, and keeps the
-//! target's BATCH names. The set travels with the `Session`, of which every nested statement runs
-//! in a clone, and is filled by `planner::open`, where every location is opened.
+//! target's BATCH names. The set travels with the `Runner`, of which every nested statement runs
+//! in a clone, and is filled by `opener`, where every location is opened.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

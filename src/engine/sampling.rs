@@ -4,34 +4,14 @@
 //! do not, the attempt fails and the next one inspects the files completely.
 
 use datafusion::arrow::array::RecordBatch;
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 use futures::{FutureExt, StreamExt, stream};
 
-use super::attempt::Batches;
-use super::session::Session;
-use super::statement::Statement;
+use super::forward::Batches;
 use crate::common::error::Result;
 use crate::dataset::file_selection::FileSelection;
-use crate::sql::statement::leading_with::skip_with;
 
 /// How much of a result is held back. A larger one is streamed, after a complete inspection.
 const HELD_LEN_MAX_BYTES: usize = 16 << 20;
-
-impl Session {
-    /// Whether a statement runs its scans in this process, and has no effect before they end.
-    pub(super) fn may_sample(&self, statement: &Statement) -> bool {
-        let runs_query = match &statement.parsed {
-            DfStatement::CopyTo(_) => true,
-            DfStatement::Statement(sql) => match sql.as_ref() {
-                SqlStatement::CreateTable(table) => table.query.is_some(),
-                other => matches!(skip_with(other), SqlStatement::Query(_)),
-            },
-            _ => false,
-        };
-        runs_query && !self.reuses && !self.settings().reuse && !self.shared.remote.lock().is_set()
-    }
-}
 
 /// The same batches, of which the first comes only after the layouts are confirmed.
 pub(super) fn hold_until_confirmed(batches: Batches, files: FileSelection) -> Batches {

@@ -1,101 +1,46 @@
-//! A session: the entry points that parse and run statements, and the state that they share.
+//! A session: the entry points that parse and run statements.
 //!
 //! A server or a language binding builds on this API: one session per connection,
 //! [`Session::parse`], then [`Session::start`] with a `Handle` for cancellation.
 
-use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use datafusion::arrow::datatypes::FieldRef;
-use datafusion::execution::runtime_env::RuntimeEnv;
-use datafusion::prelude::SessionContext;
-use datafusion::sql::sqlparser::ast::Query;
-use parking_lot::Mutex;
 
 use super::Inner;
 use super::answer::{Answer, AnswerStream, Handle};
-use super::attempt::{Attempt, catch_panic};
-use super::config::session_state;
-use super::names::DEFAULT_SCHEMA;
+use super::executor::Executor;
+use super::forward::catch_panic;
+use super::opener::DatasetOpener;
 use super::params::Params;
-use super::read_set::ReadSet;
+use super::planner::resolve::Resolver;
 use super::remote::Remote;
-use super::retry::ObservedMismatch;
-use super::runtime::Lease;
+use super::runner::Runner;
+use super::session_catalog::SessionCatalog;
 use super::session_options::SessionOptions;
-use super::settings::Settings;
+use super::session_runtime::SessionRuntime;
 use super::statement::{Mode, Statement};
-use super::stored::{SessionSchema, is_definition};
+use super::statements::dispatch;
+use super::stored::is_definition;
 use super::watch::Watch;
 use crate::common::error::{Error, Result};
-use crate::dataset::LayoutCache;
 use crate::dataset::file_selection::FileSelection;
-use crate::dataset::listing::StorageContext;
-use crate::dataset::options::ReadOptions;
-use crate::sql::macros::Macros;
 use crate::sql::parser::Parsed;
-use crate::sql::statement::prepare::Prepared;
 use crate::sql::{complexity_limits, error_span, unsupported};
 use crate::storage::object_store::Objects;
 
 /// Tables, views and settings that persist between statements. Cheap to clone.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct Session {
-    pub(super) shared: Arc<Shared>,
-    /// Whether it uses the aggregate cache whenever there is one, regardless of the setting.
-    pub(super) reuses: bool,
-    /// How many statements enclose the ones that it runs.
-    pub(super) depth: usize,
-    /// The thread pool of the statement that it runs, which nested statements share.
-    pub(super) lease: Option<Arc<Lease>>,
-    /// Set while it opens the inputs of a write, also in nested statements.
-    pub(super) read_set: Option<ReadSet>,
-}
-
-pub(super) struct Shared {
     /// Dropped before the engine, whose files it may still hold.
-    pub(super) context: SessionContext,
-    /// The default schema of `context`, with the catalog.
-    pub(super) schema: Arc<SessionSchema>,
-    /// All schemas of the database, by name.
-    pub(super) schemas: Mutex<BTreeMap<String, Arc<SessionSchema>>>,
-    /// The schemas that USE or `SET search_path` has selected.
-    pub(super) search_path: Mutex<Vec<String>>,
-    pub(super) engine: Arc<Inner>,
-    pub(super) options: SessionOptions,
-    /// Views by lower-case name: their locations are opened anew by each statement.
-    pub(super) views: Mutex<BTreeMap<String, View>>,
-    pub(super) macros: Mutex<Macros>,
-    /// Prepared statements by lower-case name.
-    pub(super) prepared: Mutex<HashMap<String, Prepared>>,
-    pub(super) layouts: Arc<LayoutCache>,
-    /// Values that did not fit, by location. A type stays widened once it had to be.
-    pub(super) misfits: Mutex<HashMap<String, Vec<ObservedMismatch>>>,
-    /// The options of the last read of each location that could skip rows, for `rejects()`.
-    pub(super) rejecting: Mutex<HashMap<Vec<String>, ReadOptions>>,
-    /// The limit that `SET memory_limit` has lowered, in bytes, and the environment that enforces it.
-    pub(super) lowered_memory: Mutex<Option<(usize, Arc<RuntimeEnv>)>>,
-    /// Switching it off permits any row order, so no plan needs to change.
-    pub(super) preserves_insertion_order: AtomicBool,
-    /// Where statements run.
-    pub(super) remote: Mutex<Remote>,
-    /// Whether the program has registered UDFs.
-    pub(super) has_udfs: AtomicBool,
+    pub(super) catalog: Arc<SessionCatalog>,
+    pub(super) opener: Arc<DatasetOpener>,
+    pub(super) runtime: Arc<SessionRuntime>,
 }
 
-/// The definition of a view.
-#[derive(Debug, Clone)]
-pub(super) struct View {
-    pub(super) query: Query,
-    pub(super) is_materialized: bool,
-    /// Its statement as written, if its query would print with markers.
-    pub(super) source: Option<Arc<str>>,
-}
-
-impl std::fmt::Debug for Shared {
+impl std::fmt::Debug for Session {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Session")
     }
@@ -103,39 +48,9 @@ impl std::fmt::Debug for Shared {
 
 impl Session {
     pub(super) fn new(engine: Arc<Inner>, options: SessionOptions) -> Self {
-        let context = SessionContext::new_with_state(session_state(&engine, &options));
-        let schema = Arc::new(SessionSchema::new(&context));
-        let remote = Mutex::new(engine.options.remote.clone());
-        let catalog = engine.catalog.clone();
-        let session = Session {
-            reuses: false,
-            depth: 0,
-            lease: None,
-            read_set: None,
-            shared: Arc::new(Shared {
-                engine,
-                options,
-                remote,
-                context,
-                schema: Arc::clone(&schema),
-                schemas: Mutex::default(),
-                search_path: Mutex::default(),
-                views: Mutex::default(),
-                macros: Mutex::default(),
-                prepared: Mutex::default(),
-                layouts: Arc::default(),
-                misfits: Mutex::default(),
-                rejecting: Mutex::default(),
-                lowered_memory: Mutex::default(),
-                preserves_insertion_order: AtomicBool::new(true),
-                has_udfs: AtomicBool::new(false),
-            }),
-        };
-        session.add_schema(DEFAULT_SCHEMA, schema);
-        if let Some(catalog) = catalog {
-            session.use_catalog(&catalog);
-        }
-        session
+        let runtime = Arc::new(SessionRuntime::new(engine, options));
+        let catalog = Arc::new(SessionCatalog::new(runtime.context().clone(), runtime.engine()));
+        Session { catalog, opener: Arc::default(), runtime }
     }
 
     /// Parses one or more statements.
@@ -144,7 +59,7 @@ impl Session {
     /// When the SQL has a syntax error or an unsupported clause.
     pub fn parse(&self, sql: &str) -> Result<Vec<Statement>> {
         let started = std::time::Instant::now();
-        complexity_limits::check_len(sql, self.settings().planning_limit)?;
+        complexity_limits::check_len(sql, self.runtime.settings().planning_limit)?;
         crate::sql::parser::with_stack(|| {
             let statements = crate::sql::parser::parse(sql)?;
             for parsed in &statements {
@@ -178,7 +93,7 @@ impl Session {
     /// # Errors
     /// When a statement is too long, or a quote or comment is not closed.
     pub fn split<'a>(&self, sql: &'a str) -> Result<Vec<&'a str>> {
-        complexity_limits::check_len(sql, self.settings().planning_limit)?;
+        complexity_limits::check_len(sql, self.runtime.settings().planning_limit)?;
         let statements = crate::sql::parser::split_statements(sql);
         if statements.is_empty() {
             // The parser reports what the tokenizer could not read.
@@ -189,7 +104,7 @@ impl Session {
 
     /// Whether `SET VARIABLE` has given a value to the parameter with this key.
     pub fn has_variable(&self, name: &str) -> bool {
-        crate::sql::macros::variable_value(&self.shared.macros.lock(), name).is_some()
+        self.catalog.variable(name).is_some()
     }
 
     /// Runs statements and returns the result of the last one; see [`super::Engine::query`].
@@ -277,9 +192,8 @@ impl Session {
         let mut statements = self.parse(sql)?;
         match (statements.pop(), statements.is_empty()) {
             (Some(statement), true) => {
-                let is_by_time = self.sources(&statement, params)?.is_empty();
-                // Only new files are to be read.
-                let session = Session { reuses: true, ..self.clone() };
+                let is_by_time = Resolver::new(self).sources(&statement, params)?.is_empty();
+                let session = self.clone();
                 let (params, handle) = (params.clone(), handle.clone());
                 Ok(Watch::new(session, statement, params, every, handle, is_by_time))
             }
@@ -303,14 +217,19 @@ impl Session {
         };
         let session = self.clone();
         let work = async move {
-            let mut attempt = Attempt { seen: FileSelection::glance(), ..Attempt::default() };
+            let executor = Executor {
+                files: FileSelection::quick_sample(),
+                ..Executor::new(&session.runtime)
+            };
+            let runner = Runner::new(session);
+            let mut planner = runner.planner(executor);
             let params = Params::new();
             tokio::task::block_in_place(|| {
-                let planned = session.plan(&statement, &params, &mut attempt);
+                let planned = dispatch(&mut planner, &statement, &params);
                 tokio::runtime::Handle::current().block_on(planned).map(|planned| planned.schema)
             })
         };
-        let schema = pollster::block_on(self.shared.engine.spawn(catch_panic(work)));
+        let schema = pollster::block_on(self.runtime.engine().spawn(catch_panic(work)));
         schema
             .ok()
             .and_then(Result::ok)
@@ -320,7 +239,7 @@ impl Session {
 
     /// The object stores that the session reads and writes.
     pub fn objects(&self) -> &Objects {
-        &self.places().objects
+        &self.runtime.places().objects
     }
 
     /// Checks that a result may be written to a path or URL.
@@ -328,7 +247,7 @@ impl Session {
     /// # Errors
     /// When it is outside the allowed directories.
     pub fn check_target(&self, target: &std::path::Path) -> Result<()> {
-        self.places().roots.check_target(target)
+        self.runtime.places().roots.check_target(target)
     }
 
     /// Creates a file for a result.
@@ -340,27 +259,17 @@ impl Session {
     /// The directories that statements are confined to.
     #[cfg(feature = "shell")]
     pub(crate) fn roots(&self) -> &crate::storage::sandbox::Sandbox {
-        &self.places().roots
+        &self.runtime.places().roots
     }
 
     /// The approximate size limit of a Parquet row group, which is held in memory until it is
     /// complete.
     pub(crate) fn row_group_len_max_bytes(&self) -> usize {
-        (self.memory_limit_bytes() / 8).max(1 << 20)
+        self.runtime.row_group_len_max_bytes()
     }
 
     pub(crate) fn thread_count(&self) -> usize {
-        self.shared.engine.options.thread_count()
-    }
-
-    /// Where locations are looked up.
-    pub(super) fn places(&self) -> &StorageContext {
-        &self.shared.engine.options.places
-    }
-
-    pub(super) fn settings(&self) -> Settings {
-        let config = self.shared.context.copied_config();
-        config.options().extensions.get::<Settings>().cloned().unwrap_or_default()
+        self.runtime.thread_count()
     }
 
     /// The executors of the connected cluster, or `None` if statements run locally.
@@ -369,10 +278,10 @@ impl Session {
     /// When the scheduler cannot be reached.
     #[cfg(feature = "cluster")]
     pub fn members(&self) -> Result<Option<Vec<crate::cluster::Member>>> {
-        let remote = self.shared.remote.lock().clone();
+        let remote = self.runtime.remote();
         let Some(cluster) = remote.cluster else { return Ok(None) };
         let members = async move { cluster.members().await };
-        pollster::block_on(self.shared.engine.spawn(members))?.map(Some)
+        pollster::block_on(self.runtime.engine().spawn(members))?.map(Some)
     }
 
     /// Connects to a cluster, or with `None` runs statements locally again; see
@@ -383,14 +292,13 @@ impl Session {
     #[cfg(feature = "cluster")]
     pub fn connect(&self, address: Option<&str>) -> Result<Vec<crate::cluster::Member>> {
         let cluster = address.map(crate::cluster::Cluster::new).transpose()?;
-        let remote = || self.shared.remote.lock();
-        let key = remote().key.clone();
+        let key = self.runtime.remote().key;
         let cluster = cluster.map(|cluster| cluster.with_key(key.clone()));
-        let before = std::mem::replace(&mut *remote(), Remote { cluster, key });
+        let before = self.runtime.replace_remote(Remote { cluster, key });
         match self.members() {
             Ok(members) => Ok(members.unwrap_or_default()),
             Err(error) => {
-                *remote() = before;
+                self.runtime.replace_remote(before);
                 Err(error)
             }
         }
@@ -399,7 +307,7 @@ impl Session {
     /// The address of the connected scheduler, or `None` if statements run locally.
     pub fn cluster_address(&self) -> Option<String> {
         #[cfg(feature = "cluster")]
-        if let Some(cluster) = &self.shared.remote.lock().cluster {
+        if let Some(cluster) = &self.runtime.remote().cluster {
             return Some(cluster.address().to_string());
         }
         None
@@ -407,6 +315,19 @@ impl Session {
 
     /// The directory that `~` expands to in locations.
     pub fn home(&self) -> Option<PathBuf> {
-        self.places().home.clone()
+        self.runtime.places().home.clone()
+    }
+
+    /// Starts one statement, and returns when its first batch is ready.
+    ///
+    /// # Errors
+    /// When it cannot be planned, or fails before its first row.
+    pub async fn start(
+        &self,
+        statement: Statement,
+        params: Params,
+        cancel: Handle,
+    ) -> Result<AnswerStream> {
+        Runner::new(self.clone()).start(statement, params, cancel).await
     }
 }

@@ -2,21 +2,16 @@
 
 use std::sync::Arc;
 
-use datafusion::execution::TaskContext;
 use datafusion::execution::runtime_env::RuntimeEnv;
 
 use super::Inner;
-use super::attempt::Attempt;
-use super::config::limit_sort_reservation;
 use super::effect::Effect;
-use super::session::Session;
+use super::session_catalog::SessionCatalog;
+use super::session_runtime::SessionRuntime;
 use super::statement::Statement;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::format_bytes;
 use crate::exec::session_pool::SessionPool;
-use crate::exec::spill::Frugal;
-use crate::sql::macros::Macro;
-use crate::sql::statement::prepare::Prepared;
 
 const DEFINITIONS_MAX: usize = 1000;
 const DEFINITION_BYTES_MAX: usize = 8_000_000;
@@ -66,90 +61,36 @@ impl SessionOptions {
     }
 }
 
-impl Session {
-    pub(super) fn memory_limit_bytes(&self) -> usize {
-        let lowered = self.shared.lowered_memory.lock().as_ref().map(|(bytes, _)| *bytes);
-        lowered.unwrap_or_else(|| self.shared.options.memory_within(&self.shared.engine))
+pub(super) fn check_read_only(
+    catalog: &SessionCatalog,
+    runtime: &SessionRuntime,
+    statement: &Statement,
+) -> Result<()> {
+    if !runtime.options().is_read_only || catalog.effect(statement) != Effect::Write {
+        return Ok(());
     }
+    Err(Error::sql("cannot run this statement in a read-only session")
+        .with_code(ErrorCode::ReadOnlySession)
+        .hint("to name a query for this session, use CREATE TEMP VIEW"))
+}
 
-    /// Lowers the memory limit of the session, or restores it. No statement can raise it.
-    pub(super) fn set_memory_limit(&self, bytes: Option<usize>, attempt: &Attempt) -> Result<()> {
-        self.check_unrestricted("change memory_limit")?;
-        let engine = &self.shared.engine;
-        let most = self.shared.options.memory_within(engine);
-        if bytes.is_some_and(|bytes| bytes > most) {
-            let most = format_bytes(most as u64);
-            return Err(Error::sql(format!("a statement cannot raise memory_limit above {most}"))
-                .with_code(ErrorCode::InsufficientPrivilege)
-                .hint("start swath with a higher --memory"));
-        }
-        attempt.commit()?;
-        let lowered =
-            |bytes| (bytes, SessionOptions::default().memory_bytes(bytes).environment(engine));
-        *self.shared.lowered_memory.lock() = bytes.map(lowered);
-        Ok(())
+/// Checks that a restricted session has room for another temporary view, macro, variable or
+/// prepared statement. No memory pool accounts for those.
+pub(super) fn check_room_for_definition(
+    catalog: &SessionCatalog,
+    runtime: &SessionRuntime,
+) -> Result<()> {
+    if !runtime.options().is_restricted {
+        return Ok(());
     }
-
-    /// What plans are executed with.
-    pub(super) fn task_context(&self) -> Arc<TaskContext> {
-        let context = &self.shared.context;
-        let (mut task, mut config) = (TaskContext::from(context), context.copied_config());
-        if self.settings().frugal {
-            config.set_extension(Arc::new(Frugal));
-        }
-        let lowered = self.shared.lowered_memory.lock().clone();
-        if let Some((bytes, environment)) = lowered {
-            limit_sort_reservation(config.options_mut(), bytes, self.thread_count());
-            task = task.with_runtime(environment);
-        }
-        Arc::new(task.with_session_config(config))
+    let sizes = catalog.definition_sizes();
+    if sizes.len() < DEFINITIONS_MAX && sizes.iter().sum::<usize>() < DEFINITION_BYTES_MAX {
+        return Ok(());
     }
-
-    pub(super) fn check_read_only(&self, statement: &Statement) -> Result<()> {
-        if !self.shared.options.is_read_only || self.effect(statement) != Effect::Write {
-            return Ok(());
-        }
-        Err(Error::sql("cannot run this statement in a read-only session")
-            .with_code(ErrorCode::ReadOnlySession)
-            .hint("to name a query for this session, use CREATE TEMP VIEW"))
-    }
-
-    /// Checks that a restricted session has room for another temporary view, macro, variable or
-    /// prepared statement. No memory pool accounts for those.
-    pub(super) fn check_room_for_definition(&self) -> Result<()> {
-        if !self.shared.options.is_restricted {
-            return Ok(());
-        }
-        let mut sizes: Vec<usize> = Vec::new();
-        sizes.extend(self.shared.views.lock().values().map(|view| view.query.to_string().len()));
-        sizes.extend(self.shared.macros.lock().values().map(Macro::text_len));
-        sizes.extend(self.shared.prepared.lock().values().map(Prepared::text_len));
-        if sizes.len() < DEFINITIONS_MAX && sizes.iter().sum::<usize>() < DEFINITION_BYTES_MAX {
-            return Ok(());
-        }
-        let limit = format!("{DEFINITIONS_MAX} or {}", format_bytes(DEFINITION_BYTES_MAX as u64));
-        let message = format!(
-            "too many temporary views, macros, variables and prepared statements (limit: {limit})"
-        );
-        Err(Error::new(ErrorKind::Limit, message)
-            .hint("remove some with DROP, RESET VARIABLE or DEALLOCATE"))
-    }
-
-    /// Checks that the setting with this lower-case name may be changed.
-    pub(super) fn check_setting_access(&self, name: &str) -> Result<()> {
-        let is_locked = name == "swath.planning_limit"
-            || name.starts_with("datafusion.") && name != "datafusion.execution.time_zone";
-        match is_locked {
-            true => self.check_unrestricted(&format!("change {name}")),
-            false => Ok(()),
-        }
-    }
-
-    pub(super) fn check_unrestricted(&self, action: &str) -> Result<()> {
-        match self.shared.options.is_restricted {
-            true => Err(Error::sql(format!("permission denied to {action}"))
-                .with_code(ErrorCode::InsufficientPrivilege)),
-            false => Ok(()),
-        }
-    }
+    let limit = format!("{DEFINITIONS_MAX} or {}", format_bytes(DEFINITION_BYTES_MAX as u64));
+    let message = format!(
+        "too many temporary views, macros, variables and prepared statements (limit: {limit})"
+    );
+    Err(Error::new(ErrorKind::Limit, message)
+        .hint("remove some with DROP, RESET VARIABLE or DEALLOCATE"))
 }

@@ -4,7 +4,6 @@
 
 use std::fmt::Display;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
@@ -13,6 +12,7 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{AggregateUDF, ScalarUDF, WindowUDF};
 
 use super::session::Session;
+use super::session_catalog::SessionCatalog;
 use super::zoned_table::ZonedFunction;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::functions::closure::aggregate::{self, AggregateState, AggregateUpdate};
@@ -36,7 +36,7 @@ impl Session {
         name: &str,
         function: impl ScalarFunction<Types>,
     ) -> Result<()> {
-        self.register_udf(scalar::udf(&self.claim_name(name)?, function, false));
+        self.register_udf(scalar::udf(&claim_name(&self.catalog, name)?, function, false));
         Ok(())
     }
 
@@ -49,7 +49,7 @@ impl Session {
         name: &str,
         function: impl ScalarFunction<Types>,
     ) -> Result<()> {
-        self.register_udf(scalar::udf(&self.claim_name(name)?, function, true));
+        self.register_udf(scalar::udf(&claim_name(&self.catalog, name)?, function, true));
         Ok(())
     }
 
@@ -92,8 +92,8 @@ impl Session {
 
     /// Registers a DataFusion scalar function.
     pub fn register_udf(&self, function: ScalarUDF) {
-        self.shared.has_udfs.store(true, Ordering::Relaxed);
-        self.shared.context.register_udf(match lower_case_alias(function.name()) {
+        self.catalog.record_udf();
+        self.catalog.context().register_udf(match lower_case_alias(function.name()) {
             Some(alias) => function.with_aliases([alias]),
             None => function,
         });
@@ -104,16 +104,16 @@ impl Session {
     /// # Errors
     /// When a built-in function has its name or one of its aliases.
     pub fn register_udaf(&self, function: AggregateUDF) -> Result<()> {
-        let names = self.claim_names(function.name(), function.aliases())?;
+        let names = claim_names(&self.catalog, function.name(), function.aliases())?;
         let function = match lower_case_alias(function.name()) {
             Some(alias) => function.with_aliases([alias]),
             None => function,
         };
         for name in names {
             let aggregate = Arc::new(function.clone());
-            window::general::register_aggregate(&self.shared.context, &name, aggregate);
+            window::general::register_aggregate(self.catalog.context(), &name, aggregate);
         }
-        self.shared.context.register_udaf(function);
+        self.catalog.context().register_udaf(function);
         Ok(())
     }
 
@@ -122,8 +122,8 @@ impl Session {
     /// # Errors
     /// When a built-in function has its name or one of its aliases.
     pub fn register_udwf(&self, function: WindowUDF) -> Result<()> {
-        self.claim_names(function.name(), function.aliases())?;
-        self.shared.context.register_udwf(match lower_case_alias(function.name()) {
+        claim_names(&self.catalog, function.name(), function.aliases())?;
+        self.catalog.context().register_udwf(match lower_case_alias(function.name()) {
             Some(alias) => function.with_aliases([alias]),
             None => function,
         });
@@ -135,42 +135,48 @@ impl Session {
     /// # Errors
     /// When a built-in function has that name.
     pub fn register_udtf(&self, name: &str, function: Arc<dyn TableFunctionImpl>) -> Result<()> {
-        let name = self.claim_name(name)?;
+        let name = claim_name(&self.catalog, name)?;
         let function = Arc::new(ZonedFunction { name: name.clone(), function });
-        self.shared.context.register_udtf(&name, function);
+        self.catalog.context().register_udtf(&name, function);
         Ok(())
-    }
-
-    /// Frees a name for a new function, and returns it in lower case.
-    fn claim_name(&self, name: &str) -> Result<String> {
-        let name = name.to_lowercase();
-        if is_built_in(&name) {
-            return Err(Error::usage(format!("`{name}` is the name of a built-in function"))
-                .with_code(ErrorCode::DuplicateObject)
-                .hint(format!("use another name, such as my_{name}")));
-        }
-        let context = &self.shared.context;
-        context.deregister_udf(&name);
-        context.deregister_udaf(&name);
-        context.deregister_udwf(&name);
-        context.deregister_udtf(&name);
-        self.shared.has_udfs.store(true, Ordering::Relaxed);
-        Ok(name)
-    }
-
-    fn claim_names(&self, name: &str, aliases: &[String]) -> Result<Vec<String>> {
-        let names = std::iter::once(name).chain(aliases.iter().map(String::as_str));
-        names.map(|name| self.claim_name(name)).collect()
     }
 
     /// The names of the table functions that the program registered, sorted.
     pub(crate) fn registered_table_functions(&self) -> Vec<String> {
-        let state = self.shared.context.state();
+        self.catalog.registered_table_functions()
+    }
+}
+
+impl SessionCatalog {
+    pub(super) fn registered_table_functions(&self) -> Vec<String> {
+        let state = self.context().state();
         let mut names: Vec<String> = state.table_functions().keys().cloned().collect();
         names.retain(|name| !is_built_in(name));
         names.sort();
         names
     }
+}
+
+/// Frees a name for a new function, and returns it in lower case.
+fn claim_name(catalog: &SessionCatalog, name: &str) -> Result<String> {
+    let name = name.to_lowercase();
+    if is_built_in(&name) {
+        return Err(Error::usage(format!("`{name}` is the name of a built-in function"))
+            .with_code(ErrorCode::DuplicateObject)
+            .hint(format!("use another name, such as my_{name}")));
+    }
+    let context = catalog.context();
+    context.deregister_udf(&name);
+    context.deregister_udaf(&name);
+    context.deregister_udwf(&name);
+    context.deregister_udtf(&name);
+    catalog.record_udf();
+    Ok(name)
+}
+
+fn claim_names(catalog: &SessionCatalog, name: &str, aliases: &[String]) -> Result<Vec<String>> {
+    let names = std::iter::once(name).chain(aliases.iter().map(String::as_str));
+    names.map(|name| claim_name(catalog, name)).collect()
 }
 
 fn is_built_in(name: &str) -> bool {

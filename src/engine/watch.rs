@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 
 use super::answer::{Answer, Handle};
 use super::params::Params;
+use super::planner::resolve::Resolver;
+use super::runner::Runner;
 use super::{Session, Statement};
 use crate::common::error::{ErrorKind, Result};
 #[cfg(feature = "delta")]
@@ -65,10 +67,11 @@ impl Watch {
             }
             let now = self.state()?;
             if self.seen != Some(now) {
-                let answer = self
-                    .session
-                    .run(&self.statement, &self.params, &self.handle)
-                    .and_then(super::AnswerStream::collect_all);
+                // Only new files are to be read.
+                let runner = Runner::new(self.session.clone()).with_aggregate_reuse();
+                let started =
+                    runner.start(self.statement.clone(), self.params.clone(), self.handle.clone());
+                let answer = pollster::block_on(started).and_then(super::AnswerStream::collect_all);
                 match answer {
                     Err(error) if error.kind() == ErrorKind::Interrupted => return Ok(None),
                     // A file that is still being written will be whole one day.
@@ -105,18 +108,18 @@ impl Watch {
     /// Which files there are, and in which state.
     fn state(&self) -> Result<u64> {
         let mut hasher = DefaultHasher::new();
-        for source in self.session.sources(&self.statement, &self.params)? {
+        for source in Resolver::new(&self.session).sources(&self.statement, &self.params)? {
             #[cfg(feature = "delta")]
             if delta::hash_state(
                 &source.locations,
                 &source.options,
-                self.session.places(),
+                self.session.runtime.places(),
                 &mut hasher,
             ) {
                 continue;
             }
             // That nothing is there is a state too.
-            let listing = listing::list(&source.locations, self.session.places());
+            let listing = listing::list(&source.locations, self.session.runtime.places());
             for file in listing.iter().flat_map(|listing| &listing.files) {
                 (&file.name, file.state()).hash(&mut hasher);
             }

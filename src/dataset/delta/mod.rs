@@ -217,7 +217,7 @@ impl DeltaTable {
             version.columns.iter().map(|it| Field::new(&it.name, it.data_type.clone(), true));
         let added = table_schema(&[], &Partitions::default(), &options);
         let fields: Vec<_> = declared.map(Arc::new).chain(added.fields().iter().cloned()).collect();
-        let files = if request.seen.is_glance() {
+        let files = if request.selection.is_quick_sample() {
             Vec::new()
         } else {
             version.data_files(request.notes)?
@@ -306,7 +306,7 @@ impl DeltaTable {
             in_flight: self.0.in_flight.clone(),
             cache: None,
             column_cache: self.0.column_cache.clone(),
-            seen: FileSelection::default(),
+            selection: FileSelection::default(),
         })
     }
 

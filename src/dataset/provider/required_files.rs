@@ -56,7 +56,7 @@ impl DatasetTable {
         needed.sort_by(|(a, _), (b, _)| a.source.name.cmp(&b.source.name));
         let mut are_counted = true;
         if let Some(limit) = limit.filter(|_| filters.iter().all(|one| self.decides_by_path(one)))
-            && let Some(counts) = self.dataset.seen.row_counts(self.dataset.id)
+            && let Some(counts) = self.dataset.selection.row_counts(self.dataset.id)
         {
             let names = needed.iter().map(|(file, _)| file.source.name.as_str());
             needed.truncate(counts.files_needed(names, limit));
@@ -66,7 +66,7 @@ impl DatasetTable {
             return Ok(needed.into_iter().map(|(file, _)| file).collect());
         }
         let sources = needed.iter().map(|(file, scope)| (file.source.as_ref(), *scope));
-        self.dataset.seen.request(sources)?;
+        self.dataset.selection.request(sources)?;
         Ok(Vec::new())
     }
 

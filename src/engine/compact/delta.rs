@@ -81,16 +81,16 @@ fn open_reader(location: &str, version: u64, job: &Job, notes: &Notes) -> Result
         locations: &[location.to_string()],
         options: ReadOptions { as_of: Some(AsOf::Version(version)), ..ReadOptions::default() },
         places: job.places(),
-        misfits: &Default::default(),
+        mismatches: &Default::default(),
         spelling: &HashMap::new(),
         mentioned: &HashSet::new(),
         hints: Default::default(),
-        seen: &FileSelection::default(),
+        selection: &FileSelection::default(),
         layouts: &Arc::default(),
         zone: None,
         cache: None,
         column_cache: None,
-        thread_count: job.session.thread_count(),
+        thread_count: job.runtime.thread_count(),
         notes,
         in_flight: &Default::default(),
     };
@@ -116,12 +116,12 @@ fn rewrite(dataset: Dataset, write: DeltaWrite, job: &Job, notes: &Notes) -> Res
     let expected_count: u64 = footers.map(|footer| footer.row_count()).sum();
     let schema = Arc::clone(&dataset.schema);
     let (target_len, memory_bytes) =
-        (job.options.target_len_bytes, job.session.row_group_len_max_bytes());
+        (job.options.target_len_bytes, job.runtime.row_group_len_max_bytes());
     // A file ends with the row group that takes it past the limit.
     let row_group_len = (target_len / 4).clamp(1, memory_bytes as u64);
     let file = FileOptions {
         row_group_len_bytes: Some(row_group_len as usize),
-        thread_count: job.session.thread_count(),
+        thread_count: job.runtime.thread_count(),
         ..FileOptions::default()
     };
     let options = PartitionedWriteOptions {
@@ -136,7 +136,7 @@ fn rewrite(dataset: Dataset, write: DeltaWrite, job: &Job, notes: &Notes) -> Res
     let mut writer = write
         .begin(file, options, &schema, keys, &job.places().objects, notes)?
         .ok_or_else(|| Error::internal("a compaction has no batch"))?;
-    let mut state = job.session.shared.context.state();
+    let mut state = job.runtime.context().state();
     state.config_mut().options_mut().execution.target_partitions = 1;
     let runtime = tokio::runtime::Handle::current();
     let plan =

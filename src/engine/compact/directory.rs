@@ -117,7 +117,7 @@ pub(super) fn compact(
             .push((folder, files));
     }
     for (root, mut folders) in datasets {
-        job.gate.come_back();
+        job.gate.reopen();
         if !job.options.is_dry_run {
             let parents = folders.iter().flat_map(|(folder, _)| folder.ancestors());
             let parents: BTreeSet<_> = parents.filter(|path| path.starts_with(&root)).collect();
@@ -196,7 +196,7 @@ fn group_files(
 ) -> Result<Vec<Vec<Candidate>>> {
     let files: Vec<&Located> = folders.iter().flat_map(|(_, files)| files).collect();
     let mut inspected =
-        in_parallel(files.len(), job.session.thread_count(), |idx| inspect(files[idx], job))
+        in_parallel(files.len(), job.runtime.thread_count(), |idx| inspect(files[idx], job))
             .into_iter();
     let mut all = Vec::new();
     for (folder, files) in folders {
@@ -311,7 +311,7 @@ fn merge_and_commit(
     report: &mut CompactReport,
 ) -> Result<()> {
     let commit = Mutex::new(Replacement::begin(root, &job.places().roots, &job.gate)?);
-    let task_count = job.session.thread_count().clamp(1, groups.len());
+    let task_count = job.runtime.thread_count().clamp(1, groups.len());
     let merger = Merger { root, job, commit, kept, task_count };
     let merge = |idx: usize| merger.merge_group(&groups[idx].iter().collect::<Vec<_>>());
     let mut merged: Vec<Merged<'_>> = Vec::new();

@@ -10,9 +10,11 @@ mod parquet;
 mod text;
 
 use std::path::Path;
+use std::sync::Arc;
 
 use super::answer::Handle;
 use super::cancel::Cancellation;
+use super::session_runtime::SessionRuntime;
 use super::{Engine, Session, done};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
@@ -87,13 +89,13 @@ impl CompactReport {
 /// The options and resources of one compaction.
 struct Job {
     options: CompactOptions,
-    session: Session,
+    runtime: Arc<SessionRuntime>,
     gate: CommitGate,
 }
 
 impl Job {
     fn places(&self) -> &StorageContext {
-        self.session.places()
+        self.runtime.places()
     }
 
     fn run(&self, location: &str) -> Result<CompactReport> {
@@ -106,7 +108,7 @@ impl Job {
                 Err(error) if error.is_transient() && retry_count < RETRIES_MAX => retry_count += 1,
                 Err(error) => return Err(error),
             }
-            self.gate.come_back();
+            self.gate.reopen();
         }
     }
 
@@ -154,14 +156,18 @@ impl Session {
         options: &CompactOptions,
         cancel: &Handle,
     ) -> Result<CompactReport> {
-        let stop = Cancellation::new(cancel.clone(), self.shared.engine.options.timeout);
-        let job = Job { options: options.clone(), session: self.clone(), gate: stop.gate.clone() };
+        let cancellation = Cancellation::new(cancel.clone(), self.runtime.engine().options.timeout);
+        let job = Job {
+            options: options.clone(),
+            runtime: Arc::clone(&self.runtime),
+            gate: cancellation.gate.clone(),
+        };
         let location = location.to_string();
         let work = async move {
             let mut task =
                 Box::pin(done(Some(tokio::task::spawn_blocking(move || job.run(&location)))));
             let mut has_ended = false;
-            let result = stop
+            let result = cancellation
                 .bounded(async {
                     let result = (&mut task).await;
                     has_ended = true;
@@ -174,7 +180,7 @@ impl Session {
             }
             result
         };
-        pollster::block_on(self.shared.engine.spawn(work))?
+        pollster::block_on(self.runtime.engine().spawn(work))?
     }
 }
 

@@ -75,8 +75,8 @@ pub(super) fn merge(files: &[&Candidate], output: &Output<'_>) -> Result<usize> 
     let first = first.ok_or_else(|| Error::internal("a Parquet file has no footer"))?;
     let sample = files.iter().find_map(|file| row_groups(file).next());
     let mut writer = ParquetConcat::new(output.file.handle(), &first.metadata, sample)?;
-    let thread_count = output.job.session.thread_count() / output.task_count;
-    let len_max = output.job.session.row_group_len_max_bytes() / output.task_count;
+    let thread_count = output.job.runtime.thread_count() / output.task_count;
+    let len_max = output.job.runtime.row_group_len_max_bytes() / output.task_count;
     let mut total_row_count = 0;
     let count = output.fill(files, |files| {
         let (mut pending, mut row_count, mut len) = (Vec::new(), 0, 0);

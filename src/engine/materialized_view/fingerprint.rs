@@ -6,7 +6,6 @@
 
 use std::hash::{Hash, Hasher};
 use std::sync::LazyLock;
-use std::sync::atomic::Ordering;
 
 use datafusion::catalog::TableProvider;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
@@ -25,7 +24,7 @@ use crate::dataset::Dataset;
 #[cfg(feature = "delta")]
 use crate::dataset::delta::DeltaTable;
 use crate::dataset::provider::DatasetTable;
-use crate::engine::session::Session;
+use crate::engine::session_catalog::SessionCatalog;
 use crate::exec::aggregate_cache::{Digest, digest, environment_key, hash_memory_scan};
 use crate::exec::recursive_cte::WorkTable;
 use crate::functions::registry::{Property, has_property, is_cacheable};
@@ -37,63 +36,61 @@ use crate::sql::binder::tables::Source;
 static TABLE_NAME: LazyLock<Regex> =
     LazyLock::new(|| Regex::new("__swath_[0-9]+").expect("a valid pattern"));
 
-impl Session {
-    /// Why a query may give other rows for the same inputs, if it may.
-    pub(super) fn find_volatility(
-        &self,
-        statement: &Statement,
-        query: &LogicalPlan,
-    ) -> Result<Option<String>> {
-        // A registered function may have the name of a built-in one.
-        if self.shared.has_udfs.load(Ordering::Relaxed) {
-            return Ok(Some("the program has registered functions".into()));
-        }
-        let mut found = None;
-        query.apply_with_subqueries(|node| {
-            node.apply_expressions(|expr| {
-                expr.apply(|expr| {
-                    if let Expr::ScalarFunction(call) = expr
-                        && (is_volatile(&call.func) || !is_cacheable(call.name()))
-                    {
-                        found.get_or_insert_with(|| call.name().to_string());
-                    }
-                    Ok(TreeNodeRecursion::Continue)
-                })
+/// Why a query may give other rows for the same inputs, if it may.
+pub(super) fn find_volatility(
+    catalog: &SessionCatalog,
+    statement: &Statement,
+    query: &LogicalPlan,
+) -> Result<Option<String>> {
+    // A registered function may have the name of a built-in one.
+    if catalog.has_udfs() {
+        return Ok(Some("the program has registered functions".into()));
+    }
+    let mut found = None;
+    query.apply_with_subqueries(|node| {
+        node.apply_expressions(|expr| {
+            expr.apply(|expr| {
+                if let Expr::ScalarFunction(call) = expr
+                    && (is_volatile(&call.func) || !is_cacheable(call.name()))
+                {
+                    found.get_or_insert_with(|| call.name().to_string());
+                }
+                Ok(TreeNodeRecursion::Continue)
             })
-        })?;
-        let found = found.or_else(|| find_volatile_call(statement, &self.shared.context.state()));
-        Ok(found.map(|name| format!("it calls {name}()")))
-    }
+        })
+    })?;
+    let found = found.or_else(|| find_volatile_call(statement, &catalog.context().state()));
+    Ok(found.map(|name| format!("it calls {name}()")))
+}
 
-    /// `None` if a change of some input might go unnoticed. `query` is the plan of the bound
-    /// `statement`, which reads `locations`.
-    pub(super) async fn fingerprint(
-        &self,
-        statement: &Statement,
-        query: &LogicalPlan,
-        locations: &[Source],
-    ) -> Result<Option<String>> {
-        let mut tables = Vec::new();
-        query.apply_with_subqueries(|node| {
-            if let LogicalPlan::TableScan(scan) = node {
-                tables.push(source_as_provider(&scan.source)?);
-            }
-            Ok(TreeNodeRecursion::Continue)
-        })?;
-        let state = self.shared.context.state();
-        let mut versions = Vec::new();
-        for table in tables {
-            let Some(version) = table_version(table.as_ref(), &state).await? else {
-                return Ok(None);
-            };
-            versions.push((table.schema(), version));
+/// `None` if a change of some input might go unnoticed. `query` is the plan of the bound
+/// `statement`, which reads `locations`.
+pub(super) async fn compute_fingerprint(
+    catalog: &SessionCatalog,
+    statement: &Statement,
+    query: &LogicalPlan,
+    locations: &[Source],
+) -> Result<Option<String>> {
+    let mut tables = Vec::new();
+    query.apply_with_subqueries(|node| {
+        if let LogicalPlan::TableScan(scan) = node {
+            tables.push(source_as_provider(&scan.source)?);
         }
-        let mut hasher = PlanHasher { digest: Digest::new(), locations };
-        // The hash of a plan lacks the types of constants, which the text has.
-        (query, statement.to_string()).hash(&mut hasher);
-        let (environment, plan) = (environment_key(state.config_options()), hasher.digest.to_hex());
-        Ok(Some(format!("result {environment} {plan} {}", digest(&versions))))
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    let state = catalog.context().state();
+    let mut versions = Vec::new();
+    for table in tables {
+        let Some(version) = table_version(table.as_ref(), &state).await? else {
+            return Ok(None);
+        };
+        versions.push((table.schema(), version));
     }
+    let mut hasher = PlanHasher { digest: Digest::new(), locations };
+    // The hash of a plan lacks the types of constants, which the text has.
+    (query, statement.to_string()).hash(&mut hasher);
+    let (environment, plan) = (environment_key(state.config_options()), hasher.digest.to_hex());
+    Ok(Some(format!("result {environment} {plan} {}", digest(&versions))))
 }
 
 fn is_volatile(function: &ScalarUDF) -> bool {
@@ -179,7 +176,7 @@ fn dataset_version(dataset: &Dataset) -> Option<String> {
         in_flight: _,
         cache: _,
         column_cache: _,
-        seen: _,
+        selection: _,
     } = dataset;
     let files = files.iter().map(|file| {
         let source = &file.source;

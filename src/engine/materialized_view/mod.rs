@@ -18,19 +18,23 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::datasource::{ViewTable, provider_as_source};
-use datafusion::logical_expr::{LogicalPlanBuilder, ident};
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, ident};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::sqlparser::ast::Query;
 use parking_lot::Mutex;
 
+use self::fingerprint::{compute_fingerprint, find_volatility};
+use self::small_inputs::read_small_inputs;
 pub(super) use self::store::Rows;
 use self::store::{ResultWriter, StoredResult, ViewStore};
-use super::attempt::Attempt;
 use super::params::Params;
 use super::planner::rebind::Planning;
-use super::planner::{Bound, Planned, Request};
+use super::planner::resolve::Resolver;
+use super::planner::{Bound, Planned, Planner, Request};
 use super::remote::Remote;
-use super::session::Session;
+use super::runner::Runner;
+use super::session_catalog::SessionCatalog;
+use super::session_runtime::SessionRuntime;
 use super::statement::Statement;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
@@ -63,16 +67,6 @@ struct Findings {
     explained: Option<(Arc<dyn ExecutionPlan>, SchemaRef)>,
 }
 
-impl Refresh {
-    pub(super) fn aggregate_cache(&self) -> AggregateCache {
-        self.store.aggregate_cache()
-    }
-
-    pub(super) fn set_obstacle(&self, obstacle: Option<String>) {
-        self.findings.lock().obstacle = obstacle;
-    }
-}
-
 impl Findings {
     /// Says when and why the view is recomputed; `None` if it is maintained incrementally.
     fn recomputation(&self) -> Option<String> {
@@ -85,201 +79,229 @@ impl Findings {
 }
 
 /// The lines that EXPLAIN prints about the materialized views of a statement.
-pub(super) type ViewSummaries = Arc<Mutex<Vec<String>>>;
+type ViewSummaries = Arc<Mutex<Vec<String>>>;
 
-impl Session {
-    /// CREATE MATERIALIZED VIEW, up to the point where the view is defined: computes its rows.
-    pub(super) async fn populate_view(
-        &self,
-        name: &str,
-        query: Query,
-        attempt: &Attempt,
-    ) -> Result<()> {
-        let (_, findings) = self.refresh(name, query, attempt).await?;
-        if let Some(recomputation) = findings.recomputation() {
-            attempt
-                .notes
-                .add(NoteKind::NotKept, format!("materialized view `{name}` {recomputation}"));
+/// The planner's interface to materialized views.
+#[derive(Clone, Default)]
+pub(super) struct MaterializedViews {
+    /// Set if the statement is the query of a view.
+    refresh: Option<Arc<Refresh>>,
+    /// Set if views are explained instead of refreshed.
+    summaries: Option<ViewSummaries>,
+}
+
+impl MaterializedViews {
+    /// The current rows of the view with this lower-case name.
+    pub(super) async fn rows(planner: &Planner<'_>, name: &str) -> Result<(Rows, LogicalTypes)> {
+        let query = materialized_query(planner.resolver(), name)?;
+        if let Some(summaries) = &planner.views.summaries {
+            return explain_view(planner, name, query, summaries).await;
         }
-        Ok(())
+        let (rows, findings) = compute_rows(planner, name, query).await?;
+        Ok((rows, findings.logical_types))
     }
 
-    /// REFRESH MATERIALIZED VIEW.
-    pub(super) async fn refresh_view(&self, name: &str, attempt: &Attempt) -> Result<Planned> {
-        self.view_rows(name, attempt).await.map(|_| Planned::done())
+    /// Prepares the optimized query of a view for incremental maintenance. Others stay as they are.
+    pub(super) async fn prepare_plan(
+        planner: &Planner<'_>,
+        plan: LogicalPlan,
+    ) -> Planning<LogicalPlan> {
+        if planner.views.is_refresh() { read_small_inputs(planner, plan).await } else { Ok(plan) }
     }
 
-    /// The current rows of the materialized view with this lower-case name.
-    pub(super) async fn view_rows(
-        &self,
-        name: &str,
-        attempt: &Attempt,
-    ) -> Result<(Rows, LogicalTypes)> {
-        let query = self.materialized_query(name)?;
-        match &attempt.view_summaries {
-            Some(summaries) => self.explain_view(name, query, summaries, attempt).await,
-            None => self
-                .refresh(name, query, attempt)
-                .await
-                .map(|(rows, findings)| (rows, findings.logical_types)),
-        }
+    pub(super) fn is_refresh(&self) -> bool {
+        self.refresh.is_some()
     }
 
-    /// Deletes what is stored for a view.
-    pub(super) fn discard_view_store(&self, name: &str) {
-        self.view_store(name).remove();
+    /// Makes the planner treat a part of a view's query as an ordinary query.
+    pub(super) fn end_refresh(&mut self) {
+        self.refresh = None;
     }
 
-    fn materialized_query(&self, name: &str) -> Result<Query> {
-        match self.view_definition(name) {
-            Some(view) if view.is_materialized => Ok(view.query),
-            Some(_) => Err(Error::sql(format!("view `{name}` is not materialized"))
-                .hint("an ordinary view is always computed from its files, and needs no refresh")),
-            None => Err(Error::sql(format!("materialized view `{name}` does not exist"))
-                .with_code(ErrorCode::UndefinedTable)),
+    /// The aggregate cache of the view that is being refreshed.
+    pub(super) fn aggregate_cache(&self) -> Option<AggregateCache> {
+        self.refresh.as_ref().map(|refresh| refresh.store.aggregate_cache())
+    }
+
+    /// Records why that cache does not cover all files.
+    pub(super) fn record_obstacle(&self, obstacle: Option<String>) {
+        if let Some(refresh) = &self.refresh {
+            refresh.findings.lock().obstacle = obstacle;
         }
     }
 
-    fn view_store(&self, name: &str) -> ViewStore {
-        let temporary = self.shared.engine.spill_directory.path();
-        ViewStore::new(
-            self.catalog_cache_directory().as_deref().unwrap_or(temporary),
-            temporary,
-            name,
-        )
+    /// From now on views are planned, but not refreshed.
+    pub(super) fn explain_only(&mut self) {
+        self.summaries = Some(ViewSummaries::default());
     }
 
-    /// The statement that refreshes a view, and the session that runs it.
-    fn refresh_statement(
-        &self,
-        name: &str,
-        query: Query,
-        is_explained: bool,
-    ) -> (Session, Statement, Arc<Refresh>) {
-        let (store, findings) = (self.view_store(name), Mutex::default());
-        let refresh = Arc::new(Refresh { store, is_explained, findings });
-        let mut statement = Statement::new(build::statement(query), "".into());
-        statement.refresh = Some(Arc::clone(&refresh));
-        (Session { reuses: true, ..self.clone() }, statement, refresh)
+    pub(super) fn take_summaries(&self) -> Vec<String> {
+        self.summaries.as_ref().map(|lines| std::mem::take(&mut *lines.lock())).unwrap_or_default()
     }
+}
 
-    async fn refresh(
-        &self,
-        name: &str,
-        query: Query,
-        attempt: &Attempt,
-    ) -> Result<(Rows, Findings)> {
-        let (session, statement, refresh) = self.refresh_statement(name, query, false);
-        let _paused = attempt.clock.pause();
-        let mut stream = session.start_nested(statement, &Params::new(), attempt).await?;
-        let mut findings = std::mem::take(&mut *refresh.findings.lock());
-        let rows = match findings.stored.take() {
-            Some(StoredResult { rows, notes }) => {
-                // Dropping a stream before its end would cancel the outer statement.
-                stream.collect_async().await?;
-                notes.into_iter().for_each(|(kind, message)| attempt.notes.add(kind, message));
-                rows
+/// CREATE MATERIALIZED VIEW, up to the point where the view is defined: computes its rows.
+pub(super) async fn populate_view(planner: &Planner<'_>, name: &str, query: Query) -> Result<()> {
+    let (_, findings) = compute_rows(planner, name, query).await?;
+    if let Some(recomputation) = findings.recomputation() {
+        planner
+            .executor
+            .notes
+            .add(NoteKind::NotKept, format!("materialized view `{name}` {recomputation}"));
+    }
+    Ok(())
+}
+
+/// REFRESH MATERIALIZED VIEW.
+pub(super) async fn refresh_view(planner: &Planner<'_>, name: &str) -> Result<Planned> {
+    MaterializedViews::rows(planner, name).await.map(|_| Planned::done())
+}
+
+/// Deletes what is stored for a view.
+pub(super) fn discard_view_store(catalog: &SessionCatalog, runtime: &SessionRuntime, name: &str) {
+    view_store(catalog, runtime, name).remove();
+}
+
+fn materialized_query(resolver: Resolver<'_>, name: &str) -> Result<Query> {
+    match resolver.view_definition(name) {
+        Some(view) if view.is_materialized => Ok(view.query),
+        Some(_) => Err(Error::sql(format!("view `{name}` is not materialized"))
+            .hint("an ordinary view is always computed from its files, and needs no refresh")),
+        None => Err(Error::sql(format!("materialized view `{name}` does not exist"))
+            .with_code(ErrorCode::UndefinedTable)),
+    }
+}
+
+fn view_store(catalog: &SessionCatalog, runtime: &SessionRuntime, name: &str) -> ViewStore {
+    let temporary = runtime.engine().spill_directory.path();
+    ViewStore::new(
+        catalog.catalog_cache_directory().as_deref().unwrap_or(temporary),
+        temporary,
+        name,
+    )
+}
+
+/// The statement that refreshes a view, and its runner.
+fn refresh_statement(
+    planner: &Planner<'_>,
+    name: &str,
+    query: Query,
+    is_explained: bool,
+) -> (Runner, Statement, Arc<Refresh>) {
+    let (store, findings) =
+        (view_store(planner.catalog, &planner.executor.runtime, name), Mutex::default());
+    let refresh = Arc::new(Refresh { store, is_explained, findings });
+    let mut statement = Statement::new(build::statement(query), "".into());
+    statement.refresh = Some(Arc::clone(&refresh));
+    (planner.runner.clone().with_aggregate_reuse(), statement, refresh)
+}
+
+async fn compute_rows(planner: &Planner<'_>, name: &str, query: Query) -> Result<(Rows, Findings)> {
+    let (runner, statement, refresh) = refresh_statement(planner, name, query, false);
+    let _paused = planner.executor.timer.pause();
+    let mut stream = runner.start_nested(statement, &Params::new(), &planner.executor).await?;
+    let mut findings = std::mem::take(&mut *refresh.findings.lock());
+    let rows = match findings.stored.take() {
+        Some(StoredResult { rows, notes }) => {
+            // Dropping a stream before its end would cancel the outer statement.
+            stream.collect_async().await?;
+            notes.into_iter().for_each(|(kind, message)| planner.executor.notes.add(kind, message));
+            rows
+        }
+        None => {
+            let mut writer = ResultWriter::new(&refresh.store, table_schema(stream.schema()));
+            while let Some(batch) = stream.next_batch().await? {
+                writer.write(&batch)?;
             }
-            None => {
-                let mut writer = ResultWriter::new(&refresh.store, table_schema(stream.schema()));
-                while let Some(batch) = stream.next_batch().await? {
-                    writer.write(&batch)?;
-                }
-                let notes = stream.notes().list();
-                notes.iter().for_each(|note| attempt.notes.add(note.kind, &note.message));
-                attempt.notes.absorb_statement_counts(stream.notes());
-                writer.finish(findings.key.as_deref(), notes)?
-            }
-        };
-        refresh.store.flush();
-        Ok((rows, findings))
-    }
-
-    /// The stored rows of a view if they are current, and otherwise the plan that would refresh it.
-    async fn explain_view(
-        &self,
-        name: &str,
-        query: Query,
-        summaries: &ViewSummaries,
-        attempt: &Attempt,
-    ) -> Result<(Rows, LogicalTypes)> {
-        let (session, statement, refresh) = self.refresh_statement(name, query, true);
-        session.run_nested(statement, &Params::new(), attempt).await?;
-        let findings = std::mem::take(&mut *refresh.findings.lock());
-        let upkeep =
-            findings.recomputation().unwrap_or_else(|| "is maintained incrementally".into());
-        let state = if findings.stored.is_some() { "; its stored result is current" } else { "" };
-        let mut summaries = summaries.lock();
-        summaries.push(format!("Materialized view {name} {upkeep}{state}"));
-        if let Some(stored) = findings.stored {
-            return Ok((stored.rows, findings.logical_types));
+            let notes = stream.notes().list();
+            notes.iter().for_each(|note| planner.executor.notes.add(note.kind, &note.message));
+            planner.executor.notes.absorb_statement_counts(stream.notes());
+            writer.finish(findings.key.as_deref(), notes)?
         }
-        let (plan, schema) =
-            findings.explained.ok_or_else(|| Error::internal("a view was not planned"))?;
-        let shared = Arc::new(SharedTable::new(summaries.len(), plan, None));
-        let (stored_schema, names) = (shared.schema(), table_schema(&schema));
-        let columns = stored_schema.fields().iter().zip(names.fields());
-        let columns = columns.map(|(stored, named)| ident(stored.name()).alias(named.name()));
-        let scan = LogicalPlanBuilder::scan(name, provider_as_source(shared), None)?;
-        let table = ViewTable::new(scan.project(columns)?.build()?, None);
-        Ok((Rows::Table(Arc::new(table)), findings.logical_types))
-    }
+    };
+    refresh.store.flush();
+    Ok((rows, findings))
+}
 
-    /// Plans the query of a view. The plan has no rows if a stored result is current.
-    pub(super) async fn plan_refresh(
-        &self,
-        refresh: &Arc<Refresh>,
-        request: Request<'_>,
-        attempt: &mut Attempt,
-    ) -> Result<Planned> {
-        // The aggregate cache is local.
-        attempt.remote = Remote::default();
-        attempt.refresh = Some(Arc::clone(refresh));
-        // It remains if there is no aggregate cache.
-        refresh.set_obstacle(Some("its partial aggregates cannot be cached".into()));
-        attempt.view_summaries = refresh.is_explained.then(ViewSummaries::default);
-        let mut statement = request.statement.parsed.clone();
-        self.resolve_table_case(&mut statement);
-        self.plan_with(&statement, request, attempt, async |attempt, bound| {
-            self.plan_view_query(refresh, bound, attempt).await
+/// The stored rows of a view if they are current, and otherwise the plan that would refresh it.
+async fn explain_view(
+    planner: &Planner<'_>,
+    name: &str,
+    query: Query,
+    summaries: &ViewSummaries,
+) -> Result<(Rows, LogicalTypes)> {
+    let (runner, statement, refresh) = refresh_statement(planner, name, query, true);
+    runner.run_nested(statement, &Params::new(), &planner.executor).await?;
+    let findings = std::mem::take(&mut *refresh.findings.lock());
+    let upkeep = findings.recomputation().unwrap_or_else(|| "is maintained incrementally".into());
+    let state = if findings.stored.is_some() { "; its stored result is current" } else { "" };
+    let mut summaries = summaries.lock();
+    summaries.push(format!("Materialized view {name} {upkeep}{state}"));
+    if let Some(stored) = findings.stored {
+        return Ok((stored.rows, findings.logical_types));
+    }
+    let (plan, schema) =
+        findings.explained.ok_or_else(|| Error::internal("a view was not planned"))?;
+    let shared = Arc::new(SharedTable::new(summaries.len(), plan, None));
+    let (stored_schema, names) = (shared.schema(), table_schema(&schema));
+    let columns = stored_schema.fields().iter().zip(names.fields());
+    let columns = columns.map(|(stored, named)| ident(stored.name()).alias(named.name()));
+    let scan = LogicalPlanBuilder::scan(name, provider_as_source(shared), None)?;
+    let table = ViewTable::new(scan.project(columns)?.build()?, None);
+    Ok((Rows::Table(Arc::new(table)), findings.logical_types))
+}
+
+/// Plans the query of a view. The plan has no rows if a stored result is current.
+pub(super) async fn plan_refresh(
+    planner: &mut Planner<'_>,
+    refresh: &Arc<Refresh>,
+    request: Request<'_>,
+) -> Result<Planned> {
+    // The aggregate cache is local.
+    planner.executor.remote = Remote::default();
+    planner.views.refresh = Some(Arc::clone(refresh));
+    // It remains if there is no aggregate cache.
+    planner.views.record_obstacle(Some("its partial aggregates cannot be cached".into()));
+    planner.views.summaries = refresh.is_explained.then(ViewSummaries::default);
+    let mut statement = request.statement.parsed.clone();
+    planner.catalog.resolve_table_case(&mut statement);
+    planner
+        .plan_with(&statement, request, async |planner, bound| {
+            plan_view_query(planner, refresh, bound).await
         })
         .await
-    }
+}
 
-    async fn plan_view_query(
-        &self,
-        refresh: &Refresh,
-        bound: &Bound<'_>,
-        attempt: &Attempt,
-    ) -> Planning<Planned> {
-        let statement = &bound.statement;
-        let (query, logical_types) = self.logical_with_types(statement, attempt).await?;
-        let query = tie_break::break_ties(query, attempt.ties)?;
-        // This comes first, because it settles which files are read.
-        let plan = self.runnable(&query, bound.keeps_order, attempt).await?;
-        let planned = Planned::from_plan(Arc::clone(&plan), bound.headers.clone());
-        let volatility = self.find_volatility(statement, &query)?;
-        let key = match volatility {
-            Some(_) => None,
-            None => self.fingerprint(statement, &query, &attempt.sources).await?,
-        };
-        let mut findings = refresh.findings.lock();
-        if findings.obstacle.is_none() && !is_reused(&plan)? {
-            // The plan reads no files, so only a stored result can save work.
-            findings.obstacle.clone_from(&volatility);
+async fn plan_view_query(
+    planner: &Planner<'_>,
+    refresh: &Refresh,
+    bound: &Bound<'_>,
+) -> Planning<Planned> {
+    let statement = &bound.statement;
+    let (query, logical_types) = planner.logical_with_types(statement).await?;
+    let query = tie_break::break_ties(query, planner.ties)?;
+    // This comes first, because it settles which files are read.
+    let plan = planner.runnable(&query, bound.keeps_order).await?;
+    let planned = Planned::from_plan(Arc::clone(&plan), bound.headers.clone());
+    let volatility = find_volatility(planner.catalog, statement, &query)?;
+    let key = match volatility {
+        Some(_) => None,
+        None => {
+            compute_fingerprint(planner.catalog, statement, &query, &planner.inputs.sources).await?
         }
-        findings.stored = key.as_deref().and_then(|key| refresh.store.load(key));
-        (findings.key, findings.volatility) = (key, volatility);
-        findings.logical_types = logical_types;
-        if refresh.is_explained {
-            findings.explained = Some((plan, Arc::clone(&planned.schema)));
-        }
-        Ok(if refresh.is_explained || findings.stored.is_some() {
-            Planned::done()
-        } else {
-            planned
-        })
+    };
+    let mut findings = refresh.findings.lock();
+    if findings.obstacle.is_none() && !is_reused(&plan)? {
+        // The plan reads no files, so only a stored result can save work.
+        findings.obstacle.clone_from(&volatility);
     }
+    findings.stored = key.as_deref().and_then(|key| refresh.store.load(key));
+    (findings.key, findings.volatility) = (key, volatility);
+    findings.logical_types = logical_types;
+    if refresh.is_explained {
+        findings.explained = Some((plan, Arc::clone(&planned.schema)));
+    }
+    Ok(if refresh.is_explained || findings.stored.is_some() { Planned::done() } else { planned })
 }
 
 /// The columns of a result as those of a table.

@@ -13,48 +13,39 @@ use datafusion::logical_expr::{JoinType, LogicalPlan};
 use super::memory_table;
 use crate::common::error::Result;
 use crate::dataset::provider::{file_bytes, file_count};
-use crate::engine::attempt::{Attempt, relabel};
+use crate::engine::forward::relabel;
+use crate::engine::planner::Planner;
 use crate::engine::planner::rebind::Planning;
-use crate::engine::session::Session;
 use crate::exec::aggregate_cache::{SMALL_INPUT_LEN_MAX_BYTES, is_row_by_row};
 use crate::exec::shared_subplan::numbered_schema;
 use crate::optimizer::cte_marker::reads_work_table;
 use crate::optimizer::logical::common_subplan::replace_with_table;
 
-impl Session {
-    /// Replaces the small inputs of joins in an optimized plan by their rows.
-    pub(in crate::engine) async fn read_small_inputs(
-        &self,
-        mut plan: LogicalPlan,
-        attempt: &Attempt,
-    ) -> Planning<LogicalPlan> {
-        let mut inputs = Vec::new();
-        plan.apply_with_subqueries(|node| {
-            if let LogicalPlan::Aggregate(aggregate) = node {
-                find_small_inputs(&aggregate.input, &mut inputs);
-            }
-            Ok(TreeNodeRecursion::Continue)
-        })?;
-        let plain = Attempt { refresh: None, ..attempt.clone() };
-        let session = Session { reuses: false, ..self.clone() };
-        for (idx, input) in inputs.iter().enumerate() {
-            let physical = Box::pin(session.plan_in_order(input, &plain)).await?;
-            let batches = self.collect(physical, attempt).await?.concat();
-            let written = batches
-                .first()
-                .map_or_else(|| Arc::clone(input.schema().inner()), |it| it.schema());
-            let schema = numbered_schema(&written);
-            let batches =
-                batches.iter().map(|batch| relabel(batch, &schema)).collect::<Result<_>>()?;
-            plan = replace_with_table(
-                plan,
-                |node| node == input,
-                idx,
-                memory_table(schema, batches)?,
-            )?;
+/// Replaces the small inputs of joins in an optimized plan by their rows.
+pub(super) async fn read_small_inputs(
+    planner: &Planner<'_>,
+    mut plan: LogicalPlan,
+) -> Planning<LogicalPlan> {
+    let mut inputs = Vec::new();
+    plan.apply_with_subqueries(|node| {
+        if let LogicalPlan::Aggregate(aggregate) = node {
+            find_small_inputs(&aggregate.input, &mut inputs);
         }
-        Ok(plan)
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    let mut plain = planner.clone();
+    plain.views.end_refresh();
+    plain.runner.reuses_aggregates = false;
+    for (idx, input) in inputs.iter().enumerate() {
+        let physical = Box::pin(plain.plan_in_order(input)).await?;
+        let batches = planner.executor.collect(physical).await?.concat();
+        let written =
+            batches.first().map_or_else(|| Arc::clone(input.schema().inner()), |it| it.schema());
+        let schema = numbered_schema(&written);
+        let batches = batches.iter().map(|batch| relabel(batch, &schema)).collect::<Result<_>>()?;
+        plan = replace_with_table(plan, |node| node == input, idx, memory_table(schema, batches)?)?;
     }
+    Ok(plan)
 }
 
 /// Follows the input with the most files down from an aggregate, and collects the other inputs.

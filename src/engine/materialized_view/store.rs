@@ -22,7 +22,7 @@ use super::memory_table;
 use crate::common::error::{Error, Result};
 use crate::common::notes::{Note, NoteKind};
 use crate::common::string_view::release_unused_buffers;
-use crate::engine::attempt::relabel;
+use crate::engine::forward::relabel;
 use crate::exec::aggregate_cache::AggregateCache;
 use crate::storage::disk_cache;
 

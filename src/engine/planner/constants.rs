@@ -11,8 +11,9 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, Volatility};
 use datafusion::sql::sqlparser::ast;
 
+use super::logical::desugar_statement;
+use super::resolve::Resolver;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::engine::session::Session;
 use crate::optimizer::{any_expr, any_node};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::args_of_call;
@@ -20,7 +21,7 @@ use crate::sql::ast::visit::has;
 use crate::sql::binder::{self, Binding, BoundPlan, Environment};
 use crate::sql::{complexity_limits, desugar, unsupported};
 
-impl Session {
+impl Resolver<'_> {
     /// The value of an expression whose macros are expanded, as a literal. A view keeps that value,
     /// so there it must not depend on the time.
     pub(super) fn evaluate_constant(
@@ -36,9 +37,9 @@ impl Session {
         let select = build::select([build::item(syntax.clone(), build::name("argument"))], []);
         let mut query = ast::Statement::Query(Box::new(build::select_query(select)));
         self.bind_session_functions(&mut query)?;
-        complexity_limits::check_copies(&query, self.settings().planning_limit)?;
+        complexity_limits::check_copies(&query, self.runtime.settings().planning_limit)?;
         let mut statement = build::statement(query);
-        Self::desugar(&mut statement, false, state)?;
+        desugar_statement(&mut statement, false, state)?;
         let (tables, virtual_columns) = (HashMap::new(), HashMap::new());
         let environment = Environment {
             state,
@@ -46,7 +47,7 @@ impl Session {
             virtual_columns: &virtual_columns,
             inferred: None,
             values: &[],
-            user: self.user_name(),
+            user: self.runtime.user_name(),
         };
         let Binding::Plan(BoundPlan { plan, .. }) = binder::bind(&statement, environment)? else {
             return Err(not_constant());

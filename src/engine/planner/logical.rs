@@ -9,11 +9,11 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast;
 
+use super::Planner;
 use super::lineage::Usage;
 use super::rebind::{Need, Planning, Unplanned};
 use crate::common::error::{Error, Result};
-use crate::engine::attempt::Attempt;
-use crate::engine::session::Session;
+use crate::engine::session_catalog::SessionCatalog;
 use crate::sql::binder::identifiers::{self, is_same_name};
 use crate::sql::binder::inferred_types::InferredColumns;
 use crate::sql::binder::{self, Binding, BoundPlan, Environment, FoundTable};
@@ -21,79 +21,55 @@ use crate::sql::types::logical::LogicalTypes;
 use crate::sql::types::type_names;
 use crate::sql::{desugar, unsupported};
 
-impl Session {
-    /// Desugars a statement. Returns whether its result depends on the order of rows in files.
-    pub(super) fn desugar(
-        parsed: &mut DfStatement,
-        is_described: bool,
-        state: &SessionState,
-    ) -> Result<bool> {
-        let Some(sql) = identifiers::sql_of_mut(parsed) else { return Ok(false) };
-        if is_described || matches!(sql, ast::Statement::Explain { .. }) {
-            desugar::name_described(sql);
-        }
-        type_names::bind_time_zone(sql, state);
-        desugar::rewrite(sql, state)
-    }
-
+impl Planner<'_> {
     /// The logical plan of a statement whose tables are open, checked for what swath does not support.
     pub(in crate::engine) async fn logical(
         &self,
         statement: &DfStatement,
-        attempt: &Attempt,
     ) -> Planning<LogicalPlan> {
-        Ok(self.logical_with_types(statement, attempt).await?.0)
+        Ok(self.logical_with_types(statement).await?.0)
     }
 
     /// Also returns the logical types of the result or of the new table.
     pub(in crate::engine) async fn logical_with_types(
         &self,
         statement: &DfStatement,
-        attempt: &Attempt,
     ) -> Planning<(LogicalPlan, LogicalTypes)> {
         let BoundPlan { plan, logical_types: types, string_requests } =
-            self.bind_plan(statement, attempt).await?;
-        attempt.clock.check()?;
+            self.bind_plan(statement).await?;
+        self.executor.timer.check()?;
         unsupported::check_plan(&plan)?;
-        check_sample(&plan, attempt)?;
-        if attempt.seen.has_provisional_layouts() {
+        check_sample(&plan, self)?;
+        if self.executor.files.has_provisional_layouts() {
             // The type of a column can matter although the optimized plan does not read it.
             for origin in Usage::of(&plan, &BTreeSet::new(), false).used {
-                attempt.seen.require_confirmed(origin.dataset, origin.column);
+                self.executor.files.require_confirmed(origin.dataset, origin.column);
             }
         }
-        match &attempt.inputs {
-            Some(inputs) => Ok((inputs.review(plan, string_requests, attempt)?, types)),
+        match &self.inputs.inferred {
+            Some(inputs) => Ok((inputs.review(plan, string_requests, self)?, types)),
             None => Ok((plan, types)),
         }
-    }
-
-    fn with_logical_types(&self, table: FoundTable) -> Result<FoundTable> {
-        let logical_types = match self.stored_table(&table.name)? {
-            Some(stored) => stored.logical_types(),
-            None => self.shared.schema.logical_types.get(&table.provider),
-        };
-        Ok(FoundTable { logical_types, ..table })
     }
 
     /// Runs the binder, and the queries whose values it needs.
     pub(in crate::engine) async fn bind_plan(
         &self,
         statement: &DfStatement,
-        attempt: &Attempt,
     ) -> Planning<BoundPlan> {
-        let (state, virtual_columns) = (&self.shared.context.state(), &attempt.virtual_columns);
+        let (state, virtual_columns) =
+            (&self.catalog.context().state(), &self.inputs.virtual_columns);
         if !binder::has_query_or_expressions(statement) {
             let plan = state.statement_to_plan(statement.clone()).await?;
             return Ok(BoundPlan { plan, logical_types: Vec::new(), string_requests: Vec::new() });
         }
-        let inferred = attempt.inputs.as_deref().map(|inputs| inputs as &dyn InferredColumns);
+        let inferred = self.inputs.inferred.as_deref().map(|inputs| inputs as &dyn InferredColumns);
         let (mut tables, mut values) = (HashMap::new(), Vec::new());
         for name in identifiers::table_references(statement) {
             let found = find_table(state, &name).await.transpose();
-            tables.extend(
-                found.map(|found| (name, found.and_then(|table| self.with_logical_types(table)))),
-            );
+            tables.extend(found.map(|found| {
+                (name, found.and_then(|table| with_logical_types(self.catalog, table)))
+            }));
         }
         loop {
             let environment = Environment {
@@ -102,23 +78,31 @@ impl Session {
                 virtual_columns,
                 inferred,
                 values: &values,
-                user: self.user_name(),
+                user: self.executor.runtime.user_name(),
             };
             let query = match binder::bind(statement, environment)? {
                 Binding::Plan(bound) => return Ok(bound),
                 Binding::NeedsValues(query) => query,
                 Binding::NeedsTypes(requests) => {
                     let answer =
-                        attempt.inputs.as_ref().and_then(|it| it.answer_requests(&requests));
+                        self.inputs.inferred.as_ref().and_then(|it| it.answer_requests(&requests));
                     return Err(answer.unwrap_or_else(|| {
                         Error::internal("the binder requested no type").into()
                     }));
                 }
             };
-            let plan = self.physical(state.clone(), &query, attempt).await?;
-            values.push(first_column(&self.collect(plan, attempt).await?.concat())?);
+            let plan = self.physical(state.clone(), &query).await?;
+            values.push(first_column(&self.executor.collect(plan).await?.concat())?);
         }
     }
+}
+
+fn with_logical_types(catalog: &SessionCatalog, table: FoundTable) -> Result<FoundTable> {
+    let logical_types = match catalog.stored_table(&table.name)? {
+        Some(stored) => stored.logical_types(),
+        None => catalog.default_schema().logical_types.get(&table.provider),
+    };
+    Ok(FoundTable { logical_types, ..table })
 }
 
 /// The table with exactly this name, or else the only one whose name differs from it in case alone.
@@ -161,9 +145,23 @@ pub(in crate::engine) fn is_query(plan: &LogicalPlan) -> bool {
 
 /// Asks for all files instead of a sample if a name that the sample lacks could resolve to an outer
 /// column, or if no scan would ask for them.
-fn check_sample(plan: &LogicalPlan, attempt: &Attempt) -> Planning<()> {
-    let needs_all = attempt.seen.is_partial()
+fn check_sample(plan: &LogicalPlan, planner: &Planner<'_>) -> Planning<()> {
+    let needs_all = planner.executor.files.is_partial()
         && (matches!(plan, LogicalPlan::DescribeTable(_))
             || identifiers::has_outer_references(plan)?);
     if needs_all { Err(Unplanned::Needs(Need::AllFiles)) } else { Ok(()) }
+}
+
+/// Desugars a statement. Returns whether its result depends on the order of rows in files.
+pub(super) fn desugar_statement(
+    parsed: &mut DfStatement,
+    is_described: bool,
+    state: &SessionState,
+) -> Result<bool> {
+    let Some(sql) = identifiers::sql_of_mut(parsed) else { return Ok(false) };
+    if is_described || matches!(sql, ast::Statement::Explain { .. }) {
+        desugar::name_described(sql);
+    }
+    type_names::bind_time_zone(sql, state);
+    desugar::rewrite(sql, state)
 }

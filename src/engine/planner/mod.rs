@@ -10,15 +10,16 @@
 //!
 //! `rebind` is the entry point. It repeats these steps if they need more files or other types.
 
+pub(super) mod bound_inputs;
 pub(super) mod column_use;
 mod constants;
 mod lineage;
 pub(super) mod logical;
 pub(super) mod open;
-mod parameter_types;
+pub(super) mod parameter_types;
 pub(super) mod physical;
 pub(super) mod rebind;
-mod resolve;
+pub(super) mod resolve;
 mod scan_hints;
 mod session_functions;
 
@@ -26,19 +27,28 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch, StringArray};
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
+use datafusion::catalog::TableProvider;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+use datafusion::sql::sqlparser::ast::{ObjectName, Statement as SqlStatement};
 
-use self::column_use::Inputs;
+use self::bound_inputs::BoundInputs;
+use self::column_use::{Inputs, InsertColumns, TypeOverrides};
+use self::logical::desugar_statement;
 use self::open::Registered;
+use self::resolve::Resolver;
 use super::answer::AnswerKind;
-use super::attempt::Attempt;
+use super::executor::Executor;
+use super::materialized_view::MaterializedViews;
+use super::opener::DatasetOpener;
 use super::params::Params;
-use super::session::Session;
+use super::runner::Runner;
+use super::session_catalog::SessionCatalog;
 use super::statement::Statement;
 use super::statements::copy::Target;
 use crate::common::error::{Error, Result};
+use crate::optimizer::logical::tie_break::Ties;
+use crate::sql::ast::build;
 
 /// What a statement is planned with.
 #[derive(Clone, Copy)]
@@ -106,25 +116,91 @@ impl Planned {
     }
 }
 
-impl Session {
+/// The planning decisions of one attempt at a statement.
+#[derive(Clone)]
+pub(super) struct Planner<'a> {
+    pub(super) catalog: &'a SessionCatalog,
+    opener: &'a Arc<DatasetOpener>,
+    /// Runs the finished plans, and the queries whose values the binder needs.
+    pub(super) executor: Executor,
+    /// Runs nested statements.
+    pub(super) runner: Runner,
+    /// Which ties are broken deterministically.
+    pub(super) ties: Ties,
+    /// The column types that the statement has chosen. `None` if it must use the inferred ones.
+    pub(super) overrides: Option<TypeOverrides>,
+    /// Empty unless the statement is an INSERT into files.
+    pub(super) insert_columns: InsertColumns,
+    pub(super) views: MaterializedViews,
+    /// Whether the statement is planned only to list its columns in `information_schema`.
+    pub(super) lists_columns_only: bool,
+    pub(super) inputs: BoundInputs,
+}
+
+impl<'a> Planner<'a> {
+    pub(super) fn new(
+        catalog: &'a SessionCatalog,
+        opener: &'a Arc<DatasetOpener>,
+        executor: Executor,
+        runner: Runner,
+    ) -> Self {
+        Planner {
+            catalog,
+            opener,
+            executor,
+            runner,
+            ties: Ties::OfFirstGroups,
+            overrides: None,
+            insert_columns: InsertColumns::default(),
+            views: MaterializedViews::default(),
+            lists_columns_only: false,
+            inputs: BoundInputs::default(),
+        }
+    }
+
+    /// A planner whose notes, files and decisions do not concern the statement.
+    pub(super) fn detached(&self) -> Self {
+        Planner::new(
+            self.catalog,
+            self.opener,
+            Executor::new(&self.executor.runtime),
+            self.runner.clone(),
+        )
+    }
+
+    /// A planner for another query of the statement, to which its column types do not apply.
+    pub(super) fn with_inferred_types(&self) -> Self {
+        Planner { overrides: None, ..self.clone() }
+    }
+
+    pub(super) fn resolver(&self) -> Resolver<'_> {
+        Resolver { catalog: self.catalog, runtime: &self.executor.runtime, opener: self.opener }
+    }
+
     /// Resolves a statement, opens its datasets and desugars it.
     async fn bind_statement(
-        &self,
+        &mut self,
         mut statement: DfStatement,
         request: Request<'_>,
-        attempt: &mut Attempt,
-    ) -> Result<Bound<'_>> {
+    ) -> Result<Bound<'a>> {
         // Taken first, because every later step changes how expressions print.
         let headers = headers(&statement);
-        self.resolve(&mut statement, request, attempt).await?;
+        self.resolve(&mut statement, request).await?;
         let hints = scan_hints::find_scan_hints(&statement, &request.statement.parsed);
-        let tables = self.open(&mut statement, hints, attempt).await?;
+        let tables = self.open(&mut statement, hints).await?;
         let is_summary = request.statement.summarize;
-        attempt.virtual_columns = tables.virtual_columns();
-        attempt.inputs = Inputs::new(&statement, is_summary, &tables, attempt);
-        let state = self.shared.context.state();
-        let keeps_order = Self::desugar(&mut statement, is_summary, &state)?;
+        self.inputs.virtual_columns = tables.virtual_columns();
+        self.inputs.inferred = Inputs::new(&statement, is_summary, &tables, self);
+        let state = self.catalog.context().state();
+        let keeps_order = desugar_statement(&mut statement, is_summary, &state)?;
         Ok(Bound { statement, headers, keeps_order, tables })
+    }
+
+    /// Registers a table under a new name that no list shows, until the attempt ends.
+    pub(super) fn add_hidden_table(&mut self, table: Arc<dyn TableProvider>) -> ObjectName {
+        let name = self.catalog.default_schema().add_hidden(&table);
+        self.inputs.hidden_tables.push(table);
+        build::name(name).into()
     }
 }
 

@@ -4,39 +4,28 @@ use std::collections::{HashMap, HashSet};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
-use datafusion::error::DataFusionError;
 use datafusion::prelude::SessionContext;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{
     JoinConstraint, Select, TableFactor, TableWithJoins, VisitorMut,
 };
 
+use super::Planner;
 use crate::common::error::{Error, Result};
-use crate::common::notes::Notes;
-#[cfg(feature = "delta")]
-use crate::dataset::delta::{self, DeltaTable};
 use crate::dataset::file_selection::ScanHints;
-use crate::dataset::listing::StorageContext;
 use crate::dataset::options::ReadOptions;
 use crate::dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME, file_bytes};
-use crate::dataset::snapshot::no_delta_support;
-use crate::dataset::table_functions::{check, files, sniff, sniff_csv};
-use crate::dataset::{Dataset, OpenRequest};
-use crate::engine::attempt::Attempt;
-use crate::engine::materialized_view::Rows;
+use crate::engine::materialized_view::{MaterializedViews, Rows};
+use crate::engine::opener::SourceUse;
 use crate::engine::params::Params;
-use crate::engine::session::Session;
+use crate::engine::session_catalog::SessionCatalog;
 use crate::formats::InputFormat;
-use crate::formats::csv::dialect::Ragged;
 use crate::formats::csv::reject::OnError;
 use crate::sql::ast::visit::walk_mut;
-use crate::sql::binder::VirtualColumns;
-use crate::sql::binder::identifiers;
 use crate::sql::binder::tables::{Purpose, Source};
-use crate::sql::types::type_names;
+use crate::sql::binder::{VirtualColumns, identifiers};
 
 /// A table that is open for one statement.
 pub(in crate::engine) struct OpenTable {
@@ -94,59 +83,48 @@ impl Drop for Registered<'_> {
     }
 }
 
-impl Session {
+impl<'a> Planner<'a> {
     /// Opens the statement's sources.
     pub(super) async fn open(
         &self,
         statement: &mut DfStatement,
         scan_hints: ScanHints,
-        attempt: &Attempt,
-    ) -> Result<Registered<'_>> {
+    ) -> Result<Registered<'a>> {
         // A sample of the files is not enough for stdin, which cannot be read twice, or for a
         // NATURAL join, whose keys depend on all columns.
-        if reads_stdin(&attempt.sources) || has_natural_join(statement) {
-            attempt.seen.see_all();
+        if reads_stdin(&self.inputs.sources) || has_natural_join(statement) {
+            self.executor.files.select_all();
         }
-        if reads_pipe(&attempt.sources) {
-            attempt.seen.forbid_provisional_layouts();
+        if reads_pipe(&self.inputs.sources) {
+            self.executor.files.forbid_provisional_layouts();
         }
         // A column takes the case of an earlier column of the same name.
-        let columns = self.session_columns(statement).await.into_iter();
+        let columns = session_columns(self.catalog, statement).await.into_iter();
         let mut spelling: HashMap<String, String> =
             columns.map(|column| (column.to_lowercase(), column)).collect();
         let mentioned = identifiers::mentioned(statement);
-        let hinted = Attempt { scan_hints, ..attempt.clone() };
-        let mut tables = Vec::with_capacity(attempt.sources.len());
-        for (idx, mut source) in attempt.sources.iter().cloned().enumerate() {
+        let no_hints = ScanHints::default();
+        let mut tables = Vec::with_capacity(self.inputs.sources.len());
+        for (idx, mut source) in self.inputs.sources.iter().cloned().enumerate() {
             // First, because a later `rejects()` must not get the types of this statement.
-            self.remember_reject_options(&source);
-            if let Some(overrides) = &attempt.overrides {
+            self.opener.remember_reject_options(&source);
+            if let Some(overrides) = &self.overrides {
                 overrides.apply(idx, &mut source.options);
             }
             let table = match source.purpose {
-                Purpose::Answer => self.open_nested_statement(&source, attempt).await?,
-                Purpose::MaterializedView => self.open_view(&source, &spelling, attempt).await?,
-                Purpose::Read => self.open_source(&mentioned, &source, &spelling, &hinted).await?,
-                _ => self.open_source(&mentioned, &source, &spelling, attempt).await?,
+                Purpose::Answer => self.open_nested_statement(&source).await?,
+                Purpose::MaterializedView => self.open_view(&source, &spelling).await?,
+                Purpose::Read => {
+                    self.open_source(&mentioned, &source, &spelling, scan_hints).await?
+                }
+                _ => self.open_source(&mentioned, &source, &spelling, no_hints).await?,
             };
             for field in table.provider.schema().fields() {
                 spelling.entry(field.name().to_lowercase()).or_insert_with(|| field.name().clone());
             }
             tables.push(table);
         }
-        Registered::new(&self.shared.context, tables)
-    }
-
-    /// The columns of the session's tables that a statement names.
-    async fn session_columns(&self, parsed: &DfStatement) -> Vec<String> {
-        let mut columns = Vec::new();
-        for name in self.shared.context.state().resolve_table_references(parsed).unwrap_or_default()
-        {
-            if let Ok(table) = self.shared.context.table_provider(name).await {
-                columns.extend(names_of(table.as_ref()));
-            }
-        }
-        columns
+        Registered::new(self.catalog.context(), tables)
     }
 
     /// The rows of a materialized view, after bringing them up to date.
@@ -154,9 +132,9 @@ impl Session {
         &self,
         source: &Source,
         spelling: &HashMap<String, String>,
-        attempt: &Attempt,
     ) -> Result<OpenTable> {
-        let (rows, logical_types) = self.view_rows(&source.locations.concat(), attempt).await?;
+        let (rows, logical_types) =
+            MaterializedViews::rows(self, &source.locations.concat()).await?;
         let table = match rows {
             Rows::Table(provider) => {
                 OpenTable { name: source.table.clone(), provider, hidden: Vec::new() }
@@ -166,20 +144,20 @@ impl Session {
                     Source { locations: vec![path.display().to_string()], ..source.clone() };
                 file.options.format.format = Some(InputFormat::Arrow);
                 file.options.no_partitions = true;
-                self.open_source(&HashSet::new(), &file, spelling, attempt).await?
+                self.open_source(&HashSet::new(), &file, spelling, ScanHints::default()).await?
             }
         };
-        self.shared.schema.logical_types.set(&table.provider, logical_types);
+        self.catalog.default_schema().logical_types.set(&table.provider, logical_types);
         Ok(table)
     }
 
     /// The result of a statement in FROM, such as `FROM (DESCRIBE t)`.
-    async fn open_nested_statement(&self, source: &Source, attempt: &Attempt) -> Result<OpenTable> {
+    async fn open_nested_statement(&self, source: &Source) -> Result<OpenTable> {
         let sql = source.locations.join("");
-        let statement = self.parse(&sql)?.pop();
+        let statement = self.runner.parse(&sql)?.pop();
         let statement =
             statement.ok_or_else(|| Error::sql(format!("expected a statement, got {sql}")))?;
-        let result = self.run_nested(statement, &Params::new(), attempt).await?;
+        let result = self.runner.run_nested(statement, &Params::new(), &self.executor).await?;
         let provider =
             MemTable::try_new(Arc::clone(result.schema()), vec![result.batches().to_vec()])?;
         Ok(OpenTable {
@@ -194,7 +172,7 @@ impl Session {
         mentioned: &HashSet<String>,
         source: &Source,
         spelling: &HashMap<String, String>,
-        attempt: &Attempt,
+        hints: ScanHints,
     ) -> Result<OpenTable> {
         let mut source = source.clone();
         if matches!(source.purpose, Purpose::Rejects | Purpose::Check) {
@@ -202,12 +180,18 @@ impl Session {
         }
         let mut hidden = add_virtual_columns(&mut source.options, mentioned);
         let name = source.table.clone();
-        let (session, mentioned, spelling, owned) =
-            (self.clone(), mentioned.clone(), spelling.clone(), attempt.clone());
-        let paused = attempt.clock.pause();
-        let opened = tokio::task::spawn_blocking(move || {
-            session.open_table(&source, &mentioned, &spelling, &owned)
-        });
+        let usage = SourceUse {
+            mentioned: mentioned.clone(),
+            spelling: spelling.clone(),
+            hints,
+            is_view_refresh: self.views.is_refresh(),
+            reuses_aggregates: self.runner.reuses_aggregates,
+            read_set: self.runner.read_set.clone(),
+        };
+        let (opener, executor) = (Arc::clone(self.opener), self.executor.clone());
+        let paused = self.executor.timer.pause();
+        let opened =
+            tokio::task::spawn_blocking(move || opener.open_table(&source, &usage, &executor));
         let (provider, stored) = opened
             .await
             .map_err(|error| Error::internal(format!("a reader task failed: {error}")))??;
@@ -216,113 +200,17 @@ impl Session {
         hidden.retain(|name| !stored.iter().any(|column| column.eq_ignore_ascii_case(name)));
         Ok(OpenTable { name, provider, hidden })
     }
+}
 
-    /// Remembers the options of a read that may skip rows, so that a later `rejects()` uses them.
-    fn remember_reject_options(&self, source: &Source) {
-        let csv = &source.options.format.csv;
-        let may_skip = csv.on_error != OnError::Error || csv.ragged == Ragged::Reject;
-        if source.purpose == Purpose::Read && may_skip {
-            self.shared.rejecting.lock().insert(source.locations.clone(), source.options.clone());
+/// The columns of the session's tables that a statement names.
+async fn session_columns(catalog: &SessionCatalog, parsed: &DfStatement) -> Vec<String> {
+    let mut columns = Vec::new();
+    for name in catalog.context().state().resolve_table_references(parsed).unwrap_or_default() {
+        if let Ok(table) = catalog.context().table_provider(name).await {
+            columns.extend(names_of(table.as_ref()));
         }
     }
-
-    /// Opens a source as a table, and returns it with the names of its stored columns. It blocks.
-    fn open_table(
-        &self,
-        source: &Source,
-        mentioned: &HashSet<String>,
-        spelling: &HashMap<String, String>,
-        attempt: &Attempt,
-    ) -> Result<(Arc<dyn TableProvider>, Vec<String>)> {
-        let engine = &self.shared.engine;
-        // For a function that describes files, the findings are the result and not notes.
-        let notes = match source.purpose {
-            Purpose::Read | Purpose::Rejects | Purpose::Listed(_) => {
-                attempt.notes.of_dataset(source.id)
-            }
-            _ => Notes::default(),
-        };
-        // Such a function is about all files, so none are pruned by the columns it mentions.
-        let none = HashSet::new();
-        let mentioned = if source.purpose == Purpose::Read { mentioned } else { &none };
-        let zone = self.shared.context.copied_config().options().execution.time_zone.clone();
-        let settings = self.settings();
-        // The aggregate cache identifies files by how they are read, and executors have their own
-        // memory.
-        let caches_columns = settings.column_cache
-            && !settings.reuse
-            && !self.reuses
-            && !attempt.remote.is_set()
-            && !engine.options.plain_plans;
-        let request = OpenRequest {
-            id: source.id,
-            locations: &source.locations,
-            options: source.options.clone(),
-            // The stored result of a view is our own file, wherever the sandbox is.
-            places: match source.purpose {
-                Purpose::MaterializedView => &StorageContext::default(),
-                _ => &engine.options.places,
-            },
-            misfits: &self.known_mismatches(source),
-            spelling,
-            mentioned,
-            hints: attempt.scan_hints,
-            seen: &attempt.seen,
-            layouts: &self.shared.layouts,
-            zone: zone.filter(|zone| zone != type_names::UTC).map(Into::into),
-            cache: engine.options.cache.as_ref(),
-            // A view has the states of the files already, so only a filter could use their bounds.
-            uses_zone_maps: attempt.refresh.is_none() || attempt.scan_hints.has_filter,
-            column_cache: caches_columns.then(|| engine.column_cache.clone()),
-            thread_count: engine.options.thread_count(),
-            notes: &notes,
-            in_flight: &attempt.in_flight,
-        };
-        let read_set = self.read_set.as_ref();
-        if let Some(reads) = read_set {
-            reads.add_locations(&source.locations);
-        }
-        if let Purpose::Listed(function) = source.purpose {
-            let files = function.list(&request)?;
-            if let Some(reads) = read_set {
-                reads.add_files(files.iter());
-            }
-            return Ok(function.open(files, &request)?);
-        }
-        let thread_count = request.thread_count;
-        #[cfg(feature = "delta")]
-        {
-            let zone = request.zone.clone().unwrap_or_else(|| type_names::UTC.into());
-            if source.purpose == Purpose::History {
-                let history = delta::history_table(&source.locations, request.places, &zone)?;
-                return Ok((memory_table(history)?, Vec::new()));
-            }
-            let clock = attempt.clock.clone();
-            let run_untimed = Arc::new(move |work: &mut dyn FnMut()| {
-                let _paused = clock.pause();
-                work();
-            });
-            if !attempt.seen.was_listed(&request)
-                && let Some(table) = DeltaTable::open(&request, &zone, run_untimed)?
-            {
-                if source.purpose != Purpose::Read {
-                    return Ok(dataset_table(
-                        source.purpose,
-                        Arc::new(table.open_all_files()?),
-                        thread_count,
-                    )?);
-                }
-                let stored = table.version().columns.iter().map(|it| it.name.clone()).collect();
-                return Ok((Arc::new(table), stored));
-            }
-        }
-        let dataset = Arc::new(Dataset::open(request)?);
-        if let Some(reads) = read_set {
-            reads.add_files(dataset.files.iter().map(|file| &file.source));
-            reads.add_dataset(&source.locations, &dataset);
-        }
-        Ok(dataset_table(source.purpose, dataset, thread_count)?)
-    }
+    columns
 }
 
 /// Whether a source is standard input, which cannot be read twice.
@@ -378,35 +266,4 @@ fn has_natural_join(statement: &mut DfStatement) -> bool {
 
 fn names_of(table: &dyn TableProvider) -> Vec<String> {
     table.schema().fields().iter().map(|field| field.name().clone()).collect()
-}
-
-/// The rows of a dataset, or the result of a table function that describes its files; and the names
-/// of its stored columns.
-fn dataset_table(
-    purpose: Purpose,
-    dataset: Arc<Dataset>,
-    thread_count: usize,
-) -> Result<(Arc<dyn TableProvider>, Vec<String>), DataFusionError> {
-    let stored = dataset.columns.iter().map(|column| column.name.clone()).collect();
-    let description = match purpose {
-        Purpose::Read | Purpose::Answer | Purpose::MaterializedView => {
-            return Ok((Arc::new(DatasetTable::new(dataset)), stored));
-        }
-        Purpose::Listed(_) => {
-            return Err(Error::internal("a listing was opened as a dataset").into());
-        }
-        Purpose::SniffCsv => sniff_csv::sniff_csv_table(&dataset)?,
-        Purpose::History => return Err(no_delta_support().into()),
-        Purpose::Sniff => sniff::sniff_table(&dataset)?,
-        Purpose::Rejects => check::rejects_table(&check::pass(&dataset, thread_count))?,
-        Purpose::Check => check::findings_table(&dataset, thread_count)?,
-        Purpose::Files => files::files_table(&dataset)?,
-        Purpose::Partitions => files::partitions_table(&dataset)?,
-        Purpose::Parquet => files::parquet_table(&dataset)?,
-    };
-    Ok((memory_table(description)?, stored))
-}
-
-fn memory_table(batch: RecordBatch) -> Result<Arc<dyn TableProvider>> {
-    Ok(Arc::new(MemTable::try_new(batch.schema(), vec![vec![batch]])?))
 }

@@ -13,13 +13,11 @@ use datafusion::sql::sqlparser::ast::{
     AssignmentTarget, Expr, SelectItem, SetExpr, Statement as SqlStatement, TableObject,
 };
 
-use super::Request;
+use super::{Planner, Request};
 use crate::common::error::Result;
 use crate::common::notes::Notes;
-use crate::engine::attempt::Attempt;
 use crate::engine::description::ParameterTypes;
 use crate::engine::params::Params;
-use crate::engine::session::Session;
 use crate::engine::statement::{Mode, Statement};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::visit_expressions_mut;
@@ -27,71 +25,68 @@ use crate::sql::binder::identifiers;
 use crate::sql::binder::references::parameter_key;
 use crate::sql::statement::leading_with::skip_with;
 
-impl Session {
-    /// The types of the parameters that `params` lacks. `query` is the query within the statement.
-    pub(in crate::engine) async fn infer_parameter_types(
-        &self,
-        statement: &Statement,
-        query: Option<&DfStatement>,
-        params: &Params,
-        attempt: &Attempt,
-    ) -> ParameterTypes {
-        let open = Statement { mode: Mode::KeepPlaceholders, ..statement.clone() };
-        let request = Request { statement: &open, params };
-        let mut types = ParameterTypes::new();
-        if let Some((columns, rows)) = assignments(&statement.parsed)
-            && let Ok(plan) = self.plan_for_types(columns, request, attempt).await
-        {
-            for row in rows {
-                for (value, column) in row.into_iter().zip(plan.schema().fields().iter()) {
-                    if let Some(key) = parameter_key(value) {
-                        record(&mut types, key, column.data_type());
-                    }
+/// The types of the parameters that `params` lacks. `query` is the query within the statement.
+pub(in crate::engine) async fn infer_parameter_types(
+    planner: &Planner<'_>,
+    statement: &Statement,
+    query: Option<&DfStatement>,
+    params: &Params,
+) -> ParameterTypes {
+    let open = Statement { mode: Mode::KeepPlaceholders, ..statement.clone() };
+    let request = Request { statement: &open, params };
+    let mut types = ParameterTypes::new();
+    if let Some((columns, rows)) = assignments(&statement.parsed)
+        && let Ok(plan) = plan_for_types(planner, columns, request).await
+    {
+        for row in rows {
+            for (value, column) in row.into_iter().zip(plan.schema().fields().iter()) {
+                if let Some(key) = parameter_key(value) {
+                    record(&mut types, key, column.data_type());
                 }
             }
         }
-        let mut query = query.cloned();
-        let lists =
-            query.as_mut().map(|query| compare_with_items(query, params)).unwrap_or_default();
-        if let Some(query) = query
-            && let Ok(plan) = self.plan_for_types(query, request, attempt).await
-        {
-            // The closures do not fail.
-            let _ = plan.apply_with_subqueries(|node| {
-                node.apply_expressions(|expr| {
-                    if matches!(node, LogicalPlan::Limit(_)) {
-                        record_placeholder(&mut types, expr, &DataType::Int64);
-                    }
-                    expr.apply(|expr| {
-                        record_types_in(&mut types, expr);
-                        Ok(TreeNodeRecursion::Continue)
-                    })
-                })
-            });
-        }
-        for (_, data_type) in types.iter_mut().filter(|(key, _)| lists.contains(key)) {
-            *data_type = data_type.take().map(|item| match item.is_list() {
-                true => item,
-                false => DataType::new_list(item, true),
-            });
-        }
-        types
     }
+    let mut query = query.cloned();
+    let lists = query.as_mut().map(|query| compare_with_items(query, params)).unwrap_or_default();
+    if let Some(query) = query
+        && let Ok(plan) = plan_for_types(planner, query, request).await
+    {
+        // The closures do not fail.
+        let _ = plan.apply_with_subqueries(|node| {
+            node.apply_expressions(|expr| {
+                if matches!(node, LogicalPlan::Limit(_)) {
+                    record_placeholder(&mut types, expr, &DataType::Int64);
+                }
+                expr.apply(|expr| {
+                    record_types_in(&mut types, expr);
+                    Ok(TreeNodeRecursion::Continue)
+                })
+            })
+        });
+    }
+    for (_, data_type) in types.iter_mut().filter(|(key, _)| lists.contains(key)) {
+        *data_type = data_type.take().map(|item| match item.is_list() {
+            true => item,
+            false => DataType::new_list(item, true),
+        });
+    }
+    types
+}
 
-    async fn plan_for_types(
-        &self,
-        mut query: DfStatement,
-        request: Request<'_>,
-        attempt: &Attempt,
-    ) -> Result<LogicalPlan> {
-        // Placeholders must not influence the types that the statement chooses for columns.
-        let mut attempt = Attempt { overrides: None, notes: Notes::default(), ..attempt.clone() };
-        self.resolve_table_case(&mut query);
-        self.plan_with(&query, request, &mut attempt, async |attempt, bound| {
-            Ok(self.bind_plan(&bound.statement, attempt).await?.plan)
+async fn plan_for_types(
+    planner: &Planner<'_>,
+    mut query: DfStatement,
+    request: Request<'_>,
+) -> Result<LogicalPlan> {
+    // Placeholders must not influence the types that the statement chooses for columns.
+    let mut planner = planner.with_inferred_types();
+    planner.executor.notes = Notes::default();
+    planner.catalog.resolve_table_case(&mut query);
+    planner
+        .plan_with(&query, request, async |planner, bound| {
+            Ok(planner.bind_plan(&bound.statement).await?.plan)
         })
         .await
-    }
 }
 
 /// Replaces `x = ANY($1)` by `x = $1`, which gives the type of the items. Returns the keys of such

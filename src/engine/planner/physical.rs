@@ -1,41 +1,37 @@
 //! Optimization and physical planning: the choice of partition count, operators and caches.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
-use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::TableProvider;
 use datafusion::common::SchemaError;
 use datafusion::datasource::provider_as_source;
 use datafusion::error::DataFusionError;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
-use datafusion::physical_plan::{ExecutionPlan, collect_partitioned};
+use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::parser::Statement as DfStatement;
 
-use super::Planned;
 use super::rebind::{Need, Planning, Unplanned};
+use super::{Planned, Planner};
 use crate::common::error::{Error, Result};
-use crate::engine::attempt::Attempt;
+use crate::engine::materialized_view::MaterializedViews;
 use crate::engine::preserve_order::comes_in_order;
 use crate::engine::remote::Remote;
-use crate::engine::session::Session;
 use crate::exec::aggregate_cache::{self, AggregateCache};
 use crate::exec::ordered_coalesce::{preserve_order_where_observable, preserve_partition_order};
 use crate::optimizer::logical::tie_break;
 use crate::optimizer::passes::{CacheUse, Passes, replace_with_shared, with_partitions};
 use crate::optimizer::{PlanTarget, cte_marker, trace};
 
-impl Session {
+impl Planner<'_> {
     /// Plans a desugared query over the open tables.
     pub(in crate::engine) async fn plan_query(
         &self,
         query: &DfStatement,
         keeps_order: bool,
-        attempt: &Attempt,
     ) -> Planning<Planned> {
-        let logical = tie_break::break_ties(self.logical(query, attempt).await?, attempt.ties)?;
-        Ok(Planned::from_plan(self.runnable(&logical, keeps_order, attempt).await?, None))
+        let logical = tie_break::break_ties(self.logical(query).await?, self.ties)?;
+        Ok(Planned::from_plan(self.runnable(&logical, keeps_order).await?, None))
     }
 
     /// The physical plan of a query, with as many partitions as its row order allows.
@@ -43,14 +39,13 @@ impl Session {
         &self,
         logical: &LogicalPlan,
         keeps_order: bool,
-        attempt: &Attempt,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
-        let state = self.shared.context.state();
+        let state = self.catalog.context().state();
         // A single partition reads the files in order.
-        let in_order = keeps_order || comes_in_order(logical, attempt.ties);
+        let in_order = keeps_order || comes_in_order(logical, self.ties);
         let state = if in_order { with_partitions(state, 1) } else { state };
-        let mut physical = self.physical(state, logical, attempt).await?;
-        if !attempt.remote.is_set() {
+        let mut physical = self.physical(state, logical).await?;
+        if !self.executor.remote.is_set() {
             physical = if in_order {
                 preserve_partition_order(physical)?
             } else {
@@ -65,17 +60,17 @@ impl Session {
         &self,
         state: SessionState,
         logical: &LogicalPlan,
-        attempt: &Attempt,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
         let (mut logical, mut shared_count) = (logical.clone(), 0);
         while let Some((id, cte)) = cte_marker::next_repeated(&logical)? {
-            let local = Attempt { remote: Remote::default(), refresh: None, ..attempt.clone() };
-            let inner =
-                self.optimize_and_plan(state.clone(), &cte, &local, &mut shared_count).await?;
+            let mut local = self.clone();
+            local.executor.remote = Remote::default();
+            local.views.end_refresh();
+            let inner = local.optimize_and_plan(state.clone(), &cte, &mut shared_count).await?;
             let is_copy = |node: &LogicalPlan| cte_marker::is_copy(node, id);
             logical = replace_with_shared(logical, is_copy, &cte, inner, &mut shared_count)?;
         }
-        self.optimize_and_plan(state, &logical, attempt, &mut shared_count).await
+        self.optimize_and_plan(state, &logical, &mut shared_count).await
     }
 
     /// `shared_count` numbers the shared subplans of the statement.
@@ -83,57 +78,55 @@ impl Session {
         &self,
         mut state: SessionState,
         logical: &LogicalPlan,
-        attempt: &Attempt,
         shared_count: &mut usize,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
-        let cache = self.aggregate_cache(attempt)?.map(|cache| CacheUse {
+        let cache = self.aggregate_cache()?.map(|cache| CacheUse {
             cache,
             environment: aggregate_cache::environment_key(state.config_options()),
-            notes: attempt.notes.clone(),
+            notes: self.executor.notes.clone(),
             obstacle: Default::default(),
         });
-        let target = match self.shared.engine.options.plain_plans {
-            _ if attempt.remote.is_set() => PlanTarget::Cluster,
+        let target = match self.executor.runtime.engine().options.plain_plans {
+            _ if self.executor.remote.is_set() => PlanTarget::Cluster,
             true => PlanTarget::Plain,
             false => PlanTarget::Local,
         };
         let passes = Passes { target, cache };
         passes.configure(&mut state);
-        let paused = attempt.clock.pause();
-        let state = attempt.remote.planning(state).await?;
+        let paused = self.executor.timer.pause();
+        let state = self.executor.remote.planning(state).await?;
         drop(paused);
-        let mut state = attempt.clock.watch(trace::observe(state));
+        let mut state = self.executor.timer.watch(trace::observe(state));
         // As in PostgreSQL and DuckDB, `now()` has microseconds, which every Parquet reader accepts.
         let start = &mut state.execution_props_mut().query_execution_start_time;
         *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));
-        let mut logical = state.optimize(logical).map_err(not_decorrelated)?;
-        if attempt.refresh.is_some() {
-            logical = self.read_small_inputs(logical, attempt).await?;
-        }
+        let logical = state.optimize(logical).map_err(not_decorrelated)?;
+        let logical = MaterializedViews::prepare_plan(self, logical).await?;
         let physical = passes.plan(state, logical, shared_count).await.map_err(not_decorrelated)?;
         // Every physical plan passes here, so none with an incomplete scan can run.
-        if attempt.seen.has_requests() {
+        if self.executor.files.has_requests() {
             return Err(Unplanned::Needs(Need::RequestedFiles));
         }
-        if let Some((refresh, cache)) = attempt.refresh.as_ref().zip(passes.cache) {
-            refresh.set_obstacle(cache.obstacle.into_inner());
+        if let Some(cache) = passes.cache {
+            self.views.record_obstacle(cache.obstacle.into_inner());
         }
         Ok(physical)
     }
 
     /// The cache of partial aggregates, if this statement may use it.
-    fn aggregate_cache(&self, attempt: &Attempt) -> Result<Option<AggregateCache>> {
+    fn aggregate_cache(&self) -> Result<Option<AggregateCache>> {
         // A UDF may have the name of a function whose results are in the cache.
-        if attempt.remote.is_set() || self.shared.has_udfs.load(Ordering::Relaxed) {
+        if self.executor.remote.is_set() || self.catalog.has_udfs() {
             return Ok(None);
         }
-        if let Some(refresh) = &attempt.refresh {
-            return Ok(Some(refresh.aggregate_cache()));
+        if let Some(cache) = self.views.aggregate_cache() {
+            return Ok(Some(cache));
         }
-        match (self.shared.engine.options.fragments.clone(), self.settings().reuse) {
+        let runtime = &self.executor.runtime;
+        match (runtime.engine().options.aggregate_cache.clone(), runtime.settings().reuse) {
             (None, true) => Err(Error::usage("swath.reuse is on, but there is no cache directory")
                 .hint("start swath with --reuse or set XDG_CACHE_HOME; in a program, call builder.reuse(dir)")),
-            (cache, _) if self.reuses => Ok(cache.map(AggregateCache::by_file)),
+            (cache, _) if self.runner.reuses_aggregates => Ok(cache.map(AggregateCache::by_file)),
             (cache, is_on) => Ok(cache.filter(|_| is_on)),
         }
     }
@@ -142,35 +135,20 @@ impl Session {
     pub(in crate::engine) async fn plan_in_order(
         &self,
         logical: &LogicalPlan,
-        attempt: &Attempt,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
-        self.physical(with_partitions(self.shared.context.state(), 1), logical, attempt).await
+        self.physical(with_partitions(self.catalog.context().state(), 1), logical).await
     }
 
     /// A plan that reads all rows of a table with a declared schema, in order.
     pub(in crate::engine) async fn plan_full_scan(
         &self,
         table: Arc<dyn TableProvider>,
-        attempt: &Attempt,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let scan = LogicalPlanBuilder::scan("rows", provider_as_source(table), None)?.build()?;
-        self.plan_in_order(&scan, attempt).await.map_err(|unplanned| match unplanned {
+        self.plan_in_order(&scan).await.map_err(|unplanned| match unplanned {
             Unplanned::Failed(error) => error,
             Unplanned::Needs(_) => Error::internal("a table with a declared schema was sampled"),
         })
-    }
-
-    /// Runs a plan while its statement is being planned. Returns the batches of each partition.
-    pub(in crate::engine) async fn collect(
-        &self,
-        physical: Arc<dyn ExecutionPlan>,
-        attempt: &Attempt,
-    ) -> Result<Vec<Vec<RecordBatch>>> {
-        // This is execution, so it does not count as planning time.
-        let _paused = attempt.clock.pause();
-        let plan = self.prepare_to_run(physical, attempt).await?;
-        let batches = collect_partitioned(plan, self.task_context());
-        attempt.stop.bounded(async { Ok(batches.await?) }).await
     }
 }
 

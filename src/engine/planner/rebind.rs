@@ -7,10 +7,8 @@ use datafusion::error::DataFusionError;
 use datafusion::sql::parser::Statement as DfStatement;
 
 use super::column_use::{TypeChange, TypeOverrides};
-use super::{Bound, Request};
+use super::{Bound, Planner, Request};
 use crate::common::error::{Error, ErrorKind, Result};
-use crate::engine::attempt::Attempt;
-use crate::engine::session::Session;
 use crate::optimizer::trace;
 
 /// Why a planning step has no result.
@@ -44,25 +42,24 @@ impl From<DataFusionError> for Unplanned {
     }
 }
 
-impl Session {
+impl Planner<'_> {
     /// Binds a statement and plans it with `make_plan`. That may be called several times, so it must
     /// have no effect: the caller executes what it returns.
     pub(in crate::engine) async fn plan_with<T>(
-        &self,
+        &mut self,
         statement: &DfStatement,
         request: Request<'_>,
-        attempt: &mut Attempt,
-        make_plan: impl AsyncFn(&Attempt, &Bound<'_>) -> Planning<T>,
+        make_plan: impl AsyncFn(&Self, &Bound<'_>) -> Planning<T>,
     ) -> Result<T> {
-        let files = attempt.seen.clone();
-        let checkpoint = attempt.notes.checkpoint();
-        let read_count = self.read_set.as_ref().map_or(0, |reads| reads.datasets().len());
+        let files = self.executor.files.clone();
+        let checkpoint = self.executor.notes.checkpoint();
+        let read_count = self.runner.read_set.as_ref().map_or(0, |reads| reads.datasets().len());
         loop {
-            let _timer = attempt.clock.run();
+            let _timer = self.executor.timer.run();
             files.begin_plan();
-            let bound = Box::pin(self.bind_statement(statement.clone(), request, attempt)).await;
+            let bound = Box::pin(self.bind_statement(statement.clone(), request)).await;
             let built = match bound {
-                Ok(bound) => Box::pin(make_plan(attempt, &bound)).await,
+                Ok(bound) => Box::pin(make_plan(self, &bound)).await,
                 Err(error) => Err(Unplanned::Failed(error)),
             };
             let need = match built {
@@ -83,29 +80,27 @@ impl Session {
                 }
             };
             files.end_plan(true);
-            attempt.clock.check()?;
-            self.supply(need, attempt);
-            attempt.notes.restore(&checkpoint);
-            attempt.inputs = None;
-            attempt.view_summaries.iter().for_each(|lines| lines.lock().clear());
-            if let Some(reads) = &self.read_set {
+            self.executor.timer.check()?;
+            self.supply(need);
+            self.executor.notes.restore(&checkpoint);
+            self.inputs.inferred = None;
+            self.views.take_summaries();
+            if let Some(reads) = &self.runner.read_set {
                 reads.truncate_datasets(read_count);
             }
             trace::clear();
         }
     }
 
-    fn supply(&self, need: Need, attempt: &Attempt) {
+    fn supply(&self, need: Need) {
         match need {
             Need::RequestedFiles => {}
-            Need::AllFiles => attempt.seen.see_all(),
-            Need::Types(changes) => {
-                attempt.overrides.iter().for_each(|types| types.change(&changes))
-            }
+            Need::AllFiles => self.executor.files.select_all(),
+            Need::Types(changes) => self.overrides.iter().for_each(|types| types.change(&changes)),
         }
         // The chosen types may be due to a provisional layout.
-        if attempt.seen.discard_provisional_layouts() {
-            attempt.overrides.iter().for_each(TypeOverrides::clear);
+        if self.executor.files.discard_provisional_layouts() {
+            self.overrides.iter().for_each(TypeOverrides::clear);
         }
     }
 }

@@ -6,79 +6,64 @@ use std::sync::atomic::Ordering;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::TableReference;
 use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{Expr, Statement as SqlStatement, Value};
+use datafusion::sql::sqlparser::ast::{Expr, Query, Statement as SqlStatement, Value};
 
-use super::Request;
+use super::{Planner, Request};
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::NoteKind;
-use crate::engine::attempt::Attempt;
-use crate::engine::params;
-use crate::engine::params::Params;
+use crate::common::notes::{NoteKind, Notes};
+use crate::engine::opener::DatasetOpener;
+use crate::engine::params::{self, Params};
 use crate::engine::session::Session;
+use crate::engine::session_catalog::{SessionCatalog, View};
+use crate::engine::session_runtime::SessionRuntime;
 use crate::engine::statement::{Mode, Statement};
-use crate::sql::binder::tables::Source;
-use crate::sql::binder::{identifiers, tables};
+use crate::engine::stored::information_schema::bind_information_schema;
+use crate::engine::stored::stored_view;
+use crate::sql::binder::identifiers;
+use crate::sql::binder::tables::{self, Source};
 use crate::sql::error_span::StatementCasts;
 use crate::sql::statement::copy_from;
-use crate::sql::{complexity_limits, desugar, macros, types::type_names};
+use crate::sql::types::type_names;
+use crate::sql::{complexity_limits, desugar, macros};
 
-impl Session {
-    pub(super) async fn resolve(
-        &self,
-        statement: &mut DfStatement,
-        request: Request<'_>,
-        attempt: &mut Attempt,
-    ) -> Result<()> {
-        let order = self.settings().default_order;
-        // Macros need the order of the statement's own keys; those of views appear only later.
-        identifiers::sql_of_mut(statement).into_iter().for_each(|sql| order.apply(sql));
-        self.expand(statement, attempt)?;
-        self.resolve_references(statement)?;
-        let keeps_placeholders = matches!(request.statement.mode, Mode::KeepPlaceholders);
-        self.bind_params(statement, request.params, keeps_placeholders)?;
-        // The columns of a materialized view are known without refreshing it.
-        let needs_rows = !attempt.seen.is_glance()
-            && !matches!(identifiers::sql_of(statement), Some(SqlStatement::ExplainTable { .. }));
-        attempt.sources = self.bind_tables(statement, needs_rows)?;
-        self.bind_information_schema(statement, attempt).await?;
-        self.type_copy_source(statement, &mut attempt.sources).await;
-        if let Some(SqlStatement::Query(query)) = identifiers::sql_of(statement)
-            && copy_from::is_source(query)
-            && let [source] = &mut attempt.sources[..]
-        {
-            copy_from::use_zoned_types(&mut source.options, &attempt.insert_columns.fields);
-        }
-        if let Some(sql) = identifiers::sql_of_mut(statement) {
-            self.bind_session_functions(sql)?;
-            order.apply(sql);
-            complexity_limits::check_copies(sql, self.settings().planning_limit)?;
-        }
-        attempt.casts =
-            StatementCasts::of(statement, &request.statement.text, |name| self.parse_type(name));
-        Ok(())
+/// Rewrites syntax with the definitions and settings of a session. It opens no dataset.
+#[derive(Clone, Copy)]
+pub(in crate::engine) struct Resolver<'a> {
+    pub(in crate::engine) catalog: &'a SessionCatalog,
+    pub(super) runtime: &'a SessionRuntime,
+    pub(super) opener: &'a DatasetOpener,
+}
+
+impl<'a> Resolver<'a> {
+    pub(in crate::engine) fn new(session: &'a Session) -> Self {
+        Resolver { catalog: &session.catalog, runtime: &session.runtime, opener: &session.opener }
     }
 
-    /// Gives the file of a COPY FROM the types of its target table, if that exists.
-    async fn type_copy_source(&self, statement: &DfStatement, sources: &mut [Source]) {
-        let target = identifiers::sql_of(statement).and_then(copy_from::target_of);
-        let (Some((table, columns)), [source]) = (target, sources) else { return };
-        let table = TableReference::parse_str(&table.to_string());
-        if let Ok(table) = self.shared.context.table_provider(table).await {
-            copy_from::use_table_types(&mut source.options, &table.schema(), &columns);
-        }
+    /// The query of the view with this lower-case name.
+    pub(in crate::engine) fn view(&self, name: &str) -> Option<Query> {
+        self.view_definition(name).map(|view| view.query)
+    }
+
+    pub(in crate::engine) fn view_definition(&self, name: &str) -> Option<View> {
+        let own = self.catalog.temporary_view(name);
+        let mut view = own
+            .or_else(|| stored_view(*self, name))
+            .or_else(|| self.catalog.directory_table(name))?;
+        self.catalog.pin_references(&mut view.query);
+        Some(view)
     }
 
     /// The part of resolution that also applies to the definitions of views and macros.
     pub(in crate::engine) fn expand(
         &self,
         statement: &mut DfStatement,
-        attempt: &Attempt,
+        notes: &Notes,
     ) -> Result<()> {
         if let Some(sql) = identifiers::sql_of_mut(statement) {
             if let Some(limited) = type_names::find_length_limited_type(sql) {
                 let message =
                     format!("{limited} is treated as VARCHAR: the length limit is not enforced");
-                attempt.notes.add(NoteKind::Widened, message);
+                notes.add(NoteKind::Widened, message);
             }
             // Columns are named after their expressions before macros and desugaring change those.
             desugar::name_parts(sql);
@@ -95,7 +80,7 @@ impl Session {
         let mut parsed = statement.parsed.clone();
         self.bind_params(&mut parsed, params, false)?;
         self.expand_macros(&mut parsed)?;
-        self.resolve_references(&mut parsed)?;
+        self.catalog.resolve_references(&mut parsed)?;
         self.bind(&mut parsed)
     }
 
@@ -105,8 +90,8 @@ impl Session {
         if matches!(sql, SqlStatement::CreateMacro { .. } | SqlStatement::CreateFunction(_)) {
             return Ok(());
         }
-        let macros = self.macros();
-        let state = self.shared.context.state();
+        let macros = self.catalog.macros();
+        let state = self.catalog.context().state();
         let is_aggregate = |name: &str| {
             state.aggregate_functions().contains_key(name)
                 || state.window_functions().contains_key(name)
@@ -128,11 +113,10 @@ impl Session {
         params: &Params,
         keeps_placeholders: bool,
     ) -> Result<()> {
-        let zone = self.time_zone();
-        let macros = self.shared.macros.lock();
+        let zone = self.catalog.time_zone();
         params::bind(parsed, params, &zone, |name| {
             let placeholder = || Expr::Value(Value::Placeholder(format!("${name}")).into());
-            macros::variable_value(&macros, name).or_else(|| keeps_placeholders.then(placeholder))
+            self.catalog.variable(name).or_else(|| keeps_placeholders.then(placeholder))
         })
     }
 
@@ -146,24 +130,24 @@ impl Session {
         parsed: &mut DfStatement,
         reads_materialized: bool,
     ) -> Result<Vec<Source>> {
-        let shared = &self.shared;
+        let engine = self.runtime.engine();
         tables::bind(
             parsed,
             tables::Context {
                 table_exists: &|name| {
-                    shared.context.table_exist(TableReference::bare(name)).unwrap_or(false)
-                        || self.relation_kind(&name.to_lowercase()).is_some()
+                    self.catalog.context().table_exist(TableReference::bare(name)).unwrap_or(false)
+                        || self.catalog.relation_kind(&name.to_lowercase()).is_some()
                 },
                 view: &|name| self.view(name),
                 is_materialized: &|name| {
                     reads_materialized
                         && self.view_definition(name).is_some_and(|view| view.is_materialized)
                 },
-                has_search_path: !self.search_path().is_empty(),
-                rejecting: &|locations| shared.rejecting.lock().get(locations).cloned(),
-                defaults: &shared.engine.options.csv_options,
+                has_search_path: !self.catalog.search_path().is_empty(),
+                rejecting: &|locations| self.opener.reject_options(locations),
+                defaults: &engine.options.csv_options,
                 parse_type: &|text| self.parse_type(text),
-                next_id: &mut || shared.engine.next_id.fetch_add(1, Ordering::Relaxed),
+                next_id: &mut || engine.next_id.fetch_add(1, Ordering::Relaxed),
             },
         )
     }
@@ -175,8 +159,59 @@ impl Session {
                 .with_code(ErrorCode::UndefinedObject)
                 .hint("valid types include BIGINT, DOUBLE, DECIMAL(10,2), VARCHAR, DATE, TIMESTAMP")
         };
-        let state = self.shared.context.state();
+        let state = self.catalog.context().state();
         let data_type = type_names::parse_type(text, &state).ok_or_else(unknown)?;
         Ok(crate::formats::parquet::viewed(&data_type))
+    }
+}
+
+impl Planner<'_> {
+    pub(super) async fn resolve(
+        &mut self,
+        statement: &mut DfStatement,
+        request: Request<'_>,
+    ) -> Result<()> {
+        let order = self.executor.runtime.settings().default_order;
+        // Macros need the order of the statement's own keys; those of views appear only later.
+        identifiers::sql_of_mut(statement).into_iter().for_each(|sql| order.apply(sql));
+        self.resolver().expand(statement, &self.executor.notes)?;
+        self.catalog.resolve_references(statement)?;
+        let keeps_placeholders = matches!(request.statement.mode, Mode::KeepPlaceholders);
+        self.resolver().bind_params(statement, request.params, keeps_placeholders)?;
+        // The columns of a materialized view are known without refreshing it.
+        let needs_rows = !self.executor.files.is_quick_sample()
+            && !matches!(identifiers::sql_of(statement), Some(SqlStatement::ExplainTable { .. }));
+        self.inputs.sources = self.resolver().bind_tables(statement, needs_rows)?;
+        bind_information_schema(self, statement).await?;
+        type_copy_source(self.catalog, statement, &mut self.inputs.sources).await;
+        if let Some(SqlStatement::Query(query)) = identifiers::sql_of(statement)
+            && copy_from::is_source(query)
+            && let [source] = &mut self.inputs.sources[..]
+        {
+            copy_from::use_zoned_types(&mut source.options, &self.insert_columns.fields);
+        }
+        if let Some(sql) = identifiers::sql_of_mut(statement) {
+            self.resolver().bind_session_functions(sql)?;
+            order.apply(sql);
+            complexity_limits::check_copies(sql, self.executor.runtime.settings().planning_limit)?;
+        }
+        self.inputs.casts = StatementCasts::of(statement, &request.statement.text, |name| {
+            self.resolver().parse_type(name)
+        });
+        Ok(())
+    }
+}
+
+/// Gives the file of a COPY FROM the types of its target table, if that exists.
+async fn type_copy_source(
+    catalog: &SessionCatalog,
+    statement: &DfStatement,
+    sources: &mut [Source],
+) {
+    let target = identifiers::sql_of(statement).and_then(copy_from::target_of);
+    let (Some((table, columns)), [source]) = (target, sources) else { return };
+    let table = TableReference::parse_str(&table.to_string());
+    if let Ok(table) = catalog.context().table_provider(table).await {
+        copy_from::use_table_types(&mut source.options, &table.schema(), &columns);
     }
 }

@@ -7,22 +7,15 @@
 use datafusion::logical_expr::registry::FunctionRegistry;
 use datafusion::sql::sqlparser::ast::{DataType as SqlType, Expr, Statement as SqlStatement};
 
+use super::resolve::Resolver;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::engine::names::DATABASE;
-use crate::engine::session::Session;
-use crate::engine::statements::set::StandardSetting;
+use crate::engine::statements::set::{StandardSetting, standard_setting};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{args_of_call, text_in, unparenthesized};
 use crate::sql::ast::visit::{flow, result, visit_expressions_mut};
-use crate::sql::macros::variable_value;
 
-impl Session {
-    /// The value of `current_user`. A restricted session serves a client whose name only the server
-    /// knows, so a fixed name would be wrong there.
-    pub(super) fn user_name(&self) -> Option<&'static str> {
-        (!self.shared.options.is_restricted).then_some("swath")
-    }
-
+impl Resolver<'_> {
     pub(super) fn bind_session_functions(&self, statement: &mut SqlStatement) -> Result<()> {
         result(visit_expressions_mut(statement, |expr| flow(self.bind_session_function(expr))))
     }
@@ -31,7 +24,7 @@ impl Session {
         let call = &*expr;
         // A function that the program has registered takes precedence.
         let args_of = |name: &str| {
-            args_of_call(call, name).filter(|_| self.shared.context.udf(name).is_err())
+            args_of_call(call, name).filter(|_| self.catalog.context().udf(name).is_err())
         };
         let value = if let Some(args) = args_of("current_setting") {
             let name = match args[..] {
@@ -43,13 +36,12 @@ impl Session {
                     .hint("for example: current_setting('TimeZone')")
             })?)?
         } else if args_of("current_schema").is_some_and(|args| args.is_empty()) {
-            varchar(build::text(self.current_schema()))
+            varchar(build::text(self.catalog.current_schema()))
         } else if args_of("current_database").is_some_and(|args| args.is_empty()) {
             varchar(build::text(DATABASE))
         } else if let Some([Expr::Value(name)]) = args_of("getvariable").as_deref() {
             let name = name.value.clone().into_string().unwrap_or_default();
-            let variables = self.shared.macros.lock();
-            variable_value(&variables, &name).unwrap_or_else(build::null)
+            self.catalog.variable(&name).unwrap_or_else(build::null)
         } else {
             return Ok(());
         };
@@ -64,9 +56,12 @@ impl Session {
                 StandardSetting::Threads => SqlType::BigInt(None),
                 _ => SqlType::Varchar(None),
             };
-            return Ok(build::cast(build::text(self.standard_setting(setting)), data_type));
+            return Ok(build::cast(
+                build::text(standard_setting(self.catalog, self.runtime, setting)),
+                data_type,
+            ));
         }
-        let (context, key) = (&self.shared.context, name.to_lowercase());
+        let (context, key) = (self.catalog.context(), name.to_lowercase());
         let mut entries = context.copied_config().options().entries();
         entries.extend(context.runtime_env().config_entries());
         let entry = entries

@@ -14,13 +14,13 @@ use datafusion::logical_expr::{
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::nested_types::map_scalar_types;
 use crate::common::sql_type::sql_type_name;
+use crate::dataset::file_selection::ScanHints;
 use crate::dataset::listing::is_hidden;
 use crate::dataset::options::ReadOptions;
 use crate::dataset::schema_merge::widen;
 use crate::dataset::{Dataset, hive_partitions};
-use crate::engine::attempt::Attempt;
+use crate::engine::planner::Planner;
 use crate::engine::planner::column_use::decimal_comma_error;
-use crate::engine::session::Session;
 use crate::formats::compression::Compression;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::parquet;
@@ -284,47 +284,47 @@ pub(crate) fn check_notation(path: &Path, dataset: &Dataset) -> Result<()> {
         .hint("convert it first: COPY (FROM 'directory') TO 'new/' (FORMAT parquet)"))
 }
 
-impl Session {
-    /// Refuses fractional numbers for a CSV column with decimal commas: 1.125 would read back as
-    /// 1125. `names` are the names under which the columns of the plan are written.
-    pub(super) async fn check_appended_numbers(
-        &self,
-        directory: &Path,
-        plan: &LogicalPlan,
-        names: &[String],
-        attempt: &Attempt,
-    ) -> Result<()> {
-        let fields = plan.schema().fields().iter().zip(names);
-        let fractional: Vec<&String> = fields
-            .filter(|(field, _)| field.data_type().is_floating() || field.data_type().is_decimal())
-            .map(|(_, name)| name)
-            .collect();
-        if fractional.is_empty() {
-            return Ok(());
-        }
-        let Some(stored) = self.open_stored(directory, attempt).await else { return Ok(()) };
-        let conflict = stored.columns.iter().find(|column| {
-            column.notation.decimal == b','
-                && fractional.iter().any(|name| name.eq_ignore_ascii_case(&column.name))
-        });
-        conflict.map_or(Ok(()), |column| Err(decimal_comma_error(&column.name)))
+/// Refuses fractional numbers for a CSV column with decimal commas: 1.125 would read back as
+/// 1125. `names` are the names under which the columns of the plan are written.
+pub(super) async fn check_appended_numbers(
+    planner: &Planner<'_>,
+    directory: &Path,
+    plan: &LogicalPlan,
+    names: &[String],
+) -> Result<()> {
+    let fields = plan.schema().fields().iter().zip(names);
+    let fractional: Vec<&String> = fields
+        .filter(|(field, _)| field.data_type().is_floating() || field.data_type().is_decimal())
+        .map(|(_, name)| name)
+        .collect();
+    if fractional.is_empty() {
+        return Ok(());
     }
+    let Some(stored) = open_stored(planner, directory).await else { return Ok(()) };
+    let conflict = stored.columns.iter().find(|column| {
+        column.notation.decimal == b','
+            && fractional.iter().any(|name| name.eq_ignore_ascii_case(&column.name))
+    });
+    conflict.map_or(Ok(()), |column| Err(decimal_comma_error(&column.name)))
+}
 
-    /// Opens existing files of a target as a query would. `None` if they cannot be read, as in an
-    /// empty directory: then there is nothing to conflict with.
-    pub(super) async fn open_stored(&self, path: &Path, attempt: &Attempt) -> Option<Arc<Dataset>> {
-        let source = Source {
-            id: 0,
-            table: String::new(),
-            locations: vec![path.to_string_lossy().into_owned()],
-            options: ReadOptions::default(),
-            purpose: Purpose::Read,
-        };
-        // The notes about these files do not concern the statement.
-        let quiet = Attempt { clock: attempt.clock.clone(), ..Attempt::default() };
-        let opened = self.open_source(&HashSet::new(), &source, &HashMap::new(), &quiet).await;
-        Some(Arc::clone(opened.ok()?.as_dataset()?.dataset()))
-    }
+/// Opens existing files of a target as a query would. `None` if they cannot be read, as in an
+/// empty directory: then there is nothing to conflict with.
+pub(super) async fn open_stored(planner: &Planner<'_>, path: &Path) -> Option<Arc<Dataset>> {
+    let source = Source {
+        id: 0,
+        table: String::new(),
+        locations: vec![path.to_string_lossy().into_owned()],
+        options: ReadOptions::default(),
+        purpose: Purpose::Read,
+    };
+    // The notes about these files do not concern the statement.
+    let mut quiet = planner.detached();
+    quiet.executor.timer = planner.executor.timer.clone();
+    quiet.runner.read_set = None;
+    let opened =
+        quiet.open_source(&HashSet::new(), &source, &HashMap::new(), ScanHints::default()).await;
+    Some(Arc::clone(opened.ok()?.as_dataset()?.dataset()))
 }
 
 /// Whether names are those of the columns, but stand elsewhere.

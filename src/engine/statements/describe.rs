@@ -13,155 +13,148 @@ use datafusion::sql::sqlparser::ast::{SetExpr, Statement as SqlStatement};
 use parking_lot::Mutex;
 
 use super::copy::writer::result_schema;
+use super::dispatch;
+use super::insert::targets_files;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::engine::answer::AnswerKind;
-use crate::engine::attempt::Attempt;
 use crate::engine::description::ParameterTypes;
 use crate::engine::params::{Param, Params};
 use crate::engine::planner::logical::is_query;
 use crate::engine::planner::open::{reads_pipe, reads_stdin};
-use crate::engine::planner::{Planned, Request};
+use crate::engine::planner::parameter_types::infer_parameter_types;
+use crate::engine::planner::{Planned, Planner, Request};
 use crate::engine::remote::Remote;
-use crate::engine::session::Session;
 use crate::engine::statement::{Mode, Statement};
+use crate::engine::stored::enter_catalog;
 use crate::sql::binder::identifiers;
-use crate::sql::macros::variable_value;
 use crate::sql::statement::copy::from_create_table;
 use crate::sql::statement::leading_with::skip_with;
 use crate::sql::statement::prepare::{self, PreparedAction};
 
-impl Session {
-    /// A plan without rows that has the schema of a statement's result.
-    pub(super) async fn plan_description(
-        &self,
-        request: Request<'_>,
-        types: &Mutex<ParameterTypes>,
-        attempt: &mut Attempt,
-    ) -> Result<Planned> {
-        let mut statement = Statement { mode: Mode::Run, ..request.statement.clone() };
-        if let Some(action @ PreparedAction::Run(..)) = prepare::action(&statement.parsed)
-            && let Some(prepared) = self.apply_prepared(action)?
-        {
-            statement.parsed = prepared;
-        }
-        self.enter_catalog(attempt)?;
-        self.resolve_references(&mut statement.parsed)?;
-        attempt.remote = Remote::default();
-        // Materialized views are planned and not refreshed.
-        attempt.view_summaries = Some(Arc::default());
-        let query = query_within(&statement.parsed);
-        let (params, missing) = self
-            .complete_params(&statement, query.as_ref(), request.params, types, attempt)
-            .await?;
-        let request = Request { statement: &statement, params: &params };
-        let planned =
-            self.plan_schema(request, query, attempt).await.map_err(|error| {
-                match missing.is_empty() || error.code() != ErrorCode::InvalidStatement {
-                    true => error,
-                    false => error.hint(format!("pass a value for ${}", missing.join(", $"))),
-                }
-            })?;
-        Ok(Planned { plan: None, ready: Vec::new(), ..planned })
+/// A plan without rows that has the schema of a statement's result.
+pub(super) async fn plan_description(
+    planner: &mut Planner<'_>,
+    request: Request<'_>,
+    types: &Mutex<ParameterTypes>,
+) -> Result<Planned> {
+    let mut statement = Statement { mode: Mode::Run, ..request.statement.clone() };
+    if let Some(action @ PreparedAction::Run(..)) = prepare::action(&statement.parsed)
+        && let Some(prepared) = planner.catalog.apply_prepared(action)?
+    {
+        statement.parsed = prepared;
     }
+    enter_catalog(planner.catalog, &mut planner.executor)?;
+    planner.catalog.resolve_references(&mut statement.parsed)?;
+    planner.executor.remote = Remote::default();
+    // Materialized views are planned and not refreshed.
+    planner.views.explain_only();
+    let query = query_within(&statement.parsed);
+    let (params, missing) =
+        complete_params(planner, &statement, query.as_ref(), request.params, types).await?;
+    let request = Request { statement: &statement, params: &params };
+    let planned = plan_schema(planner, request, query).await.map_err(|error| {
+        match missing.is_empty() || error.code() != ErrorCode::InvalidStatement {
+            true => error,
+            false => error.hint(format!("pass a value for ${}", missing.join(", $"))),
+        }
+    })?;
+    Ok(Planned { plan: None, ready: Vec::new(), ..planned })
+}
 
-    /// Finds the types of the parameters. Returns the values with a typed NULL for each that is
-    /// missing, and the keys of those.
-    async fn complete_params(
-        &self,
-        statement: &Statement,
-        query: Option<&DfStatement>,
-        given: &Params,
-        types: &Mutex<ParameterTypes>,
-        attempt: &Attempt,
-    ) -> Result<(Params, Vec<String>)> {
-        let variables = self.shared.macros.lock().clone();
-        let keys = statement.parameters();
-        let (mut params, mut missing) = (given.clone(), keys.clone());
-        missing.retain(|key| match given.get(key) {
-            Some(param) => *param == Param::Null,
-            None => variable_value(&variables, key).is_none(),
-        });
-        params.extend(missing.iter().map(|key| (key.clone(), Param::Null)));
-        if let Some(query) = query {
-            let query = Statement::new(query.clone(), Arc::clone(&statement.text));
-            let sources = self.sources(&query, &params).unwrap_or_default();
-            if reads_stdin(&sources) || reads_pipe(&sources) {
-                return Err(Error::unsupported("describing a statement that reads a pipe")
-                    .hint("load the rows first: CREATE TABLE t AS FROM stdin"));
-            }
+/// Finds the types of the parameters. Returns the values with a typed NULL for each that is
+/// missing, and the keys of those.
+async fn complete_params(
+    planner: &Planner<'_>,
+    statement: &Statement,
+    query: Option<&DfStatement>,
+    given: &Params,
+    types: &Mutex<ParameterTypes>,
+) -> Result<(Params, Vec<String>)> {
+    let keys = statement.parameters();
+    let (mut params, mut missing) = (given.clone(), keys.clone());
+    missing.retain(|key| match given.get(key) {
+        Some(param) => *param == Param::Null,
+        None => planner.catalog.variable(key).is_none(),
+    });
+    params.extend(missing.iter().map(|key| (key.clone(), Param::Null)));
+    if let Some(query) = query {
+        let query = Statement::new(query.clone(), Arc::clone(&statement.text));
+        let sources = planner.resolver().sources(&query, &params).unwrap_or_default();
+        if reads_stdin(&sources) || reads_pipe(&sources) {
+            return Err(Error::unsupported("describing a statement that reads a pipe")
+                .hint("load the rows first: CREATE TABLE t AS FROM stdin"));
         }
-        let mut inferred = ParameterTypes::new();
-        if !missing.is_empty() {
-            // A filter on NULL would rule out the files that a real value selects.
-            attempt.seen.see_all();
-            params.retain(|key, _| !missing.contains(key));
-            inferred = self.infer_parameter_types(statement, query, &params, attempt).await;
-        }
-        let state = self.shared.context.state();
-        let mut types = types.lock();
-        for key in keys {
-            let data_type = match missing.contains(&key) {
-                true => inferred.remove(&key).flatten(),
-                false => params.get(&key).and_then(|param| param.data_type(&state)),
-            };
-            if missing.contains(&key) {
-                let null = data_type.as_ref().and_then(|known| ScalarValue::try_from(known).ok());
-                params.insert(key.clone(), null.map_or(Param::Null, Param::Value));
-            }
-            types.insert(key, data_type);
-        }
-        Ok((params, missing))
     }
-
-    async fn plan_schema(
-        &self,
-        request: Request<'_>,
-        query: Option<DfStatement>,
-        attempt: &mut Attempt,
-    ) -> Result<Planned> {
-        let statement = request.statement;
-        if statement.summarize || only_inspects(&statement.parsed) {
-            return Box::pin(self.plan(statement, request.params, attempt)).await;
-        }
-        let mut rows = None;
-        if let Some(mut query) = query.filter(|_| !inserts_values(&statement.parsed)) {
-            self.resolve_table_case(&mut query);
-            rows = self
-                .plan_with(&query, request, attempt, async |attempt, bound| {
-                    let logical = self.logical(&bound.statement, attempt).await?;
-                    // SELECT INTO is not a query.
-                    if !is_query(&logical) {
-                        return Ok(None);
-                    }
-                    let physical = self.runnable(&logical, bound.keeps_order, attempt).await?;
-                    Ok(Some(Planned::from_plan(physical, bound.headers.clone())))
-                })
-                .await?;
-        }
-        let count = |data_type| Schema::new(vec![Field::new("count", data_type, false)]);
-        let schema = match &statement.parsed {
-            DfStatement::Explain(explain) => {
-                let mut columns = vec![Field::new("plan", DataType::Utf8, false)];
-                if !explain.options.verbose && explain.options.format.is_none() {
-                    let planned = without_rows(Schema::new(columns));
-                    return Ok(Planned { kind: AnswerKind::Text, ..planned });
-                }
-                columns.insert(0, Field::new("plan_type", DataType::Utf8, false));
-                Schema::new(columns)
-            }
-            DfStatement::CopyTo(_) => result_schema(!statement.gives_count())?,
-            other if from_create_table(other)?.is_some() => count(DataType::Int64),
-            other => match identifiers::sql_of(other).map(skip_with) {
-                Some(SqlStatement::Query(_)) => return Ok(rows.unwrap_or_else(Planned::done)),
-                Some(SqlStatement::Insert(insert)) if self.targets_files(insert) => {
-                    count(DataType::Int64)
-                }
-                _ if statement.gives_count() => count(DataType::UInt64),
-                _ => return Ok(Planned::done()),
-            },
+    let mut inferred = ParameterTypes::new();
+    if !missing.is_empty() {
+        // A filter on NULL would rule out the files that a real value selects.
+        planner.executor.files.select_all();
+        params.retain(|key, _| !missing.contains(key));
+        inferred = infer_parameter_types(planner, statement, query, &params).await;
+    }
+    let state = planner.catalog.context().state();
+    let mut types = types.lock();
+    for key in keys {
+        let data_type = match missing.contains(&key) {
+            true => inferred.remove(&key).flatten(),
+            false => params.get(&key).and_then(|param| param.data_type(&state)),
         };
-        Ok(without_rows(schema))
+        if missing.contains(&key) {
+            let null = data_type.as_ref().and_then(|known| ScalarValue::try_from(known).ok());
+            params.insert(key.clone(), null.map_or(Param::Null, Param::Value));
+        }
+        types.insert(key, data_type);
     }
+    Ok((params, missing))
+}
+
+async fn plan_schema(
+    planner: &mut Planner<'_>,
+    request: Request<'_>,
+    query: Option<DfStatement>,
+) -> Result<Planned> {
+    let statement = request.statement;
+    if statement.summarize || only_inspects(&statement.parsed) {
+        return Box::pin(dispatch(planner, statement, request.params)).await;
+    }
+    let mut rows = None;
+    if let Some(mut query) = query.filter(|_| !inserts_values(&statement.parsed)) {
+        planner.catalog.resolve_table_case(&mut query);
+        rows = planner
+            .plan_with(&query, request, async |planner, bound| {
+                let logical = planner.logical(&bound.statement).await?;
+                // SELECT INTO is not a query.
+                if !is_query(&logical) {
+                    return Ok(None);
+                }
+                let physical = planner.runnable(&logical, bound.keeps_order).await?;
+                Ok(Some(Planned::from_plan(physical, bound.headers.clone())))
+            })
+            .await?;
+    }
+    let count = |data_type| Schema::new(vec![Field::new("count", data_type, false)]);
+    let schema = match &statement.parsed {
+        DfStatement::Explain(explain) => {
+            let mut columns = vec![Field::new("plan", DataType::Utf8, false)];
+            if !explain.options.verbose && explain.options.format.is_none() {
+                let planned = without_rows(Schema::new(columns));
+                return Ok(Planned { kind: AnswerKind::Text, ..planned });
+            }
+            columns.insert(0, Field::new("plan_type", DataType::Utf8, false));
+            Schema::new(columns)
+        }
+        DfStatement::CopyTo(_) => result_schema(!statement.gives_count())?,
+        other if from_create_table(other)?.is_some() => count(DataType::Int64),
+        other => match identifiers::sql_of(other).map(skip_with) {
+            Some(SqlStatement::Query(_)) => return Ok(rows.unwrap_or_else(Planned::done)),
+            Some(SqlStatement::Insert(insert)) if targets_files(planner.resolver(), insert) => {
+                count(DataType::Int64)
+            }
+            _ if statement.gives_count() => count(DataType::UInt64),
+            _ => return Ok(Planned::done()),
+        },
+    };
+    Ok(without_rows(schema))
 }
 
 fn without_rows(schema: Schema) -> Planned {

@@ -14,13 +14,15 @@ use datafusion::sql::parser::Statement as DfStatement;
 use futures::StreamExt;
 use tokio::sync::RwLockWriteGuard;
 
+use super::copy::rewrite_options;
 use crate::common::error::{Error, ErrorCode, Result, nearest};
 use crate::common::units::unique_names;
-use crate::engine::attempt::{Attempt, relabel};
+use crate::engine::forward::relabel;
 use crate::engine::logical_types::convert_rows;
 use crate::engine::names::relation_key;
-use crate::engine::planner::{Planned, Request};
-use crate::engine::session::Session;
+use crate::engine::planner::{Planned, Planner, Request};
+use crate::engine::session_catalog::SessionCatalog;
+use crate::engine::stored::rows::{empty_copy, read_stored, write_stored};
 use crate::engine::stored::{NewRows, StoredTable};
 use crate::engine::zoned_table::ZonedTable;
 use crate::sql::statement::dml;
@@ -37,127 +39,115 @@ pub(super) struct LoadedTable {
     original: Vec<RecordBatch>,
 }
 
-impl Session {
-    pub(super) async fn plan_change(
-        &self,
-        mut statement: DfStatement,
-        request: Request<'_>,
-        attempt: &mut Attempt,
-    ) -> Result<Planned> {
-        let change = dml::as_query(&mut statement)?
-            .ok_or_else(|| Error::internal("expected UPDATE, DELETE or TRUNCATE"))?;
-        let table = self.load_table(&change.table, request, attempt).await?;
-        let (schema, plan, assigned) = self
-            .plan_with(&statement, request, attempt, async |attempt, bound| {
-                let rows = self.logical(&bound.statement, attempt).await?;
-                let schema = table.provider.schema();
-                let assigned = change.assigned.as_deref().map(|names| positions(names, &schema));
-                let assigned = assigned.transpose()?;
-                let rows = typed(rows, &schema, assigned.as_deref().unwrap_or_default())?;
-                Ok((
-                    Arc::clone(rows.schema().inner()),
-                    self.plan_in_order(&rows, attempt).await?,
-                    assigned,
-                ))
-            })
-            .await?;
-        let changes = self.collect(plan, attempt).await?.concat();
-        let changes = concat_batches(&schema, &changes).map_err(DataFusionError::from)?;
-        let count = changes.num_rows();
-        let after = (count > 0).then(|| changed(&table.rows, &changes, assigned.as_deref()));
-        self.save_table(&table, after.transpose()?, Vec::new(), attempt).await?;
-        row_count(count as u64)
+pub(super) async fn plan_change(
+    planner: &mut Planner<'_>,
+    mut statement: DfStatement,
+    request: Request<'_>,
+) -> Result<Planned> {
+    let change = dml::as_query(&mut statement)?
+        .ok_or_else(|| Error::internal("expected UPDATE, DELETE or TRUNCATE"))?;
+    let table = load_table(planner, &change.table, request).await?;
+    let (schema, plan, assigned) = planner
+        .plan_with(&statement, request, async |planner, bound| {
+            let rows = planner.logical(&bound.statement).await?;
+            let schema = table.provider.schema();
+            let assigned = change.assigned.as_deref().map(|names| positions(names, &schema));
+            let assigned = assigned.transpose()?;
+            let rows = typed(rows, &schema, assigned.as_deref().unwrap_or_default())?;
+            Ok((Arc::clone(rows.schema().inner()), planner.plan_in_order(&rows).await?, assigned))
+        })
+        .await?;
+    let changes = planner.executor.collect(plan).await?.concat();
+    let changes = concat_batches(&schema, &changes).map_err(DataFusionError::from)?;
+    let count = changes.num_rows();
+    let after = (count > 0).then(|| changed(&table.rows, &changes, assigned.as_deref()));
+    save_table(planner, &table, after.transpose()?, Vec::new()).await?;
+    row_count(count as u64)
+}
+
+pub(super) fn check_not_view(catalog: &SessionCatalog, table: &str) -> Result<()> {
+    let key = relation_key(&TableReference::parse_str(table));
+    if catalog.is_view(&key) { Err(not_a_table(table)) } else { Ok(()) }
+}
+
+/// Takes the rows of a table that a statement is going to change.
+pub(super) async fn load_table(
+    planner: &Planner<'_>,
+    name: &str,
+    request: Request<'_>,
+) -> Result<LoadedTable> {
+    check_not_view(planner.catalog, name)?;
+    if let Some(location) = name.strip_prefix('\'').and_then(|name| name.strip_suffix('\'')) {
+        return Err(Error::location_as_target(
+            location,
+            &rewrite_options(&planner.executor.runtime, location),
+        ));
+    }
+    let (reference, name) = (TableReference::parse_str(name), name.to_string());
+    if let Some(table) = planner.catalog.stored_table(&reference)? {
+        let provider = empty_copy(planner, &table, request).await?;
+        let rows = read_stored(planner, &table).await?;
+        return Ok(LoadedTable { name, provider, stored: Some(table), rows, original: Vec::new() });
+    }
+    let provider = planner.catalog.context().table_provider(reference.clone()).await;
+    let provider = provider.map_err(|_| Error::undefined_table(reference.table()))?;
+    let table = as_mem_table(&provider).ok_or_else(|| not_a_table(&name))?;
+    // Rows are counted through one partition. Nothing waits between taking them out and
+    // putting them back.
+    let mut partitions = locked(table).await;
+    let original: Vec<RecordBatch> =
+        partitions.iter_mut().flat_map(|batches| std::mem::take(&mut **batches)).collect();
+    **partitions.first_mut().ok_or_else(|| not_a_table(&name))? = original.clone();
+    drop(partitions);
+    let rows = change_time_zone(original.clone(), &table.schema(), &provider.schema())?;
+    Ok(LoadedTable { name, provider, stored: None, rows, original })
+}
+
+/// Replaces the loaded rows by `replaced`, if there is a change, and appends `added`.
+pub(super) async fn save_table(
+    planner: &Planner<'_>,
+    table: &LoadedTable,
+    mut replaced: Option<Vec<RecordBatch>>,
+    mut added: Vec<RecordBatch>,
+) -> Result<()> {
+    let types = planner.catalog.default_schema().logical_types.get(&table.provider);
+    for rows in replaced.iter_mut().chain([&mut added]).filter(|_| !types.is_empty()) {
+        convert_rows(rows, &types, &planner.catalog.context().state())?;
     }
 
-    pub(super) fn check_not_view(&self, table: &str) -> Result<()> {
-        let key = relation_key(&TableReference::parse_str(table));
-        if self.is_view(&key) { Err(not_a_table(table)) } else { Ok(()) }
-    }
-
-    /// Takes the rows of a table that a statement is going to change.
-    pub(super) async fn load_table(
-        &self,
-        name: &str,
-        request: Request<'_>,
-        attempt: &Attempt,
-    ) -> Result<LoadedTable> {
-        self.check_not_view(name)?;
-        if let Some(location) = name.strip_prefix('\'').and_then(|name| name.strip_suffix('\'')) {
-            return Err(Error::location_as_target(location, &self.rewrite_options(location)));
-        }
-        let (reference, name) = (TableReference::parse_str(name), name.to_string());
-        if let Some(table) = self.stored_table(&reference)? {
-            let provider = self.empty_copy(&table, request, attempt).await?;
-            let rows = self.read_stored(&table, attempt).await?;
-            return Ok(LoadedTable {
-                name,
-                provider,
-                stored: Some(table),
-                rows,
-                original: Vec::new(),
-            });
-        }
-        let provider = self.shared.context.table_provider(reference.clone()).await;
-        let provider = provider.map_err(|_| Error::undefined_table(reference.table()))?;
-        let table = as_mem_table(&provider).ok_or_else(|| not_a_table(&name))?;
-        // Rows are counted through one partition. Nothing waits between taking them out and
-        // putting them back.
-        let mut partitions = locked(table).await;
-        let original: Vec<RecordBatch> =
-            partitions.iter_mut().flat_map(|batches| std::mem::take(&mut **batches)).collect();
-        **partitions.first_mut().ok_or_else(|| not_a_table(&name))? = original.clone();
-        drop(partitions);
-        let rows = change_time_zone(original.clone(), &table.schema(), &provider.schema())?;
-        Ok(LoadedTable { name, provider, stored: None, rows, original })
-    }
-
-    /// Replaces the loaded rows by `replaced`, if there is a change, and appends `added`.
-    pub(super) async fn save_table(
-        &self,
-        table: &LoadedTable,
-        mut replaced: Option<Vec<RecordBatch>>,
-        mut added: Vec<RecordBatch>,
-        attempt: &Attempt,
-    ) -> Result<()> {
-        let types = self.shared.schema.logical_types.get(&table.provider);
-        for rows in replaced.iter_mut().chain([&mut added]).filter(|_| !types.is_empty()) {
-            convert_rows(rows, &types, &self.shared.context.state())?;
-        }
-
-        if let Some(stored) = &table.stored {
-            let stream = |batches: Vec<RecordBatch>| futures::stream::iter(batches).map(Ok).boxed();
-            let rows = match replaced {
-                Some(replaced) => NewRows::All(stream([replaced, added].concat())),
-                None if added.is_empty() => return Ok(()),
-                None => NewRows::Appended(stream(added)),
-            };
-            return self.write_stored(stored, rows, attempt).await.map(drop);
-        }
-        let in_memory = as_mem_table(&table.provider).ok_or_else(|| not_a_table(&table.name))?;
-        let (seen, held) = (table.provider.schema(), in_memory.schema());
-        let replaced = replaced.map(|rows| change_time_zone(rows, &seen, &held)).transpose()?;
-        let added = change_time_zone(added, &seen, &held)?;
-        let mut partitions = locked(in_memory).await;
-        // The numbers are those of the rows that were there.
-        let now: Vec<&RecordBatch> = partitions.iter().flat_map(|batches| batches.iter()).collect();
-        let is_same = |(old, new): (&RecordBatch, &&RecordBatch)| {
-            old.columns().iter().zip(new.columns()).all(|(old, new)| Arc::ptr_eq(old, new))
+    if let Some(stored) = &table.stored {
+        let stream = |batches: Vec<RecordBatch>| futures::stream::iter(batches).map(Ok).boxed();
+        let rows = match replaced {
+            Some(replaced) => NewRows::All(stream([replaced, added].concat())),
+            None if added.is_empty() => return Ok(()),
+            None => NewRows::Appended(stream(added)),
         };
-        if now.len() != table.original.len() || !table.original.iter().zip(&now).all(is_same) {
-            let message = format!("table {} was changed by a concurrent statement", table.name);
-            return Err(Error::data(message)
-                .with_code(ErrorCode::SerializationFailure)
-                .hint("this statement changed nothing; run it again"));
-        }
-        attempt.stop.gate.pass()?;
-        if let Some(first) = partitions.first_mut() {
-            if let Some(replaced) = replaced {
-                **first = replaced;
-            }
-            first.extend(added);
-        }
-        Ok(())
+        return write_stored(planner, stored, rows).await.map(drop);
     }
+    let in_memory = as_mem_table(&table.provider).ok_or_else(|| not_a_table(&table.name))?;
+    let (seen, held) = (table.provider.schema(), in_memory.schema());
+    let replaced = replaced.map(|rows| change_time_zone(rows, &seen, &held)).transpose()?;
+    let added = change_time_zone(added, &seen, &held)?;
+    let mut partitions = locked(in_memory).await;
+    // The numbers are those of the rows that were there.
+    let now: Vec<&RecordBatch> = partitions.iter().flat_map(|batches| batches.iter()).collect();
+    let is_same = |(old, new): (&RecordBatch, &&RecordBatch)| {
+        old.columns().iter().zip(new.columns()).all(|(old, new)| Arc::ptr_eq(old, new))
+    };
+    if now.len() != table.original.len() || !table.original.iter().zip(&now).all(is_same) {
+        let message = format!("table {} was changed by a concurrent statement", table.name);
+        return Err(Error::data(message)
+            .with_code(ErrorCode::SerializationFailure)
+            .hint("this statement changed nothing; run it again"));
+    }
+    planner.executor.cancellation.gate.pass()?;
+    if let Some(first) = partitions.first_mut() {
+        if let Some(replaced) = replaced {
+            **first = replaced;
+        }
+        first.extend(added);
+    }
+    Ok(())
 }
 
 /// The result of a statement that changed this many rows.

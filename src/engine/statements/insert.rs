@@ -11,13 +11,13 @@ use datafusion::sql::sqlparser::ast::{
     Insert, Query, SetExpr, Statement as SqlStatement, TableFactor, TableObject,
 };
 
-use super::copy::Target;
+use super::copy::{Target, plan_write};
 use crate::common::error::{Error, Result};
+use crate::dataset::file_selection::ScanHints;
 use crate::dataset::{Dataset, listing};
-use crate::engine::attempt::Attempt;
 use crate::engine::planner::column_use::InsertColumns;
-use crate::engine::planner::{Planned, Request};
-use crate::engine::session::Session;
+use crate::engine::planner::resolve::Resolver;
+use crate::engine::planner::{Planned, Planner, Request};
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers::{view_key, written_name};
 use crate::sql::binder::tables::Source;
@@ -25,87 +25,81 @@ use crate::sql::parser::token_rewrite::BY_NAME;
 use crate::storage::object_store::{self, Objects};
 use crate::storage::table_format::check_outside_table;
 
-impl Session {
-    /// Whether an INSERT names a location or a view, such as an external table.
-    pub(super) fn targets_files(&self, insert: &Insert) -> bool {
-        let TableObject::TableName(name) = &insert.table else { return false };
-        let first = name.0.first().and_then(|part| part.as_ident());
-        first.is_some_and(|first| first.quote_style == Some('\''))
-            || self.view(&view_key(name)).is_some()
-    }
+/// Whether an INSERT names a location or a view, such as an external table.
+pub(super) fn targets_files(resolver: Resolver<'_>, insert: &Insert) -> bool {
+    let TableObject::TableName(name) = &insert.table else { return false };
+    let first = name.0.first().and_then(|part| part.as_ident());
+    first.is_some_and(|first| first.quote_style == Some('\''))
+        || resolver.view(&view_key(name)).is_some()
+}
 
-    pub(super) async fn plan_insert(
-        &self,
-        insert: &Insert,
-        request: Request<'_>,
-        attempt: &mut Attempt,
-    ) -> Result<Planned> {
-        let TableObject::TableName(name) = &insert.table else { return Err(internal()) };
-        if self.view(&view_key(name)).is_some_and(|view| !is_plain_location(&view)) {
-            return Err(Error::sql(format!("cannot insert into the view {name}")).hint(
-                "insert into the directory that it reads: INSERT INTO 'directory' SELECT ...",
-            ));
-        }
-        let query = source_of(insert)?;
-        let table = build::table(name.clone(), None, None);
-        let sources = self.bind(&mut build::statement(build::select_all(table)))?;
-        let [source] = &sources[..] else { return Err(internal()) };
-        let [location] = &source.locations[..] else {
-            return Err(
-                Error::sql("cannot insert into a list of locations").hint("name one directory")
-            );
-        };
-        let places = self.places();
-        let path = PathBuf::from(match object_store::is_url(location) {
-            true => Objects::check_writable(location).map(|()| location.clone())?,
-            false => listing::resolve(location, places)?,
-        });
-        places.roots.check_target(&path)?;
-        let columns: Vec<String> = insert.columns.iter().map(written_name).collect();
-        #[cfg(feature = "delta")]
-        if let Some((target, schema)) = Target::for_delta_insert(&path, &self.time_zone(), places)?
-        {
-            attempt.insert_columns = insert_columns(&schema, &columns);
-            return self.plan_write(query, target, &columns, request, attempt).await;
-        }
-        // Before the directory is opened: the log of a table may not be readable as data.
-        check_outside_table(&path, &places.objects, &places.roots)?;
-        let inferred = self.open_dataset(source, attempt).await?;
-        let (dataset, with_decimal_commas) =
-            self.open_as_written(source, &inferred, attempt).await?;
-        let target = Target::from_dataset(path, &dataset, inferred, places)?;
-        attempt.insert_columns =
-            InsertColumns { with_decimal_commas, ..insert_columns(&dataset.schema, &columns) };
-        self.plan_write(query, target, &columns, request, attempt).await
+pub(super) async fn plan_insert(
+    planner: &mut Planner<'_>,
+    insert: &Insert,
+    request: Request<'_>,
+) -> Result<Planned> {
+    let TableObject::TableName(name) = &insert.table else { return Err(internal()) };
+    if planner.resolver().view(&view_key(name)).is_some_and(|view| !is_plain_location(&view)) {
+        return Err(Error::sql(format!("cannot insert into the view {name}"))
+            .hint("insert into the directory that it reads: INSERT INTO 'directory' SELECT ..."));
     }
+    let query = source_of(insert)?;
+    let table = build::table(name.clone(), None, None);
+    let sources = planner.resolver().bind(&mut build::statement(build::select_all(table)))?;
+    let [source] = &sources[..] else { return Err(internal()) };
+    let [location] = &source.locations[..] else {
+        return Err(Error::sql("cannot insert into a list of locations").hint("name one directory"));
+    };
+    let places = planner.executor.runtime.places();
+    let path = PathBuf::from(match object_store::is_url(location) {
+        true => Objects::check_writable(location).map(|()| location.clone())?,
+        false => listing::resolve(location, places)?,
+    });
+    places.roots.check_target(&path)?;
+    let columns: Vec<String> = insert.columns.iter().map(written_name).collect();
+    #[cfg(feature = "delta")]
+    if let Some((target, schema)) =
+        Target::for_delta_insert(&path, &planner.catalog.time_zone(), places)?
+    {
+        planner.insert_columns = insert_columns(&schema, &columns);
+        return plan_write(planner, query, target, &columns, request).await;
+    }
+    // Before the directory is opened: the log of a table may not be readable as data.
+    check_outside_table(&path, &places.objects, &places.roots)?;
+    let inferred = open_dataset(planner, source).await?;
+    let (dataset, with_decimal_commas) = open_as_written(planner, source, &inferred).await?;
+    let target = Target::from_dataset(path, &dataset, inferred, places)?;
+    planner.insert_columns =
+        InsertColumns { with_decimal_commas, ..insert_columns(&dataset.schema, &columns) };
+    plan_write(planner, query, target, &columns, request).await
+}
 
-    async fn open_dataset(&self, source: &Source, attempt: &Attempt) -> Result<Arc<Dataset>> {
-        let opened = self.open_source(&HashSet::new(), source, &HashMap::new(), attempt).await?;
-        Ok(Arc::clone(opened.as_dataset().ok_or_else(internal)?.dataset()))
-    }
+async fn open_dataset(planner: &Planner<'_>, source: &Source) -> Result<Arc<Dataset>> {
+    let opened =
+        planner.open_source(&HashSet::new(), source, &HashMap::new(), ScanHints::default()).await?;
+    Ok(Arc::clone(opened.as_dataset().ok_or_else(internal)?.dataset()))
+}
 
-    /// Opens the target with its converted columns as VARCHAR. Writers cannot produce notations
-    /// such as `$1,200`, so strings are added as they are given. Also returns the names of the
-    /// converted columns that have decimal commas.
-    async fn open_as_written(
-        &self,
-        source: &Source,
-        dataset: &Arc<Dataset>,
-        attempt: &Attempt,
-    ) -> Result<(Arc<Dataset>, Vec<String>)> {
-        let (converted, others): (Vec<_>, Vec<_>) =
-            dataset.columns.iter().partition(|column| column.is_converted);
-        if converted.is_empty() {
-            return Ok((Arc::clone(dataset), Vec::new()));
-        }
-        let with_commas = converted.iter().filter(|column| column.notation.decimal == b',');
-        let with_commas = with_commas.map(|column| column.name.clone()).collect();
-        dataset.notes.use_columns(others.iter().map(|column| column.name.as_str()));
-        let mut source = source.clone();
-        let types = converted.iter().map(|column| (column.name.to_lowercase(), DataType::Utf8View));
-        source.options.types.extend(types);
-        Ok((self.open_dataset(&source, attempt).await?, with_commas))
+/// Opens the target with its converted columns as VARCHAR. Writers cannot produce notations
+/// such as `$1,200`, so strings are added as they are given. Also returns the names of the
+/// converted columns that have decimal commas.
+async fn open_as_written(
+    planner: &Planner<'_>,
+    source: &Source,
+    dataset: &Arc<Dataset>,
+) -> Result<(Arc<Dataset>, Vec<String>)> {
+    let (converted, others): (Vec<_>, Vec<_>) =
+        dataset.columns.iter().partition(|column| column.is_converted);
+    if converted.is_empty() {
+        return Ok((Arc::clone(dataset), Vec::new()));
     }
+    let with_commas = converted.iter().filter(|column| column.notation.decimal == b',');
+    let with_commas = with_commas.map(|column| column.name.clone()).collect();
+    dataset.notes.use_columns(others.iter().map(|column| column.name.as_str()));
+    let mut source = source.clone();
+    let types = converted.iter().map(|column| (column.name.to_lowercase(), DataType::Utf8View));
+    source.options.types.extend(types);
+    Ok((open_dataset(planner, &source).await?, with_commas))
 }
 
 /// The columns of the target that a statement lists, or else all of them.

@@ -15,16 +15,17 @@ use datafusion::sql::sqlparser::ast::{
     Ident, Merge, ObjectName, Query, SetExpr, Statement as SqlStatement,
 };
 
-use super::dml::{changed, check_not_null, not_a_table, positions, row_count};
+use super::dml::{
+    changed, check_not_null, load_table, not_a_table, positions, row_count, save_table,
+};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::units::unique_names;
-use crate::engine::attempt::{Attempt, relabel};
+use crate::engine::forward::relabel;
 use crate::engine::params::{self, Params};
-use crate::engine::planner::{Planned, Request};
-use crate::engine::session::Session;
+use crate::engine::planner::resolve::Resolver;
+use crate::engine::planner::{Planned, Planner, Request};
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
-use crate::sql::macros;
 use crate::sql::statement::merge::{
     Action, Clause, Copies, LoweredMerge, ROW_NUMBERS, Rows, Side, target_name, visible_name,
 };
@@ -40,247 +41,216 @@ struct TypedRows {
     types: LogicalTypes,
 }
 
-impl Session {
-    pub(super) async fn plan_merge(
-        &self,
-        mut statement: DfStatement,
-        request: Request<'_>,
-        attempt: &mut Attempt,
-    ) -> Result<Planned> {
-        let variables = self.shared.macros.lock().clone();
-        params::bind(&mut statement, request.params, &self.time_zone(), |name| {
-            macros::variable_value(&variables, name)
-        })?;
-        let request = Request { statement: request.statement, params: &Params::new() };
-        let Some(SqlStatement::Merge(merge)) = identifiers::sql_of(&statement) else {
-            return Err(Error::internal("expected MERGE"));
-        };
-        let name = target_name(merge).ok_or_else(|| not_a_table(&merge.table.to_string()))?;
-        let loaded = self.load_table(&name.to_string(), request, attempt).await?;
-        let schema = loaded.provider.schema();
-        let source = self.read_source(merge, request, attempt).await?;
-        // The chosen column types are those of the source's locations.
-        let attempt = &mut Attempt { overrides: None, ..attempt.clone() };
-        let types = self.shared.schema.logical_types.get(&loaded.provider);
-        let tables = [TypedRows { rows: concat(&schema, &loaded.rows)?, types }, source];
-        let side = |alias: Option<Ident>, rows: &RecordBatch| Side {
-            alias: alias.unwrap_or_else(|| Ident::new("unnamed_subquery")),
-            columns: rows.schema().fields().iter().map(|field| field.name().clone()).collect(),
-        };
-        let target_side = side(visible_name(&merge.table), &tables[0].rows);
-        let source_side = side(self.source_name(merge), &tables[1].rows);
-        let lowered = LoweredMerge::new(merge, &target_side, &source_side)?;
-        let selections = self.choose_clauses(&lowered, &tables, request, attempt).await?;
+pub(super) async fn plan_merge(
+    planner: &mut Planner<'_>,
+    mut statement: DfStatement,
+    request: Request<'_>,
+) -> Result<Planned> {
+    params::bind(&mut statement, request.params, &planner.catalog.time_zone(), |name| {
+        planner.catalog.variable(name)
+    })?;
+    let request = Request { statement: request.statement, params: &Params::new() };
+    let Some(SqlStatement::Merge(merge)) = identifiers::sql_of(&statement) else {
+        return Err(Error::internal("expected MERGE"));
+    };
+    let name = target_name(merge).ok_or_else(|| not_a_table(&merge.table.to_string()))?;
+    let loaded = load_table(planner, &name.to_string(), request).await?;
+    let schema = loaded.provider.schema();
+    let source = read_source(planner, merge, request).await?;
+    // The chosen column types are those of the source's locations.
+    let planner = &mut planner.with_inferred_types();
+    let types = planner.catalog.default_schema().logical_types.get(&loaded.provider);
+    let tables = [TypedRows { rows: concat(&schema, &loaded.rows)?, types }, source];
+    let side = |alias: Option<Ident>, rows: &RecordBatch| Side {
+        alias: alias.unwrap_or_else(|| Ident::new("unnamed_subquery")),
+        columns: rows.schema().fields().iter().map(|field| field.name().clone()).collect(),
+    };
+    let target_side = side(visible_name(&merge.table), &tables[0].rows);
+    let source_side = side(source_name(planner.resolver(), merge), &tables[1].rows);
+    let lowered = LoweredMerge::new(merge, &target_side, &source_side)?;
+    let selections = choose_clauses(planner, &lowered, &tables, request).await?;
 
-        let (mut kept, mut added) = (None::<Vec<RecordBatch>>, Vec::new());
-        let (mut deleted, mut count) = (Vec::new(), 0);
-        for (clause, selection) in lowered.clauses.iter().zip(selections) {
-            match clause.action {
-                Action::Nothing => continue,
-                Action::Delete => deleted.extend_from_slice(&selection[0]),
-                Action::Insert | Action::Update => {
-                    let assigned = positions(&clause.columns, &schema)?;
-                    let copies = self.copy_selection(clause, &selection, &tables, attempt)?;
-                    let query = lowered.values_query(clause, copies);
-                    let columns = |plan: &LogicalPlan| {
-                        new_columns(plan, clause.action, &assigned, loaded.provider.as_ref())
-                    };
-                    let values = self.evaluate(query, columns, request, attempt).await?.rows;
-                    if clause.action == Action::Insert {
-                        added.push(inserted_rows(&values, &schema)?);
-                    } else if values.num_rows() > 0 {
-                        let before = kept.as_ref().unwrap_or(&loaded.rows);
-                        kept = Some(changed(before, &values, Some(&assigned))?);
-                    }
+    let (mut kept, mut added) = (None::<Vec<RecordBatch>>, Vec::new());
+    let (mut deleted, mut count) = (Vec::new(), 0);
+    for (clause, selection) in lowered.clauses.iter().zip(selections) {
+        match clause.action {
+            Action::Nothing => continue,
+            Action::Delete => deleted.extend_from_slice(&selection[0]),
+            Action::Insert | Action::Update => {
+                let assigned = positions(&clause.columns, &schema)?;
+                let copies = copy_selection(planner, clause, &selection, &tables)?;
+                let query = lowered.values_query(clause, copies);
+                let columns = |plan: &LogicalPlan| {
+                    new_columns(plan, clause.action, &assigned, loaded.provider.as_ref())
+                };
+                let values = evaluate(planner, query, columns, request).await?.rows;
+                if clause.action == Action::Insert {
+                    added.push(inserted_rows(&values, &schema)?);
+                } else if values.num_rows() > 0 {
+                    let before = kept.as_ref().unwrap_or(&loaded.rows);
+                    kept = Some(changed(before, &values, Some(&assigned))?);
                 }
             }
-            count += selection[0].len().max(selection[1].len()) as u64;
         }
-        if !deleted.is_empty() {
-            let numbers: ArrayRef = Arc::new(UInt64Array::from(deleted));
-            let numbers = RecordBatch::try_from_iter([("row", numbers)]).map_err(arrow_error)?;
-            kept = Some(changed(kept.as_ref().unwrap_or(&loaded.rows), &numbers, None)?);
-        }
-        added.retain(|batch| batch.num_rows() > 0);
-        self.save_table(&loaded, kept, added, attempt).await?;
-        row_count(count)
+        count += selection[0].len().max(selection[1].len()) as u64;
     }
-
-    async fn read_source(
-        &self,
-        merge: &Merge,
-        request: Request<'_>,
-        attempt: &mut Attempt,
-    ) -> Result<TypedRows> {
-        // A sample of the files of a location may lack some of its columns.
-        attempt.seen.see_all();
-        let query = build::select_all(merge.source.clone());
-        let all = |plan: &LogicalPlan| {
-            let schema = plan.schema();
-            let names = unique_names(schema.fields().iter().map(|field| field.name().clone()));
-            let columns = schema.columns().into_iter().zip(names);
-            columns.map(|(column, name)| Expr::Column(column).alias(name)).collect()
-        };
-        self.evaluate(query, all, request, attempt).await
+    if !deleted.is_empty() {
+        let numbers: ArrayRef = Arc::new(UInt64Array::from(deleted));
+        let numbers = RecordBatch::try_from_iter([("row", numbers)]).map_err(arrow_error)?;
+        kept = Some(changed(kept.as_ref().unwrap_or(&loaded.rows), &numbers, None)?);
     }
+    added.retain(|batch| batch.num_rows() > 0);
+    save_table(planner, &loaded, kept, added).await?;
+    row_count(count)
+}
 
-    /// A location without an alias gets its name from the binder.
-    fn source_name(&self, merge: &Merge) -> Option<Ident> {
-        let mut statement = build::statement(build::select_all(merge.source.clone()));
-        if self.bind(&mut statement).is_ok()
-            && let Some(SqlStatement::Query(query)) = identifiers::sql_of(&statement)
-            && let SetExpr::Select(select) = query.body.as_ref()
+async fn read_source(
+    planner: &mut Planner<'_>,
+    merge: &Merge,
+    request: Request<'_>,
+) -> Result<TypedRows> {
+    // A sample of the files of a location may lack some of its columns.
+    planner.executor.files.select_all();
+    let query = build::select_all(merge.source.clone());
+    let all = |plan: &LogicalPlan| {
+        let schema = plan.schema();
+        let names = unique_names(schema.fields().iter().map(|field| field.name().clone()));
+        let columns = schema.columns().into_iter().zip(names);
+        columns.map(|(column, name)| Expr::Column(column).alias(name)).collect()
+    };
+    evaluate(planner, query, all, request).await
+}
+
+/// A location without an alias gets its name from the binder.
+fn source_name(resolver: Resolver<'_>, merge: &Merge) -> Option<Ident> {
+    let mut statement = build::statement(build::select_all(merge.source.clone()));
+    if resolver.bind(&mut statement).is_ok()
+        && let Some(SqlStatement::Query(query)) = identifiers::sql_of(&statement)
+        && let SetExpr::Select(select) = query.body.as_ref()
+    {
+        return visible_name(&select.from.first()?.relation);
+    }
+    visible_name(&merge.source)
+}
+
+/// The rows that each clause gets.
+async fn choose_clauses(
+    planner: &mut Planner<'_>,
+    merge: &LoweredMerge,
+    tables: &[TypedRows; 2],
+    request: Request<'_>,
+) -> Result<Vec<Selection>> {
+    let integers = |plan: &LogicalPlan| {
+        plan.schema().columns().into_iter().map(|it| cast_column(it, &DataType::UInt64)).collect()
+    };
+    let mut selections = vec![Selection::default(); merge.clauses.len()];
+    let mut copies = Copies::default();
+    for (side, table) in tables.iter().enumerate() {
+        let numbers: Vec<u64> = (1..=table.rows.num_rows() as u64).collect();
+        copies[side] =
+            Some(copy_rows(planner, table.rows.clone(), &tables[side].types, side, numbers)?);
+    }
+    let query = merge.choice_query(Rows::Matched, copies);
+    let pairs = evaluate(planner, query, integers, request).await?.rows;
+    let mut is_matched = tables.each_ref().map(|table| vec![false; table.rows.num_rows()]);
+    let mut is_changed = vec![false; tables[0].rows.num_rows()];
+    let column = |idx: usize| pairs.column(idx).as_primitive::<UInt64Type>();
+    for (row, choice) in column(2).iter().enumerate() {
+        let pair = [column(0).value(row), column(1).value(row)];
+        (0..2).for_each(|side| is_matched[side][pair[side] as usize - 1] = true);
+        let Some(choice) = choice.map(|choice| choice as usize) else { continue };
+        if merge.clauses[choice].action != Action::Nothing
+            && std::mem::replace(&mut is_changed[pair[0] as usize - 1], true)
         {
-            return visible_name(&select.from.first()?.relation);
-        }
-        visible_name(&merge.source)
-    }
-
-    /// The rows that each clause gets.
-    async fn choose_clauses(
-        &self,
-        merge: &LoweredMerge,
-        tables: &[TypedRows; 2],
-        request: Request<'_>,
-        attempt: &mut Attempt,
-    ) -> Result<Vec<Selection>> {
-        let integers = |plan: &LogicalPlan| {
-            plan.schema()
-                .columns()
-                .into_iter()
-                .map(|it| cast_column(it, &DataType::UInt64))
-                .collect()
-        };
-        let mut selections = vec![Selection::default(); merge.clauses.len()];
-        let mut copies = Copies::default();
-        for (side, table) in tables.iter().enumerate() {
-            let numbers: Vec<u64> = (1..=table.rows.num_rows() as u64).collect();
-            copies[side] = Some(self.copy_rows(
-                table.rows.clone(),
-                &tables[side].types,
-                side,
-                numbers,
-                attempt,
-            )?);
-        }
-        let query = merge.choice_query(Rows::Matched, copies);
-        let pairs = self.evaluate(query, integers, request, attempt).await?.rows;
-        let mut is_matched = tables.each_ref().map(|table| vec![false; table.rows.num_rows()]);
-        let mut is_changed = vec![false; tables[0].rows.num_rows()];
-        let column = |idx: usize| pairs.column(idx).as_primitive::<UInt64Type>();
-        for (row, choice) in column(2).iter().enumerate() {
-            let pair = [column(0).value(row), column(1).value(row)];
-            (0..2).for_each(|side| is_matched[side][pair[side] as usize - 1] = true);
-            let Some(choice) = choice.map(|choice| choice as usize) else { continue };
-            if merge.clauses[choice].action != Action::Nothing
-                && std::mem::replace(&mut is_changed[pair[0] as usize - 1], true)
-            {
-                return Err(Error::data(
-                    "MERGE matches a target row with more than one source row",
-                )
+            return Err(Error::data("MERGE matches a target row with more than one source row")
                 .with_code(ErrorCode::CardinalityViolation)
                 .hint("remove the duplicates: USING (SELECT DISTINCT ON (key) * FROM ...)"));
-            }
-            (0..2).for_each(|side| selections[choice][side].push(pair[side]));
         }
-        for (side, rows) in [Rows::TargetOnly, Rows::SourceOnly].into_iter().enumerate() {
-            if merge.clauses.iter().all(|clause| clause.rows != rows) {
-                continue;
-            }
-            let unmatched = (1..).zip(&is_matched[side]).filter(|(_, is_matched)| !**is_matched);
-            let numbers: Vec<u64> = unmatched.map(|(number, _)| number).collect();
-            let mut copies = Copies::default();
-            let unmatched = take_rows(&tables[side].rows, &numbers)?;
-            copies[side] =
-                Some(self.copy_rows(unmatched, &tables[side].types, side, numbers, attempt)?);
-            let query = merge.choice_query(rows, copies);
-            let choices = self.evaluate(query, integers, request, attempt).await?.rows;
-            let column = |idx: usize| choices.column(idx).as_primitive::<UInt64Type>();
-            for (number, choice) in column(0).values().iter().zip(column(1)) {
-                if let Some(choice) = choice {
-                    selections[choice as usize][side].push(*number);
-                }
-            }
-        }
-        Ok(selections)
+        (0..2).for_each(|side| selections[choice][side].push(pair[side]));
     }
-
-    /// Tables with the rows of a clause. The source row of a pair gets the number of its target.
-    fn copy_selection(
-        &self,
-        clause: &Clause,
-        selection: &Selection,
-        tables: &[TypedRows; 2],
-        attempt: &mut Attempt,
-    ) -> Result<Copies> {
-        let sides: &[usize] = match clause.rows {
-            Rows::Matched => &[0, 1],
-            Rows::TargetOnly => &[0],
-            Rows::SourceOnly => &[1],
-        };
+    for (side, rows) in [Rows::TargetOnly, Rows::SourceOnly].into_iter().enumerate() {
+        if merge.clauses.iter().all(|clause| clause.rows != rows) {
+            continue;
+        }
+        let unmatched = (1..).zip(&is_matched[side]).filter(|(_, is_matched)| !**is_matched);
+        let numbers: Vec<u64> = unmatched.map(|(number, _)| number).collect();
         let mut copies = Copies::default();
-        for &side in sides {
-            let rows = take_rows(&tables[side].rows, &selection[side])?;
-            copies[side] = Some(self.copy_rows(
-                rows,
-                &tables[side].types,
-                side,
-                selection[sides[0]].clone(),
-                attempt,
-            )?);
+        let unmatched = take_rows(&tables[side].rows, &numbers)?;
+        copies[side] = Some(copy_rows(planner, unmatched, &tables[side].types, side, numbers)?);
+        let query = merge.choice_query(rows, copies);
+        let choices = evaluate(planner, query, integers, request).await?.rows;
+        let column = |idx: usize| choices.column(idx).as_primitive::<UInt64Type>();
+        for (number, choice) in column(0).values().iter().zip(column(1)) {
+            if let Some(choice) = choice {
+                selections[choice as usize][side].push(*number);
+            }
         }
-        Ok(copies)
     }
+    Ok(selections)
+}
 
-    /// Registers rows of the target (side 0) or the source (side 1) with their numbers.
-    fn copy_rows(
-        &self,
-        rows: RecordBatch,
-        types: &LogicalTypes,
-        side: usize,
-        numbers: Vec<u64>,
-        attempt: &mut Attempt,
-    ) -> Result<ObjectName> {
-        let (schema, mut columns, _) = rows.into_parts();
-        let mut fields = schema.fields().to_vec();
-        fields.push(Arc::new(Field::new(ROW_NUMBERS[side], DataType::UInt64, false)));
-        columns.push(Arc::new(UInt64Array::from(numbers)));
-        let schema = Arc::new(Schema::new(fields));
-        let rows = RecordBatch::try_new(Arc::clone(&schema), columns).map_err(arrow_error)?;
-        let batch_rows = self.shared.context.copied_config().batch_size();
-        let starts = (0..rows.num_rows()).step_by(batch_rows);
-        let batches =
-            starts.map(|start| rows.slice(start, batch_rows.min(rows.num_rows() - start)));
-        let table: Arc<dyn TableProvider> =
-            Arc::new(MemTable::try_new(schema, vec![batches.collect()])?);
-        self.shared.schema.logical_types.set(&table, types.clone());
-        Ok(self.add_hidden_table(table, attempt))
+/// Tables with the rows of a clause. The source row of a pair gets the number of its target.
+fn copy_selection(
+    planner: &mut Planner<'_>,
+    clause: &Clause,
+    selection: &Selection,
+    tables: &[TypedRows; 2],
+) -> Result<Copies> {
+    let sides: &[usize] = match clause.rows {
+        Rows::Matched => &[0, 1],
+        Rows::TargetOnly => &[0],
+        Rows::SourceOnly => &[1],
+    };
+    let mut copies = Copies::default();
+    for &side in sides {
+        let rows = take_rows(&tables[side].rows, &selection[side])?;
+        copies[side] =
+            Some(copy_rows(planner, rows, &tables[side].types, side, selection[sides[0]].clone())?);
     }
+    Ok(copies)
+}
 
-    /// Runs a query, with the expressions that `columns` derives from its plan on top.
-    async fn evaluate(
-        &self,
-        query: Query,
-        columns: impl Fn(&LogicalPlan) -> Vec<Expr>,
-        request: Request<'_>,
-        attempt: &mut Attempt,
-    ) -> Result<TypedRows> {
-        let statement = build::statement(query);
-        let (schema, physical, types) = self
-            .plan_with(&statement, request, attempt, async |attempt, bound| {
-                let (plan, types) = self.logical_with_types(&bound.statement, attempt).await?;
-                let columns = columns(&plan);
-                let plan = LogicalPlanBuilder::from(plan).project(columns)?.build()?;
-                Ok((
-                    Arc::clone(plan.schema().inner()),
-                    self.plan_in_order(&plan, attempt).await?,
-                    types,
-                ))
-            })
-            .await?;
-        let rows = concat(&schema, &self.collect(physical, attempt).await?.concat())?;
-        Ok(TypedRows { rows, types })
-    }
+/// Registers rows of the target (side 0) or the source (side 1) with their numbers.
+fn copy_rows(
+    planner: &mut Planner<'_>,
+    rows: RecordBatch,
+    types: &LogicalTypes,
+    side: usize,
+    numbers: Vec<u64>,
+) -> Result<ObjectName> {
+    let (schema, mut columns, _) = rows.into_parts();
+    let mut fields = schema.fields().to_vec();
+    fields.push(Arc::new(Field::new(ROW_NUMBERS[side], DataType::UInt64, false)));
+    columns.push(Arc::new(UInt64Array::from(numbers)));
+    let schema = Arc::new(Schema::new(fields));
+    let rows = RecordBatch::try_new(Arc::clone(&schema), columns).map_err(arrow_error)?;
+    let batch_rows = planner.catalog.context().copied_config().batch_size();
+    let starts = (0..rows.num_rows()).step_by(batch_rows);
+    let batches = starts.map(|start| rows.slice(start, batch_rows.min(rows.num_rows() - start)));
+    let table: Arc<dyn TableProvider> =
+        Arc::new(MemTable::try_new(schema, vec![batches.collect()])?);
+    planner.catalog.default_schema().logical_types.set(&table, types.clone());
+    Ok(planner.add_hidden_table(table))
+}
+
+/// Runs a query, with the expressions that `columns` derives from its plan on top.
+async fn evaluate(
+    planner: &mut Planner<'_>,
+    query: Query,
+    columns: impl Fn(&LogicalPlan) -> Vec<Expr>,
+    request: Request<'_>,
+) -> Result<TypedRows> {
+    let statement = build::statement(query);
+    let (schema, physical, types) = planner
+        .plan_with(&statement, request, async |planner, bound| {
+            let (plan, types) = planner.logical_with_types(&bound.statement).await?;
+            let columns = columns(&plan);
+            let plan = LogicalPlanBuilder::from(plan).project(columns)?.build()?;
+            Ok((Arc::clone(plan.schema().inner()), planner.plan_in_order(&plan).await?, types))
+        })
+        .await?;
+    let rows = concat(&schema, &planner.executor.collect(physical).await?.concat())?;
+    Ok(TypedRows { rows, types })
 }
 
 /// The row number of a query for values, followed by the assigned columns for an UPDATE, or by all

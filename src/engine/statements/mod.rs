@@ -14,7 +14,7 @@ mod merge;
 mod prepare;
 mod query;
 pub(super) mod set;
-mod show;
+pub(super) mod show;
 mod summarize;
 mod view;
 
@@ -23,128 +23,144 @@ use datafusion::sql::sqlparser::ast::{
     ObjectName, ObjectType, SchemaName, Statement as SqlStatement,
 };
 
-use super::attempt::Attempt;
+use self::alter::plan_alter_table;
+use self::copy::plan_copy;
+use self::describe::plan_description;
+use self::dml::plan_change;
+use self::explain::plan_explain;
+use self::insert::{plan_insert, targets_files};
+use self::macros::{create_macro, drop_macros, drops_macros};
+use self::merge::plan_merge;
+use self::prepare::plan_prepared;
+use self::query::plan_with_datafusion;
+use self::set::change_setting;
+use self::show::{plan_show, show_tables};
+use self::summarize::plan_summarize;
+use self::view::{create_view, drop_views, drops_views};
+use super::materialized_view::{plan_refresh, refresh_view};
 use super::params::Params;
-use super::planner::{Planned, Request};
-use super::session::Session;
+use super::planner::{Planned, Planner, Request};
+use super::session_options::check_read_only;
 use super::statement::{Mode, Statement};
+use super::stored::rows::{insert_stored, stored_target};
+use super::stored::schemas::{create_schema, drop_schema};
+use super::stored::{enter_catalog, lock_written_table};
 use crate::common::error::{Error, Result};
 use crate::sql::binder::identifiers;
 use crate::sql::statement::leading_with::skip_with;
 use crate::sql::statement::{external_table, refresh};
 
-impl Session {
-    /// Plans a statement. One that only changes the session also takes effect here.
-    pub(super) async fn plan(
-        &self,
-        statement: &Statement,
-        params: &Params,
-        attempt: &mut Attempt,
-    ) -> Result<Planned> {
-        let request = Request { statement, params };
-        // First, because everything below may take effect or wait for a lock.
-        if let Mode::Describe(types) = &statement.mode {
-            return Box::pin(self.plan_description(request, types, attempt)).await;
-        }
-        if let Some(action) = crate::sql::statement::prepare::action(&statement.parsed) {
-            return self.plan_prepared(action, request, attempt).await;
-        }
-        self.enter_catalog(attempt)?;
-        let mut resolved = Box::new(statement.clone());
-        self.resolve_names(&mut resolved.parsed)?;
-        let statement = &*resolved;
-        let request = Request { statement, params };
-        let sql = match &statement.parsed {
-            DfStatement::Statement(sql) => Some(sql.as_ref()),
-            _ => None,
-        };
-        // Before a table is locked, and again because the effect depends on the latest catalog.
-        self.check_read_only(statement)?;
-        let _table_lock = self.lock_written_table(sql, attempt).await?;
-        self.check_read_only(statement)?;
-        self.check_directory_table(sql)?;
-        if let Some(refresh) = &statement.refresh {
-            return self.plan_refresh(refresh, request, attempt).await;
-        }
-        if let Some(view) = refresh::refreshed_view(&statement.parsed) {
-            return self.refresh_view(&self.resolve_key(&view), attempt).await;
-        }
-        if let Some((DfStatement::CopyTo(copy), may_replace)) =
-            crate::sql::statement::copy::from_create_table(&statement.parsed)?
-        {
-            return self.plan_copy(&copy, may_replace, request, attempt).await;
-        }
-        let mut parsed = match &statement.parsed {
-            DfStatement::CopyTo(copy) => return self.plan_copy(copy, true, request, attempt).await,
-            DfStatement::Explain(explain) => {
-                return self.plan_explain(explain.clone(), request, attempt).await;
-            }
-            DfStatement::CreateExternalTable(table) => external_table::as_view(table)?,
-            other => other.clone(),
-        };
-        if let Some((setting, value)) = set::changed_setting(&parsed) {
-            return Box::pin(self.change_setting(setting, value.as_deref(), attempt)).await;
-        }
-        self.resolve_table_case(&mut parsed);
-        match identifiers::sql_of(&parsed).map(skip_with) {
-            _ if statement.summarize => self.plan_summarize(parsed, request, attempt).await,
-            Some(SqlStatement::Insert(insert)) if self.targets_files(insert) => {
-                self.plan_insert(insert, request, attempt).await
-            }
-            Some(SqlStatement::Insert(insert))
-                if let Some(table) = self.stored_target(insert)? =>
-            {
-                self.insert_stored(insert.clone(), &table, request, attempt).await
-            }
-            Some(SqlStatement::Merge(_)) => {
-                Box::pin(self.plan_merge(parsed, request, attempt)).await
-            }
-            Some(SqlStatement::Delete(_) | SqlStatement::Update(_) | SqlStatement::Truncate(_)) => {
-                self.plan_change(parsed, request, attempt).await
-            }
-            Some(SqlStatement::AlterTable(_)) => {
-                self.plan_alter_table(parsed, request, attempt).await
-            }
-            Some(SqlStatement::CreateView(_)) => self.create_view(parsed, request, attempt).await,
-            Some(SqlStatement::Drop { object_type, names, if_exists, .. })
-                if self.drops_views(object_type, names) =>
-            {
-                self.drop_views(names, *if_exists, attempt)
-            }
-            Some(SqlStatement::CreateMacro { .. } | SqlStatement::CreateFunction(_)) => {
-                self.create_macro(parsed, request, attempt).await
-            }
-            Some(SqlStatement::DropFunction(drop)) if self.drops_macros(drop) => {
-                self.drop_macros(drop, attempt)
-            }
-            Some(SqlStatement::CreateSchema { clone: Some(_), .. }) => {
-                Err(Error::unsupported("CREATE SCHEMA with CLONE"))
-            }
-            Some(SqlStatement::CreateSchema { schema_name, if_not_exists, .. })
-                if !self.is_foreign_schema(&new_schema_name(schema_name)) =>
-            {
-                self.create_schema(&new_schema_name(schema_name), *if_not_exists, attempt)
-            }
-            Some(SqlStatement::Drop {
-                object_type: ObjectType::Schema,
-                names,
-                if_exists,
-                cascade,
-                ..
-            }) if names.len() == 1 && !self.is_foreign_schema(&names[0]) => {
-                self.drop_schema(&names[0], *if_exists, *cascade, attempt)
-            }
-            Some(SqlStatement::ShowTables { .. }) => self.show_tables(),
-            Some(SqlStatement::ShowVariable { .. } | SqlStatement::ShowCreate { .. }) => {
-                self.plan_show(parsed, request, attempt).await
-            }
-            _ => self.plan_with_datafusion(parsed, request, attempt).await,
-        }
+/// Plans a statement. One that only changes the session also takes effect here.
+pub(super) async fn dispatch(
+    planner: &mut Planner<'_>,
+    statement: &Statement,
+    params: &Params,
+) -> Result<Planned> {
+    let request = Request { statement, params };
+    // First, because everything below may take effect or wait for a lock.
+    if let Mode::Describe(types) = &statement.mode {
+        return Box::pin(plan_description(planner, request, types)).await;
     }
-
-    /// Gives unquoted table names the case of the tables that they refer to.
-    pub(super) fn resolve_table_case(&self, statement: &mut DfStatement) {
-        identifiers::resolve_table_case(statement, &self.known_table_names());
+    if let Some(action) = crate::sql::statement::prepare::action(&statement.parsed) {
+        return plan_prepared(planner, action, request).await;
+    }
+    enter_catalog(planner.catalog, &mut planner.executor)?;
+    let mut resolved = Box::new(statement.clone());
+    planner.catalog.resolve_names(&mut resolved.parsed)?;
+    let statement = &*resolved;
+    let request = Request { statement, params };
+    let sql = match &statement.parsed {
+        DfStatement::Statement(sql) => Some(sql.as_ref()),
+        _ => None,
+    };
+    // Before a table is locked, and again because the effect depends on the latest catalog.
+    check_read_only(planner.catalog, &planner.executor.runtime, statement)?;
+    let _table_lock = lock_written_table(planner.catalog, &mut planner.executor, sql).await?;
+    check_read_only(planner.catalog, &planner.executor.runtime, statement)?;
+    planner.catalog.check_directory_table(sql)?;
+    if let Some(refresh) = &statement.refresh {
+        return plan_refresh(planner, refresh, request).await;
+    }
+    if let Some(view) = refresh::refreshed_view(&statement.parsed) {
+        return refresh_view(planner, &planner.catalog.resolve_key(&view)).await;
+    }
+    if let Some((DfStatement::CopyTo(copy), may_replace)) =
+        crate::sql::statement::copy::from_create_table(&statement.parsed)?
+    {
+        return plan_copy(planner, &copy, may_replace, request).await;
+    }
+    let mut parsed = match &statement.parsed {
+        DfStatement::CopyTo(copy) => return plan_copy(planner, copy, true, request).await,
+        DfStatement::Explain(explain) => {
+            return plan_explain(planner, explain.clone(), request).await;
+        }
+        DfStatement::CreateExternalTable(table) => external_table::as_view(table)?,
+        other => other.clone(),
+    };
+    if let Some((setting, value)) = set::changed_setting(&parsed) {
+        return Box::pin(change_setting(
+            planner.catalog,
+            &planner.executor,
+            setting,
+            value.as_deref(),
+        ))
+        .await;
+    }
+    planner.catalog.resolve_table_case(&mut parsed);
+    match identifiers::sql_of(&parsed).map(skip_with) {
+        _ if statement.summarize => plan_summarize(planner, parsed, request).await,
+        Some(SqlStatement::Insert(insert)) if targets_files(planner.resolver(), insert) => {
+            plan_insert(planner, insert, request).await
+        }
+        Some(SqlStatement::Insert(insert))
+            if let Some(table) = stored_target(planner.catalog, insert)? =>
+        {
+            insert_stored(planner, insert.clone(), &table, request).await
+        }
+        Some(SqlStatement::Merge(_)) => Box::pin(plan_merge(planner, parsed, request)).await,
+        Some(SqlStatement::Delete(_) | SqlStatement::Update(_) | SqlStatement::Truncate(_)) => {
+            plan_change(planner, parsed, request).await
+        }
+        Some(SqlStatement::AlterTable(_)) => plan_alter_table(planner, parsed, request).await,
+        Some(SqlStatement::CreateView(_)) => create_view(planner, parsed, request).await,
+        Some(SqlStatement::Drop { object_type, names, if_exists, .. })
+            if drops_views(planner.catalog, object_type, names) =>
+        {
+            drop_views(planner.catalog, &planner.executor, names, *if_exists)
+        }
+        Some(SqlStatement::CreateMacro { .. } | SqlStatement::CreateFunction(_)) => {
+            create_macro(planner, parsed, request).await
+        }
+        Some(SqlStatement::DropFunction(drop)) if drops_macros(planner.catalog, drop) => {
+            drop_macros(planner.catalog, &planner.executor, drop)
+        }
+        Some(SqlStatement::CreateSchema { clone: Some(_), .. }) => {
+            Err(Error::unsupported("CREATE SCHEMA with CLONE"))
+        }
+        Some(SqlStatement::CreateSchema { schema_name, if_not_exists, .. })
+            if !planner.catalog.is_foreign_schema(&new_schema_name(schema_name)) =>
+        {
+            create_schema(
+                planner.catalog,
+                &planner.executor,
+                &new_schema_name(schema_name),
+                *if_not_exists,
+            )
+        }
+        Some(SqlStatement::Drop {
+            object_type: ObjectType::Schema,
+            names,
+            if_exists,
+            cascade,
+            ..
+        }) if names.len() == 1 && !planner.catalog.is_foreign_schema(&names[0]) => {
+            drop_schema(planner.catalog, &planner.executor, &names[0], *if_exists, *cascade)
+        }
+        Some(SqlStatement::ShowTables { .. }) => show_tables(planner.catalog),
+        Some(SqlStatement::ShowVariable { .. } | SqlStatement::ShowCreate { .. }) => {
+            plan_show(planner, parsed, request).await
+        }
+        _ => plan_with_datafusion(planner, parsed, request).await,
     }
 }
 

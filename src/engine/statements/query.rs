@@ -16,16 +16,18 @@ use super::dml::{is_in_memory, scan_of};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::sql_type::sql_type_name;
 use crate::engine::answer::AnswerKind;
-use crate::engine::attempt::Attempt;
 use crate::engine::description::conform;
+use crate::engine::executor::Executor;
 use crate::engine::names::relation_key;
 use crate::engine::planner::logical::is_query;
 use crate::engine::planner::rebind::Planning;
-use crate::engine::planner::{Bound, Planned, Request};
-use crate::engine::session::Session;
+use crate::engine::planner::{Bound, Planned, Planner, Request};
+use crate::engine::session_catalog::SessionCatalog;
 use crate::engine::settings;
 use crate::engine::statement::Mode;
 use crate::engine::stored::SessionSchema;
+use crate::engine::stored::ddl::drop_stored;
+use crate::engine::stored::rows::{create_stored_table, plan_stored_table};
 use crate::optimizer::logical::tie_break::{self, Ties};
 use crate::optimizer::passes::with_partitions;
 use crate::sql::binder::identifiers;
@@ -46,178 +48,180 @@ enum Action {
     Execute(Box<LogicalPlan>, Option<Arc<dyn ExecutionPlan>>),
 }
 
-impl Session {
-    pub(super) async fn plan_with_datafusion(
-        &self,
-        statement: DfStatement,
-        request: Request<'_>,
-        attempt: &mut Attempt,
-    ) -> Result<Planned> {
-        // Desugaring removes TEMP, and rewrites the defaults.
-        let create = match identifiers::sql_of(&statement) {
-            Some(SqlStatement::CreateTable(table)) => {
-                Some(NewTable { is_temporary: table.temporary, columns: table.columns.clone() })
-            }
-            Some(SqlStatement::Query(query)) => selects_into(query),
-            _ => None,
-        };
-        if let Some(SqlStatement::Drop { object_type: ObjectType::Table, names, .. }) =
-            identifiers::sql_of(&statement)
-            && let [name] = &names[..]
-            && let name = TableReference::parse_str(&name.to_string())
-            && self.is_stored(&name)
-        {
-            // Planning would open the table, which must not be needed to drop a damaged one.
-            self.drop_stored(&[relation_key(&name)], false, attempt)?;
-            return Ok(Planned::done());
+pub(super) async fn plan_with_datafusion(
+    planner: &mut Planner<'_>,
+    statement: DfStatement,
+    request: Request<'_>,
+) -> Result<Planned> {
+    // Desugaring removes TEMP, and rewrites the defaults.
+    let create = match identifiers::sql_of(&statement) {
+        Some(SqlStatement::CreateTable(table)) => {
+            Some(NewTable { is_temporary: table.temporary, columns: table.columns.clone() })
         }
-        let new_table = create.unwrap_or_default();
-        let (action, types) = self
-            .plan_with(&statement, request, attempt, async |attempt, bound| {
-                let (plan, types) = self.logical_with_types(&bound.statement, attempt).await?;
-                let mode = &request.statement.mode;
-                Ok((self.plan_action(plan, bound, &new_table, mode, attempt).await?, types))
-            })
-            .await?;
-        match action {
-            Action::Return(planned) => Ok(*planned),
-            Action::CreateStoredTable(create, rows) => {
-                self.create_stored_table(&create, &types, &new_table.columns, rows, attempt).await
-            }
-            Action::Execute(mut command, input) => {
-                if let Some(input) = input {
-                    self.materialize_input(&mut command, input, attempt).await?;
-                }
-                self.execute_command(*command, types, attempt).await
-            }
-        }
+        Some(SqlStatement::Query(query)) => selects_into(query),
+        _ => None,
+    };
+    if let Some(SqlStatement::Drop { object_type: ObjectType::Table, names, .. }) =
+        identifiers::sql_of(&statement)
+        && let [name] = &names[..]
+        && let name = TableReference::parse_str(&name.to_string())
+        && planner.catalog.is_stored(&name)
+    {
+        // Planning would open the table, which must not be needed to drop a damaged one.
+        drop_stored(planner.catalog, &planner.executor, &[relation_key(&name)], false)?;
+        return Ok(Planned::done());
     }
-
-    async fn plan_action(
-        &self,
-        plan: LogicalPlan,
-        bound: &Bound<'_>,
-        new_table: &NewTable,
-        mode: &Mode,
-        attempt: &Attempt,
-    ) -> Planning<Action> {
-        let planned = match plan {
-            LogicalPlan::DescribeTable(describe) => describe_columns(&describe.schema)?,
-            query if is_query(&query) => {
-                let query = tie_break::break_ties(query, attempt.ties)?;
-                let physical = self.runnable(&query, bound.keeps_order, attempt).await?;
-                let planned = Planned::from_plan(physical, bound.headers.clone());
-                match mode {
-                    // Checked here too, because the expected schema may be that of all files.
-                    Mode::Expect(schema) if attempt.seen.is_partial() => conform(planned, schema)?,
-                    _ => planned,
-                }
-            }
-            LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create))
-                if self.has_catalog() && !new_table.is_temporary =>
-            {
-                match self.plan_stored_table(&create, bound.keeps_order, attempt).await? {
-                    Some(rows) => return Ok(Action::CreateStoredTable(Box::new(create), rows)),
-                    None => Planned::done(),
-                }
-            }
-            // A program's own table receives the rows as a stream.
-            LogicalPlan::Dml(change) if !is_in_memory(&change.target) => {
-                rows_or_nothing(self.runnable(&LogicalPlan::Dml(change), false, attempt).await?)
-            }
-            mut command => {
-                if let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = &mut command
-                    && self.is_stored(&create.name)
-                {
-                    // A temporary table hides the stored one, which DataFusion cannot remove.
-                    (create.or_replace, create.if_not_exists) = (true, false);
-                }
-                if let Some(name) = check_setting(&command)? {
-                    self.check_setting_access(&name)?;
-                }
-                let input = self.plan_input(&command, bound, attempt).await?;
-                return Ok(Action::Execute(Box::new(command), input));
-            }
-        };
-        Ok(Action::Return(Box::new(planned)))
-    }
-
-    /// The table that a command is going to create or replace.
-    fn new_table_name(&self, command: &LogicalPlan) -> Result<Option<TableReference>> {
-        let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = command else {
-            return Ok(None);
-        };
-        let is_kept =
-            create.if_not_exists && self.shared.context.table_exist(create.name.clone())?;
-        Ok((!is_kept).then(|| create.name.clone()))
-    }
-
-    /// Executes a statement that changes the tables or the settings of the session.
-    async fn execute_command(
-        &self,
-        logical: LogicalPlan,
-        types: LogicalTypes,
-        attempt: &Attempt,
-    ) -> Result<Planned> {
-        attempt.seen.check_confirmed()?;
-        let created = self.new_table_name(&logical)?;
-        attempt.commit()?;
-        let (state, logical) =
-            self.shared.context.execute_logical_plan(logical).await?.into_parts();
-        SessionSchema::replace_new_schemas(&self.shared.context)?;
-        let plan = with_partitions(state, 1).create_physical_plan(&logical).await?;
-        if let Some(name) = created {
-            let table = self.shared.context.table_provider(name).await?;
-            self.shared.schema.logical_types.set(&table, types);
-        }
-        Ok(rows_or_nothing(plan))
-    }
-
-    /// Plans the query of a CREATE TABLE or INSERT like any other. DataFusion would drop the old table
-    /// first, and would apply neither swath's operators nor its limits.
-    async fn plan_input(
-        &self,
-        command: &LogicalPlan,
-        bound: &Bound<'_>,
-        attempt: &Attempt,
-    ) -> Planning<Option<Arc<dyn ExecutionPlan>>> {
-        let sql = identifiers::sql_of(&bound.statement);
-        let has_query =
-            !matches!(sql, Some(SqlStatement::CreateTable(table)) if table.query.is_none());
-        let rows = match command {
-            LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(table))
-                if has_query
-                    && (table.or_replace
-                        || !self.shared.context.table_exist(table.name.clone())?) =>
-            {
-                &table.input
-            }
-            LogicalPlan::Dml(insertion) => &insertion.input,
-            _ => return Ok(None),
-        };
-        let query = tie_break::break_ties(rows.as_ref().clone(), attempt.ties)?;
-        // The order of the rows is visible when the table is read later.
-        self.runnable(&query, bound.keeps_order || attempt.ties == Ties::All, attempt)
+    let new_table = create.unwrap_or_default();
+    let (action, types) = planner
+        .plan_with(&statement, request, async |planner, bound| {
+            let (plan, types) = planner.logical_with_types(&bound.statement).await?;
+            let mode = &request.statement.mode;
+            Ok((plan_action(planner, plan, bound, &new_table, mode).await?, types))
+        })
+        .await?;
+    match action {
+        Action::Return(planned) => Ok(*planned),
+        Action::CreateStoredTable(create, rows) => {
+            create_stored_table(
+                planner.catalog,
+                &planner.executor,
+                &create,
+                &types,
+                &new_table.columns,
+                rows,
+            )
             .await
-            .map(Some)
+        }
+        Action::Execute(mut command, input) => {
+            if let Some(input) = input {
+                materialize_input(&planner.executor, &mut command, input).await?;
+            }
+            execute_command(planner.catalog, &planner.executor, *command, types).await
+        }
     }
+}
 
-    /// Runs the query of a CREATE TABLE or INSERT, and replaces it by its rows.
-    async fn materialize_input(
-        &self,
-        command: &mut LogicalPlan,
-        input: Arc<dyn ExecutionPlan>,
-        attempt: &Attempt,
-    ) -> Result<()> {
-        let (schema, parts) = (input.schema(), self.collect(input, attempt).await?);
-        let (rows, parts) = match command {
-            LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(table)) => (&mut table.input, parts),
-            LogicalPlan::Dml(insertion) => (&mut insertion.input, vec![parts.concat()]),
-            _ => return Err(Error::internal("expected CREATE TABLE or INSERT")),
-        };
-        *rows = Arc::new(scan_of(&schema, &parts)?);
-        Ok(())
+async fn plan_action(
+    planner: &Planner<'_>,
+    plan: LogicalPlan,
+    bound: &Bound<'_>,
+    new_table: &NewTable,
+    mode: &Mode,
+) -> Planning<Action> {
+    let planned = match plan {
+        LogicalPlan::DescribeTable(describe) => describe_columns(&describe.schema)?,
+        query if is_query(&query) => {
+            let query = tie_break::break_ties(query, planner.ties)?;
+            let physical = planner.runnable(&query, bound.keeps_order).await?;
+            let planned = Planned::from_plan(physical, bound.headers.clone());
+            match mode {
+                // Checked here too, because the expected schema may be that of all files.
+                Mode::Expect(schema) if planner.executor.files.is_partial() => {
+                    conform(planned, schema)?
+                }
+                _ => planned,
+            }
+        }
+        LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create))
+            if planner.catalog.has_catalog() && !new_table.is_temporary =>
+        {
+            match plan_stored_table(planner, &create, bound.keeps_order).await? {
+                Some(rows) => return Ok(Action::CreateStoredTable(Box::new(create), rows)),
+                None => Planned::done(),
+            }
+        }
+        // A program's own table receives the rows as a stream.
+        LogicalPlan::Dml(change) if !is_in_memory(&change.target) => {
+            rows_or_nothing(planner.runnable(&LogicalPlan::Dml(change), false).await?)
+        }
+        mut command => {
+            if let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = &mut command
+                && planner.catalog.is_stored(&create.name)
+            {
+                // A temporary table hides the stored one, which DataFusion cannot remove.
+                (create.or_replace, create.if_not_exists) = (true, false);
+            }
+            if let Some(name) = check_setting(&command)? {
+                planner.executor.runtime.check_setting_access(&name)?;
+            }
+            let input = plan_input(planner, &command, bound).await?;
+            return Ok(Action::Execute(Box::new(command), input));
+        }
+    };
+    Ok(Action::Return(Box::new(planned)))
+}
+
+/// The table that a command is going to create or replace.
+fn new_table_name(
+    catalog: &SessionCatalog,
+    command: &LogicalPlan,
+) -> Result<Option<TableReference>> {
+    let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = command else {
+        return Ok(None);
+    };
+    let is_kept = create.if_not_exists && catalog.context().table_exist(create.name.clone())?;
+    Ok((!is_kept).then(|| create.name.clone()))
+}
+
+/// Executes a statement that changes the tables or the settings of the session.
+async fn execute_command(
+    catalog: &SessionCatalog,
+    executor: &Executor,
+    logical: LogicalPlan,
+    types: LogicalTypes,
+) -> Result<Planned> {
+    executor.files.check_confirmed()?;
+    let created = new_table_name(catalog, &logical)?;
+    executor.commit()?;
+    let (state, logical) = catalog.context().execute_logical_plan(logical).await?.into_parts();
+    SessionSchema::replace_new_schemas(catalog.context())?;
+    let plan = with_partitions(state, 1).create_physical_plan(&logical).await?;
+    if let Some(name) = created {
+        let table = catalog.context().table_provider(name).await?;
+        catalog.default_schema().logical_types.set(&table, types);
     }
+    Ok(rows_or_nothing(plan))
+}
+
+/// Plans the query of a CREATE TABLE or INSERT like any other. DataFusion would drop the old table
+/// first, and would apply neither swath's operators nor its limits.
+async fn plan_input(
+    planner: &Planner<'_>,
+    command: &LogicalPlan,
+    bound: &Bound<'_>,
+) -> Planning<Option<Arc<dyn ExecutionPlan>>> {
+    let sql = identifiers::sql_of(&bound.statement);
+    let has_query = !matches!(sql, Some(SqlStatement::CreateTable(table)) if table.query.is_none());
+    let rows = match command {
+        LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(table))
+            if has_query
+                && (table.or_replace
+                    || !planner.catalog.context().table_exist(table.name.clone())?) =>
+        {
+            &table.input
+        }
+        LogicalPlan::Dml(insertion) => &insertion.input,
+        _ => return Ok(None),
+    };
+    let query = tie_break::break_ties(rows.as_ref().clone(), planner.ties)?;
+    // The order of the rows is visible when the table is read later.
+    planner.runnable(&query, bound.keeps_order || planner.ties == Ties::All).await.map(Some)
+}
+
+/// Runs the query of a CREATE TABLE or INSERT, and replaces it by its rows.
+async fn materialize_input(
+    executor: &Executor,
+    command: &mut LogicalPlan,
+    input: Arc<dyn ExecutionPlan>,
+) -> Result<()> {
+    let (schema, parts) = (input.schema(), executor.collect(input).await?);
+    let (rows, parts) = match command {
+        LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(table)) => (&mut table.input, parts),
+        LogicalPlan::Dml(insertion) => (&mut insertion.input, vec![parts.concat()]),
+        _ => return Err(Error::internal("expected CREATE TABLE or INSERT")),
+    };
+    *rows = Arc::new(scan_of(&schema, &parts)?);
+    Ok(())
 }
 
 /// The table of `SELECT ... INTO`.

@@ -3,7 +3,6 @@
 //! One that stands for a DataFusion setting has the restrictions of that setting.
 
 use std::num::NonZeroUsize;
-use std::sync::atomic::Ordering;
 
 use datafusion::arrow::array::timezone::Tz;
 use datafusion::logical_expr::{LogicalPlan, SetVariable, Statement as LogicalStatement};
@@ -16,10 +15,11 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use crate::common::error::Result;
 use crate::common::time_zone::UTC;
 use crate::common::units::{format_bytes, parse_bytes};
-use crate::engine::attempt::Attempt;
+use crate::engine::executor::Executor;
 use crate::engine::names::{DEFAULT_SCHEMA, undefined_schema};
 use crate::engine::planner::Planned;
-use crate::engine::session::Session;
+use crate::engine::session_catalog::SessionCatalog;
+use crate::engine::session_runtime::SessionRuntime;
 use crate::engine::settings::{check_size, invalid_value, parse_switch};
 use crate::engine::stored::quote_name;
 use crate::sql::binder::identifiers::{name_parts, sql_of, written_name};
@@ -103,96 +103,99 @@ pub(super) fn changed_setting(
     Some((setting, Some(strings.collect::<Vec<_>>().join(","))))
 }
 
-impl Session {
-    pub(super) async fn change_setting(
-        &self,
-        setting: StandardSetting,
-        value: Option<&str>,
-        attempt: &Attempt,
-    ) -> Result<Planned> {
-        match setting {
-            StandardSetting::MemoryLimit => {
-                self.set_memory_limit(value.map(parse_bytes).transpose()?, attempt)?;
-            }
-            StandardSetting::PreserveInsertionOrder => {
-                let value = value.unwrap_or("true");
-                let invalid = || invalid_value("preserve_insertion_order", value, "true or false");
-                let is_on = parse_switch(value).ok_or_else(invalid)?;
-                attempt.commit()?;
-                self.shared.preserves_insertion_order.store(is_on, Ordering::Relaxed);
-            }
-            StandardSetting::SearchPath => {
-                let path = self.parse_search_path(value.unwrap_or_default())?;
-                attempt.commit()?;
-                *self.shared.search_path.lock() = path;
-            }
-            StandardSetting::Threads => {
-                let count = value.map_or_else(|| self.thread_count().to_string(), String::from);
-                if count.parse::<NonZeroUsize>().is_err() {
-                    return Err(invalid_value("threads", &count, "a positive integer"));
-                }
-                self.set_option(TARGET_PARTITIONS, &count, attempt).await?;
-            }
-            StandardSetting::TimeZone => {
-                let zone = value.unwrap_or(UTC);
-                if zone.parse::<Tz>().is_err() {
-                    let valid = "a name such as 'Asia/Tokyo' or an offset such as '+09:00'";
-                    return Err(invalid_value("the time zone", zone, valid));
-                }
-                self.set_option(TIME_ZONE, zone, attempt).await?;
-            }
+pub(super) async fn change_setting(
+    catalog: &SessionCatalog,
+    executor: &Executor,
+    setting: StandardSetting,
+    value: Option<&str>,
+) -> Result<Planned> {
+    match setting {
+        StandardSetting::MemoryLimit => {
+            executor
+                .runtime
+                .set_memory_limit(value.map(parse_bytes).transpose()?, || executor.commit())?;
         }
-        Ok(Planned::done())
-    }
-
-    async fn set_option(&self, name: &str, value: &str, attempt: &Attempt) -> Result<()> {
-        self.check_setting_access(name)?;
-        check_size(name, value)?;
-        let set = SetVariable { variable: name.to_string(), value: value.to_string() };
-        let plan = LogicalPlan::Statement(LogicalStatement::SetVariable(set));
-        attempt.commit()?;
-        drop(self.shared.context.execute_logical_plan(plan).await?);
-        Ok(())
-    }
-
-    fn parse_search_path(&self, text: &str) -> Result<Vec<String>> {
-        if text.trim().is_empty() {
-            return Ok(Vec::new());
+        StandardSetting::PreserveInsertionOrder => {
+            let value = value.unwrap_or("true");
+            let invalid = || invalid_value("preserve_insertion_order", value, "true or false");
+            let is_on = parse_switch(value).ok_or_else(invalid)?;
+            executor.commit()?;
+            executor.runtime.set_preserves_insertion_order(is_on);
         }
-        let names: Vec<ObjectName> = parse_with(text, |parser| {
-            let names = parser.parse_comma_separated(|parser| parser.parse_object_name(false))?;
-            parser.expect_token(&Token::EOF).map(|_| names)
-        })?;
-        let mut path = Vec::new();
-        for name in names.iter().map(name_parts) {
-            let schema = self.find_schema(&name).filter(|it| self.schema_provider(it).is_some());
-            let schema = schema.ok_or_else(|| undefined_schema(&name))?;
-            if !path.contains(&schema) {
-                path.push(schema);
-            }
+        StandardSetting::SearchPath => {
+            let path = parse_search_path(catalog, value.unwrap_or_default())?;
+            executor.commit()?;
+            catalog.set_search_path(path);
         }
-        Ok(if path == [DEFAULT_SCHEMA] { Vec::new() } else { path })
+        StandardSetting::Threads => {
+            let count =
+                value.map_or_else(|| executor.runtime.thread_count().to_string(), String::from);
+            if count.parse::<NonZeroUsize>().is_err() {
+                return Err(invalid_value("threads", &count, "a positive integer"));
+            }
+            set_option(executor, TARGET_PARTITIONS, &count).await?;
+        }
+        StandardSetting::TimeZone => {
+            let zone = value.unwrap_or(UTC);
+            if zone.parse::<Tz>().is_err() {
+                let valid = "a name such as 'Asia/Tokyo' or an offset such as '+09:00'";
+                return Err(invalid_value("the time zone", zone, valid));
+            }
+            set_option(executor, TIME_ZONE, zone).await?;
+        }
     }
+    Ok(Planned::done())
+}
 
-    /// The value of a setting in a form that SET accepts.
-    pub(in crate::engine) fn standard_setting(&self, setting: StandardSetting) -> String {
-        match setting {
-            StandardSetting::MemoryLimit => format_bytes(self.memory_limit_bytes() as u64),
-            StandardSetting::PreserveInsertionOrder => {
-                self.shared.preserves_insertion_order.load(Ordering::Relaxed).to_string()
-            }
-            StandardSetting::SearchPath => {
-                let path = self.search_path().into_iter();
-                let names = path.map(|it| if it == DEFAULT_SCHEMA { it } else { quote_name(&it) });
-                names.collect::<Vec<_>>().join(",")
-            }
-            StandardSetting::Threads => {
-                self.shared.context.copied_config().target_partitions().to_string()
-            }
-            StandardSetting::TimeZone => {
-                let zone = self.time_zone();
-                if zone == UTC { "UTC".to_string() } else { zone }
-            }
+async fn set_option(executor: &Executor, name: &str, value: &str) -> Result<()> {
+    executor.runtime.check_setting_access(name)?;
+    check_size(name, value)?;
+    let set = SetVariable { variable: name.to_string(), value: value.to_string() };
+    let plan = LogicalPlan::Statement(LogicalStatement::SetVariable(set));
+    executor.commit()?;
+    drop(executor.runtime.context().execute_logical_plan(plan).await?);
+    Ok(())
+}
+
+fn parse_search_path(catalog: &SessionCatalog, text: &str) -> Result<Vec<String>> {
+    if text.trim().is_empty() {
+        return Ok(Vec::new());
+    }
+    let names: Vec<ObjectName> = parse_with(text, |parser| {
+        let names = parser.parse_comma_separated(|parser| parser.parse_object_name(false))?;
+        parser.expect_token(&Token::EOF).map(|_| names)
+    })?;
+    let mut path = Vec::new();
+    for name in names.iter().map(name_parts) {
+        let schema = catalog.find_schema(&name).filter(|it| catalog.schema_provider(it).is_some());
+        let schema = schema.ok_or_else(|| undefined_schema(&name))?;
+        if !path.contains(&schema) {
+            path.push(schema);
+        }
+    }
+    Ok(if path == [DEFAULT_SCHEMA] { Vec::new() } else { path })
+}
+
+/// The value of a setting in a form that SET accepts.
+pub(in crate::engine) fn standard_setting(
+    catalog: &SessionCatalog,
+    runtime: &SessionRuntime,
+    setting: StandardSetting,
+) -> String {
+    match setting {
+        StandardSetting::MemoryLimit => format_bytes(runtime.memory_limit_bytes() as u64),
+        StandardSetting::PreserveInsertionOrder => runtime.preserves_insertion_order().to_string(),
+        StandardSetting::SearchPath => {
+            let path = catalog.search_path().into_iter();
+            let names = path.map(|it| if it == DEFAULT_SCHEMA { it } else { quote_name(&it) });
+            names.collect::<Vec<_>>().join(",")
+        }
+        StandardSetting::Threads => {
+            catalog.context().copied_config().target_partitions().to_string()
+        }
+        StandardSetting::TimeZone => {
+            let zone = catalog.time_zone();
+            if zone == UTC { "UTC".to_string() } else { zone }
         }
     }
 }

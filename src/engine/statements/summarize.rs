@@ -9,10 +9,8 @@ use datafusion::sql::sqlparser::ast::{
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
-use crate::engine::attempt::Attempt;
 use crate::engine::planner::rebind::Planning;
-use crate::engine::planner::{Bound, Planned, Request};
-use crate::engine::session::Session;
+use crate::engine::planner::{Bound, Planned, Planner, Request};
 use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::walk;
@@ -22,40 +20,36 @@ use crate::sql::statement::summarize;
 /// Quantiles are exact for files up to this size, because they keep all values in memory.
 const EXACT_LEN_MAX_BYTES: u64 = 32 << 20;
 
-impl Session {
-    pub(super) async fn plan_summarize(
-        &self,
-        query: DfStatement,
-        request: Request<'_>,
-        attempt: &mut Attempt,
-    ) -> Result<Planned> {
-        self.plan_with(&query, request, attempt, async |attempt, bound| {
-            self.plan_summary_query(bound, attempt).await
-        })
+pub(super) async fn plan_summarize(
+    planner: &mut Planner<'_>,
+    query: DfStatement,
+    request: Request<'_>,
+) -> Result<Planned> {
+    planner
+        .plan_with(&query, request, async |planner, bound| plan_summary_query(planner, bound).await)
         .await
-    }
+}
 
-    async fn plan_summary_query(&self, bound: &Bound<'_>, attempt: &Attempt) -> Planning<Planned> {
-        let len_bytes = bound.tables.len_bytes();
-        // The size of a generated series is unknown.
-        let is_exact = len_bytes <= EXACT_LEN_MAX_BYTES
-            && !identifiers::sql_of(&bound.statement).is_some_and(has_series);
-        let Some(SqlStatement::Query(query)) = identifiers::sql_of(&bound.statement).cloned()
-        else {
-            return Err(Error::sql("SUMMARIZE requires a table or a query")
-                .with_code(ErrorCode::SyntaxError)
-                .into());
-        };
-        let plan = self.bind_plan(&bound.statement, attempt).await?.plan;
-        if !is_exact {
-            attempt
-                .notes
-                .add(NoteKind::Rounded, "quantiles are approximate because the input is large");
-        }
-        let statement =
-            build::statement(summarize::build_query(*query, plan.schema().as_arrow(), is_exact));
-        self.plan_query(&statement, bound.keeps_order, attempt).await
+async fn plan_summary_query(planner: &Planner<'_>, bound: &Bound<'_>) -> Planning<Planned> {
+    let len_bytes = bound.tables.len_bytes();
+    // The size of a generated series is unknown.
+    let is_exact = len_bytes <= EXACT_LEN_MAX_BYTES
+        && !identifiers::sql_of(&bound.statement).is_some_and(has_series);
+    let Some(SqlStatement::Query(query)) = identifiers::sql_of(&bound.statement).cloned() else {
+        return Err(Error::sql("SUMMARIZE requires a table or a query")
+            .with_code(ErrorCode::SyntaxError)
+            .into());
+    };
+    let plan = planner.bind_plan(&bound.statement).await?.plan;
+    if !is_exact {
+        planner
+            .executor
+            .notes
+            .add(NoteKind::Rounded, "quantiles are approximate because the input is large");
     }
+    let statement =
+        build::statement(summarize::build_query(*query, plan.schema().as_arrow(), is_exact));
+    planner.plan_query(&statement, bound.keeps_order).await
 }
 
 /// Whether a statement calls `range` or `generate_series`, as a table or in an expression.

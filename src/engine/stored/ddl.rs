@@ -12,9 +12,11 @@ use super::definitions::{Definitions, Entry, Object, base_line};
 use super::schema::Snapshot;
 use super::table::{StoredTable, format_table};
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::engine::attempt::Attempt;
+use crate::common::notes::Notes;
+use crate::engine::executor::Executor;
 use crate::engine::names::{DATAFUSION_CATALOG, DEFAULT_SCHEMA, INFORMATION_SCHEMA};
-use crate::engine::session::Session;
+use crate::engine::planner::resolve::Resolver;
+use crate::engine::session_catalog::SessionCatalog;
 use crate::engine::statement::Statement;
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
@@ -136,139 +138,9 @@ pub(super) fn not_storable(kind: Kind) -> Error {
         .hint(format!("to keep it for this session only, use CREATE TEMP {keyword}"))
 }
 
-impl Session {
+impl SessionCatalog {
     pub(super) fn open_snapshot(&self) -> Result<Arc<Snapshot>> {
         self.snapshot().ok_or_else(|| Error::internal("no catalog is open"))
-    }
-
-    /// The kind of the table or view with this lower-case name, stored or not.
-    pub(in crate::engine) fn relation_kind(&self, key: &str) -> Option<Kind> {
-        if self.shared.views.lock().contains_key(key) {
-            return Some(Kind::View);
-        }
-        self.own_table(key).map(|_| Kind::Table).or_else(|| self.stored_kind(key))
-    }
-
-    /// Stores a view. `definition` is its statement before macros were expanded.
-    pub(in crate::engine) fn store_view(
-        &self,
-        key: &str,
-        definition: &DfStatement,
-        statement: &Statement,
-        if_exists: IfExists,
-        attempt: &Attempt,
-    ) -> Result<()> {
-        if !if_exists.creates(Kind::View, key, self.relation_kind(key))? {
-            return Ok(());
-        }
-        let catalog = &self.open_snapshot()?.catalog;
-        let text = self.definition_text(Kind::View, definition, statement, &catalog.store)?;
-        catalog
-            .commit(None, attempt, |now| now.create_relation(Kind::View, key, text, if_exists))?;
-        self.drop_own_relation(key)
-    }
-
-    pub(in crate::engine) fn store_macro(
-        &self,
-        key: &(String, usize),
-        statement: &Statement,
-        if_exists: IfExists,
-        attempt: &Attempt,
-    ) -> Result<()> {
-        let catalog = &self.open_snapshot()?.catalog;
-        let text =
-            self.definition_text(Kind::Macro, &statement.parsed, statement, &catalog.store)?;
-        catalog.commit(None, attempt, |now| {
-            let broken = now.broken_macros.iter().filter(|entry| entry.name == key.0);
-            let old: Vec<&FileId> =
-                now.macro_files.get(key).into_iter().chain(broken.map(|it| &it.file)).collect();
-            if_exists.creates(Kind::Macro, &key.0, old.first().map(|file| file.kind))?;
-            Ok(replace(old.into_iter(), Kind::Macro, &key.0, text, &now.files))
-        })?;
-        self.shared.macros.lock().remove(key);
-        Ok(())
-    }
-
-    /// The file of a view or macro: as the user wrote it if possible, and otherwise as it prints.
-    fn definition_text(
-        &self,
-        kind: Kind,
-        definition: &DfStatement,
-        statement: &Statement,
-        store: &Store,
-    ) -> Result<String> {
-        let sql = identifiers::sql_of(definition).ok_or_else(|| not_storable(kind))?;
-        // The argument of a macro may become a location.
-        let mut expanded = build::statement(sql.clone());
-        self.expand(&mut expanded, &Attempt::default())?;
-        let has_relative_locations = identifiers::sql_of_mut(&mut expanded).is_some_and(|sql| {
-            anchor_locations(sql, store.directory(), &|name| self.is_relation(name))
-        });
-        let header = match has_relative_locations {
-            true => base_line(store.directory())?,
-            false => String::new(),
-        };
-        let printed = sql.to_string();
-        let candidates = statement
-            .source
-            .iter()
-            .map(ToString::to_string)
-            .chain([without_markers(&printed), printed]);
-        // Without a search path, names such as `main.t` resolve the same way in every session.
-        let resolves_to_it = |stored: &SqlStatement| {
-            let mut stored = build::statement(stored.clone());
-            self.search_path().is_empty()
-                && self.resolve_references(&mut stored).is_ok()
-                && stored == *definition
-        };
-        let means_the_same = |text: &String| {
-            matches!(reload(kind, text, store),
-                Some(Object::View(stored) | Object::Macro(stored))
-                    if stored.statement == *sql || resolves_to_it(&stored.statement))
-        };
-        let mut texts = candidates.map(|text| format!("{header}{text};\n"));
-        texts.find(means_the_same).ok_or_else(|| not_storable(kind))
-    }
-
-    /// Deletes the tables and views, or the macros, with these lower-case names.
-    pub(in crate::engine) fn drop_stored(
-        &self,
-        keys: &[String],
-        are_macros: bool,
-        attempt: &Attempt,
-    ) -> Result<()> {
-        if keys.is_empty() {
-            return attempt.commit();
-        }
-        self.open_snapshot()?.catalog.commit(None, attempt, |now| {
-            Ok(keys.iter().flat_map(|key| now.files_of(key, are_macros)).map(delete).collect())
-        })
-    }
-
-    pub(in crate::engine) fn rename_stored(
-        &self,
-        table: &StoredTable,
-        name: &TableReference,
-        attempt: &Attempt,
-    ) -> Result<()> {
-        let reference = stored_name(name)?;
-        let name = &reference.to_string();
-        let definition = format_table(
-            &reference,
-            table.schema()?.as_ref(),
-            &table.logical_types(),
-            &table.columns,
-        )?;
-        let text = with_data_files(&definition, &table.files);
-        self.open_snapshot()?.catalog.commit(None, attempt, |now| {
-            let old = now.unchanged(table)?;
-            if name.to_lowercase() == table.name.to_lowercase() {
-                return Ok(vec![Change { file: old, text: Some(text) }]);
-            }
-            let mut changes = now.create_relation(Kind::Table, name, text, IfExists::Fail)?;
-            changes.push(delete(&old));
-            Ok(changes)
-        })
     }
 
     /// The statement in the file of the stored table or view with this lower-case name.
@@ -283,6 +155,124 @@ impl Session {
         let statements = crate::sql::parser::split_statements(text.unwrap_or_default());
         Ok(statements.first().map(ToString::to_string))
     }
+}
+
+/// Stores a view. `definition` is its statement before macros were expanded.
+pub(in crate::engine) fn store_view(
+    resolver: Resolver<'_>,
+    executor: &Executor,
+    key: &str,
+    definition: &DfStatement,
+    statement: &Statement,
+    if_exists: IfExists,
+) -> Result<()> {
+    if !if_exists.creates(Kind::View, key, resolver.catalog.relation_kind(key))? {
+        return Ok(());
+    }
+    let persistent = &resolver.catalog.open_snapshot()?.catalog;
+    let text = definition_text(resolver, Kind::View, definition, statement, &persistent.store)?;
+    persistent
+        .commit(None, executor, |now| now.create_relation(Kind::View, key, text, if_exists))?;
+    resolver.catalog.drop_own_relation(key)
+}
+
+pub(in crate::engine) fn store_macro(
+    resolver: Resolver<'_>,
+    executor: &Executor,
+    key: &(String, usize),
+    statement: &Statement,
+    if_exists: IfExists,
+) -> Result<()> {
+    let persistent = &resolver.catalog.open_snapshot()?.catalog;
+    let text =
+        definition_text(resolver, Kind::Macro, &statement.parsed, statement, &persistent.store)?;
+    persistent.commit(None, executor, |now| {
+        let broken = now.broken_macros.iter().filter(|entry| entry.name == key.0);
+        let old: Vec<&FileId> =
+            now.macro_files.get(key).into_iter().chain(broken.map(|it| &it.file)).collect();
+        if_exists.creates(Kind::Macro, &key.0, old.first().map(|file| file.kind))?;
+        Ok(replace(old.into_iter(), Kind::Macro, &key.0, text, &now.files))
+    })?;
+    resolver.catalog.retain_macros(|known| known != key);
+    Ok(())
+}
+
+/// The file of a view or macro: as the user wrote it if possible, and otherwise as it prints.
+fn definition_text(
+    resolver: Resolver<'_>,
+    kind: Kind,
+    definition: &DfStatement,
+    statement: &Statement,
+    store: &Store,
+) -> Result<String> {
+    let sql = identifiers::sql_of(definition).ok_or_else(|| not_storable(kind))?;
+    // The argument of a macro may become a location.
+    let mut expanded = build::statement(sql.clone());
+    resolver.expand(&mut expanded, &Notes::default())?;
+    let has_relative_locations = identifiers::sql_of_mut(&mut expanded).is_some_and(|sql| {
+        anchor_locations(sql, store.directory(), &|name| resolver.catalog.is_relation(name))
+    });
+    let header = match has_relative_locations {
+        true => base_line(store.directory())?,
+        false => String::new(),
+    };
+    let printed = sql.to_string();
+    let candidates = statement
+        .source
+        .iter()
+        .map(ToString::to_string)
+        .chain([without_markers(&printed), printed]);
+    // Without a search path, names such as `main.t` resolve the same way in every session.
+    let resolves_to_it = |stored: &SqlStatement| {
+        let mut stored = build::statement(stored.clone());
+        resolver.catalog.search_path().is_empty()
+            && resolver.catalog.resolve_references(&mut stored).is_ok()
+            && stored == *definition
+    };
+    let means_the_same = |text: &String| {
+        matches!(reload(kind, text, store),
+            Some(Object::View(stored) | Object::Macro(stored))
+                if stored.statement == *sql || resolves_to_it(&stored.statement))
+    };
+    let mut texts = candidates.map(|text| format!("{header}{text};\n"));
+    texts.find(means_the_same).ok_or_else(|| not_storable(kind))
+}
+
+/// Deletes the tables and views, or the macros, with these lower-case names.
+pub(in crate::engine) fn drop_stored(
+    catalog: &SessionCatalog,
+    executor: &Executor,
+    keys: &[String],
+    are_macros: bool,
+) -> Result<()> {
+    if keys.is_empty() {
+        return executor.commit();
+    }
+    catalog.open_snapshot()?.catalog.commit(None, executor, |now| {
+        Ok(keys.iter().flat_map(|key| now.files_of(key, are_macros)).map(delete).collect())
+    })
+}
+
+pub(in crate::engine) fn rename_stored(
+    catalog: &SessionCatalog,
+    executor: &Executor,
+    table: &StoredTable,
+    name: &TableReference,
+) -> Result<()> {
+    let reference = stored_name(name)?;
+    let name = &reference.to_string();
+    let definition =
+        format_table(&reference, table.schema()?.as_ref(), &table.logical_types(), &table.columns)?;
+    let text = with_data_files(&definition, &table.files);
+    catalog.open_snapshot()?.catalog.commit(None, executor, |now| {
+        let old = now.unchanged(table)?;
+        if name.to_lowercase() == table.name.to_lowercase() {
+            return Ok(vec![Change { file: old, text: Some(text) }]);
+        }
+        let mut changes = now.create_relation(Kind::Table, name, text, IfExists::Fail)?;
+        changes.push(delete(&old));
+        Ok(changes)
+    })
 }
 
 /// Whether a catalog would store the text of a statement.

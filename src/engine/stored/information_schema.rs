@@ -20,14 +20,15 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{Expr as SqlExpr, ObjectName, TableFactor, VisitorMut};
 
+use super::metadata_functions::bind_metadata_functions;
 use crate::common::error::{Error, Result};
 use crate::common::notes::NoteKind;
-use crate::engine::attempt::Attempt;
 use crate::engine::names::{DATAFUSION_CATALOG, DEFAULT_SCHEMA, qualified_name};
 use crate::engine::params::Params;
-use crate::engine::planner::Request;
-use crate::engine::session::Session;
+use crate::engine::planner::{Planner, Request};
+use crate::engine::session_catalog::SessionCatalog;
 use crate::engine::statement::Statement;
+use crate::engine::statements::show::create_statement;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::{visit_relations, walk_mut};
 use crate::sql::binder::identifiers::{self, view_key};
@@ -35,126 +36,122 @@ use crate::storage::catalog::Kind;
 
 const REPLACED: [&str; 3] = ["columns", "tables", "views"];
 
-impl Session {
-    pub(in crate::engine) async fn bind_information_schema(
-        &self,
-        statement: &mut DfStatement,
-        attempt: &mut Attempt,
-    ) -> Result<()> {
-        let Some(sql) = identifiers::sql_of_mut(statement) else { return Ok(()) };
-        self.bind_metadata_functions(sql, attempt).await?;
-        let mut used = Vec::new();
-        let _ = visit_relations(&*sql, |name| {
-            used.extend(replaced_table(name).filter(|table| !used.contains(table)));
-            ControlFlow::<()>::Continue(())
-        });
-        // Only the columns of these tables matter for a view over them, and those never change.
-        if attempt.catalog.is_described {
-            return Ok(());
-        }
-        for table in used {
-            let provider = self.information_table(table, attempt).await?;
-            let name = self.add_hidden_table(provider, attempt);
-            let _ = walk_mut(sql, &mut Replacer { table, name });
-        }
-        Ok(())
+pub(in crate::engine) async fn bind_information_schema(
+    planner: &mut Planner<'_>,
+    statement: &mut DfStatement,
+) -> Result<()> {
+    let Some(sql) = identifiers::sql_of_mut(statement) else { return Ok(()) };
+    bind_metadata_functions(planner, sql).await?;
+    let mut used = Vec::new();
+    let _ = visit_relations(&*sql, |name| {
+        used.extend(replaced_table(name).filter(|table| !used.contains(table)));
+        ControlFlow::<()>::Continue(())
+    });
+    // Only the columns of these tables matter for a view over them, and those never change.
+    if planner.lists_columns_only {
+        return Ok(());
     }
+    for table in used {
+        let provider = information_table(planner, table).await?;
+        let name = planner.add_hidden_table(provider);
+        let _ = walk_mut(sql, &mut Replacer { table, name });
+    }
+    Ok(())
+}
 
-    async fn information_table(
-        &self,
-        table: &str,
-        attempt: &Attempt,
-    ) -> Result<Arc<dyn TableProvider>> {
-        let public = MemorySchemaProvider::new();
-        for name in self.listed_table_names() {
-            let key = name.to_lowercase();
-            let is_view = self.relation_kind(&key) == Some(Kind::View);
-            if name == "_" || table == "views" && !is_view {
-                continue;
-            }
-            let schema = match table {
-                "columns" => {
-                    self.columns_of(DEFAULT_SCHEMA, &name, attempt).await.map_err(|error| {
-                        let message =
-                            format!("skipped the columns of `{name}`: {}", error.message());
-                        attempt.notes.add(NoteKind::Skipped, message);
-                    })
+async fn information_table(planner: &Planner<'_>, table: &str) -> Result<Arc<dyn TableProvider>> {
+    let public = MemorySchemaProvider::new();
+    for name in planner.catalog.listed_table_names() {
+        let key = name.to_lowercase();
+        let is_view = planner.catalog.relation_kind(&key) == Some(Kind::View);
+        if name == "_" || table == "views" && !is_view {
+            continue;
+        }
+        let schema = match table {
+            "columns" => columns_of(planner, DEFAULT_SCHEMA, &name).await.map_err(|error| {
+                let message = format!("skipped the columns of `{name}`: {}", error.message());
+                planner.executor.notes.add(NoteKind::Skipped, message);
+            }),
+            _ => Err(()),
+        };
+        let description = Description {
+            schema: schema.unwrap_or_else(|()| Arc::new(Schema::empty())),
+            table_type: if is_view { TableType::View } else { TableType::Base },
+            definition: match table {
+                "views" => create_statement(planner.resolver(), &key).await.ok().flatten(),
+                _ => None,
+            },
+        };
+        public.register_table(name, Arc::new(description))?;
+    }
+    let catalogs = Arc::new(MemoryCatalogProviderList::new());
+    let context = planner.catalog.context();
+    let public: Arc<dyn SchemaProvider> = Arc::new(public);
+    for name in context.catalog_names() {
+        let Some(catalog) = context.catalog(&name) else { continue };
+        let copy = MemoryCatalogProvider::new();
+        for schema in catalog.schema_names() {
+            let provider = match (name.as_str(), schema.as_str()) {
+                (DATAFUSION_CATALOG, DEFAULT_SCHEMA) => Some(Arc::clone(&public)),
+                (DATAFUSION_CATALOG, _) => {
+                    Some(describe_schema(planner.catalog, &schema, table).await?)
                 }
-                _ => Err(()),
+                _ => catalog.schema(&schema),
             };
-            let description = Description {
-                schema: schema.unwrap_or_else(|()| Arc::new(Schema::empty())),
-                table_type: if is_view { TableType::View } else { TableType::Base },
-                definition: match table {
-                    "views" => self.definition(&key).await.ok().flatten(),
-                    _ => None,
-                },
-            };
-            public.register_table(name, Arc::new(description))?;
+            provider.map(|provider| copy.register_schema(&schema, provider)).transpose()?;
         }
-        let catalogs = Arc::new(MemoryCatalogProviderList::new());
-        let context = &self.shared.context;
-        let public: Arc<dyn SchemaProvider> = Arc::new(public);
-        for name in context.catalog_names() {
-            let Some(catalog) = context.catalog(&name) else { continue };
-            let copy = MemoryCatalogProvider::new();
-            for schema in catalog.schema_names() {
-                let provider = match (name.as_str(), schema.as_str()) {
-                    (DATAFUSION_CATALOG, DEFAULT_SCHEMA) => Some(Arc::clone(&public)),
-                    (DATAFUSION_CATALOG, _) => Some(self.describe_schema(&schema, table).await?),
-                    _ => catalog.schema(&schema),
-                };
-                provider.map(|provider| copy.register_schema(&schema, provider)).transpose()?;
-            }
-            catalogs.register_catalog(name, Arc::new(copy));
-        }
-        let provider = InformationSchemaProvider::new(catalogs).table(table).await?;
-        provider.ok_or_else(|| Error::undefined_table(table))
+        catalogs.register_catalog(name, Arc::new(copy));
     }
+    let provider = InformationSchemaProvider::new(catalogs).table(table).await?;
+    provider.ok_or_else(|| Error::undefined_table(table))
+}
 
-    /// The tables of a schema other than the default one, without opening those that are stored.
-    async fn describe_schema(&self, schema: &str, table: &str) -> Result<Arc<dyn SchemaProvider>> {
-        let copy = MemorySchemaProvider::new();
-        let Some(provider) = self.schema_provider(schema) else { return Ok(Arc::new(copy)) };
-        for name in provider.table_names() {
-            let stored = self.stored_table(&TableReference::partial(schema, name.as_str()))?;
-            let described: Option<Arc<dyn TableProvider>> = match stored {
-                Some(_) if table == "views" => None,
-                Some(stored) => Some(Arc::new(Description {
-                    schema: stored.schema().unwrap_or_else(|_| Arc::new(Schema::empty())),
-                    table_type: TableType::Base,
-                    definition: None,
-                })),
-                None => provider.table(&name).await?,
-            };
-            described.map(|described| copy.register_table(name, described)).transpose()?;
-        }
-        Ok(Arc::new(copy))
+/// The tables of a schema other than the default one, without opening those that are stored.
+async fn describe_schema(
+    catalog: &SessionCatalog,
+    schema: &str,
+    table: &str,
+) -> Result<Arc<dyn SchemaProvider>> {
+    let copy = MemorySchemaProvider::new();
+    let Some(provider) = catalog.schema_provider(schema) else { return Ok(Arc::new(copy)) };
+    for name in provider.table_names() {
+        let stored = catalog.stored_table(&TableReference::partial(schema, name.as_str()))?;
+        let described: Option<Arc<dyn TableProvider>> = match stored {
+            Some(_) if table == "views" => None,
+            Some(stored) => Some(Arc::new(Description {
+                schema: stored.schema().unwrap_or_else(|_| Arc::new(Schema::empty())),
+                table_type: TableType::Base,
+                definition: None,
+            })),
+            None => provider.table(&name).await?,
+        };
+        described.map(|described| copy.register_table(name, described)).transpose()?;
     }
+    Ok(Arc::new(copy))
+}
 
-    /// The schema of a table or view. No data file of a stored table is opened.
-    pub(super) async fn columns_of(
-        &self,
-        schema: &str,
-        name: &str,
-        attempt: &Attempt,
-    ) -> Result<SchemaRef> {
-        if let Some(table) = self.stored_table(&TableReference::partial(schema, name))? {
-            return table.schema();
-        }
-        let name = qualified_name(schema, build::name(name));
-        let query = build::select_all(build::table(name, None, None));
-        let statement = Statement::new(build::statement(query), "".into());
-        let request = Request { statement: &statement, params: &Params::new() };
-        let mut own = Attempt { stop: attempt.stop.clone(), ..Attempt::default() };
-        own.catalog.is_described = true;
-        own.seen.see_all();
-        let _paused = attempt.clock.pause();
-        self.plan_with(&statement.parsed, request, &mut own, async |attempt, bound| {
-            Ok(Arc::clone(self.logical(&bound.statement, attempt).await?.schema().inner()))
-        })
-        .await
+/// The schema of a table or view. No data file of a stored table is opened.
+pub(super) async fn columns_of(
+    planner: &Planner<'_>,
+    schema: &str,
+    name: &str,
+) -> Result<SchemaRef> {
+    if let Some(table) = planner.catalog.stored_table(&TableReference::partial(schema, name))? {
+        return table.schema();
     }
+    let name = qualified_name(schema, build::name(name));
+    let query = build::select_all(build::table(name, None, None));
+    let statement = Statement::new(build::statement(query), "".into());
+    let request = Request { statement: &statement, params: &Params::new() };
+    let mut own = planner.detached();
+    own.executor.cancellation = planner.executor.cancellation.clone();
+    own.lists_columns_only = true;
+    own.executor.files.select_all();
+    let _paused = planner.executor.timer.pause();
+    own.plan_with(&statement.parsed, request, async |planner, bound| {
+        Ok(Arc::clone(planner.logical(&bound.statement).await?.schema().inner()))
+    })
+    .await
 }
 
 fn replaced_table(name: &ObjectName) -> Option<&'static str> {

@@ -15,13 +15,16 @@ use datafusion::arrow::datatypes::{DataType, Fields, IntervalMonthDayNano};
 use datafusion::catalog::MemTable;
 use datafusion::sql::sqlparser::ast::{Query, Statement as SqlStatement, TableFactor, VisitorMut};
 
+use super::information_schema::columns_of;
 use crate::common::error::{Error, Result};
 use crate::common::notes::NoteKind;
 use crate::common::sql_type::sql_type_name;
-use crate::engine::attempt::Attempt;
 use crate::engine::names::{DATABASE, DATAFUSION_CATALOG, DEFAULT_SCHEMA, RelationName};
-use crate::engine::session::Session;
-use crate::engine::statements::set::StandardSetting;
+use crate::engine::planner::Planner;
+use crate::engine::session_catalog::SessionCatalog;
+use crate::engine::session_runtime::SessionRuntime;
+use crate::engine::statements::set::{StandardSetting, standard_setting};
+use crate::engine::statements::show::create_statement;
 use crate::functions::registry::is_built_in;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::walk_mut;
@@ -54,131 +57,130 @@ struct Relation {
     sql: Option<String>,
 }
 
-impl Session {
-    pub(super) async fn bind_metadata_functions(
-        &self,
-        statement: &mut SqlStatement,
-        attempt: &mut Attempt,
-    ) -> Result<()> {
-        let mut used: Vec<&'static str> = Vec::new();
-        visit_calls(self, statement, &mut |function, _| used.push(function));
-        used.sort_unstable();
-        used.dedup();
-        // A function that the program has registered takes precedence.
-        used.retain(|function| self.shared.context.table_function(function).is_err());
-        for function in used {
-            let columns = match function {
-                DATABASES => self.list_databases(),
-                FUNCTIONS => self.list_functions(),
-                INDEXES => list_indexes(),
-                SEQUENCES => list_sequences(),
-                SETTINGS => self.list_settings(),
-                TIME_ZONES => list_time_zones(),
-                SCHEMAS => list_schemas(&self.schema_names()),
-                _ => {
-                    let relations = Box::pin(self.describe_relations(function, attempt)).await;
-                    match function {
-                        COLUMNS => list_columns(&relations),
-                        TABLES => list_relations(&relations, "table_name"),
-                        _ => list_relations(&relations, "view_name"),
-                    }
+pub(super) async fn bind_metadata_functions(
+    planner: &mut Planner<'_>,
+    statement: &mut SqlStatement,
+) -> Result<()> {
+    let mut used: Vec<&'static str> = Vec::new();
+    visit_calls(planner.catalog, statement, &mut |function, _| used.push(function));
+    used.sort_unstable();
+    used.dedup();
+    // A function that the program has registered takes precedence.
+    used.retain(|function| planner.catalog.context().table_function(function).is_err());
+    for function in used {
+        let columns = match function {
+            DATABASES => list_databases(planner.catalog, &planner.executor.runtime),
+            FUNCTIONS => list_functions(planner.catalog),
+            INDEXES => list_indexes(),
+            SEQUENCES => list_sequences(),
+            SETTINGS => list_settings(planner.catalog, &planner.executor.runtime),
+            TIME_ZONES => list_time_zones(),
+            SCHEMAS => list_schemas(&planner.catalog.schema_names()),
+            _ => {
+                let relations = Box::pin(describe_relations(planner, function)).await;
+                match function {
+                    COLUMNS => list_columns(&relations),
+                    TABLES => list_relations(&relations, "table_name"),
+                    _ => list_relations(&relations, "view_name"),
                 }
-            };
-            let hidden = self.add_hidden_table(Arc::new(memory_table(columns)?), attempt);
-            visit_calls(self, statement, &mut |called, table| {
-                if called == function
-                    && let TableFactor::Table { name, alias, args, .. } = table
-                {
-                    (*name, *args) = (hidden.clone(), None);
-                    alias.get_or_insert_with(|| build::alias(build::name(function)));
-                }
-            });
-        }
-        Ok(())
-    }
-
-    fn list_databases(&self) -> Columns {
-        let mut names = self.shared.context.catalog_names();
-        names.retain(|name| name != DATAFUSION_CATALOG);
-        names.sort();
-        names.insert(0, DATABASE.to_string());
-        let options = &self.shared.options;
-        // The clients of a server are not told where its files are.
-        let directory = self.catalog_directory().filter(|_| !options.is_restricted);
-        let mut paths = vec![directory.map(|path| path.display().to_string())];
-        paths.resize(names.len(), None);
-        vec![
-            ("database_name", strings(names.iter())),
-            ("path", Arc::new(StringArray::from(paths)) as ArrayRef),
-            ("comment", no_comments(names.len())),
-            ("internal", booleans(names.iter().map(|_| false))),
-            ("type", strings(names.iter().map(|_| "swath"))),
-            ("readonly", booleans(names.iter().map(|_| options.is_read_only))),
-        ]
-    }
-
-    fn list_functions(&self) -> Columns {
-        let docs = self.function_docs();
-        let mut rows: Vec<(String, Option<String>)> =
-            docs.into_iter().map(|doc| (doc.name, Some(doc.description))).collect();
-        rows.extend(signatures(&self.macros()).map(|(name, _)| (name, None)));
-        rows.sort();
-        let descriptions: StringArray = rows.iter().map(|(_, text)| text.as_deref()).collect();
-        let internal = rows.iter().map(|(name, text)| text.is_some() && is_built_in(name));
-        vec![
-            ("function_name", strings(rows.iter().map(|(name, _)| name))),
-            ("description", Arc::new(descriptions) as ArrayRef),
-            ("internal", booleans(internal)),
-        ]
-    }
-
-    fn list_settings(&self) -> Columns {
-        let mut rows: Vec<(String, Option<String>)> = Vec::new();
-        for (name, setting) in StandardSetting::ALL {
-            rows.push((name.to_string(), Some(self.standard_setting(setting))));
-        }
-        for entry in self.shared.context.copied_config().options().entries() {
-            if let Some(name) = entry.key.strip_prefix("swath.") {
-                rows.push((name.to_string(), entry.value));
             }
-        }
-        let values: StringArray = rows.iter().map(|(_, value)| value.as_deref()).collect();
-        vec![
-            ("name", strings(rows.iter().map(|(name, _)| name))),
-            ("value", Arc::new(values) as ArrayRef),
-        ]
-    }
-
-    async fn describe_relations(&self, function: &str, attempt: &Attempt) -> Vec<Relation> {
-        let mut relations = Vec::new();
-        // A view over one of these functions would describe itself without end.
-        if attempt.catalog.is_described {
-            return relations;
-        }
-        for name in self.relation_names() {
-            let key = name.key();
-            // `_` is the shell's last result, and `__swath_` begins the datasets of statements.
-            let is_internal = key == "_" || key.starts_with("__swath_");
-            if is_internal || function != COLUMNS && self.is_view(&key) != (function == VIEWS) {
-                continue;
+        };
+        let hidden = planner.add_hidden_table(Arc::new(memory_table(columns)?));
+        visit_calls(planner.catalog, statement, &mut |called, table| {
+            if called == function
+                && let TableFactor::Table { name, alias, args, .. } = table
+            {
+                (*name, *args) = (hidden.clone(), None);
+                alias.get_or_insert_with(|| build::alias(build::name(function)));
             }
-            let fields = match self.columns_of(&name.schema, &name.name, attempt).await {
-                Ok(schema) => Some(schema.fields().clone()),
-                Err(error) => {
-                    let message = format!("skipped the columns of `{key}`: {}", error.message());
-                    attempt.notes.add(NoteKind::Skipped, message);
-                    None
-                }
-            };
-            let sql = match function {
-                COLUMNS => None,
-                _ => self.definition(&key).await.ok().flatten(),
-            };
-            let is_temporary = self.has_catalog() && self.has_own_relation(&key);
-            relations.push(Relation { name, is_temporary, fields, sql });
-        }
-        relations
+        });
     }
+    Ok(())
+}
+
+fn list_databases(catalog: &SessionCatalog, runtime: &SessionRuntime) -> Columns {
+    let mut names = catalog.context().catalog_names();
+    names.retain(|name| name != DATAFUSION_CATALOG);
+    names.sort();
+    names.insert(0, DATABASE.to_string());
+    let options = runtime.options();
+    // The clients of a server are not told where its files are.
+    let directory = catalog.catalog_directory().filter(|_| !options.is_restricted);
+    let mut paths = vec![directory.map(|path| path.display().to_string())];
+    paths.resize(names.len(), None);
+    vec![
+        ("database_name", strings(names.iter())),
+        ("path", Arc::new(StringArray::from(paths)) as ArrayRef),
+        ("comment", no_comments(names.len())),
+        ("internal", booleans(names.iter().map(|_| false))),
+        ("type", strings(names.iter().map(|_| "swath"))),
+        ("readonly", booleans(names.iter().map(|_| options.is_read_only))),
+    ]
+}
+
+fn list_functions(catalog: &SessionCatalog) -> Columns {
+    let docs = catalog.function_docs();
+    let mut rows: Vec<(String, Option<String>)> =
+        docs.into_iter().map(|doc| (doc.name, Some(doc.description))).collect();
+    rows.extend(signatures(&catalog.macros()).map(|(name, _)| (name, None)));
+    rows.sort();
+    let descriptions: StringArray = rows.iter().map(|(_, text)| text.as_deref()).collect();
+    let internal = rows.iter().map(|(name, text)| text.is_some() && is_built_in(name));
+    vec![
+        ("function_name", strings(rows.iter().map(|(name, _)| name))),
+        ("description", Arc::new(descriptions) as ArrayRef),
+        ("internal", booleans(internal)),
+    ]
+}
+
+fn list_settings(catalog: &SessionCatalog, runtime: &SessionRuntime) -> Columns {
+    let mut rows: Vec<(String, Option<String>)> = Vec::new();
+    for (name, setting) in StandardSetting::ALL {
+        rows.push((name.to_string(), Some(standard_setting(catalog, runtime, setting))));
+    }
+    for entry in catalog.context().copied_config().options().entries() {
+        if let Some(name) = entry.key.strip_prefix("swath.") {
+            rows.push((name.to_string(), entry.value));
+        }
+    }
+    let values: StringArray = rows.iter().map(|(_, value)| value.as_deref()).collect();
+    vec![
+        ("name", strings(rows.iter().map(|(name, _)| name))),
+        ("value", Arc::new(values) as ArrayRef),
+    ]
+}
+
+async fn describe_relations(planner: &Planner<'_>, function: &str) -> Vec<Relation> {
+    let mut relations = Vec::new();
+    // A view over one of these functions would describe itself without end.
+    if planner.lists_columns_only {
+        return relations;
+    }
+    for name in planner.catalog.relation_names() {
+        let key = name.key();
+        // `_` is the shell's last result, and `__swath_` begins the datasets of statements.
+        let is_internal = key == "_" || key.starts_with("__swath_");
+        if is_internal
+            || function != COLUMNS && planner.catalog.is_view(&key) != (function == VIEWS)
+        {
+            continue;
+        }
+        let fields = match columns_of(planner, &name.schema, &name.name).await {
+            Ok(schema) => Some(schema.fields().clone()),
+            Err(error) => {
+                let message = format!("skipped the columns of `{key}`: {}", error.message());
+                planner.executor.notes.add(NoteKind::Skipped, message);
+                None
+            }
+        };
+        let sql = match function {
+            COLUMNS => None,
+            _ => create_statement(planner.resolver(), &key).await.ok().flatten(),
+        };
+        let is_temporary = planner.catalog.has_catalog() && planner.catalog.has_own_relation(&key);
+        relations.push(Relation { name, is_temporary, fields, sql });
+    }
+    relations
 }
 
 /// swath has no indexes.
@@ -298,12 +300,12 @@ fn memory_table(columns: Columns) -> Result<MemTable> {
 
 /// Calls `visit` with the name of each metadata function in FROM, and with its call.
 fn visit_calls(
-    session: &Session,
+    catalog: &SessionCatalog,
     statement: &mut SqlStatement,
     visit: &mut dyn FnMut(&'static str, &mut TableFactor),
 ) {
     struct Calls<'a> {
-        session: &'a Session,
+        catalog: &'a SessionCatalog,
         ctes: CteScopes,
         query_depth: usize,
         visit: &'a mut dyn FnMut(&'static str, &mut TableFactor),
@@ -319,7 +321,7 @@ fn visit_calls(
                 None => {
                     self.query_depth > 0
                         && !self.ctes.contains(&build::name(function))
-                        && self.session.relation_kind(function).is_none()
+                        && self.catalog.relation_kind(function).is_none()
                 }
             };
             is_call.then_some(function)
@@ -347,6 +349,6 @@ fn visit_calls(
             ControlFlow::Continue(())
         }
     }
-    let mut calls = Calls { session, ctes: CteScopes::default(), query_depth: 0, visit };
+    let mut calls = Calls { catalog, ctes: CteScopes::default(), query_depth: 0, visit };
     let _ = walk_mut(statement, &mut calls);
 }

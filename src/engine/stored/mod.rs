@@ -4,13 +4,13 @@
 //! files until it ends. The objects of the session itself hide stored ones of the same name.
 //! `storage::catalog` has the files and the commit protocol.
 
-mod ddl;
+pub(super) mod ddl;
 mod definitions;
-mod information_schema;
+pub(super) mod information_schema;
 mod metadata_functions;
-mod rows;
+pub(super) mod rows;
 mod schema;
-mod schemas;
+pub(super) mod schemas;
 mod table;
 
 use std::fs::File;
@@ -22,7 +22,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::{SchemaProvider, TableProvider};
 use datafusion::common::TableReference;
 use datafusion::datasource::empty::EmptyTable;
-use datafusion::sql::sqlparser::ast::{ObjectName, Statement as SqlStatement};
+use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 use parking_lot::Mutex;
 
 pub(super) use self::ddl::{IfExists, is_definition};
@@ -31,11 +31,13 @@ pub(super) use self::rows::NewRows;
 pub(super) use self::schema::SessionSchema;
 use self::schema::Snapshot;
 pub(super) use self::table::{StoredTable, quote_name};
-use super::attempt::Attempt;
+use super::executor::Executor;
 use super::names::relation_key;
-use super::session::{Session, View};
+use super::planner::resolve::Resolver;
+use super::session::Session;
+use super::session_catalog::{SessionCatalog, View};
 use crate::common::error::{Error, Result};
-use crate::common::notes::NoteKind;
+use crate::common::notes::{NoteKind, Notes};
 use crate::dataset::provider::DatasetTable;
 use crate::dataset::{Dataset, LayoutCache};
 use crate::formats::source_file::SourceFile;
@@ -56,15 +58,6 @@ pub(super) struct Catalog {
     store: Store,
     latest: Mutex<Arc<Definitions>>,
     layouts: LayoutCache,
-}
-
-/// What one attempt to run a statement holds.
-#[derive(Debug, Clone, Default)]
-pub(super) struct CatalogUse {
-    lease: Option<Arc<Lease>>,
-    hidden_tables: Vec<Arc<dyn TableProvider>>,
-    /// Whether the statement is planned only to list its columns in `information_schema`.
-    is_described: bool,
 }
 
 impl Catalog {
@@ -105,16 +98,16 @@ impl Catalog {
     fn commit(
         &self,
         staged: Option<StagedFile>,
-        attempt: &Attempt,
+        executor: &Executor,
         decide: impl FnOnce(&Definitions) -> Result<Vec<Change>>,
     ) -> Result<()> {
-        attempt.seen.check_confirmed()?;
-        if let Some(lease) = &attempt.catalog.lease {
+        executor.files.check_confirmed()?;
+        if let Some(lease) = &executor.catalog_lease {
             lease.release();
         }
         self.store.commit(staged, |files| {
             let changes = decide(&self.definitions(files))?;
-            attempt.commit().map(|()| changes)
+            executor.commit().map(|()| changes)
         })
     }
 }
@@ -128,19 +121,35 @@ impl Session {
     /// When the directory is outside the allowed ones, holds something other than a catalog, or has
     /// a newer format version.
     pub fn open_catalog(&self, directory: impl AsRef<Path>) -> Result<()> {
-        let roots = &self.places().roots;
+        let roots = &self.runtime.places().roots;
         roots.check(directory.as_ref())?;
-        self.use_catalog(&Catalog::open(directory.as_ref(), roots.is_confined())?);
+        self.catalog.use_catalog(&Catalog::open(directory.as_ref(), roots.is_confined())?);
         Ok(())
     }
 
     /// The directory of the open catalog, as an absolute path.
     pub fn catalog_directory(&self) -> Option<PathBuf> {
-        Some(self.snapshot()?.catalog.store.directory().to_path_buf())
+        self.catalog.catalog_directory()
     }
 
     /// The directory in the open catalog for files that can be recomputed. It may not exist yet.
     pub fn catalog_cache_directory(&self) -> Option<PathBuf> {
+        self.catalog.catalog_cache_directory()
+    }
+
+    /// The names of the tables, views and macros that end with the session.
+    #[cfg(feature = "shell")]
+    pub(crate) fn temporary_names(&self) -> Vec<String> {
+        self.catalog.temporary_names()
+    }
+}
+
+impl SessionCatalog {
+    pub(super) fn catalog_directory(&self) -> Option<PathBuf> {
+        Some(self.snapshot()?.catalog.store.directory().to_path_buf())
+    }
+
+    pub(super) fn catalog_cache_directory(&self) -> Option<PathBuf> {
         Some(self.snapshot()?.catalog.store.cache_directory())
     }
 
@@ -151,21 +160,16 @@ impl Session {
 
     fn use_definitions(&self, catalog: &Arc<Catalog>, definitions: Arc<Definitions>) {
         let before = self.snapshot();
-        self.shared.schema.set_snapshot(catalog, Arc::clone(&definitions), self.time_zone());
+        self.default_schema().set_snapshot(catalog, Arc::clone(&definitions), self.time_zone());
         self.sync_schemas(before.as_ref().map(|before| &*before.definitions), &definitions);
     }
 
     fn snapshot(&self) -> Option<Arc<Snapshot>> {
-        self.shared.schema.snapshot()
+        self.default_schema().snapshot()
     }
 
     pub(super) fn has_catalog(&self) -> bool {
         self.snapshot().is_some()
-    }
-
-    /// The session time zone.
-    pub(super) fn time_zone(&self) -> String {
-        self.shared.schema.time_zone()
     }
 
     /// Reads the latest committed definitions.
@@ -176,54 +180,9 @@ impl Session {
         catalog.store.read(load).map(Some)
     }
 
-    /// Brings the catalog up to date for a statement.
-    pub(super) fn enter_catalog(&self, attempt: &mut Attempt) -> Result<()> {
-        attempt.catalog.lease = self.refresh_catalog()?.map(Arc::new);
-        let Some(snapshot) = self.snapshot() else { return Ok(()) };
-        // A built-in function of the same name would be called in its place.
-        for entry in &snapshot.definitions.broken_macros {
-            if let Err(error) = &entry.object {
-                let path = snapshot.catalog.store.definition_path(&entry.file);
-                let message = format!("skipped {}: {}", path.display(), error.message());
-                attempt.notes.add(NoteKind::Skipped, message);
-            }
-        }
-        Ok(())
-    }
-
-    /// If a statement changes a stored table, waits for the table's other writers, and returns the
-    /// lock that makes later ones wait.
-    pub(super) async fn lock_written_table(
-        &self,
-        statement: Option<&SqlStatement>,
-        attempt: &mut Attempt,
-    ) -> Result<Option<File>> {
-        let Some(snapshot) = self.snapshot() else { return Ok(None) };
-        let Some(written) = statement.and_then(written_table) else { return Ok(None) };
-        if identifiers::name_parts(written).iter().any(|part| part.quote_style == Some('\'')) {
-            return Ok(None);
-        }
-        let key = identifiers::view_key(written);
-        let is_stored = match statement {
-            Some(SqlStatement::CreateTable(table)) => !table.temporary,
-            _ => self.stored_kind(&key) == Some(Kind::Table),
-        };
-        if !is_stored {
-            return Ok(None);
-        }
-        let _paused = attempt.clock.pause();
-        loop {
-            if let Some(lock) = snapshot.catalog.store.try_lock_table(&key)? {
-                attempt.catalog.lease = self.refresh_catalog()?.map(Arc::new);
-                return Ok(Some(lock));
-            }
-            tokio::time::sleep(LOCK_POLL_INTERVAL).await;
-        }
-    }
-
     /// Whether the session has its own table or view with this lower-case name.
     fn has_own_relation(&self, key: &str) -> bool {
-        self.shared.views.lock().contains_key(key) || self.own_table(key).is_some()
+        self.has_temporary_view(key) || self.own_table(key).is_some()
     }
 
     /// What this lower-case name refers to in the catalog, even if its definition is invalid.
@@ -251,30 +210,6 @@ impl Session {
         })
     }
 
-    /// The view of the catalog with this lower-case name, with the macros that exist now.
-    pub(super) fn stored_view(&self, key: &str) -> Option<View> {
-        let snapshot = self.snapshot()?;
-        let Ok(Object::View(stored)) = &snapshot.definitions.relations.get(key)?.object else {
-            return None;
-        };
-        if self.has_own_relation(key) {
-            return None;
-        }
-        let mut statement = build::statement(stored.statement.clone());
-        if let Err(error) = self.expand(&mut statement, &Attempt::default()) {
-            snapshot.record_failure(key, error.without_place());
-            return None;
-        }
-        let statement = identifiers::sql_of_mut(&mut statement)?;
-        anchor_locations(statement, &stored.base, &|name| self.is_relation(name));
-        let SqlStatement::CreateView(view) = statement else { return None };
-        Some(View {
-            query: desugar::view_query(view),
-            is_materialized: view.materialized,
-            source: None,
-        })
-    }
-
     fn is_relation(&self, name: &str) -> bool {
         let key = name.to_lowercase();
         self.has_own_relation(&key) || self.stored_kind(&key).is_some()
@@ -284,7 +219,7 @@ impl Session {
     pub(super) fn macros(&self) -> Macros {
         let stored = self.snapshot().map(|snapshot| snapshot.definitions.macros.clone());
         let mut macros = stored.unwrap_or_default();
-        macros.extend(self.shared.macros.lock().clone());
+        macros.extend(self.temporary_macros());
         macros
     }
 
@@ -300,34 +235,81 @@ impl Session {
         broken.find(|entry| entry.name.eq_ignore_ascii_case(name))?.object.clone().err()
     }
 
-    /// Registers a table under a new name that no list shows, until the attempt ends.
-    pub(super) fn add_hidden_table(
-        &self,
-        table: Arc<dyn TableProvider>,
-        attempt: &mut Attempt,
-    ) -> ObjectName {
-        let name = self.shared.schema.add_hidden(&table);
-        attempt.catalog.hidden_tables.push(table);
-        build::name(name).into()
-    }
-
-    /// The names of the tables, views and macros that end with the session.
-    #[cfg(feature = "shell")]
-    pub(crate) fn temporary_names(&self) -> Vec<String> {
-        let mut names = self.shared.schema.own.table_names();
-        names.extend(self.shared.views.lock().keys().cloned());
-        let own = self.shared.macros.lock();
-        names.extend(crate::sql::macros::signatures(&own).map(|(name, _)| format!("{name}()")));
-        names.sort();
-        names
-    }
-
     /// Removes the session's own table or view, which another one replaces.
     pub(super) fn drop_own_relation(&self, key: &str) -> Result<()> {
-        self.shared.views.lock().remove(key);
+        self.remove_view(key);
         if let Some((schema, name)) = self.own_table(key) {
             schema.own.deregister_table(&name)?;
         }
         Ok(())
     }
+}
+
+/// Brings the catalog up to date for a statement.
+pub(super) fn enter_catalog(catalog: &SessionCatalog, executor: &mut Executor) -> Result<()> {
+    executor.catalog_lease = catalog.refresh_catalog()?.map(Arc::new);
+    let Some(snapshot) = catalog.snapshot() else { return Ok(()) };
+    // A built-in function of the same name would be called in its place.
+    for entry in &snapshot.definitions.broken_macros {
+        if let Err(error) = &entry.object {
+            let path = snapshot.catalog.store.definition_path(&entry.file);
+            let message = format!("skipped {}: {}", path.display(), error.message());
+            executor.notes.add(NoteKind::Skipped, message);
+        }
+    }
+    Ok(())
+}
+
+/// If a statement changes a stored table, waits for the table's other writers, and returns the
+/// lock that makes later ones wait.
+pub(super) async fn lock_written_table(
+    catalog: &SessionCatalog,
+    executor: &mut Executor,
+    statement: Option<&SqlStatement>,
+) -> Result<Option<File>> {
+    let Some(snapshot) = catalog.snapshot() else { return Ok(None) };
+    let Some(written) = statement.and_then(written_table) else { return Ok(None) };
+    if identifiers::name_parts(written).iter().any(|part| part.quote_style == Some('\'')) {
+        return Ok(None);
+    }
+    let key = identifiers::view_key(written);
+    let is_stored = match statement {
+        Some(SqlStatement::CreateTable(table)) => !table.temporary,
+        _ => catalog.stored_kind(&key) == Some(Kind::Table),
+    };
+    if !is_stored {
+        return Ok(None);
+    }
+    let _paused = executor.timer.pause();
+    loop {
+        if let Some(lock) = snapshot.catalog.store.try_lock_table(&key)? {
+            executor.catalog_lease = catalog.refresh_catalog()?.map(Arc::new);
+            return Ok(Some(lock));
+        }
+        tokio::time::sleep(LOCK_POLL_INTERVAL).await;
+    }
+}
+
+/// The view of the catalog with this lower-case name, with the macros that exist now.
+pub(super) fn stored_view(resolver: Resolver<'_>, key: &str) -> Option<View> {
+    let snapshot = resolver.catalog.snapshot()?;
+    let Ok(Object::View(stored)) = &snapshot.definitions.relations.get(key)?.object else {
+        return None;
+    };
+    if resolver.catalog.has_own_relation(key) {
+        return None;
+    }
+    let mut statement = build::statement(stored.statement.clone());
+    if let Err(error) = resolver.expand(&mut statement, &Notes::default()) {
+        snapshot.record_failure(key, error.without_place());
+        return None;
+    }
+    let statement = identifiers::sql_of_mut(&mut statement)?;
+    anchor_locations(statement, &stored.base, &|name| resolver.catalog.is_relation(name));
+    let SqlStatement::CreateView(view) = statement else { return None };
+    Some(View {
+        query: desugar::view_query(view),
+        is_materialized: view.materialized,
+        source: None,
+    })
 }

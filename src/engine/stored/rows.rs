@@ -15,7 +15,7 @@ use datafusion::common::tree_node::TreeNode;
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::dml::InsertOp;
 use datafusion::logical_expr::{CreateMemoryTable, DdlStatement, LogicalPlan, WriteOp};
-use datafusion::physical_plan::{ExecutionPlan, execute_stream};
+use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use datafusion::sql::sqlparser::ast::{
     ColumnDef, DataType as SqlType, Insert, Statement as SqlStatement, TableObject,
@@ -29,10 +29,11 @@ use super::table::{StoredTable, default_of, format_table, stored_schema};
 use crate::common::error::{Error, Result};
 use crate::common::time_zone::schema_in_time_zone;
 use crate::common::units::unique_names;
-use crate::engine::attempt::{Attempt, Batches};
+use crate::engine::executor::Executor;
+use crate::engine::forward::Batches;
 use crate::engine::planner::rebind::Planning;
-use crate::engine::planner::{Planned, Request};
-use crate::engine::session::Session;
+use crate::engine::planner::{Planned, Planner, Request};
+use crate::engine::session_catalog::SessionCatalog;
 use crate::engine::statements::dml::{check_not_null, row_count};
 use crate::optimizer::logical::tie_break::{self, Ties};
 use crate::output::{FileOptions, OutputFormat};
@@ -51,241 +52,221 @@ pub(in crate::engine) enum NewRows {
     All(Batches),
 }
 
-impl Session {
-    /// The plan for the rows of a new table, or `None` if an existing table is kept.
-    pub(in crate::engine) async fn plan_stored_table(
-        &self,
-        create: &CreateMemoryTable,
-        keeps_order: bool,
-        attempt: &Attempt,
-    ) -> Planning<Option<Arc<dyn ExecutionPlan>>> {
-        let name = stored_name(&create.name)?.to_string();
-        let if_exists = IfExists::new(create.or_replace, create.if_not_exists);
-        if !if_exists.creates(Kind::Table, &name, self.relation_kind(&name.to_lowercase()))? {
-            return Ok(None);
-        }
-        self.plan_stored_rows(&create.input, keeps_order, attempt).await.map(Some)
+/// The plan for the rows of a new table, or `None` if an existing table is kept.
+pub(in crate::engine) async fn plan_stored_table(
+    planner: &Planner<'_>,
+    create: &CreateMemoryTable,
+    keeps_order: bool,
+) -> Planning<Option<Arc<dyn ExecutionPlan>>> {
+    let name = stored_name(&create.name)?.to_string();
+    let if_exists = IfExists::new(create.or_replace, create.if_not_exists);
+    if !if_exists.creates(
+        Kind::Table,
+        &name,
+        planner.catalog.relation_kind(&name.to_lowercase()),
+    )? {
+        return Ok(None);
     }
+    plan_stored_rows(planner, &create.input, keeps_order).await.map(Some)
+}
 
-    /// CREATE TABLE. `declared` has the columns of the statement, if it lists them.
-    pub(in crate::engine) async fn create_stored_table(
-        &self,
-        create: &CreateMemoryTable,
-        types: &LogicalTypes,
-        declared: &[ColumnDef],
-        plan: Arc<dyn ExecutionPlan>,
-        attempt: &Attempt,
-    ) -> Result<Planned> {
-        let (reference, catalog) = (stored_name(&create.name)?, &self.open_snapshot()?.catalog);
-        let name = &reference.to_string();
-        let key = name.to_lowercase();
-        let if_exists = IfExists::new(create.or_replace, create.if_not_exists);
-        let (schema, rows) = (plan.schema(), self.stream_rows(plan, attempt).await?);
-        let names = unique_names(schema.fields().iter().map(|field| field.name().clone()));
-        let fields = schema.fields().iter().zip(names);
-        let fields = fields.map(|(field, name)| field.as_ref().clone().with_name(name));
-        let schema = stored_schema(&Schema::new(fields.collect::<Vec<_>>()), declared)?;
-        let definition = format_table(&reference, &schema, types, declared)?;
-        if !matches!(reload(Kind::Table, &definition, &catalog.store),
-            Some(Object::Table(table)) if table.schema().is_ok_and(|loaded| loaded == schema))
-        {
-            return Err(not_storable(Kind::Table));
-        }
-        let (staged, _) = self.write_data_file(catalog, name, &schema, rows, attempt).await?;
-        let files: Vec<String> = staged.iter().map(|file| file.name().to_string()).collect();
-        let text = with_data_files(&definition, &files);
-        catalog.commit(staged, attempt, |now| {
-            now.create_relation(Kind::Table, name, text, if_exists)
-        })?;
-        self.drop_own_relation(&key)?;
-        Ok(Planned::done())
+/// CREATE TABLE. `declared` has the columns of the statement, if it lists them.
+pub(in crate::engine) async fn create_stored_table(
+    catalog: &SessionCatalog,
+    executor: &Executor,
+    create: &CreateMemoryTable,
+    types: &LogicalTypes,
+    declared: &[ColumnDef],
+    plan: Arc<dyn ExecutionPlan>,
+) -> Result<Planned> {
+    let (reference, persistent) = (stored_name(&create.name)?, &catalog.open_snapshot()?.catalog);
+    let name = &reference.to_string();
+    let key = name.to_lowercase();
+    let if_exists = IfExists::new(create.or_replace, create.if_not_exists);
+    let (schema, rows) = (plan.schema(), executor.stream_rows(plan).await?);
+    let names = unique_names(schema.fields().iter().map(|field| field.name().clone()));
+    let fields = schema.fields().iter().zip(names);
+    let fields = fields.map(|(field, name)| field.as_ref().clone().with_name(name));
+    let schema = stored_schema(&Schema::new(fields.collect::<Vec<_>>()), declared)?;
+    let definition = format_table(&reference, &schema, types, declared)?;
+    if !matches!(reload(Kind::Table, &definition, &persistent.store),
+        Some(Object::Table(table)) if table.schema().is_ok_and(|loaded| loaded == schema))
+    {
+        return Err(not_storable(Kind::Table));
     }
+    let (staged, _) = write_data_file(executor, persistent, name, &schema, rows).await?;
+    let files: Vec<String> = staged.iter().map(|file| file.name().to_string()).collect();
+    let text = with_data_files(&definition, &files);
+    persistent
+        .commit(staged, executor, |now| now.create_relation(Kind::Table, name, text, if_exists))?;
+    catalog.drop_own_relation(&key)?;
+    Ok(Planned::done())
+}
 
-    /// The table of the catalog that an INSERT names.
-    pub(in crate::engine) fn stored_target(
-        &self,
-        insert: &Insert,
-    ) -> Result<Option<Arc<StoredTable>>> {
-        let TableObject::TableName(name) = &insert.table else { return Ok(None) };
-        self.stored_table(&TableReference::parse_str(&name.to_string()))
-    }
+/// The table of the catalog that an INSERT names.
+pub(in crate::engine) fn stored_target(
+    catalog: &SessionCatalog,
+    insert: &Insert,
+) -> Result<Option<Arc<StoredTable>>> {
+    let TableObject::TableName(name) = &insert.table else { return Ok(None) };
+    catalog.stored_table(&TableReference::parse_str(&name.to_string()))
+}
 
-    pub(in crate::engine) async fn insert_stored(
-        &self,
-        mut insert: Insert,
-        table: &StoredTable,
-        request: Request<'_>,
-        attempt: &mut Attempt,
-    ) -> Result<Planned> {
-        // DataFusion matches the values to the columns, casts them and adds the defaults.
-        let target = self.empty_copy(table, request, attempt).await?;
-        insert.table = TableObject::TableName(self.add_hidden_table(target, attempt));
-        let statement = build::statement(SqlStatement::Insert(insert));
-        let plan = self
-            .plan_with(&statement, request, attempt, async |attempt, bound| {
-                let LogicalPlan::Dml(insertion) = self.logical(&bound.statement, attempt).await?
-                else {
-                    return Err(Error::internal("expected INSERT").into());
-                };
-                if insertion.op != WriteOp::Insert(InsertOp::Append) {
-                    return Err(Error::unsupported("this form of INSERT")
-                        .hint("use MERGE INTO")
-                        .into());
-                }
-                self.plan_stored_rows(&insertion.input, bound.keeps_order, attempt).await
+pub(in crate::engine) async fn insert_stored(
+    planner: &mut Planner<'_>,
+    mut insert: Insert,
+    table: &StoredTable,
+    request: Request<'_>,
+) -> Result<Planned> {
+    // DataFusion matches the values to the columns, casts them and adds the defaults.
+    let target = empty_copy(planner, table, request).await?;
+    insert.table = TableObject::TableName(planner.add_hidden_table(target));
+    let statement = build::statement(SqlStatement::Insert(insert));
+    let plan = planner
+        .plan_with(&statement, request, async |planner, bound| {
+            let LogicalPlan::Dml(insertion) = planner.logical(&bound.statement).await? else {
+                return Err(Error::internal("expected INSERT").into());
+            };
+            if insertion.op != WriteOp::Insert(InsertOp::Append) {
+                return Err(Error::unsupported("this form of INSERT")
+                    .hint("use MERGE INTO")
+                    .into());
+            }
+            plan_stored_rows(planner, &insertion.input, bound.keeps_order).await
+        })
+        .await?;
+    let rows = planner.executor.stream_rows(plan).await?;
+    row_count(write_stored(planner, table, NewRows::Appended(rows)).await?)
+}
+
+/// A table in memory with the columns, constraints and defaults of a stored one, and no rows.
+pub(in crate::engine) async fn empty_copy(
+    planner: &Planner<'_>,
+    table: &StoredTable,
+    request: Request<'_>,
+) -> Result<Arc<dyn TableProvider>> {
+    let schema =
+        schema_in_time_zone(table.schema()?.as_ref(), &planner.catalog.open_snapshot()?.time_zone);
+    // The planner does not know all stored types, and does not need them for the defaults.
+    let columns = table.columns.iter().filter(|column| default_of(column).is_some());
+    let columns = columns.map(|column| ColumnDef {
+        name: build::name(&column.name.value),
+        data_type: SqlType::Text,
+        options: column.options.clone(),
+    });
+    let columns: Vec<ColumnDef> = columns.collect();
+    let mut defaults = HashMap::new();
+    if !columns.is_empty() {
+        let create = CreateTableBuilder::new(build::name("defaults").into()).columns(columns);
+        let mut own = planner.with_inferred_types();
+        let statement = build::statement(create.build());
+        let plan = own
+            .plan_with(&statement, request, async |planner, bound| {
+                planner.logical(&bound.statement).await
             })
             .await?;
-        let rows = self.stream_rows(plan, attempt).await?;
-        row_count(self.write_stored(table, NewRows::Appended(rows), attempt).await?)
-    }
-
-    /// A table in memory with the columns, constraints and defaults of a stored one, and no rows.
-    pub(in crate::engine) async fn empty_copy(
-        &self,
-        table: &StoredTable,
-        request: Request<'_>,
-        attempt: &Attempt,
-    ) -> Result<Arc<dyn TableProvider>> {
-        let schema =
-            schema_in_time_zone(table.schema()?.as_ref(), &self.open_snapshot()?.time_zone);
-        // The planner does not know all stored types, and does not need them for the defaults.
-        let columns = table.columns.iter().filter(|column| default_of(column).is_some());
-        let columns = columns.map(|column| ColumnDef {
-            name: build::name(&column.name.value),
-            data_type: SqlType::Text,
-            options: column.options.clone(),
-        });
-        let columns: Vec<ColumnDef> = columns.collect();
-        let mut defaults = HashMap::new();
-        if !columns.is_empty() {
-            let create = CreateTableBuilder::new(build::name("defaults").into()).columns(columns);
-            let mut own = Attempt { overrides: None, ..attempt.clone() };
-            let statement = build::statement(create.build());
-            let plan = self
-                .plan_with(&statement, request, &mut own, async |attempt, bound| {
-                    self.logical(&bound.statement, attempt).await
-                })
-                .await?;
-            if let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = plan {
-                defaults.extend(create.column_defaults);
-            }
+        if let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = plan {
+            defaults.extend(create.column_defaults);
         }
-        let copy: Arc<dyn TableProvider> =
-            Arc::new(MemTable::try_new(schema, vec![Vec::new()])?.with_column_defaults(defaults));
-        self.shared.schema.logical_types.set(&copy, table.logical_types());
-        Ok(copy)
     }
+    let copy: Arc<dyn TableProvider> =
+        Arc::new(MemTable::try_new(schema, vec![Vec::new()])?.with_column_defaults(defaults));
+    planner.catalog.default_schema().logical_types.set(&copy, table.logical_types());
+    Ok(copy)
+}
 
-    /// All rows of a table, in order.
-    pub(in crate::engine) async fn read_stored(
-        &self,
-        table: &StoredTable,
-        attempt: &Attempt,
-    ) -> Result<Vec<RecordBatch>> {
-        self.read_data_files(table, &table.files, attempt).await
+/// All rows of a table, in order.
+pub(in crate::engine) async fn read_stored(
+    planner: &Planner<'_>,
+    table: &StoredTable,
+) -> Result<Vec<RecordBatch>> {
+    read_data_files(planner, table, &table.files).await
+}
+
+async fn read_data_files(
+    planner: &Planner<'_>,
+    table: &StoredTable,
+    files: &[String],
+) -> Result<Vec<RecordBatch>> {
+    if files.is_empty() {
+        return Ok(Vec::new());
     }
+    let snapshot = planner.catalog.open_snapshot()?;
+    let schema = schema_in_time_zone(table.schema()?.as_ref(), &snapshot.time_zone);
+    let plan = planner.plan_full_scan(snapshot.catalog.scan(&schema, files)?).await?;
+    Ok(planner.executor.collect(plan).await?.concat())
+}
 
-    async fn read_data_files(
-        &self,
-        table: &StoredTable,
-        files: &[String],
-        attempt: &Attempt,
-    ) -> Result<Vec<RecordBatch>> {
-        if files.is_empty() {
-            return Ok(Vec::new());
+/// Writes rows and commits them. Returns their number.
+pub(in crate::engine) async fn write_stored(
+    planner: &Planner<'_>,
+    table: &StoredTable,
+    rows: NewRows,
+) -> Result<u64> {
+    let persistent = &planner.catalog.open_snapshot()?.catalog;
+    let (kept, merged, rows) = match rows {
+        NewRows::All(rows) => (&table.files[..0], Vec::new(), rows),
+        NewRows::Appended(rows) => {
+            let (kept, small) = table.files.split_at(kept_file_count(persistent, &table.files));
+            (kept, read_data_files(planner, table, small).await?, rows)
         }
-        let snapshot = self.open_snapshot()?;
-        let schema = schema_in_time_zone(table.schema()?.as_ref(), &snapshot.time_zone);
-        let plan = self.plan_full_scan(snapshot.catalog.scan(&schema, files)?, attempt).await?;
-        Ok(self.collect(plan, attempt).await?.concat())
-    }
+    };
+    let merged_count: usize = merged.iter().map(RecordBatch::num_rows).sum();
+    let rows = stream::iter(merged).map(Ok).chain(rows).boxed();
+    let (staged, count) =
+        write_data_file(&planner.executor, persistent, &table.name, &table.schema()?, rows).await?;
+    let mut files = kept.to_vec();
+    files.extend(staged.iter().map(|file| file.name().to_string()));
+    let text = Some(with_data_files(&table.definition, &files));
+    persistent.commit(staged, &planner.executor, |now| {
+        Ok(vec![Change { file: now.unchanged(table)?, text }])
+    })?;
+    Ok(count - merged_count as u64)
+}
 
-    /// Writes rows and commits them. Returns their number.
-    pub(in crate::engine) async fn write_stored(
-        &self,
-        table: &StoredTable,
-        rows: NewRows,
-        attempt: &Attempt,
-    ) -> Result<u64> {
-        let catalog = &self.open_snapshot()?.catalog;
-        let (kept, merged, rows) = match rows {
-            NewRows::All(rows) => (&table.files[..0], Vec::new(), rows),
-            NewRows::Appended(rows) => {
-                let (kept, small) = table.files.split_at(kept_file_count(catalog, &table.files));
-                (kept, self.read_data_files(table, small, attempt).await?, rows)
-            }
-        };
-        let merged_count: usize = merged.iter().map(RecordBatch::num_rows).sum();
-        let rows = stream::iter(merged).map(Ok).chain(rows).boxed();
-        let (staged, count) =
-            self.write_data_file(catalog, &table.name, &table.schema()?, rows, attempt).await?;
-        let mut files = kept.to_vec();
-        files.extend(staged.iter().map(|file| file.name().to_string()));
-        let text = Some(with_data_files(&table.definition, &files));
-        catalog.commit(staged, attempt, |now| {
-            Ok(vec![Change { file: now.unchanged(table)?, text }])
-        })?;
-        Ok(count - merged_count as u64)
-    }
+async fn plan_stored_rows(
+    planner: &Planner<'_>,
+    query: &LogicalPlan,
+    keeps_order: bool,
+) -> Planning<Arc<dyn ExecutionPlan>> {
+    let query = tie_break::break_ties(query.clone(), planner.ties)?;
+    let keeps_order = keeps_order || planner.ties == Ties::All || !reorders_rows(&query)?;
+    planner.runnable(&query, keeps_order).await
+}
 
-    async fn plan_stored_rows(
-        &self,
-        query: &LogicalPlan,
-        keeps_order: bool,
-        attempt: &Attempt,
-    ) -> Planning<Arc<dyn ExecutionPlan>> {
-        let query = tie_break::break_ties(query.clone(), attempt.ties)?;
-        let keeps_order = keeps_order || attempt.ties == Ties::All || !reorders_rows(&query)?;
-        self.runnable(&query, keeps_order, attempt).await
+/// Writes a data file, unless there are no rows. Also returns the number of rows.
+async fn write_data_file(
+    executor: &Executor,
+    persistent: &Catalog,
+    table: &str,
+    schema: &SchemaRef,
+    rows: Batches,
+) -> Result<(Option<StagedFile>, u64)> {
+    let _paused = executor.timer.pause();
+    let failed = |error: std::io::Error| persistent.store.cannot_write(&error);
+    let mut rows = rows.try_filter(|batch| std::future::ready(batch.num_rows() > 0));
+    let Some(first) = rows.try_next().await? else { return Ok((None, 0)) };
+    let options = FileOptions {
+        row_group_len_bytes: Some(executor.runtime.row_group_len_max_bytes()),
+        nanosecond_types: schema.fields().iter().map(|it| it.data_type().clone()).collect(),
+        thread_count: executor.runtime.thread_count(),
+        ..FileOptions::default()
+    };
+    let (staged, file) = persistent.store.stage(table).map_err(failed)?;
+    let mut writer =
+        OutputFormat::Parquet.file_writer(Box::new(&file), schema, &options).map_err(failed)?;
+    let (mut next, mut count) = (Some(first), 0);
+    while let Some(batch) = next {
+        writer.write(&conform(&batch, schema)?).map_err(failed)?;
+        count += batch.num_rows() as u64;
+        // A stream that is always ready would keep a cancellation from being noticed.
+        tokio::task::yield_now().await;
+        next = rows.try_next().await?;
     }
-
-    /// Starts a plan whose rows the statement itself consumes.
-    async fn stream_rows(
-        &self,
-        plan: Arc<dyn ExecutionPlan>,
-        attempt: &Attempt,
-    ) -> Result<Batches> {
-        let _paused = attempt.clock.pause();
-        let plan = self.prepare_to_run(plan, attempt).await?;
-        let rows = execute_stream(plan, self.task_context())?;
-        Ok(rows.map(|batch| batch.map_err(Error::from)).boxed())
-    }
-
-    /// Writes a data file, unless there are no rows. Also returns the number of rows.
-    async fn write_data_file(
-        &self,
-        catalog: &Catalog,
-        table: &str,
-        schema: &SchemaRef,
-        rows: Batches,
-        attempt: &Attempt,
-    ) -> Result<(Option<StagedFile>, u64)> {
-        let _paused = attempt.clock.pause();
-        let failed = |error: std::io::Error| catalog.store.cannot_write(&error);
-        let mut rows = rows.try_filter(|batch| std::future::ready(batch.num_rows() > 0));
-        let Some(first) = rows.try_next().await? else { return Ok((None, 0)) };
-        let options = FileOptions {
-            row_group_len_bytes: Some(self.row_group_len_max_bytes()),
-            nanosecond_types: schema.fields().iter().map(|it| it.data_type().clone()).collect(),
-            thread_count: self.thread_count(),
-            ..FileOptions::default()
-        };
-        let (staged, file) = catalog.store.stage(table).map_err(failed)?;
-        let mut writer =
-            OutputFormat::Parquet.file_writer(Box::new(&file), schema, &options).map_err(failed)?;
-        let (mut next, mut count) = (Some(first), 0);
-        while let Some(batch) = next {
-            writer.write(&conform(&batch, schema)?).map_err(failed)?;
-            count += batch.num_rows() as u64;
-            // A stream that is always ready would keep a cancellation from being noticed.
-            tokio::task::yield_now().await;
-            next = rows.try_next().await?;
-        }
-        writer.finish().and_then(|()| file.sync_all()).map_err(failed)?;
-        // A file that would not read back with the types of its table must not be committed.
-        catalog.scan(schema, &[staged.name().to_string()])?;
-        Ok((Some(staged), count))
-    }
+    writer.finish().and_then(|()| file.sync_all()).map_err(failed)?;
+    // A file that would not read back with the types of its table must not be committed.
+    persistent.scan(schema, &[staged.name().to_string()])?;
+    Ok((Some(staged), count))
 }
 
 /// Whether the rows of a query come in another order than those of its input.

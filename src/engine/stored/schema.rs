@@ -138,7 +138,7 @@ impl SessionSchema {
     }
 
     /// Makes a table available under a new name until it is dropped.
-    pub(super) fn add_hidden(&self, table: &Arc<dyn TableProvider>) -> String {
+    pub(in crate::engine) fn add_hidden(&self, table: &Arc<dyn TableProvider>) -> String {
         let name = format!("__swath_hidden_{}", self.hidden_count.fetch_add(1, Ordering::Relaxed));
         let mut hidden = self.hidden.lock();
         hidden.retain(|_, table| table.strong_count() > 0);

@@ -11,42 +11,16 @@ use super::definitions::Definitions;
 use super::{SessionSchema, quote_name};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
-use crate::engine::attempt::Attempt;
-use crate::engine::names::{
-    DATABASE, DATAFUSION_CATALOG, DEFAULT_SCHEMA, RelationName, undefined_schema,
-};
+use crate::engine::executor::Executor;
+use crate::engine::materialized_view::discard_view_store;
+use crate::engine::names::{DATABASE, DEFAULT_SCHEMA, RelationName, undefined_schema};
 use crate::engine::planner::Planned;
-use crate::engine::session::Session;
+use crate::engine::session_catalog::SessionCatalog;
 use crate::sql::binder::identifiers::{is_same_name, name_parts, normalize, view_key};
 use crate::sql::statement::table_names::MAIN_SCHEMA;
 use crate::storage::catalog::{Change, FileId, Kind};
 
-impl Session {
-    /// The names of all schemas, sorted.
-    pub(in crate::engine) fn schema_names(&self) -> Vec<String> {
-        self.shared.schemas.lock().keys().cloned().collect()
-    }
-
-    pub(in crate::engine) fn schema_provider(&self, name: &str) -> Option<Arc<SessionSchema>> {
-        self.shared.schemas.lock().get(name).cloned()
-    }
-
-    /// Adds a schema to the session, unless it has one of this name.
-    pub(in crate::engine) fn add_schema(&self, name: &str, schema: Arc<SessionSchema>) {
-        let Some(database) = self.shared.context.catalog(DATAFUSION_CATALOG) else { return };
-        let mut schemas = self.shared.schemas.lock();
-        let schema = schemas.entry(name.to_string()).or_insert(schema).clone();
-        // DataFusion's catalog in memory accepts every schema.
-        let _ = database.register_schema(name, schema);
-    }
-
-    fn remove_schema(&self, name: &str) {
-        self.shared.schemas.lock().remove(name);
-        if let Some(database) = self.shared.context.catalog(DATAFUSION_CATALOG) {
-            let _ = database.deregister_schema(name, true);
-        }
-    }
-
+impl SessionCatalog {
     /// Follows a change of the catalog. A dropped schema stays while it has temporary objects.
     pub(super) fn sync_schemas(&self, before: Option<&Definitions>, now: &Definitions) {
         for name in before.into_iter().flat_map(|before| &before.schemas) {
@@ -57,7 +31,7 @@ impl Session {
         let known = self.schema_names();
         for name in &now.schemas {
             if !known.iter().any(|known| is_same_name(known, name)) {
-                self.add_schema(name, self.shared.schema.sibling(name));
+                self.add_schema(name, self.default_schema().sibling(name));
             }
         }
     }
@@ -71,101 +45,10 @@ impl Session {
         matches!(&name_parts(name)[..], [database, _] if self.is_other_database(database))
     }
 
-    pub(in crate::engine) fn create_schema(
-        &self,
-        name: &ObjectName,
-        if_not_exists: bool,
-        attempt: &Attempt,
-    ) -> Result<Planned> {
-        let invalid = || {
-            Error::sql(format!("invalid schema name {name}"))
-                .hint(format!("use a name without dots; the database is `{DATABASE}`"))
-        };
-        let name = match &name_parts(name)[..] {
-            [.., schema] if schema.value.contains('.') => return Err(invalid()),
-            [schema] => normalize(schema),
-            [database, schema] if self.is_own_database(database) => normalize(schema),
-            _ => return Err(invalid()),
-        };
-        let exists = self.schema_names().iter().any(|known| is_same_name(known, &name));
-        match self.snapshot().filter(|_| !is_same_name(&name, DEFAULT_SCHEMA)) {
-            _ if is_same_name(&name, MAIN_SCHEMA) => {}
-            Some(snapshot) => snapshot.catalog.commit(None, attempt, |now| {
-                if now.files_in_schema(&name).any(|file| file.kind == Kind::Schema) {
-                    // Not an error, because scripts for earlier versions create their schemas on each run.
-                    if !if_not_exists {
-                        attempt
-                            .notes
-                            .add(NoteKind::NotWritten, format!("schema `{name}` already exists"));
-                    }
-                    return Ok(Vec::new());
-                }
-                let file = FileId::unused(Kind::Schema, &name, &now.files);
-                let text = Some(format!("CREATE SCHEMA {};\n", quote_name(&name)));
-                Ok(vec![Change { file, text }])
-            })?,
-            None if exists && if_not_exists => {}
-            None if exists => {
-                return Err(Error::sql(format!("schema `{name}` already exists"))
-                    .with_code(ErrorCode::DuplicateObject)
-                    .hint("use CREATE SCHEMA IF NOT EXISTS"));
-            }
-            None => {
-                attempt.commit()?;
-                self.add_schema(&name, self.shared.schema.sibling(&name));
-            }
-        }
-        Ok(Planned::done())
-    }
-
-    pub(in crate::engine) fn drop_schema(
-        &self,
-        name: &ObjectName,
-        if_exists: bool,
-        cascades: bool,
-        attempt: &Attempt,
-    ) -> Result<Planned> {
-        let parts = name_parts(name);
-        let schema = match self.find_schema(&parts) {
-            None if if_exists => return Ok(Planned::done()),
-            None => return Err(undefined_schema(&parts)),
-            Some(schema) if schema == DEFAULT_SCHEMA || self.schema_provider(&schema).is_none() => {
-                return Err(Error::sql(format!("cannot drop the built-in schema `{schema}`")));
-            }
-            Some(schema) => schema,
-        };
-        let not_empty = || {
-            Error::sql(format!("cannot drop schema `{schema}`: it is not empty"))
-                .hint(format!("to drop its tables and views too: DROP SCHEMA {name} CASCADE"))
-        };
-        let members: Vec<String> = self.schema_members(&schema).iter().map(|it| it.key()).collect();
-        if !cascades && !members.is_empty() {
-            return Err(not_empty());
-        }
-        let views: Vec<&String> = members.iter().filter(|key| self.is_view(key)).collect();
-        match self.snapshot() {
-            Some(snapshot) => snapshot.catalog.commit(None, attempt, |now| {
-                let delete = |file: &FileId| match cascades || file.kind == Kind::Schema {
-                    true => Ok(Change { file: file.clone(), text: None }),
-                    false => Err(not_empty()),
-                };
-                now.files_in_schema(&schema).map(delete).collect()
-            })?,
-            None => attempt.commit()?,
-        }
-        for key in views {
-            self.shared.views.lock().remove(key);
-            self.discard_view_store(key);
-        }
-        self.remove_schema(&schema);
-        self.shared.search_path.lock().retain(|known| *known != schema);
-        Ok(Planned::done())
-    }
-
     /// The schema and the name of the session's own table with this key.
-    pub(super) fn own_table(&self, key: &str) -> Option<(Arc<SessionSchema>, String)> {
-        if let Some(name) = self.shared.schema.own_name(key) {
-            return Some((Arc::clone(&self.shared.schema), name));
+    pub(in crate::engine) fn own_table(&self, key: &str) -> Option<(Arc<SessionSchema>, String)> {
+        if let Some(name) = self.default_schema().own_name(key) {
+            return Some((Arc::clone(self.default_schema()), name));
         }
         let (schema, table) = key.split_once('.').filter(|(it, _)| *it != DEFAULT_SCHEMA)?;
         let schema = self.schema_names().into_iter().find(|name| is_same_name(name, schema))?;
@@ -198,4 +81,95 @@ impl Session {
         }
         Ok(())
     }
+}
+
+pub(in crate::engine) fn create_schema(
+    catalog: &SessionCatalog,
+    executor: &Executor,
+    name: &ObjectName,
+    if_not_exists: bool,
+) -> Result<Planned> {
+    let invalid = || {
+        Error::sql(format!("invalid schema name {name}"))
+            .hint(format!("use a name without dots; the database is `{DATABASE}`"))
+    };
+    let name = match &name_parts(name)[..] {
+        [.., schema] if schema.value.contains('.') => return Err(invalid()),
+        [schema] => normalize(schema),
+        [database, schema] if catalog.is_own_database(database) => normalize(schema),
+        _ => return Err(invalid()),
+    };
+    let exists = catalog.schema_names().iter().any(|known| is_same_name(known, &name));
+    match catalog.snapshot().filter(|_| !is_same_name(&name, DEFAULT_SCHEMA)) {
+        _ if is_same_name(&name, MAIN_SCHEMA) => {}
+        Some(snapshot) => snapshot.catalog.commit(None, executor, |now| {
+            if now.files_in_schema(&name).any(|file| file.kind == Kind::Schema) {
+                // Not an error, because scripts for earlier versions create their schemas on each run.
+                if !if_not_exists {
+                    executor
+                        .notes
+                        .add(NoteKind::NotWritten, format!("schema `{name}` already exists"));
+                }
+                return Ok(Vec::new());
+            }
+            let file = FileId::unused(Kind::Schema, &name, &now.files);
+            let text = Some(format!("CREATE SCHEMA {};\n", quote_name(&name)));
+            Ok(vec![Change { file, text }])
+        })?,
+        None if exists && if_not_exists => {}
+        None if exists => {
+            return Err(Error::sql(format!("schema `{name}` already exists"))
+                .with_code(ErrorCode::DuplicateObject)
+                .hint("use CREATE SCHEMA IF NOT EXISTS"));
+        }
+        None => {
+            executor.commit()?;
+            catalog.add_schema(&name, catalog.default_schema().sibling(&name));
+        }
+    }
+    Ok(Planned::done())
+}
+
+pub(in crate::engine) fn drop_schema(
+    catalog: &SessionCatalog,
+    executor: &Executor,
+    name: &ObjectName,
+    if_exists: bool,
+    cascades: bool,
+) -> Result<Planned> {
+    let parts = name_parts(name);
+    let schema = match catalog.find_schema(&parts) {
+        None if if_exists => return Ok(Planned::done()),
+        None => return Err(undefined_schema(&parts)),
+        Some(schema) if schema == DEFAULT_SCHEMA || catalog.schema_provider(&schema).is_none() => {
+            return Err(Error::sql(format!("cannot drop the built-in schema `{schema}`")));
+        }
+        Some(schema) => schema,
+    };
+    let not_empty = || {
+        Error::sql(format!("cannot drop schema `{schema}`: it is not empty"))
+            .hint(format!("to drop its tables and views too: DROP SCHEMA {name} CASCADE"))
+    };
+    let members: Vec<String> = catalog.schema_members(&schema).iter().map(|it| it.key()).collect();
+    if !cascades && !members.is_empty() {
+        return Err(not_empty());
+    }
+    let views: Vec<&String> = members.iter().filter(|key| catalog.is_view(key)).collect();
+    match catalog.snapshot() {
+        Some(snapshot) => snapshot.catalog.commit(None, executor, |now| {
+            let delete = |file: &FileId| match cascades || file.kind == Kind::Schema {
+                true => Ok(Change { file: file.clone(), text: None }),
+                false => Err(not_empty()),
+            };
+            now.files_in_schema(&schema).map(delete).collect()
+        })?,
+        None => executor.commit()?,
+    }
+    for key in views {
+        catalog.remove_view(key);
+        discard_view_store(catalog, &executor.runtime, key);
+    }
+    catalog.remove_schema(&schema);
+    catalog.remove_from_search_path(&schema);
+    Ok(Planned::done())
 }

@@ -25,6 +25,7 @@ use datafusion::sql::parser::Statement as DfStatement;
 
 use self::overrides::Override;
 pub(in crate::engine) use self::overrides::{TypeChange, TypeOverrides};
+use super::Planner;
 use super::lineage::{Origin, Usage, Use};
 use super::open::Registered;
 use super::rebind::{Need, Planning, Unplanned};
@@ -32,7 +33,6 @@ use crate::common::error::{Error, Result};
 use crate::dataset::Dataset;
 use crate::dataset::options::ReadOptions;
 use crate::dataset::stray_value::StrayValue;
-use crate::engine::attempt::Attempt;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::excel::ExcelOptions;
@@ -224,9 +224,9 @@ impl Inputs {
         statement: &DfStatement,
         is_summary: bool,
         tables: &Registered<'_>,
-        attempt: &Attempt,
+        planner: &Planner<'_>,
     ) -> Option<Arc<Self>> {
-        let overrides = attempt.overrides.clone()?;
+        let overrides = planner.overrides.clone()?;
         let (mut datasets, mut columns) = (Vec::new(), Vec::new());
         for (source, table) in tables.iter().enumerate() {
             let Some(dataset) = table.as_dataset().map(|table| table.dataset()) else { continue };
@@ -236,8 +236,8 @@ impl Inputs {
                 Some(InferredColumn {
                     inference: inference_of(dataset, column, known)?,
                     source,
-                    locations: attempt.sources.get(source)?.locations.clone(),
-                    has_options: has_options(&attempt.sources.get(source)?.options),
+                    locations: planner.inputs.sources.get(source)?.locations.clone(),
+                    has_options: has_options(&planner.inputs.sources.get(source)?.options),
                     dataset: Arc::clone(dataset),
                     origin: Origin { dataset: dataset.id, column },
                     stray_value: OnceLock::new(),
@@ -245,7 +245,7 @@ impl Inputs {
             }));
             datasets.push(Arc::clone(dataset));
         }
-        (!columns.is_empty() || attempt.notes.has_column_notes()).then(|| {
+        (!columns.is_empty() || planner.executor.notes.has_column_notes()).then(|| {
             Arc::new(Inputs {
                 statement: statement.clone(),
                 is_summary,
@@ -261,7 +261,7 @@ impl Inputs {
         &self,
         plan: LogicalPlan,
         mut string_requests: Vec<TypeRequest>,
-        attempt: &Attempt,
+        planner: &Planner<'_>,
     ) -> Planning<LogicalPlan> {
         // DESCRIBE is about all columns, and its plan does not contain the query.
         if matches!(plan, LogicalPlan::DescribeTable(_)) {
@@ -270,7 +270,7 @@ impl Inputs {
         let traced: BTreeSet<Origin> = self.columns.iter().map(|column| column.origin).collect();
         // SUMMARIZE itself casts the minimum and the maximum of each column to VARCHAR.
         let mut usage = Usage::of(&plan, &traced, self.is_summary);
-        attempt.insert_columns.record_uses(&plan, &mut usage);
+        planner.insert_columns.record_uses(&plan, &mut usage);
         let respelled = key_spellings::restore_spellings(&plan, &self.columns, &usage)?;
         let mut changes = Vec::new();
         for column in &self.columns {
@@ -298,7 +298,7 @@ impl Inputs {
             dataset.notes.use_columns(fields.map(|field| field.name().as_str()));
         }
         // Finding a stray value reads files.
-        let _paused = attempt.clock.pause();
+        let _paused = planner.executor.timer.pause();
         for column in &self.columns {
             explain::report_order(column, &usage);
             explain::report_stored(column, &usage);

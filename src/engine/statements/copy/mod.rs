@@ -22,17 +22,17 @@ use self::existing_files::ExistingFiles;
 use self::options::CopyOptions;
 #[cfg(feature = "shell")]
 pub(crate) use self::options::OPTION_DOCS;
-use self::type_guard::TypeGuard;
-use super::append_check::{self, DirectoryColumn};
+use self::time_zones::cast_appended_times;
+use self::type_guard::{TypeGuard, plan_type_guard};
+use super::append_check::{self, DirectoryColumn, check_appended_numbers};
 use crate::common::error::{Error, Result};
 use crate::dataset::listing::{self, StorageContext};
 use crate::dataset::{Dataset, hive_partitions};
-use crate::engine::attempt::Attempt;
 use crate::engine::planner::logical::is_query;
 use crate::engine::planner::rebind::Planning;
-use crate::engine::planner::{Bound, Planned, Request};
+use crate::engine::planner::{Bound, Planned, Planner, Request};
 use crate::engine::read_set::ReadSet;
-use crate::engine::session::Session;
+use crate::engine::session_runtime::SessionRuntime;
 use crate::engine::stored::quote_name;
 use crate::exec::write_spill::WriteSpill;
 use crate::formats::InputFormat;
@@ -123,98 +123,94 @@ impl DirectoryKind {
     }
 }
 
-impl Session {
-    /// `may_replace` is false for `CREATE TABLE 'file' AS`, which must not overwrite a file.
-    pub(super) async fn plan_copy(
-        &self,
-        copy: &CopyToStatement,
-        may_replace: bool,
-        request: Request<'_>,
-        attempt: &mut Attempt,
-    ) -> Result<Planned> {
-        let mut target = Target::from_copy(copy, self.places())?;
-        target.check_free(may_replace)?;
-        #[cfg(feature = "delta")]
-        if let Some(Directory { kind: DirectoryKind::Delta(write), .. }) = &mut target.folder {
-            write.table.set_time_zone(self.time_zone());
-        }
-        #[cfg(feature = "delta")]
-        if may_replace && !matches!(request.statement.parsed, DfStatement::CopyTo(_)) {
-            target.replace_delta_table();
-        }
-        let mut query = crate::sql::statement::copy::query_of(copy)?;
-        self.resolve_table_case(&mut query);
-        self.plan_write(query, target, &[], request, attempt).await
+/// `may_replace` is false for `CREATE TABLE 'file' AS`, which must not overwrite a file.
+pub(super) async fn plan_copy(
+    planner: &mut Planner<'_>,
+    copy: &CopyToStatement,
+    may_replace: bool,
+    request: Request<'_>,
+) -> Result<Planned> {
+    let mut target = Target::from_copy(copy, planner.executor.runtime.places())?;
+    target.check_free(may_replace)?;
+    #[cfg(feature = "delta")]
+    if let Some(Directory { kind: DirectoryKind::Delta(write), .. }) = &mut target.folder {
+        write.table.set_time_zone(planner.catalog.time_zone());
     }
+    #[cfg(feature = "delta")]
+    if may_replace && !matches!(request.statement.parsed, DfStatement::CopyTo(_)) {
+        target.replace_delta_table();
+    }
+    let mut query = crate::sql::statement::copy::query_of(copy)?;
+    planner.catalog.resolve_table_case(&mut query);
+    plan_write(planner, query, target, &[], request).await
+}
 
-    /// The options of a COPY that replaces a location and keeps its partitions.
-    pub(super) fn rewrite_options(&self, location: &str) -> String {
-        let places = self.places();
-        let find_keys = || {
-            let path = PathBuf::from(match object_store::is_url(location) {
-                true => location.to_string(),
-                false => listing::resolve(location, places).ok()?,
-            });
-            places.roots.check_target(&path).ok()?;
-            // A Delta table keeps its partition columns by itself.
-            table_format::check_outside_table(&path, &places.objects, &places.roots).ok()?;
-            let first = DirectoryKind::plain(&path, places).ok()?.first_file(&path)?;
-            Some(hive_partitions::keys_in(first.strip_prefix(&path).ok()?.to_str()?))
-        };
-        let keys: Vec<String> = find_keys().into_iter().flatten().map(|(key, _)| key).collect();
-        format_rewrite_options(&keys)
-    }
+/// The options of a COPY that replaces a location and keeps its partitions.
+pub(super) fn rewrite_options(runtime: &SessionRuntime, location: &str) -> String {
+    let places = runtime.places();
+    let find_keys = || {
+        let path = PathBuf::from(match object_store::is_url(location) {
+            true => location.to_string(),
+            false => listing::resolve(location, places).ok()?,
+        });
+        places.roots.check_target(&path).ok()?;
+        // A Delta table keeps its partition columns by itself.
+        table_format::check_outside_table(&path, &places.objects, &places.roots).ok()?;
+        let first = DirectoryKind::plain(&path, places).ok()?.first_file(&path)?;
+        Some(hive_partitions::keys_in(first.strip_prefix(&path).ok()?.to_str()?))
+    };
+    let keys: Vec<String> = find_keys().into_iter().flatten().map(|(key, _)| key).collect();
+    format_rewrite_options(&keys)
+}
 
-    /// Plans a query whose rows are written to a target, into `columns` if any are named.
-    pub(super) async fn plan_write(
-        &self,
-        query: DfStatement,
-        target: Target,
-        columns: &[String],
-        request: Request<'_>,
-        attempt: &mut Attempt,
-    ) -> Result<Planned> {
-        let read_set = ReadSet::default();
-        let reader = Session { read_set: Some(read_set.clone()), ..self.clone() };
-        reader
-            .plan_with(&query, request, attempt, async |attempt, bound| {
-                self.plan_written_rows(bound, target.clone(), columns, &read_set, attempt).await
-            })
-            .await
-    }
+/// Plans a query whose rows are written to a target, into `columns` if any are named.
+pub(super) async fn plan_write(
+    planner: &mut Planner<'_>,
+    query: DfStatement,
+    target: Target,
+    columns: &[String],
+    request: Request<'_>,
+) -> Result<Planned> {
+    let read_set = ReadSet::default();
+    planner.runner.read_set = Some(read_set.clone());
+    planner
+        .plan_with(&query, request, async |planner, bound| {
+            plan_written_rows(planner, bound, target.clone(), columns, &read_set).await
+        })
+        .await
+}
 
-    async fn plan_written_rows(
-        &self,
-        bound: &Bound<'_>,
-        mut target: Target,
-        columns: &[String],
-        read_set: &ReadSet,
-        attempt: &Attempt,
-    ) -> Planning<Planned> {
-        target.record_inputs(read_set);
-        let logical = self.logical(&bound.statement, attempt).await?;
-        if !is_query(&logical) {
-            return Err(Error::sql("only the result of a query can be written to files").into());
-        }
-        attempt.insert_columns.check_numbers(&logical)?;
-        let names = shape::names(&logical, bound.headers.as_deref());
-        target.existing = target.find_existing_files();
-        if let Some(existing) = target.existing.as_ref().filter(|_| target.adds_unchecked_csv()) {
-            self.check_appended_numbers(&existing.directory, &logical, &names, attempt).await?;
-        }
-        let logical = tie_break::break_ties(logical, attempt.ties)?;
-        let logical = self.cast_appended_times(&target, logical, &names, attempt).await?;
-        if let Some(folder) = &mut target.folder {
-            folder.options.spill = Some(Arc::new(WriteSpill(self.task_context())));
-        }
-        let logical = target.shape(logical, columns, bound.headers.as_deref(), &attempt.notes)?;
-        let physical = self.runnable(&logical, bound.keeps_order, attempt).await?;
-        // Columns that were cast for a directory already have its names.
-        let headers = bound.headers.clone().filter(|_| !target.has_columns());
-        let planned = Planned::from_plan(physical, headers);
-        target.guard = self.plan_type_guard(&target, &planned.schema, read_set, attempt).await;
-        Ok(Planned { target: Some(target), ..planned })
+async fn plan_written_rows(
+    planner: &Planner<'_>,
+    bound: &Bound<'_>,
+    mut target: Target,
+    columns: &[String],
+    read_set: &ReadSet,
+) -> Planning<Planned> {
+    target.record_inputs(read_set);
+    let logical = planner.logical(&bound.statement).await?;
+    if !is_query(&logical) {
+        return Err(Error::sql("only the result of a query can be written to files").into());
     }
+    planner.insert_columns.check_numbers(&logical)?;
+    let names = shape::names(&logical, bound.headers.as_deref());
+    target.existing = target.find_existing_files();
+    if let Some(existing) = target.existing.as_ref().filter(|_| target.adds_unchecked_csv()) {
+        check_appended_numbers(planner, &existing.directory, &logical, &names).await?;
+    }
+    let logical = tie_break::break_ties(logical, planner.ties)?;
+    let logical = cast_appended_times(planner, &target, logical, &names).await?;
+    if let Some(folder) = &mut target.folder {
+        folder.options.spill = Some(Arc::new(WriteSpill(planner.executor.runtime.task_context())));
+    }
+    let logical =
+        target.shape(logical, columns, bound.headers.as_deref(), &planner.executor.notes)?;
+    let physical = planner.runnable(&logical, bound.keeps_order).await?;
+    // Columns that were cast for a directory already have its names.
+    let headers = bound.headers.clone().filter(|_| !target.has_columns());
+    let planned = Planned::from_plan(physical, headers);
+    target.guard = plan_type_guard(planner, &target, &planned.schema, read_set).await;
+    Ok(Planned { target: Some(target), ..planned })
 }
 
 /// The options of a COPY that replaces a directory and keeps its partition keys.

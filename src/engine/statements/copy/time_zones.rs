@@ -13,54 +13,50 @@ use super::Target;
 use crate::common::error::Result;
 use crate::common::time_zone::UTC;
 use crate::dataset::Dataset;
-use crate::engine::attempt::Attempt;
-use crate::engine::session::Session;
+use crate::engine::planner::Planner;
+use crate::engine::statements::append_check::open_stored;
 use crate::formats::convert::{find_field, list_item};
 
-impl Session {
-    /// The rows that a COPY adds to a directory, with the casts. `names` are those of its columns.
-    pub(super) async fn cast_appended_times(
-        &self,
-        target: &Target,
-        plan: LogicalPlan,
-        names: &[String],
-        attempt: &Attempt,
-    ) -> Result<LogicalPlan> {
-        let Some(existing) = &target.existing else { return Ok(plan) };
-        if target.has_columns() || self.time_zone() == UTC {
-            return Ok(plan);
-        }
-        let schema = Arc::clone(plan.schema());
-        let given: Vec<DataType> =
-            schema.fields().iter().map(|it| it.data_type().clone()).collect();
-        let wanted_in = |stored: &Dataset| -> Vec<DataType> {
-            let wanted = |(name, given): (&String, &DataType)| {
-                let mut fields = stored.schema.fields().iter();
-                let found = fields.find(|field| field.name().to_lowercase() == name.to_lowercase());
-                found.map_or_else(|| given.clone(), |field| align(given, field.data_type()))
-            };
-            names.iter().zip(&given).map(wanted).collect()
-        };
-        // The first file settles most writes.
-        if let Some(first) = &existing.first
-            && let Some(first) = self.open_stored(first, attempt).await
-            && wanted_in(&first) == given
-        {
-            return Ok(plan);
-        }
-        let Some(stored) = self.open_stored(&existing.directory, attempt).await else {
-            return Ok(plan);
-        };
-        let mut columns = Vec::with_capacity(given.len());
-        for ((qualifier, field), wanted) in schema.iter().zip(wanted_in(&stored)) {
-            let column = Expr::Column(Column::from((qualifier, field)));
-            columns.push(match *field.data_type() == wanted {
-                true => column,
-                false => cast(column, wanted).alias_qualified(qualifier.cloned(), field.name()),
-            });
-        }
-        Ok(LogicalPlanBuilder::from(plan).project(columns)?.build()?)
+/// The rows that a COPY adds to a directory, with the casts. `names` are those of its columns.
+pub(super) async fn cast_appended_times(
+    planner: &Planner<'_>,
+    target: &Target,
+    plan: LogicalPlan,
+    names: &[String],
+) -> Result<LogicalPlan> {
+    let Some(existing) = &target.existing else { return Ok(plan) };
+    if target.has_columns() || planner.catalog.time_zone() == UTC {
+        return Ok(plan);
     }
+    let schema = Arc::clone(plan.schema());
+    let given: Vec<DataType> = schema.fields().iter().map(|it| it.data_type().clone()).collect();
+    let wanted_in = |stored: &Dataset| -> Vec<DataType> {
+        let wanted = |(name, given): (&String, &DataType)| {
+            let mut fields = stored.schema.fields().iter();
+            let found = fields.find(|field| field.name().to_lowercase() == name.to_lowercase());
+            found.map_or_else(|| given.clone(), |field| align(given, field.data_type()))
+        };
+        names.iter().zip(&given).map(wanted).collect()
+    };
+    // The first file settles most writes.
+    if let Some(first) = &existing.first
+        && let Some(first) = open_stored(planner, first).await
+        && wanted_in(&first) == given
+    {
+        return Ok(plan);
+    }
+    let Some(stored) = open_stored(planner, &existing.directory).await else {
+        return Ok(plan);
+    };
+    let mut columns = Vec::with_capacity(given.len());
+    for ((qualifier, field), wanted) in schema.iter().zip(wanted_in(&stored)) {
+        let column = Expr::Column(Column::from((qualifier, field)));
+        columns.push(match *field.data_type() == wanted {
+            true => column,
+            false => cast(column, wanted).alias_qualified(qualifier.cloned(), field.name()),
+        });
+    }
+    Ok(LogicalPlanBuilder::from(plan).project(columns)?.build()?)
 }
 
 /// `given` with instants where `stored` has instants, and local times where it has those.

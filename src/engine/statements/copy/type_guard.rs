@@ -21,9 +21,9 @@ use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, Result};
 use crate::dataset::schema_merge::widen;
 use crate::dataset::{Dataset, infer_key_type};
-use crate::engine::attempt::Attempt;
+use crate::engine::planner::Planner;
 use crate::engine::read_set::ReadSet;
-use crate::engine::session::Session;
+use crate::engine::statements::append_check::open_stored;
 use crate::formats::Found;
 use crate::formats::convert::list_item;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
@@ -67,46 +67,42 @@ enum Fit {
     Guarded(Field, Check),
 }
 
-impl Session {
-    /// The guard for rows that are added to a directory of plain files, if they need one. `given`
-    /// has their columns.
-    pub(super) async fn plan_type_guard(
-        &self,
-        target: &Target,
-        given: &Schema,
-        read_set: &ReadSet,
-        attempt: &Attempt,
-    ) -> Option<TypeGuard> {
-        let (directory, existing) = target.folder.as_ref().zip(target.existing.as_ref())?;
-        let fit =
-            |stored: &Dataset, field: &Field| compare(field, stored, directory, target.format);
-        let stored = match &target.stored {
-            Some(opened) => Arc::clone(opened),
-            None => {
-                // Types only widen, so the first file settles most writes.
-                if let Some(first) = &existing.first
-                    && let Some(first) = self.open_stored(first, attempt).await
-                    && given.fields().iter().all(|field| matches!(fit(&first, field), Fit::Safe))
-                {
-                    return None;
-                }
-                self.open_stored(&existing.directory, attempt).await?
+/// The guard for rows that are added to a directory of plain files, if they need one. `given`
+/// has their columns.
+pub(super) async fn plan_type_guard(
+    planner: &Planner<'_>,
+    target: &Target,
+    given: &Schema,
+    read_set: &ReadSet,
+) -> Option<TypeGuard> {
+    let (directory, existing) = target.folder.as_ref().zip(target.existing.as_ref())?;
+    let fit = |stored: &Dataset, field: &Field| compare(field, stored, directory, target.format);
+    let stored = match &target.stored {
+        Some(opened) => Arc::clone(opened),
+        None => {
+            // Types only widen, so the first file settles most writes.
+            if let Some(first) = &existing.first
+                && let Some(first) = open_stored(planner, first).await
+                && given.fields().iter().all(|field| matches!(fit(&first, field), Fit::Safe))
+            {
+                return None;
             }
-        };
-        let mut columns = Vec::new();
-        for (position, field) in given.fields().iter().enumerate() {
-            if let Fit::Guarded(stored, check) = fit(&stored, field) {
-                columns.push(GuardedColumn { position, stored, check });
-            }
+            open_stored(planner, &existing.directory).await?
         }
-        if columns.is_empty() {
-            return None;
+    };
+    let mut columns = Vec::new();
+    for (position, field) in given.fields().iter().enumerate() {
+        if let Fit::Guarded(stored, check) = fit(&stored, field) {
+            columns.push(GuardedColumn { position, stored, check });
         }
-        let _paused = attempt.clock.pause();
-        let guarded = columns.iter().map(|column| &column.stored);
-        let refused = RefusedValues::new(target, directory, read_set, guarded);
-        Some(TypeGuard { columns, refused })
     }
+    if columns.is_empty() {
+        return None;
+    }
+    let _paused = planner.executor.timer.pause();
+    let guarded = columns.iter().map(|column| &column.stored);
+    let refused = RefusedValues::new(target, directory, read_set, guarded);
+    Some(TypeGuard { columns, refused })
 }
 
 fn compare(given: &Field, stored: &Dataset, directory: &Directory, format: OutputFormat) -> Fit {

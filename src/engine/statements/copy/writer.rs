@@ -16,7 +16,7 @@ use super::{Directory, DirectoryKind, Target};
 use crate::common::commit_gate::{CommitGate, interrupted};
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::notes::{NoteKind, Notes};
-use crate::engine::attempt::Attempt;
+use crate::engine::executor::Executor;
 use crate::engine::statements::append_check;
 use crate::output::{
     OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, Written,
@@ -28,13 +28,13 @@ const BATCHES_WAITING_MAX: usize = 4;
 impl Target {
     /// Writes all rows. Returns one batch with their count or with the statistics of each file.
     /// After an error, the target is unchanged.
-    pub(crate) async fn write(
+    pub(in crate::engine) async fn write(
         mut self,
         schema: SchemaRef,
-        attempt: &Attempt,
+        executor: &Executor,
         batches: impl Stream<Item = Result<RecordBatch>> + Unpin,
     ) -> Result<RecordBatch> {
-        let (notes, gate) = (&attempt.notes, attempt.stop.gate.clone());
+        let (notes, gate) = (&executor.notes, executor.cancellation.gate.clone());
         let returns_stats = self.returns_stats;
         let batch = self.folder.as_ref().and_then(|folder| folder.options.batch.clone());
         let format = self.format;

@@ -85,13 +85,13 @@ impl DeltaTable {
             let text = transaction.serialize(&removed, &superseded, latest.version(), timestamp);
             let url = self.commit_url(version)?;
             gate.pass()?;
-            match self.race(&url, text.into()).inspect_err(|_| gate.come_back())? {
+            match self.race(&url, text.into()).inspect_err(|_| gate.reopen())? {
                 Race::Won => {
                     let checkpoint_error = latest.checkpoint_if_due(version).err();
                     return Ok(Outcome::Committed { replaced: sum_up(&removed), checkpoint_error });
                 }
                 Race::Unknown(cause) => return Ok(Outcome::Unknown(self.unknown(version, &cause))),
-                Race::Lost => gate.come_back(),
+                Race::Lost => gate.reopen(),
             }
             back_off(attempt);
         }

@@ -1,0 +1,48 @@
+//! What binding has found out about the inputs of a statement. It outlives planning, because it
+//! explains the errors of execution.
+
+use std::sync::Arc;
+
+use datafusion::catalog::TableProvider;
+
+use super::column_use::Inputs;
+use crate::common::error::{Error, ErrorCode, Place};
+use crate::engine::executor::Executor;
+use crate::sql::binder::VirtualColumns;
+use crate::sql::binder::tables::Source;
+use crate::sql::error_span::StatementCasts;
+
+#[derive(Clone, Default)]
+pub(in crate::engine) struct BoundInputs {
+    pub(in crate::engine) sources: Vec<Source>,
+    pub(super) virtual_columns: VirtualColumns,
+    /// The casts that may fail while rows are computed.
+    pub(super) casts: StatementCasts,
+    /// The open tables, if it matters how the statement uses their columns.
+    pub(in crate::engine) inferred: Option<Arc<Inputs>>,
+    /// The catalog refers to these only weakly.
+    pub(super) hidden_tables: Vec<Arc<dyn TableProvider>>,
+}
+
+impl BoundInputs {
+    /// Adds what the failing code could not know: the position and the cause of a failed cast, the
+    /// spill directory, or the file that a decoder was reading.
+    pub(in crate::engine) async fn locate_error(&self, error: Error, executor: &Executor) -> Error {
+        if error.code() == ErrorCode::DiskFull && !executor.remote.is_set() {
+            let engine = executor.runtime.engine();
+            return error.at(Place::file(engine.spill_directory.path().to_string_lossy()));
+        }
+        let error = self.casts.locate(error);
+        if let Some(inputs) = self.inferred.clone().filter(|inputs| inputs.may_explain(&error)) {
+            let own = error.clone();
+            let explained = tokio::task::spawn_blocking(move || inputs.explain_cast_error(own));
+            return explained.await.unwrap_or(error);
+        }
+        if !error.is_nameless() {
+            return error;
+        }
+        let in_flight = executor.in_flight.clone();
+        let diagnosis = tokio::task::spawn_blocking(move || in_flight.diagnose()).await;
+        diagnosis.ok().flatten().unwrap_or(error)
+    }
+}

@@ -1,0 +1,167 @@
+//! Retries of a statement that has not returned a row yet.
+//!
+//! A statement runs again only when a file changes under it, or when inference was too narrow: a
+//! value does not fit the type of its column, or a provisional JSON layout is not confirmed.
+
+use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+
+use super::Runner;
+use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
+use crate::common::notes::{FileNote, NoteTag, Notes};
+use crate::dataset::file_selection::FileSelection;
+use crate::engine::answer::AnswerStream;
+use crate::engine::cancel::Cancellation;
+use crate::engine::executor::Executor;
+use crate::engine::forward::catch_panic;
+use crate::engine::params::Params;
+use crate::engine::planner::column_use::TypeOverrides;
+use crate::engine::planner::open::reads_stdin;
+use crate::engine::planning_timeout::PlanningTimer;
+use crate::engine::statement::Statement;
+use crate::optimizer::logical::tie_break::Ties;
+use crate::sql::statement::leading_with::skip_with;
+
+/// How often a statement is retried because an inferred type was too narrow.
+const WIDENINGS_MAX: usize = 200;
+
+/// How often a statement is retried because files changed under it.
+const CHANGES_MAX: usize = 5;
+
+impl Runner {
+    /// Runs a statement until it has its first batch, with a new attempt after each curable error.
+    pub(super) async fn until_first_rows(
+        self,
+        statement: Statement,
+        params: &Params,
+        cancellation: &Cancellation,
+        timer: &PlanningTimer,
+    ) -> Result<AnswerStream> {
+        let started = std::time::Instant::now();
+        let mut widened: Vec<FileNote> = Vec::new();
+        let mut mismatch: Option<Error> = None;
+        let repeatable = self.session.runtime.settings().repeatable;
+        let mut change_count = 0;
+        let files = FileSelection::new(self.may_sample(&statement));
+        let overrides = TypeOverrides::default();
+        loop {
+            let notes = Notes::default();
+            for note in &widened {
+                notes.add_file_note(note);
+            }
+            let executor = Executor {
+                notes,
+                cancellation: cancellation.clone(),
+                timer: timer.clone(),
+                started,
+                remote: self.session.runtime.remote(),
+                files: files.clone(),
+                ..Executor::new(&self.session.runtime)
+            };
+            let mut planner = self.planner(executor);
+            planner.ties = if repeatable { Ties::All } else { Ties::OfFirstGroups };
+            planner.overrides = Some(overrides.clone());
+            let mut has_emitted_rows = false;
+            let work = catch_panic(self.run_attempt(
+                &statement,
+                params,
+                &mut has_emitted_rows,
+                &mut planner,
+            ));
+            let error = match cancellation.bounded(async { work.await? }).await {
+                Ok(stream) => return Ok(stream),
+                Err(error) => error,
+            };
+            cancellation.gate.reopen();
+            if has_emitted_rows {
+                return Err(planner.inputs.locate_error(error, &planner.executor).await);
+            }
+            if error.is_transient() {
+                files.discard_remote_listings();
+            }
+            // Whatever failed may be due to a provisional layout, and so may the chosen types.
+            if files.discard_provisional_layouts() {
+                overrides.clear();
+                if !matches!(error.kind(), ErrorKind::Limit | ErrorKind::Interrupted) {
+                    planner.executor.cancellation.handle.watch(None);
+                    continue;
+                }
+            }
+            if error.is_transient()
+                && change_count < CHANGES_MAX
+                && !reads_stdin(&planner.inputs.sources)
+            {
+                change_count += 1;
+                continue;
+            }
+            match self.session.opener.record_mismatch(
+                &error,
+                &planner.inputs.sources,
+                self.session.runtime.engine(),
+            ) {
+                Some(note) if widened.len() < WIDENINGS_MAX => {
+                    widened.push(note);
+                    mismatch.get_or_insert(error);
+                }
+                _ => {
+                    let error = first_cause(
+                        planner.inputs.locate_error(error, &planner.executor).await,
+                        mismatch,
+                    );
+                    let error = with_sheet_hint(error, &planner.executor.notes);
+                    return Err(with_string_column_hints(error, &planner.executor.notes));
+                }
+            }
+        }
+    }
+
+    /// Whether a statement runs its scans in this process, and has no effect before they end.
+    fn may_sample(&self, statement: &Statement) -> bool {
+        let runs_query = match &statement.parsed {
+            DfStatement::CopyTo(_) => true,
+            DfStatement::Statement(sql) => match sql.as_ref() {
+                SqlStatement::CreateTable(table) => table.query.is_some(),
+                other => matches!(skip_with(other), SqlStatement::Query(_)),
+            },
+            _ => false,
+        };
+        runs_query
+            && !self.reuses_aggregates
+            && !self.session.runtime.settings().reuse
+            && !self.session.runtime.remote().is_set()
+    }
+}
+
+/// Adds to an error about a missing column that it may be in a sheet that was not read.
+fn with_sheet_hint(error: Error, notes: &Notes) -> Error {
+    match notes.tagged(&NoteTag::OtherSheets).into_iter().next() {
+        Some(note) if error.code() == ErrorCode::UndefinedColumn => error.hint(note.message),
+        _ => error,
+    }
+}
+
+/// Adds to an error about a VARCHAR operand the notes that say why columns were read as VARCHAR.
+fn with_string_column_hints(error: Error, notes: &Notes) -> Error {
+    // An error that points into a file already names its cause.
+    let has_string = error.kind() == ErrorKind::Sql
+        && error.has_detail(&Detail::StringOperand)
+        && !matches!(error.place(), Some(Place::File { .. }));
+    let tags = [NoteTag::OtherRange, NoteTag::ReadAsString];
+    let mut readings = tags.iter().filter(|_| has_string).map(|tag| notes.tagged(tag));
+    let readings = readings.find(|found| !found.is_empty()).unwrap_or_default();
+    readings.into_iter().take(2).fold(error, |error, note| error.hint(note.message))
+}
+
+/// Reports a type error that follows from widening a column as the value that did not fit.
+fn first_cause(error: Error, mismatch: Option<Error>) -> Error {
+    let is_of_types = error.kind() == ErrorKind::Sql || error.has_detail(&Detail::StringOperand);
+    match mismatch {
+        Some(mismatch) if is_of_types => match mismatch.place() {
+            Some(Place::File { .. }) if mismatch.has_detail(&Detail::RejectableRow) => {
+                mismatch.hint("to skip such rows, add the option on_error => 'reject'")
+            }
+            _ => mismatch,
+        },
+        _ => error,
+    }
+}

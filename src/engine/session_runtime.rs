@@ -1,0 +1,184 @@
+//! The runtime of a session: its settings, restrictions, memory limit and cluster.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use datafusion::execution::TaskContext;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::prelude::SessionContext;
+use parking_lot::Mutex;
+
+use super::Inner;
+use super::config::{limit_sort_reservation, session_state};
+use super::remote::Remote;
+use super::session_options::SessionOptions;
+use super::settings::Settings;
+use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
+use crate::common::units::{format_bytes, format_counted};
+use crate::dataset::listing::StorageContext;
+use crate::exec::spill::Frugal;
+use crate::explain::stages;
+
+pub(super) struct SessionRuntime {
+    /// Dropped before the engine, whose files it may still hold.
+    context: SessionContext,
+    engine: Arc<Inner>,
+    options: SessionOptions,
+    /// The limit that `SET memory_limit` has lowered, in bytes, and the environment that enforces it.
+    lowered_memory: Mutex<Option<(usize, Arc<RuntimeEnv>)>>,
+    /// Switching it off permits any row order, so no plan needs to change.
+    preserves_insertion_order: AtomicBool,
+    remote: Mutex<Remote>,
+}
+
+impl SessionRuntime {
+    pub(super) fn new(engine: Arc<Inner>, options: SessionOptions) -> Self {
+        let context = SessionContext::new_with_state(session_state(&engine, &options));
+        let remote = Mutex::new(engine.options.remote.clone());
+        SessionRuntime {
+            context,
+            engine,
+            options,
+            lowered_memory: Mutex::default(),
+            preserves_insertion_order: AtomicBool::new(true),
+            remote,
+        }
+    }
+
+    pub(super) fn context(&self) -> &SessionContext {
+        &self.context
+    }
+
+    pub(super) fn engine(&self) -> &Arc<Inner> {
+        &self.engine
+    }
+
+    pub(super) fn options(&self) -> &SessionOptions {
+        &self.options
+    }
+
+    /// Where statements run.
+    pub(super) fn remote(&self) -> Remote {
+        self.remote.lock().clone()
+    }
+
+    /// Returns where statements ran before.
+    #[cfg(feature = "cluster")]
+    pub(super) fn replace_remote(&self, remote: Remote) -> Remote {
+        std::mem::replace(&mut *self.remote.lock(), remote)
+    }
+
+    pub(super) fn preserves_insertion_order(&self) -> bool {
+        self.preserves_insertion_order.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_preserves_insertion_order(&self, is_on: bool) {
+        self.preserves_insertion_order.store(is_on, Ordering::Relaxed);
+    }
+
+    pub(super) fn memory_limit_bytes(&self) -> usize {
+        let lowered = self.lowered_memory.lock().as_ref().map(|(bytes, _)| *bytes);
+        lowered.unwrap_or_else(|| self.options.memory_within(&self.engine))
+    }
+
+    /// Lowers the memory limit of the session, or restores it. No statement can raise it.
+    pub(super) fn set_memory_limit(
+        &self,
+        bytes: Option<usize>,
+        commit: impl FnOnce() -> Result<()>,
+    ) -> Result<()> {
+        self.check_unrestricted("change memory_limit")?;
+        let engine = &self.engine;
+        let most = self.options.memory_within(engine);
+        if bytes.is_some_and(|bytes| bytes > most) {
+            let most = format_bytes(most as u64);
+            return Err(Error::sql(format!("a statement cannot raise memory_limit above {most}"))
+                .with_code(ErrorCode::InsufficientPrivilege)
+                .hint("start swath with a higher --memory"));
+        }
+        commit()?;
+        let lowered =
+            |bytes| (bytes, SessionOptions::default().memory_bytes(bytes).environment(engine));
+        *self.lowered_memory.lock() = bytes.map(lowered);
+        Ok(())
+    }
+
+    /// What plans are executed with.
+    pub(super) fn task_context(&self) -> Arc<TaskContext> {
+        let context = &self.context;
+        let (mut task, mut config) = (TaskContext::from(context), context.copied_config());
+        if self.settings().frugal {
+            config.set_extension(Arc::new(Frugal));
+        }
+        let lowered = self.lowered_memory.lock().clone();
+        if let Some((bytes, environment)) = lowered {
+            limit_sort_reservation(config.options_mut(), bytes, self.thread_count());
+            task = task.with_runtime(environment);
+        }
+        Arc::new(task.with_session_config(config))
+    }
+
+    /// Checks that the setting with this lower-case name may be changed.
+    pub(super) fn check_setting_access(&self, name: &str) -> Result<()> {
+        let is_locked = name == "swath.planning_limit"
+            || name.starts_with("datafusion.") && name != "datafusion.execution.time_zone";
+        match is_locked {
+            true => self.check_unrestricted(&format!("change {name}")),
+            false => Ok(()),
+        }
+    }
+
+    pub(super) fn check_unrestricted(&self, action: &str) -> Result<()> {
+        match self.options.is_restricted {
+            true => Err(Error::sql(format!("permission denied to {action}"))
+                .with_code(ErrorCode::InsufficientPrivilege)),
+            false => Ok(()),
+        }
+    }
+
+    pub(super) fn row_group_len_max_bytes(&self) -> usize {
+        (self.memory_limit_bytes() / 8).max(1 << 20)
+    }
+
+    pub(super) fn thread_count(&self) -> usize {
+        self.engine.options.thread_count()
+    }
+
+    /// Where locations are looked up.
+    pub(super) fn places(&self) -> &StorageContext {
+        &self.engine.options.places
+    }
+
+    pub(super) fn settings(&self) -> Settings {
+        let config = self.context.copied_config();
+        config.options().extensions.get::<Settings>().cloned().unwrap_or_default()
+    }
+
+    /// Rejects a plan that would scan more bytes than allowed.
+    pub(super) fn check_scan(&self, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
+        let of_engine = self.engine.options.max_scan_bytes;
+        let of_session = self.settings().max_scan_bytes;
+        // A session can lower the limit but not raise it.
+        let Some(max) = of_session.into_iter().chain(of_engine).min() else { return Ok(()) };
+        let graph = stages::split(plan, false);
+        let scans = || graph.stages.iter().flat_map(|stage| &stage.scans);
+        let len_bytes: u64 = scans().map(|scan| scan.len_bytes).sum();
+        if len_bytes <= max {
+            return Ok(());
+        }
+        let file_count: usize = scans().map(|scan| scan.file_count).sum();
+        let (len, max) = (format_bytes(len_bytes), format_bytes(max));
+        let files = format_counted(file_count as u64, "file");
+        let message =
+            format!("the statement would read {len} in {files}, which exceeds the limit of {max}");
+        Err(Error::new(ErrorKind::Limit, message)
+            .hint("filter on a partition key, or raise the limit with --max-scan-bytes 10GB"))
+    }
+
+    /// The value of `current_user`. A restricted session serves a client whose name only the server
+    /// knows, so a fixed name would be wrong there.
+    pub(super) fn user_name(&self) -> Option<&'static str> {
+        (!self.options.is_restricted).then_some("swath")
+    }
+}
