@@ -150,6 +150,11 @@ impl TaskEngine {
         self.buffer_share_bytes().clamp(SHUFFLE_BUFFER_MIN_BYTES, SHUFFLE_BUFFER_MAX_BYTES)
     }
 
+    /// Enough for full batches. A larger buffer leaves the processor's cache, and is copied once more.
+    fn writer_buffer_bytes(&self, output_count: usize) -> usize {
+        self.shuffle_buffer_bytes().min(output_count.max(4) * SHUFFLE_BUFFER_MIN_BYTES)
+    }
+
     fn task_config(&self, job: &SessionConfig) -> Result<SessionConfig> {
         let mut config = job.clone();
         let ballista = job.ballista_config();
@@ -203,7 +208,9 @@ impl ExecutionEngine for TaskEngine {
                 output,
                 directory,
                 sent.shuffle_output_partitioning().clone(),
-                sent.config().clone().with_memory_limit_per_task_bytes(self.shuffle_buffer_bytes()),
+                sent.config().clone().with_memory_limit_per_task_bytes(
+                    self.writer_buffer_bytes(sent.shuffle_output_partitioning().partition_count()),
+                ),
             )?),
             None => Arc::new(ShuffleWriterExec::try_new(job, stage_id, output, directory)?),
         };

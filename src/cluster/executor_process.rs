@@ -104,7 +104,10 @@ pub async fn run_executor(
         Arc::make_mut(&mut resources.environment).memory_pool =
             Arc::new(UnboundedMemoryPool::default());
     }
-    let host = Arc::new(Host::new(name, options.places.clone().confined(), memory_limit));
+    let mut places = options.places.clone().confined();
+    places.objects =
+        places.objects.with_memory_pool(Arc::clone(&resources.environment.memory_pool));
+    let host = Arc::new(Host::new(name, places, memory_limit));
     let has_joined = Arc::new(AtomicBool::new(false));
     let flight = flight_service(
         Arc::clone(&host),

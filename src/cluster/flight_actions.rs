@@ -48,6 +48,8 @@ pub(super) enum Question {
     Piece(u64, u64),
     /// Which of these files an executor does not see as the client does: [`Answer::Missing`].
     Look(Vec<FileVersion>),
+    /// Waits until a job has ended, or for a short time: [`Answer::Done`].
+    AwaitEnd(String),
 }
 
 /// What is answered.

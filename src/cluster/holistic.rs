@@ -1,15 +1,18 @@
 //! A median or another holistic aggregate shuffles its rows, and runs in one phase. Its partial states
-//! would hold every value anyway, and take longer to build and to merge.
+//! would hold every value anyway, and take longer to build and to merge. So does a DISTINCT aggregate of
+//! strings that rarely repeat.
 
 use std::sync::Arc;
 
 use datafusion::common::Result;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
+use datafusion::physical_plan::{StatisticsArgs, StatisticsContext};
 
 use crate::exec::phase;
 use crate::functions::registry::{Property, has_property};
@@ -56,6 +59,30 @@ fn holistic_partial(plan: &Plan) -> Option<&AggregateExec> {
     // A computed key may be volatile, and would be evaluated on both sides of the exchange.
     let has_plain_keys =
         !groups.has_grouping_set() && groups.expr().iter().all(|(key, _)| key.is::<Column>());
-    (has_plain_keys && calls.iter().any(|call| has_property(call.fun().name(), Property::Holistic)))
-        .then_some(partial)
+    (has_plain_keys
+        && calls.iter().any(|call| {
+            has_property(call.fun().name(), Property::Holistic)
+                || call.is_distinct()
+                    && call.expressions().iter().any(|value| rarely_repeats(value, partial.input()))
+        }))
+    .then_some(partial)
+}
+
+/// Whether the statistics show a column of strings that its writer did not encode with a dictionary.
+fn rarely_repeats(value: &Arc<dyn PhysicalExpr>, input: &Plan) -> bool {
+    /// The code of a value in a dictionary takes at most four bytes.
+    const ENCODED_BYTES_MIN: usize = 8;
+    let encoded_bytes = || {
+        let index = value.downcast_ref::<Column>()?.index();
+        let known =
+            StatisticsContext::new().compute(input.as_ref(), &StatisticsArgs::new()).ok()?;
+        known
+            .column_statistics
+            .get(index)?
+            .byte_size
+            .get_value()?
+            .checked_div(*known.num_rows.get_value()?)
+    };
+    value.data_type(&input.schema()).is_ok_and(|of| of.is_string())
+        && encoded_bytes() >= Some(ENCODED_BYTES_MIN)
 }

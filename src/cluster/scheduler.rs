@@ -6,10 +6,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use arrow_flight::flight_service_server::FlightServiceServer;
+use ballista_core::JobId;
 use ballista_core::config::TaskSchedulingPolicy;
 use ballista_core::error::BallistaError;
 use ballista_core::extension::BallistaConfigGrpcEndpoint;
 use ballista_core::flight_proxy_service::BallistaFlightProxyService;
+use ballista_core::serde::protobuf::job_status::Status as JobStatus;
 use ballista_core::serde::protobuf::scheduler_grpc_server::SchedulerGrpcServer;
 use ballista_scheduler::cluster::{BallistaCluster, JobState};
 use ballista_scheduler::config::{SchedulerConfig, TaskDistributionPolicy};
@@ -20,6 +22,7 @@ use ballista_scheduler::state::execution_stage::ExecutionStage;
 use datafusion::physical_plan::metrics::{MetricValue, MetricsSet};
 use datafusion_proto::protobuf::{LogicalPlanNode, PhysicalPlanNode};
 use futures::FutureExt;
+use futures::StreamExt;
 use tonic::Status;
 use tonic::service::RoutesBuilder;
 
@@ -46,6 +49,9 @@ const WITHOUT_EXECUTORS_MAX_SECONDS: u64 = 30;
 const JOB_STATE_KEPT_SECONDS: u64 = 300;
 /// How long the records of a job that has ended may take to be written down.
 const WRITING_MAX: Duration = Duration::from_secs(20);
+
+/// How long a request waits for the end of a job. The client then asks for its progress.
+const AWAIT_MAX: Duration = Duration::from_millis(100);
 
 /// Options for [`run_scheduler`].
 #[derive(Debug, Clone)]
@@ -107,6 +113,8 @@ pub async fn run_scheduler(
             .max_decoding_message_size(MESSAGE_LEN_MAX),
     );
     let roots = Sandbox::of_flags(&options.allowed_dirs)?;
+    // Otherwise the first job would wait for this.
+    drop(functions::registry());
     started(Running { address });
     if let Some(jobs) = kept {
         let key = options.key.clone();
@@ -195,6 +203,10 @@ impl ActionHandler {
                     stages: stages.iter().filter_map(|(_, stage)| measured(stage)).collect(),
                 }))
             }
+            Question::AwaitEnd(job) => {
+                let _ = tokio::time::timeout(AWAIT_MAX, await_end(jobs, &job.into())).await;
+                Ok(Answer::Done)
+            }
             Question::Recount => {
                 self.recount().await;
                 Ok(Answer::Done)
@@ -252,6 +264,19 @@ fn progress_of(id: usize, stage: &ExecutionStage) -> StageProgress {
         ExecutionStage::UnResolved(_) | ExecutionStage::Failed(_) => (1, 0),
     };
     StageProgress { id, partition_count, done_count }
+}
+
+/// Returns when a job has ended, or if it is unknown.
+async fn await_end(jobs: &dyn JobState, job: &JobId) -> Result<(), BallistaError> {
+    let mut events = jobs.job_state_events().await?;
+    while let Some(JobStatus::Queued(_) | JobStatus::Running(_)) =
+        jobs.get_job_status(job).await?.and_then(|job| job.status)
+    {
+        if events.next().await.is_none() {
+            break;
+        }
+    }
+    Ok(())
 }
 
 /// What is known of a job that has ended: its end is told before all of that is written down.

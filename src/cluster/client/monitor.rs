@@ -40,6 +40,9 @@ impl Job {
         let mut asked = started;
         let mut still = StallDetector::new();
         loop {
+            let polled = Instant::now();
+            // An older scheduler rejects this request, and is only polled.
+            let _ = self.cluster.ask_scheduler(Question::AwaitEnd(self.id.clone())).await;
             let status = match self.cluster.scheduler().await {
                 Ok(mut scheduler) => {
                     let params = GetJobStatusParams { job_id: self.id.clone() };
@@ -80,7 +83,7 @@ impl Job {
                     }
                 }
             }
-            tokio::time::sleep(pause).await;
+            tokio::time::sleep(pause.saturating_sub(polled.elapsed())).await;
             // Polling delays a statement by a small fraction of its time.
             pause = (started.elapsed() / 32).clamp(POLL_FIRST, POLL_LAST);
         }
