@@ -290,6 +290,31 @@ fn table(scan: &TableScan) -> Option<Estimate> {
     Some(filtered)
 }
 
+/// The average size of a row of a plan.
+pub(crate) fn row_bytes(plan: &LogicalPlan) -> f64 {
+    const VIEW_BYTES: f64 = 16.0;
+    let mut source = plan;
+    while let [input] = source.inputs()[..] {
+        source = input;
+    }
+    let table = match source {
+        LogicalPlan::TableScan(scan) => source_as_provider(&scan.source).ok(),
+        _ => None,
+    };
+    let known = table.and_then(|table| Some((table.schema(), table.statistics()?)));
+    let stored_bytes = |name: &str| {
+        let (schema, known) = known.as_ref()?;
+        let total = known.column_statistics.get(schema.index_of(name).ok()?)?.byte_size;
+        Some(total.get_value()?.checked_div(*known.num_rows.get_value()?)? as f64)
+    };
+    let widths =
+        plan.schema().fields().iter().map(|field| match field.data_type().primitive_width() {
+            Some(width) => width as f64,
+            None => VIEW_BYTES + stored_bytes(field.name()).unwrap_or(0.0),
+        });
+    widths.sum()
+}
+
 /// The column of a condition that refers to exactly one.
 fn only_column(condition: &Expr) -> Option<&Column> {
     let columns = condition.column_refs();

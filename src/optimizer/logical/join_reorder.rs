@@ -11,6 +11,7 @@
 //! Every order gives the same rows, and the column order is restored. The tree is kept if an input
 //! has no size estimate, or if the written order is about as good.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
@@ -33,6 +34,10 @@ const INPUTS_MAX: usize = 60;
 const GAIN_MIN: f64 = 0.9;
 /// What a row costs that goes into a hash table, against one that is looked up or given.
 const BUILD_COST: f64 = 2.0;
+/// A build side with this many rows may spill, and then both inputs are written and read.
+const LARGE_BUILD_ROWS: f64 = 1e6;
+/// In such a join, this many bytes of input cost as much as a row.
+const BYTES_PER_COST: f64 = 64.0;
 
 /// The rule.
 #[derive(Debug, Default)]
@@ -201,6 +206,7 @@ impl JoinGraph {
                 .map(|input| cardinality::estimate(input))
                 .collect::<Option<_>>()?,
             inputs: self.inputs,
+            row_bytes: OnceCell::new(),
             owners,
             classes: Vec::new(),
             edges: Vec::new(),
@@ -263,6 +269,7 @@ struct EstimatedReducer {
 struct CostModel {
     inputs: Vec<Arc<LogicalPlan>>,
     estimates: Vec<Estimate>,
+    row_bytes: OnceCell<Vec<f64>>,
     owners: HashMap<Column, usize>,
     classes: Vec<EquivalenceClass>,
     /// Equalities of expressions that are not columns, with the inputs that each needs.
@@ -441,9 +448,25 @@ impl CostModel {
                 + other.cost
                 + BUILD_COST * build.row_count
                 + probe.row_count
-                + row_count,
+                + row_count
+                + self.spill_cost(build, probe),
             row_count,
         }
+    }
+
+    /// Makes wide columns join last, so that they pass through few large joins.
+    fn spill_cost(&self, build: &Order, probe: &Order) -> f64 {
+        if build.row_count < LARGE_BUILD_ROWS {
+            return 0.0;
+        }
+        let widths = self.row_bytes.get_or_init(|| {
+            self.inputs.iter().map(|input| cardinality::row_bytes(input)).collect()
+        });
+        let len_bytes = |order: &Order| {
+            let own = widths.iter().enumerate().filter(|(idx, _)| order.set & 1 << idx != 0);
+            order.row_count * own.map(|(_, width)| width).sum::<f64>()
+        };
+        (len_bytes(build) + len_bytes(probe)) / BYTES_PER_COST
     }
 
     fn reduced(&self, order: &Order, idx: usize) -> Order {
