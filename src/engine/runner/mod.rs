@@ -123,7 +123,9 @@ impl Runner {
         has_emitted_rows: &mut bool,
         planner: &mut Planner<'_>,
     ) -> Result<AnswerStream> {
-        let traced = self.session.runtime.settings().trace.then(|| planner.executor.notes.clone());
+        // The notes of a refresh are stored with the view.
+        let is_traced = self.session.runtime.settings().trace && statement.refresh.is_none();
+        let traced = is_traced.then(|| planner.executor.notes.clone());
         let plan = || {
             // Some statements run queries while they are planned.
             let cancellation = planner.executor.cancellation.clone();
