@@ -107,3 +107,18 @@ fn a_join_with_standard_input_spills() {
     );
     assert_eq!(run.stdout, "200000\n", "{}", run.stderr);
 }
+
+#[test]
+fn joins_without_keys_spill() {
+    let setup = "CREATE VIEW a AS SELECT id, repeat('x', 300) || id AS s FROM range(40000) t(id);
+        CREATE VIEW b AS SELECT DISTINCT id FROM range(4) t(id)";
+    let ample = open("1GB", true, setup);
+    let mut queries = all_kinds("(length(a.s || b.id) + a.id * b.id) % 7 = 0");
+    queries.push("SELECT count(*), max(s || b.id) FROM a, b".into());
+    for is_plain in [false, true] {
+        let small = open("20MB", is_plain, setup);
+        for sql in &queries {
+            assert_eq!(run_spilling(&small, sql), run(&ample, sql), "{sql}");
+        }
+    }
+}

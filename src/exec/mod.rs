@@ -31,6 +31,7 @@ pub(crate) mod external_sort;
 pub(crate) mod hash_aggregate;
 pub(crate) mod hash_join;
 pub(crate) mod late_materialization;
+pub(crate) mod loop_join;
 pub(crate) mod ordered_coalesce;
 pub(crate) mod parquet_scan;
 pub(crate) mod partitioned_top_n;

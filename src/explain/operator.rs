@@ -33,6 +33,7 @@ use crate::exec::hash_aggregate::{
     AggregatePhaseExec, HashAggregateExec, PartialHashAggregateExec,
 };
 use crate::exec::hash_join::SharedHashJoinExec;
+use crate::exec::loop_join::LoopJoinExec;
 use crate::exec::parquet_scan::count_fallback_files;
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::exec::range_join::{JoinSpec, RangeJoinExec};
@@ -105,6 +106,8 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
         ("Sort-preserving merge".into(), expr::order(merge.expr()))
     } else if let Some(join) = SharedHashJoinExec::original(plan) {
         (format!("Hash join ({})", join.join_type()), joined_on(join.on(), join.filter()))
+    } else if let Some(join) = plan.downcast_ref::<LoopJoinExec>() {
+        return describe(join.original());
     } else if let Some(join) = plan.downcast_ref::<RangeJoinExec>() {
         describe_range_join("Range join", join.spec())
     } else if let Some(join) = plan.downcast_ref::<NestedLoopJoinExec>() {
@@ -159,10 +162,11 @@ pub(super) fn file_fallback_mark(file_count: usize) -> String {
 /// Whether this is DataFusion's operator for work that ours usually does. An aggregate without groups
 /// does not count.
 fn is_fallback(plan: &Arc<dyn ExecutionPlan>) -> bool {
-    const NAMES: [&str; 6] = [
+    const NAMES: [&str; 7] = [
         "BoundedWindowAggExec",
         "CrossJoinExec",
         "HashJoinExec",
+        "LoopJoinExec",
         "NestedLoopJoinExec",
         "SortExec",
         "WindowAggExec",

@@ -29,7 +29,7 @@ use crate::common::notes::Notes;
 use crate::exec::aggregate_cache::{self, AggregateCache, OperatorPasses};
 use crate::exec::ordered_coalesce::preserve_order_where_observable;
 use crate::exec::shared_subplan::SharedTable;
-use crate::exec::{external_sort, hash_aggregate, hash_join};
+use crate::exec::{external_sort, hash_aggregate, hash_join, loop_join};
 
 type Plan = Arc<dyn ExecutionPlan>;
 type LogicalPass = fn(LogicalPlan, Goal) -> Result<LogicalPlan>;
@@ -47,9 +47,10 @@ const LOGICAL_PASSES: [(&str, LogicalPass); 5] = [
 ];
 
 /// Replace DataFusion's operators with swath's. They run last: optimizer rules match only DataFusion's.
-const OPERATOR_PASSES: [(&str, OperatorPass); 6] = [
+const OPERATOR_PASSES: [(&str, OperatorPass); 7] = [
     ("hash_window", |plan, _| hash_window::use_hash_windows(plan)),
     ("range_join", |plan, _| range_join::use_range_joins(plan)),
+    ("loop_join", |plan, _| use_loop_joins(plan)),
     ("parquet_scan", |plan, _| parquet_scan::use_selective_scans(plan)),
     ("hash_join", |plan, target| {
         replace_operators(plan, |join| hash_join::replacement(join, target == PlanTarget::Local))
@@ -192,7 +193,8 @@ impl Passes {
         }
         match self.target {
             PlanTarget::Local => use_own_operators(physical, self.target),
-            PlanTarget::Plain | PlanTarget::Cluster => Ok(physical),
+            PlanTarget::Plain => use_loop_joins(physical),
+            PlanTarget::Cluster => Ok(physical),
         }
     }
 
@@ -272,6 +274,11 @@ pub(super) fn use_own_operators(plan: Plan, target: PlanTarget) -> Result<Plan> 
     OPERATOR_PASSES
         .iter()
         .try_fold(plan, |plan, (name, pass)| trace::physical(name, plan, |plan| pass(plan, target)))
+}
+
+/// Also for plain plans: DataFusion's nested loop join gives wrong rows when memory runs out.
+fn use_loop_joins(plan: Plan) -> Result<Plan> {
+    replace_operators(plan, |join| Ok(loop_join::replacement(join)))
 }
 
 /// The same state with another number of tasks.

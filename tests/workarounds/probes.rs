@@ -11,6 +11,7 @@ use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::execution::runtime_env::RuntimeEnvBuilder;
 use datafusion::functions_aggregate::array_agg::array_agg_udaf;
 use datafusion::functions_aggregate::min_max::max_udaf;
 use datafusion::logical_expr::EmitTo;
@@ -127,4 +128,16 @@ pub(super) fn array_agg_size_omits_string_buffers() -> Result<bool> {
     let strings: ArrayRef = Arc::new(StringViewArray::from_iter_values(["x".repeat(LEN_BYTES)]));
     accumulator.update_batch(&[strings], &[0], None, 1)?;
     Ok(accumulator.size() < LEN_BYTES)
+}
+
+/// No row has a match, so each left row must appear once.
+pub(super) fn spilled_loop_join_is_wrong() -> Result<bool> {
+    let config = SessionConfig::new()
+        .with_target_partitions(PARTITIONS)
+        .set_bool("datafusion.optimizer.join_reordering", false);
+    let runtime = RuntimeEnvBuilder::new().with_memory_limit(500_000, 1.0).build_arc()?;
+    let context = SessionContext::new_with_config_rt(config, runtime);
+    let sql = "SELECT x FROM range(200000) a(x) LEFT JOIN (SELECT 1 AS y UNION ALL SELECT 2) ON x + y < 0";
+    let batches = block_on(async { context.sql(sql).await?.collect().await })?;
+    Ok(batches.iter().map(RecordBatch::num_rows).sum::<usize>() != 200_000)
 }

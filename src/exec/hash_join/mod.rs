@@ -209,7 +209,7 @@ pub(crate) fn replacement(plan: &Plan, runs_all_partitions: bool) -> Result<Opti
 }
 
 impl SharedHashJoinExec {
-    fn plan(join: HashJoinExec, runs_all_partitions: bool) -> Result<Plan> {
+    pub(super) fn plan(join: HashJoinExec, runs_all_partitions: bool) -> Result<Plan> {
         let (spec, metrics) =
             (Arc::new(Spec::new(join, runs_all_partitions)?), ExecutionPlanMetricsSet::new());
         Ok(Arc::new(SharedHashJoinExec { spec, build: Mutex::default(), metrics }))

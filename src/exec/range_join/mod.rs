@@ -135,7 +135,9 @@ fn unindexed(original: Plan, rows: Plan, is_partitioned: bool) -> Result<BuildSi
     let join = replace_children_if_necessary(original, vec![rows, right])?;
     // The dynamic filter of a partitioned join would wait for partitions that use an index.
     let join = if is_partitioned { join.reset_state()? } else { join };
-    Ok(BuildSide::Unindexed(super::hash_join::replacement(&join, false)?.unwrap_or(join)))
+    let ours = super::hash_join::replacement(&join, false)?
+        .or_else(|| super::loop_join::replacement(&join));
+    Ok(BuildSide::Unindexed(ours.unwrap_or(join)))
 }
 
 /// Reads one partition of the build side, or all of it for `None`, and indexes it if that pays.

@@ -7,6 +7,13 @@ use super::DEFAULT;
 
 pub(super) const CASES: &[Workaround] = &[
     Workaround {
+        name: "spilled_loop_join",
+        files: &["src/exec/loop_join.rs"],
+        defect: "A nested loop join that runs out of memory loses or repeats rows of its left input.",
+        plain: Probe(probes::spilled_loop_join_is_wrong),
+        ..DEFAULT
+    },
+    Workaround {
         name: "parquet_nan_statistics",
         files: &["src/formats/parquet/statistics.rs"],
         defect: "Pruning trusts the maximum of a float column, although Parquet statistics leave \

@@ -1,0 +1,197 @@
+//! Cross joins and nested loop joins that spill.
+//!
+//! If the left input fits in memory, DataFusion's operator joins it. Otherwise our hash join does, on a
+//! constant key, which makes it a block nested loop join.
+//!
+//! DataFusion's nested loop join must never run out of memory itself. It would then execute its left
+//! input a second time, which loses rows, and output the unmatched left rows once for each task.
+
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::utils::memory::RecordBatchMemoryCounter;
+use datafusion::common::{DataFusionError, JoinType, NullEquality, Result};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::lit;
+use datafusion::physical_plan::joins::{
+    CrossJoinExec, HashJoinExec, NestedLoopJoinExec, PartitionMode,
+};
+use datafusion::physical_plan::metrics::MetricsSet;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::{
+    ChildStats, DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties,
+    InputDistributionRequirements, PlanProperties, Statistics, StatisticsArgs, execute_stream,
+    replace_children_if_necessary,
+};
+use futures::future::{BoxFuture, Shared};
+use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
+
+use super::hash_join::SharedHashJoinExec;
+use super::spill::{Frugal, MemoryBudget, stream_source};
+
+type Plan = Arc<dyn ExecutionPlan>;
+type SharedJoin = Shared<BoxFuture<'static, Result<Arc<ChosenJoin>, Arc<DataFusionError>>>>;
+
+/// Our operator for a cross join or a nested loop join of DataFusion.
+pub(crate) fn replacement(plan: &Plan) -> Option<Plan> {
+    (plan.is::<NestedLoopJoinExec>() || plan.is::<CrossJoinExec>())
+        .then(|| LoopJoinExec::plan(Arc::clone(plan)))
+}
+
+pub(crate) struct LoopJoinExec {
+    /// The join that it replaces, which holds the inputs and the plan properties.
+    original: Plan,
+    chosen: OnceLock<SharedJoin>,
+}
+
+/// The operator that runs, once the size of the left input is known.
+struct ChosenJoin {
+    join: Plan,
+    context: Arc<TaskContext>,
+    _memory: MemoryBudget,
+}
+
+impl LoopJoinExec {
+    fn plan(original: Plan) -> Plan {
+        Arc::new(LoopJoinExec { original, chosen: OnceLock::new() })
+    }
+
+    pub(crate) fn original(&self) -> &Plan {
+        &self.original
+    }
+}
+
+async fn choose(original: Plan, context: Arc<TaskContext>) -> Result<ChosenJoin> {
+    let (left, right) =
+        (Arc::clone(original.children()[0]), bind(original.children()[1], &context)?);
+    let (schema, memory) = (left.schema(), MemoryBudget::shared("LoopJoinInput", &context));
+    let mut input = execute_stream(left, Arc::clone(&context))?;
+    let (mut batches, mut counter) = (Vec::new(), RecordBatchMemoryCounter::new());
+    while let Some(batch) = input.try_next().await? {
+        // The operator concatenates the batches.
+        let len_bytes = memory.size() + 2 * counter.count_batch(&batch);
+        batches.push(Ok(batch));
+        if Frugal::is_on(&context) || !memory.try_resize(len_bytes) {
+            memory.resize(0);
+            let left =
+                stream_source(&schema, vec![stream::iter(batches).chain(input).boxed()], None)?;
+            return Ok(ChosenJoin {
+                join: on_constant_key(&original, left, right)?,
+                context,
+                _memory: memory,
+            });
+        }
+    }
+    let left = stream_source(&schema, vec![stream::iter(batches).boxed()], None)?;
+    let unlimited = TaskContext::default().with_session_config(context.session_config().clone());
+    let join = replace_children_if_necessary(original, vec![left, right])?;
+    Ok(ChosenJoin { join, context: Arc::new(unlimited), _memory: memory })
+}
+
+/// A plan that runs `input` in this context, whichever it is executed in.
+fn bind(input: &Plan, context: &Arc<TaskContext>) -> Result<Plan> {
+    let streams = (0..input.output_partitioning().partition_count()).map(|partition| {
+        let (input, context) = (Arc::clone(input), Arc::clone(context));
+        async move { input.execute(partition, context) }.try_flatten_stream().boxed()
+    });
+    stream_source(&input.schema(), streams.collect(), None)
+}
+
+fn on_constant_key(original: &Plan, left: Plan, right: Plan) -> Result<Plan> {
+    let nested = original.downcast_ref::<NestedLoopJoinExec>();
+    let join = HashJoinExec::try_new(
+        left,
+        right,
+        vec![(lit(0_i8), lit(0_i8))],
+        nested.and_then(NestedLoopJoinExec::filter).cloned(),
+        nested.map_or(&JoinType::Inner, NestedLoopJoinExec::join_type),
+        nested.and_then(|join| join.projection().as_deref().map(<[usize]>::to_vec)),
+        PartitionMode::CollectLeft,
+        NullEquality::NullEqualsNothing,
+        false,
+    )?;
+    SharedHashJoinExec::plan(join, false)
+}
+
+impl fmt::Debug for LoopJoinExec {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("LoopJoinExec").field(&self.original).finish()
+    }
+}
+
+impl DisplayAs for LoopJoinExec {
+    fn fmt_as(&self, format: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.original.fmt_as(format, f)
+    }
+}
+
+impl ExecutionPlan for LoopJoinExec {
+    fn name(&self) -> &'static str {
+        "LoopJoinExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.original.properties()
+    }
+
+    fn children(&self) -> Vec<&Plan> {
+        self.original.children()
+    }
+
+    fn input_distribution_requirements(&self) -> InputDistributionRequirements {
+        self.original.input_distribution_requirements()
+    }
+
+    fn apply_expressions(
+        &self,
+        visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        self.original.apply_expressions(visit)
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<Plan>) -> Result<Plan> {
+        replace_children_if_necessary(Arc::clone(&self.original), children).map(LoopJoinExec::plan)
+    }
+
+    fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {
+        self.original.child_stats_requests(partition)
+    }
+
+    fn statistics_from_inputs(
+        &self,
+        inputs: &[Arc<Statistics>],
+        args: &StatisticsArgs,
+    ) -> Result<Arc<Statistics>> {
+        self.original.statistics_from_inputs(inputs, args)
+    }
+
+    fn execute(
+        &self,
+        partition: usize,
+        context: Arc<TaskContext>,
+    ) -> Result<SendableRecordBatchStream> {
+        let start = || {
+            choose(Arc::clone(&self.original), context)
+                .map_ok(Arc::new)
+                .map_err(Arc::new)
+                .boxed()
+                .shared()
+        };
+        let chosen = self.chosen.get_or_init(start).clone();
+        let batches = async move {
+            let chosen = chosen.await.map_err(DataFusionError::Shared)?;
+            let batches = chosen.join.execute(partition, Arc::clone(&chosen.context))?;
+            // The stream may outlive the plan, and needs the reservation.
+            Ok::<_, DataFusionError>(batches.inspect(move |_| {
+                let _reserved = &chosen;
+            }))
+        };
+        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches.try_flatten_stream())))
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        self.chosen.get()?.peek()?.as_ref().ok()?.join.metrics()
+    }
+}
