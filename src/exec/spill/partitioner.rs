@@ -1,14 +1,16 @@
 //! Hash partitioning to disk. Rows with equal keys end up in one partition, in their input order.
 
-use datafusion::arrow::array::{ArrayRef, RecordBatch};
-use datafusion::arrow::compute::interleave_record_batch;
+use datafusion::arrow::array::{ArrayRef, RecordBatch, UInt32Array};
+use datafusion::arrow::compute::{concat_batches, take_arrays};
 use datafusion::common::Result;
 use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::metrics::SpillMetrics;
 
+use super::rows::with_columns;
 use super::{MemoryBudget, RowWriter, SpilledRows};
+use crate::common::string_view::compact;
 
 const PARTITION_BITS: u32 = 6;
 const PARTITION_COUNT: usize = 1 << PARTITION_BITS;
@@ -17,9 +19,8 @@ const BUFFER_BYTES: usize = 8 << 20;
 
 pub(in crate::exec) struct Partitioner {
     level: u32,
-    batches: Vec<RecordBatch>,
-    /// For each partition, the batch and the row number of its buffered rows.
-    buffered: Vec<Vec<(usize, usize)>>,
+    /// Each batch is sorted by partition, and has the position at which each partition starts.
+    batches: Vec<(RecordBatch, [usize; PARTITION_COUNT + 1])>,
     counter: RecordBatchMemoryCounter,
     memory: MemoryBudget,
     batch_rows: usize,
@@ -33,7 +34,7 @@ impl Partitioner {
         Partitioner {
             level,
             batches: Vec::new(),
-            buffered: vec![Vec::new(); PARTITION_COUNT],
+
             counter: RecordBatchMemoryCounter::new(),
             memory: MemoryBudget::for_task("SpillBuffer", context),
             batch_rows: context.session_config().batch_size(),
@@ -48,15 +49,31 @@ impl Partitioner {
         }
         let mut hashes = vec![0; batch.num_rows()];
         create_hashes(keys, &RandomState::default(), &mut hashes)?;
-        for (row, hash) in hashes.into_iter().enumerate() {
-            let mixed = (hash ^ hash >> 29).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-            let partition = mixed.rotate_left(self.level * PARTITION_BITS) >> (64 - PARTITION_BITS);
-            self.buffered[partition as usize].push((self.batches.len(), row));
+        let mut starts = [0; PARTITION_COUNT + 1];
+        for hash in &mut hashes {
+            let mixed = (*hash ^ *hash >> 29).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+            *hash = mixed.rotate_left(self.level * PARTITION_BITS) >> (64 - PARTITION_BITS);
+            starts[*hash as usize] += 1;
         }
-        let len_bytes = self.memory.size()
-            + self.counter.count_batch(&batch)
-            + batch.num_rows() * size_of::<(usize, usize)>();
-        self.batches.push(batch);
+        for partition in 1..starts.len() {
+            starts[partition] += starts[partition - 1];
+        }
+        let mut order = vec![0_u32; hashes.len()];
+        for (row, partition) in hashes.into_iter().enumerate().rev() {
+            starts[partition as usize] -= 1;
+            order[starts[partition as usize]] = row as u32;
+        }
+        // Rows and their strings are reordered while they are in the processor's cache.
+        let (schema, columns, row_count) = batch.into_parts();
+        let columns = take_arrays(&columns, &UInt32Array::from(order), None)?;
+        let batch = with_columns(
+            &schema,
+            columns.iter().map(|column| compact(column, 0.9)).collect(),
+            row_count,
+        )?;
+        let len_bytes =
+            self.memory.size() + self.counter.count_batch(&batch) + size_of_val(&starts);
+        self.batches.push((batch, starts));
         if len_bytes > BUFFER_BYTES || !self.memory.try_resize(len_bytes) {
             self.flush()?;
         }
@@ -64,10 +81,23 @@ impl Partitioner {
     }
 
     fn flush(&mut self) -> Result<()> {
-        let batches: Vec<&RecordBatch> = self.batches.iter().collect();
-        for (buffered, partition) in self.buffered.iter_mut().zip(&mut self.partitions) {
-            for rows in std::mem::take(buffered).chunks(self.batch_rows) {
-                self.writer.write(&gather(&batches, rows)?, partition)?;
+        for (index, partition) in self.partitions.iter_mut().enumerate() {
+            let filled =
+                self.batches.iter().filter(|(_, starts)| starts[index] < starts[index + 1]);
+            let mut slices = filled
+                .map(|(batch, starts)| {
+                    batch.slice(starts[index], starts[index + 1] - starts[index])
+                })
+                .peekable();
+            while let Some(first) = slices.next() {
+                let (mut row_count, mut block) = (first.num_rows(), vec![first]);
+                while let Some(next) =
+                    slices.next_if(|next| row_count + next.num_rows() <= self.batch_rows)
+                {
+                    row_count += next.num_rows();
+                    block.push(next);
+                }
+                self.writer.write(&merge(&block)?, partition)?;
             }
         }
         self.batches.clear();
@@ -83,11 +113,10 @@ impl Partitioner {
     }
 }
 
-fn gather(batches: &[&RecordBatch], rows: &[(usize, usize)]) -> Result<RecordBatch> {
-    match batches[0].num_columns() {
-        0 => super::rows::with_columns(batches[0].schema_ref(), Vec::new(), rows.len()),
-        _ => Ok(interleave_record_batch(batches, rows)?),
-    }
+/// Copies slices into one batch. A single slice is copied too, or its lists would keep all their items.
+fn merge(slices: &[RecordBatch]) -> Result<RecordBatch> {
+    let empty = slices[0].slice(0, 0);
+    Ok(concat_batches(empty.schema_ref(), slices.iter().chain([&empty]))?)
 }
 
 /// Combines the results of several partitioners of one level.
