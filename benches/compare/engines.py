@@ -5,6 +5,7 @@ thread setting and runs `SELECT 1`. swath reports its own times (`--timer`), and
 from using what it learned in an earlier run.
 """
 
+import contextlib
 import csv
 import glob
 import io
@@ -208,7 +209,8 @@ def duckdb(question, tables, threads, session, setup=()):
     import duckdb
 
     if "connection" not in session:
-        session["connection"] = duckdb.connect()
+        # Downloading an extension would count as query time.
+        session["connection"] = duckdb.connect(config={"autoinstall_known_extensions": False})
         for statement in setup:
             session["connection"].execute(statement)
         if threads:
@@ -266,10 +268,17 @@ def polars(question, tables, threads, session, **options):
 
     if question.polars is None:
         raise NotImplementedError("not written for Polars")
+    if question is WARM_UP:
+        # Polars imports these when it first reads a workbook, which would count as query time.
+        with contextlib.suppress(ImportError):
+            import fastexcel  # noqa: F401
+            import pyarrow  # noqa: F401
 
     def scan(path):
         if is_parquet(path):
             return polars.scan_parquet(files(path), hive_partitioning="/*/" in path or None, **options)
+        if path.endswith(".xlsx"):
+            return polars.read_excel(path).lazy()
         if ".ndjson" in path:
             return polars.scan_ndjson(path, **options)
         if path.endswith(".json"):

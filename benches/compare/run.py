@@ -3,9 +3,11 @@
 
     python3 -m venv /tmp/peers
     /tmp/peers/bin/pip install duckdb chdb polars datafusion pyarrow tpchgen-cli duckdb-cli duckdb-extension-tpcds
+    /tmp/peers/bin/pip install fastexcel xlsxwriter
     PATH=/tmp/peers/bin:$PATH python3 benches/compare/run.py clickbench --form parquet --swath target/release/swath
 
-Suites: clickbench, everyday, everyday-held-out, h2o, 1brc, tpcds, tpch, wide (16 columns), small (10,000 files).
+Suites: analyst, clickbench, everyday, h2o, 1brc, nested, tpcds, tpch, wide (16 columns), small (10,000 files).
+The suites analyst-held-out, everyday-held-out and nested-held-out have the queries written after tuning.
 The suites memory, s3 and cluster run under a memory limit, on an S3 server and on two executors.
 The data is made once. Answers are compared before times are shown.
 

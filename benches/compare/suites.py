@@ -3,10 +3,16 @@
 import os
 import subprocess
 
+import analyst
+import analyst_data
+import analyst_held_out
 import clickbench
 import everyday
 import everyday_data
 import everyday_held_out
+import nested
+import nested_data
+import nested_held_out
 import tpcds
 from question import Question
 
@@ -186,11 +192,15 @@ def make_small(folder, count, form):
 
 
 SUITES = {
+    "analyst": (analyst.questions, analyst_data.make, 3_000_000),
+    "analyst-held-out": (analyst_held_out.questions, analyst_data.make, 3_000_000),
     "clickbench": (clickbench.questions, clickbench.make, 10_000_000),
     "everyday": (everyday.questions, everyday_data.make, 5_000_000),
     "everyday-held-out": (everyday_held_out.questions, everyday_data.make, 5_000_000),
     "h2o": (h2o, make_h2o, 10_000_000),
     "1brc": (one_billion, make_one_billion, 100_000_000),
+    "nested": (nested.questions, nested_data.make, 3_000_000),
+    "nested-held-out": (nested_held_out.questions, nested_data.make, 3_000_000),
     "tpcds": (tpcds.questions, tpcds.make, 1),
     "tpch": (tpch, make_tpch, 1),
     "wide": (wide, make_wide, 1),
