@@ -24,6 +24,7 @@ use datafusion::physical_expr::expressions::{
 use datafusion::physical_expr::{PhysicalExpr, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 
+use super::compare::compare_with_constant;
 use super::memoize::MemoizedExpr;
 use super::substring_search::SubstringSearchExpr;
 use crate::exec::{column_indices, remap_columns};
@@ -135,6 +136,9 @@ impl Condition {
 
 /// The rows for which a predicate is true.
 pub(crate) fn holds(expr: &Arc<dyn PhysicalExpr>, batch: &RecordBatch) -> Result<BooleanBuffer> {
+    if let Some(passes) = compare_with_constant(expr, batch) {
+        return Ok(passes);
+    }
     let found = expr.evaluate(batch)?.into_array(batch.num_rows())?;
     let found = as_boolean_array(&found)?;
     Ok(match found.nulls().filter(|nulls| nulls.null_count() > 0) {

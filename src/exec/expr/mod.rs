@@ -1,6 +1,7 @@
 //! Physical expressions that wrap other expressions to evaluate them faster.
 
 pub(crate) mod adaptive_filter;
+mod compare;
 pub(crate) mod conjunction;
 pub(crate) mod date_cast;
 mod decimal;
