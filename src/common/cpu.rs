@@ -17,6 +17,20 @@ pub(crate) fn with_best_instructions<T>(work: impl FnOnce() -> T) -> T {
     work()
 }
 
+/// Starts to load an item into the processor's cache. An index out of bounds is harmless.
+#[inline(always)]
+pub(crate) fn prefetch<T: Copy>(items: &[T], index: usize) {
+    #[cfg(target_arch = "x86_64")]
+    #[expect(unsafe_code, reason = "an intrinsic")]
+    // SAFETY: every x86-64 processor has this instruction, and it accepts any address.
+    unsafe {
+        use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
+        _mm_prefetch::<_MM_HINT_T0>(items.as_ptr().wrapping_add(index).cast());
+    }
+    #[cfg(not(target_arch = "x86_64"))]
+    std::hint::black_box(items.get(index).copied());
+}
+
 /// Whether the processor has AVX2 and the instructions that were introduced with it.
 #[cfg(target_arch = "x86_64")]
 #[inline]

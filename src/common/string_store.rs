@@ -4,6 +4,7 @@
 use datafusion::arrow::array::StringViewArray;
 use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
 
+use super::cpu::prefetch;
 use super::string_view::{INLINE_LEN_MAX, array_from_valid_views};
 
 /// Stands for NULL. No string has this length.
@@ -12,6 +13,17 @@ pub(crate) const NULL_VIEW: u128 = u128::MAX;
 /// The first block of long strings has this length, and each further one twice that of the last.
 const BLOCK_LEN_MIN: usize = 1 << 13;
 const BLOCK_LEN_MAX: usize = 1 << 21;
+
+/// Starts to load the bytes that a view points to. Inline and NULL views are harmless.
+#[inline(always)]
+pub(crate) fn prefetch_string(blocks: &[impl std::ops::Deref<Target = [u8]>], view: u128) {
+    if let Some(block) = blocks.get((view >> 64) as u32 as usize) {
+        let (start, last) = ((view >> 96) as usize, (view as u32 as usize).saturating_sub(1));
+        for offset in [0, last / 2, last] {
+            prefetch(block, start.wrapping_add(offset));
+        }
+    }
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct StringStore {
@@ -40,6 +52,12 @@ impl StringStore {
     pub(crate) fn long_string(&self, view: u128) -> &[u8] {
         let (block, start) = ((view >> 64) as u32 as usize, (view >> 96) as usize);
         &self.blocks[block][start..start + view as u32 as usize]
+    }
+
+    /// Starts to load a string, if it exists.
+    #[inline(always)]
+    pub(crate) fn prefetch(&self, index: usize) {
+        prefetch_string(&self.blocks, self.views.get(index).copied().unwrap_or(0));
     }
 
     /// Appends the string in a row of an array.

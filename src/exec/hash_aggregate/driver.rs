@@ -40,7 +40,7 @@ const PARTS_LEFT_OF_TEXTS: usize = 8;
 const PARTS_PASSED: usize = 256;
 const PARTS_PASSED_OF_TEXTS: usize = 64;
 /// With so many groups the table of a task has outgrown the cache, and each row waits for memory ...
-const GROUPS_NEAR: usize = 1 << 17;
+const GROUPS_NEAR: usize = 15 << 13;
 /// ... which pays only where so many rows or more come for each new group.
 const ROWS_PER_GROUP_MIN: usize = 16;
 /// Beyond that, a task asks its table for the groups of rows while it has most of them: so many percent.

@@ -15,11 +15,11 @@ use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{DataType, IntervalUnit};
 use datafusion::common::{Result, internal_err};
 
-use super::hash_index::{HashIndex, STRIDE, UNKNOWN};
+use super::hash_index::{HashIndex, STRIDE, UNKNOWN, positions};
 use super::partitioning::Exchange;
 use super::perfect_hash::{Bits, PerfectHash};
 use super::string_interner::StringInterner;
-use crate::common::cpu::with_best_instructions;
+use crate::common::cpu::{prefetch, with_best_instructions};
 use crate::formats::dictionary_codes::Codes;
 
 const WORD_BITS: u32 = u64::BITS;
@@ -542,13 +542,16 @@ impl<const N: usize> Packed<N> {
         for (keys, nulls, groups) in strides(row_keys, row_nulls, groups) {
             for (hash, key) in hashes.iter_mut().zip(keys) {
                 *hash = hash_of(key, 0);
+                self.slots.prefetch(*hash);
             }
             for (hash, nulls) in hashes.iter_mut().zip(nulls) {
                 *hash ^= hash_of_nulls(*nulls);
             }
             self.slots.candidates(&hashes[..keys.len()], &mut candidates);
             if self.slots.are_far() {
-                self.touch(&candidates[..keys.len()]);
+                for candidate in &candidates[..keys.len()] {
+                    prefetch(&self.keys, (*candidate as usize).saturating_sub(1));
+                }
             }
             let candidates = &mut candidates[..keys.len()];
             if self.nulls.is_empty() && nulls.is_empty() {
@@ -566,32 +569,24 @@ impl<const N: usize> Packed<N> {
                     *candidate = if is_it { *candidate } else { 0 };
                 }
             }
+            for (group, candidate) in groups.iter_mut().zip(&*candidates) {
+                *group = candidate.wrapping_sub(1) as usize;
+            }
             if !candidates.contains(&0) {
-                for (group, candidate) in groups.iter_mut().zip(&*candidates) {
-                    *group = candidate.wrapping_sub(1) as usize;
-                }
                 continue;
             }
-            for (idx, (group, candidate)) in groups.iter_mut().zip(&*candidates).enumerate() {
-                *group = match *candidate as usize {
-                    0 => {
-                        let nulls = nulls.get(idx).copied().unwrap_or(0);
-                        self.find_or_add(&keys[idx], nulls, hashes[idx])?
-                    }
-                    found => found - 1,
-                };
+            for &row in
+                positions(candidates.iter().map(|candidate| *candidate == 0), &mut [0; STRIDE])
+            {
+                let row = usize::from(row);
+                groups[row] = self.find_or_add(
+                    &keys[row],
+                    nulls.get(row).copied().unwrap_or(0),
+                    hashes[row],
+                )?;
             }
         }
         Ok(())
-    }
-
-    /// Asks for the memory of keys.
-    fn touch(&self, candidates: &[u32]) {
-        let first_word = |candidate: &u32| {
-            let found = self.keys.get((*candidate as usize).saturating_sub(1));
-            found.map_or(0, |key| key[0])
-        };
-        black_box(candidates.iter().fold(0, |sum, candidate| sum ^ first_word(candidate)));
     }
 
     #[inline]

@@ -4,9 +4,11 @@
 //! and the index can grow without reading any. Lookups are vectorized: each step runs over many
 //! rows, so that their cache misses overlap.
 
-use std::hint::select_unpredictable;
+use std::hint::{black_box, select_unpredictable};
 
 use datafusion::common::{Result, exec_err};
+
+use crate::common::cpu::prefetch;
 
 /// The number of what a table that no longer grows does not have.
 pub(super) const UNKNOWN: u32 = u32::MAX;
@@ -34,6 +36,17 @@ pub(crate) struct HashIndex {
 
 /// The numbers of entries with one added; 0 if there is none.
 pub(super) type Candidates = [u32; STRIDE];
+
+/// The positions at which `selected` is true, of at most [`STRIDE`], found without branches.
+#[inline(always)]
+pub(super) fn positions(selected: impl Iterator<Item = bool>, buffer: &mut [u8; STRIDE]) -> &[u8] {
+    let mut count = 0_usize;
+    for (position, is_selected) in selected.enumerate() {
+        buffer[count % STRIDE] = position as u8;
+        count = count.wrapping_add(usize::from(is_selected));
+    }
+    &buffer[..count]
+}
 
 impl HashIndex {
     /// Bytes that are held.
@@ -67,6 +80,11 @@ impl HashIndex {
     #[inline]
     fn shift(&self) -> u32 {
         u64::BITS.wrapping_sub(self.slots.len().trailing_zeros())
+    }
+
+    #[inline(always)]
+    pub(super) fn prefetch(&self, hash: u64) {
+        prefetch(&self.slots, hash.wrapping_shr(self.shift()) as usize);
     }
 
     /// An entry that may be the one, for each of at most [`STRIDE`] hashes.
@@ -136,7 +154,9 @@ impl HashIndex {
     }
 
     fn resize(&mut self, len: usize) {
-        let mut old = std::mem::replace(&mut self.slots, vec![0; len]);
+        // Pages that the kernel zeroes would fault twice: when they are probed, and when they are written.
+        let empty = std::iter::repeat_n(black_box(0), len).collect();
+        let mut old = std::mem::replace(&mut self.slots, empty);
         // Whether a slot is taken cannot be predicted, so the entries are gathered without a branch.
         let mut count = 0_usize;
         for at in 0..old.len() {

@@ -70,32 +70,42 @@ impl HashPartitions {
         task * self.per_task..(task + 1) * self.per_task
     }
 
-    fn of(self, hash: u64) -> usize {
-        let task_count = self.task_count as u64;
-        // A division takes as long as all the rest.
-        let task = match task_count.is_power_of_two() {
-            true => hash & (task_count - 1),
-            false => hash % task_count,
+    /// The partition of each hash.
+    fn assign(self, hashes: &[u64]) -> Vec<u32> {
+        let (task_count, per_task) = (self.task_count as u64, self.per_task as u64);
+        let seed = u64::from(self.level + 1).wrapping_mul(u64::MAX / 3);
+        let partition = move |hash: u64, task: u64| {
+            let within = (mix(hash, seed) >> u32::BITS).wrapping_mul(per_task) >> u32::BITS;
+            task.wrapping_mul(per_task).wrapping_add(within) as u32
         };
-        let other = mix(hash, u64::from(self.level + 1).wrapping_mul(u64::MAX / 3)) >> u32::BITS;
-        let within = (other * self.per_task as u64) >> u32::BITS;
-        task as usize * self.per_task + within as usize
+        // A division takes as long as all the rest.
+        match task_count.is_power_of_two() {
+            true => hashes
+                .iter()
+                .map(move |hash| partition(*hash, hash & task_count.wrapping_sub(1)))
+                .collect(),
+            false => hashes.iter().map(move |hash| partition(*hash, hash % task_count)).collect(),
+        }
     }
 
-    /// The numbers of hashes with those of each part together, by a counting sort, and where each part ends.
+    /// The row numbers, sorted by partition, and where each partition ends.
     pub(super) fn order(self, hashes: &[u64]) -> (UInt32Array, Vec<usize>) {
-        let parts: Vec<u32> = hashes.iter().map(|hash| self.of(*hash) as u32).collect();
-        let mut ends = vec![0; self.count()];
-        parts.iter().for_each(|part| ends[*part as usize] += 1);
-        let mut start = 0;
+        let parts = self.assign(hashes);
+        let (mut ends, mut numbers) = (vec![0; self.count()], vec![0; hashes.len()]);
+        // The scattered stores below then need not wait for a counter.
+        let next_rank = |part: &u32| {
+            let count: &mut usize = &mut ends[*part as usize];
+            std::mem::replace(count, count.wrapping_add(1)) as u32
+        };
+        let ranks: Vec<u32> = parts.iter().map(next_rank).collect();
+        let (mut starts, mut total) = (Vec::with_capacity(ends.len()), 0);
         for end in &mut ends {
-            start += std::mem::replace(end, start);
+            starts.push(total as u32);
+            total += *end;
+            *end = total;
         }
-        let mut numbers = vec![0; hashes.len()];
-        for (number, part) in parts.iter().enumerate() {
-            let end = &mut ends[*part as usize];
-            numbers[*end] = number as u32;
-            *end += 1;
+        for (number, (part, rank)) in parts.into_iter().zip(ranks).enumerate() {
+            numbers[starts[part as usize].wrapping_add(rank) as usize] = number as u32;
         }
         (UInt32Array::from(numbers), ends)
     }

@@ -1,6 +1,7 @@
 //! String interning: stores each distinct string of a group key once and identifies it by an
 //! integer.
 
+use std::cell::Cell;
 use std::hash::BuildHasher;
 use std::hint::{black_box, select_unpredictable};
 use std::sync::Arc;
@@ -12,8 +13,9 @@ use datafusion::common::hash_utils::RandomState;
 use datafusion::common::{Result, exec_err};
 
 use super::group_keys::{HASH_FACTOR, HASH_START, mix};
-use super::hash_index::{HashIndex, STRIDE, UNKNOWN};
-use crate::common::string_store::{NULL_VIEW, StringStore};
+use super::hash_index::{HashIndex, STRIDE, UNKNOWN, positions};
+use crate::common::cpu::prefetch;
+use crate::common::string_store::{NULL_VIEW, StringStore, prefetch_string};
 use crate::formats::dictionary_codes::Codes;
 
 /// The longest text that stands in its view.
@@ -34,6 +36,9 @@ const RECENT_PAUSE: usize = 1 << 19;
 
 /// A block of texts up to this length is held on to, in case that the next rows have it too.
 const SHARED_LEN_MAX: usize = 64 * 1024;
+
+/// How many rows ahead long strings are prefetched.
+const PREFETCH_ROWS: usize = 12;
 
 /// A table of distinct strings, including NULL.
 #[derive(Debug)]
@@ -163,27 +168,17 @@ impl Default for StringInterner {
 /// Whether two views are of equal texts, as far as they show it.
 #[inline]
 fn look_alike(one: u128, other: u128) -> bool {
-    if one as u32 <= INLINE_MAX { one == other } else { one as u64 == other as u64 }
+    (one as u64 == other as u64) & ((one as u32 > INLINE_MAX) | (one == other))
 }
 
-/// Replaces the hashes of the views that are not inline by those of their strings.
-fn hash_long_strings(rows: &StringViewArray, views: &[u128], hashes: &mut [u64; STRIDE]) {
-    let buffers = rows.data_buffers();
-    let (mut long, mut count) = ([0; STRIDE], 0_usize);
-    for (idx, view) in views.iter().enumerate() {
-        long[count % STRIDE] = idx as u16;
-        count = count.wrapping_add(usize::from(*view as u32 > INLINE_MAX));
-    }
-    let string = |idx: &u16| {
-        let view = views[usize::from(*idx)];
-        &buffers[(view >> 64) as u32 as usize][(view >> 96) as usize..][..view as u32 as usize]
-    };
-    // Hashing branches on the length, so it would wait for one cache miss after the other.
-    let ends = |string: &[u8]| string[0] ^ string[string.len() - 1];
-    black_box(long[..count].iter().fold(0, |sum, idx| sum ^ ends(string(idx))));
-    let state = RandomState::default();
-    for idx in &long[..count] {
-        hashes[usize::from(*idx)] = state.hash_one(string(idx));
+/// Calls `visit` for each row, and `load` some rows earlier.
+#[inline(always)]
+fn for_each_prefetched(rows: &[u8], load: impl Fn(usize), mut visit: impl FnMut(usize)) {
+    let mut ahead = rows.iter().map(|row| usize::from(*row));
+    ahead.by_ref().take(PREFETCH_ROWS).for_each(&load);
+    for row in rows {
+        ahead.next().into_iter().for_each(&load);
+        visit(usize::from(*row));
     }
 }
 
@@ -318,51 +313,57 @@ impl StringInterner {
             *hash = mix(mix(HASH_START, *view as u64), (*view >> u64::BITS) as u64);
             are_short &= *view as u32 <= INLINE_MAX;
         }
+        let (buffers, mut selected) = (&rows.data_buffers()[..], [0; STRIDE]);
+        let is_long = |view: &u128| *view as u32 > INLINE_MAX;
+        let string = |view: u128| {
+            &buffers[(view >> 64) as u32 as usize][(view >> 96) as usize..][..view as u32 as usize]
+        };
         if !are_short {
-            hash_long_strings(rows, views, &mut hashes);
+            let state = RandomState::default();
+            for_each_prefetched(
+                positions(views.iter().map(is_long), &mut selected),
+                |row| prefetch_string(buffers, views[row]),
+                |row| {
+                    hashes[row] = state.hash_one(string(views[row]));
+                    self.slots.prefetch(hashes[row]);
+                },
+            );
         }
         self.slots.candidates(&hashes[..views.len()], numbers);
-        let numbers = &mut numbers[..views.len()];
-        // A candidate becomes its number if it is the string, and UNKNOWN if not.
-        if are_short {
-            let known = self.strings.views();
-            for (number, view) in numbers.iter_mut().zip(views) {
-                let found = number.wrapping_sub(1);
-                let is_it = known.get(found as usize).is_some_and(|known| known == view);
-                *number = select_unpredictable(is_it, found, UNKNOWN);
-            }
-        } else {
-            self.touch(numbers);
-            for (idx, (number, view)) in numbers.iter_mut().zip(views).enumerate() {
-                let found = number.wrapping_sub(1);
-                let is_it = *number != 0 && self.is_it(found as usize, *view, rows, row_of(idx));
-                *number = if is_it { found } else { UNKNOWN };
-            }
+        let (numbers, known) = (&mut numbers[..views.len()], self.strings.views());
+        if self.slots.are_far() || !are_short {
+            numbers.iter().for_each(|number| prefetch(known, (*number as usize).saturating_sub(1)));
         }
-        for (idx, (number, hash)) in numbers.iter_mut().zip(&hashes).enumerate() {
-            if *number == UNKNOWN {
-                *number = self.find_or_add(rows, row_of(idx), *hash)?;
-            }
+        // A candidate becomes its number if it is the string, and UNKNOWN if not.
+        for (number, view) in numbers.iter_mut().zip(views) {
+            let stored = known.get((*number as usize).saturating_sub(1));
+            let is_alike = stored.is_some_and(|stored| look_alike(*view, *stored));
+            *number = select_unpredictable(is_alike, number.wrapping_sub(1), UNKNOWN);
+        }
+        if !are_short {
+            let unverified = views
+                .iter()
+                .zip(&*numbers)
+                .map(|(view, number)| is_long(view) & (*number != UNKNOWN));
+            let unverified = positions(unverified, &mut selected);
+            let numbers = Cell::from_mut(&mut *numbers).as_slice_of_cells();
+            for_each_prefetched(
+                unverified,
+                |row| self.strings.prefetch(numbers[row].get() as usize),
+                |row| {
+                    if self.strings.long_string(known[numbers[row].get() as usize])
+                        != string(views[row])
+                    {
+                        numbers[row].set(UNKNOWN);
+                    }
+                },
+            );
+        }
+        for &row in positions(numbers.iter().map(|number| *number == UNKNOWN), &mut selected) {
+            let row = usize::from(row);
+            numbers[row] = self.find_or_add(rows, row_of(row), hashes[row])?;
         }
         Ok(())
-    }
-
-    /// Asks for the memory of texts.
-    fn touch(&self, candidates: &[u32]) {
-        if self.strings.views().is_empty() {
-            return;
-        }
-        let found = |candidate: &u32| (*candidate as usize).saturating_sub(1);
-        let view = |candidate| self.strings.views()[found(candidate)] as u64;
-        black_box(candidates.iter().fold(0, |sum, candidate| sum ^ view(candidate)));
-        let first = |candidate| match self.strings.views()[found(candidate)] {
-            view if view as u32 <= INLINE_MAX || view == NULL_VIEW => 0,
-            view => {
-                let string = self.strings.long_string(view);
-                string[0] ^ string[string.len() / 2] ^ string[string.len() - 1]
-            }
-        };
-        black_box(candidates.iter().fold(0, |sum, candidate| sum ^ first(candidate)));
     }
 
     /// Whether a text is that of a row.
