@@ -72,6 +72,19 @@ const CONDITIONS: &[&str] = &[
     "a.e > b.e AND a.day <= b.day",
     "(b.x IS NULL OR a.x >= b.x) AND (a.e < b.z OR b.z IS NULL)",
     "a.k = b.k AND a.id = b.id AND a.x >= b.x",
+    "abs(a.x - b.i) < 3",
+    "0.5 >= abs(b.f - a.f) AND a.k = b.k",
+    "abs(a.d - b.d) <= 2 AND a.id < b.id",
+    "abs(a.day - b.day) <= 1",
+    // These use the secondary indexes of the hash join.
+    "a.long_key = b.long_key",
+    "a.k = b.k AND a.long_key <> b.long_key",
+    "a.k IS NOT DISTINCT FROM b.k AND a.y + b.y = 70",
+    "a.x = b.x OR a.s = b.t OR a.f = b.f",
+    "a.k = b.k AND a.id < b.id AND (a.y = b.y OR a.s = b.s)",
+    "a.x = b.z OR a.x IS NULL AND b.y > 30",
+    "(a.x = b.x AND a.long_key = b.long_key) IS NULL",
+    "(a.y = b.y AND a.s = b.s AND a.z = b.z AND a.k = b.k) IS NULL",
 ];
 
 #[test]
@@ -118,6 +131,50 @@ fn plans_show_the_range_join() {
     for (session, name) in sessions.iter().zip(names) {
         let plan = run(session, sql).concat().concat();
         assert!(plan.contains(name), "{plan}");
+    }
+}
+
+#[test]
+fn plans_index_bands_and_alternatives() {
+    let sessions = sessions();
+    for (join, name) in [
+        ("small b ON abs(a.x - b.x) < 3", "Range join"),
+        ("small b ON abs(a.f - b.f) <= 0.5", "Range join"),
+        ("small b ON abs(a.d - b.d) <= 0.5", "Range join"),
+        ("small b ON abs(a.x - b.x) > 3", "Nested loop join"),
+        ("small b ON a.id < b.id AND (a.x = b.x OR a.s = b.t)", "Hash join"),
+        ("small b ON a.x = b.x OR a.s <> b.t", "Nested loop join"),
+        (
+            "LATERAL (SELECT y FROM small b WHERE a.k = b.k ORDER BY y LIMIT 2) ON true",
+            "Partitioned top-N",
+        ),
+    ] {
+        let sql = format!("EXPLAIN SELECT * FROM large a JOIN {join}");
+        let plan = run(&sessions[1], &sql).concat().concat();
+        assert!(plan.contains(name), "{plan}");
+    }
+}
+
+/// Listing all pairs with equal keys would not finish.
+#[test]
+fn subqueries_with_frequent_keys_finish() {
+    let session = Engine::builder().threads(2).build().expect("opens").default_session().clone();
+    for (name, row_count) in [("few", 80_000), ("many", 100_000)] {
+        let columns = "value AS id, value % 2 AS k, 'v' || value % 2 AS s, nullif(value, 5) AS n";
+        session
+            .query(&format!("CREATE TABLE {name} AS SELECT {columns} FROM range({row_count})"))
+            .expect("a table");
+    }
+    for (a, b) in [("few", "many"), ("many", "few")] {
+        for condition in [
+            format!("s NOT IN (SELECT s FROM {b})"),
+            format!("NOT EXISTS (FROM {b} b WHERE a.s = b.s AND a.id <> b.id)"),
+            format!("EXISTS (FROM {b} b WHERE a.k = b.k AND a.s <> b.s)"),
+            format!("(k * 0, n) NOT IN (SELECT k * 0, -n FROM {b})"),
+        ] {
+            let sql = format!("SELECT count(*) FROM {a} a WHERE {condition}");
+            assert_eq!(run(&session, &sql)[0][0], "0", "{sql}");
+        }
     }
 }
 

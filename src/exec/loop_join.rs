@@ -28,7 +28,7 @@ use datafusion::physical_plan::{
 use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
 
-use super::hash_join::SharedHashJoinExec;
+use super::hash_join::{SharedHashJoinExec, find_alternatives};
 use super::spill::{Frugal, MemoryBudget, stream_source};
 
 type Plan = Arc<dyn ExecutionPlan>;
@@ -38,6 +38,20 @@ type SharedJoin = Shared<BoxFuture<'static, Result<Arc<ChosenJoin>, Arc<DataFusi
 pub(crate) fn replacement(plan: &Plan) -> Option<Plan> {
     (plan.is::<NestedLoopJoinExec>() || plan.is::<CrossJoinExec>())
         .then(|| LoopJoinExec::plan(Arc::clone(plan)))
+}
+
+/// Our hash join for a nested loop join on a condition such as `a = b OR c = d`, which it can index.
+///
+/// # Errors
+/// Those of building the join.
+pub(crate) fn indexed_replacement(plan: &Plan) -> Result<Option<Plan>> {
+    let Some(join) = plan.downcast_ref::<NestedLoopJoinExec>() else { return Ok(None) };
+    if join.left().output_partitioning().partition_count() != 1
+        || join.filter().and_then(find_alternatives).is_none()
+    {
+        return Ok(None);
+    }
+    on_constant_key(plan, Arc::clone(join.left()), Arc::clone(join.right())).map(Some)
 }
 
 pub(crate) struct LoopJoinExec {

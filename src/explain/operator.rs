@@ -9,6 +9,7 @@ use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::physical_plan::ParquetSource;
 use datafusion::datasource::source::DataSourceExec;
+use datafusion::physical_expr::expressions::Literal;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::coop::CooperativeExec;
@@ -211,7 +212,9 @@ fn describe_range_join(name: &str, spec: &JoinSpec) -> (String, String) {
 }
 
 fn joined_on(on: JoinOnRef<'_>, filter: Option<&JoinFilter>) -> String {
-    let keys = on.iter().map(|(left, right)| format!("{left} = {right}"));
+    // A join without keys may run on a constant one.
+    let keys = on.iter().filter(|(left, right)| !(left.is::<Literal>() && left.eq(right)));
+    let keys = keys.map(|(left, right)| format!("{left} = {right}"));
     let conditions = keys.chain(filter.map(|filter| filter.expression().to_string()));
     conditions.map(|text| expr::to_sql(&text)).collect::<Vec<_>>().join(" and ")
 }

@@ -50,7 +50,9 @@ const LOGICAL_PASSES: [(&str, LogicalPass); 5] = [
 const OPERATOR_PASSES: [(&str, OperatorPass); 7] = [
     ("hash_window", |plan, _| hash_window::use_hash_windows(plan)),
     ("range_join", |plan, _| range_join::use_range_joins(plan)),
-    ("loop_join", |plan, _| use_loop_joins(plan)),
+    ("loop_join", |plan, _| {
+        use_loop_joins(replace_operators(plan, loop_join::indexed_replacement)?)
+    }),
     ("parquet_scan", |plan, _| parquet_scan::use_selective_scans(plan)),
     ("hash_join", |plan, target| {
         replace_operators(plan, |join| hash_join::replacement(join, target == PlanTarget::Local))

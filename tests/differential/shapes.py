@@ -15,7 +15,7 @@ The result is compared without regard to order, and must be exact. A table name 
 import dataclasses
 import re
 
-from . import tables
+from . import join_shapes, tables
 from .aggregates import aggregate
 from .clock_changes import unambiguous_key
 from .expressions import predicate
@@ -55,6 +55,7 @@ def through_field(rows: str) -> str:
 
 
 SHAPES = {
+    **{name: Shape(template, SMALL) for name, template in join_shapes.TEMPLATES.items()},
     # LIMIT inside subqueries
     "head_under_join": Shape("SELECT s.id, i.item FROM (SELECT * FROM $sales $first(«20|700|40000»)) s «JOIN|RIGHT JOIN» $items i ON s.item = i.item WHERE i.item % «3|5» = 1"),
     "head_under_in": Shape("SELECT id FROM (SELECT * FROM $events e «|WHERE $where(e:events)» $first(«30|900»)) WHERE store IN (SELECT «1|7»)"),

@@ -18,6 +18,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use super::index::JoinIndex;
 use super::key_filter::build_filter;
 use super::keys::KeyEncoder;
+use super::secondary::SecondaryIndexes;
 use super::spill::{SpilledBuild, partition_build};
 use super::{JoinContext, Spec};
 use crate::exec::parquet_scan;
@@ -37,6 +38,7 @@ pub(super) struct BuildSide {
     pub(super) keys: Vec<ArrayRef>,
     pub(super) encoder: KeyEncoder,
     pub(super) index: JoinIndex,
+    pub(super) secondary: Option<Arc<SecondaryIndexes>>,
     /// For each row, whether it has a match; empty if the join type does not need to know.
     pub(super) matched: Vec<AtomicBool>,
     /// The tasks that are still probing. The last one outputs the build rows.
@@ -191,17 +193,26 @@ impl BuildSide {
         let key_nulls = keys[0].logical_nulls().filter(|_| join.null_aware);
         let encoder = KeyEncoder::new(&keys, join.null_equality());
         let codes = encoder.encode(&keys)?;
-        keys.retain(|_| !encoder.is_exact());
+        let may_index_again =
+            spec.alternatives.is_some() || !(spec.outputs_pairs() || spec.marks_by_key(&encoder));
+        keys.retain(|_| !encoder.is_exact() || may_index_again);
         let index = JoinIndex::new(codes, encoder.code_count(), thread_count)?;
         let tracked_count = if spec.outputs_by_match(JoinSide::Left) { row_count } else { 0 };
         memory
             .resize(memory.size() - row_count * INDEX_BYTES_PER_ROW + index.size() + tracked_count);
+        let secondary = match may_index_again {
+            true => SecondaryIndexes::new(spec, &index, &keys, &columns, &memory),
+            false => None,
+        };
+        // The index of an alternative may hash the keys that the primary index packs.
+        keys.retain(|_| !encoder.is_exact() || secondary.is_some() && spec.alternatives.is_some());
         Ok(BuildSide {
             row_count,
             columns,
             keys,
             encoder,
             index,
+            secondary,
             matched: (0..tracked_count).map(|_| AtomicBool::new(false)).collect(),
             running: AtomicUsize::new(task_count),
             key_nulls,

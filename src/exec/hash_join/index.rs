@@ -21,6 +21,8 @@ const SMALL_BITMAP_BITS: u64 = 1 << 22;
 const SHARD_ROWS: usize = 1 << 16;
 /// The memory of this many slots is requested at once.
 const STRIDE: usize = 128;
+/// Up to this many rows with one key are cheaper to pair than to index again.
+const RARE_KEY_ROWS_MAX: u64 = 12;
 const TAG_BITS: u64 = !(u32::MAX as u64);
 
 /// A set of codes below some bound.
@@ -135,6 +137,17 @@ impl JoinIndex {
 
     pub(super) fn has_unique_keys(&self) -> bool {
         self.starts.is_empty()
+    }
+
+    /// Whether the average row shares its key with many others.
+    pub(super) fn has_frequent_keys(&self) -> bool {
+        let pair_counts = self.starts.windows(2).map(|ends| u64::from(ends[1] - ends[0]).pow(2));
+        pair_counts.sum::<u64>() > self.rows.len() as u64 * RARE_KEY_ROWS_MAX
+    }
+
+    /// The rows that have a key, grouped by it. May be empty if the keys are unique.
+    pub(super) fn rows_by_key(&self) -> &[u32] {
+        &self.rows
     }
 
     /// The positions of the rows of a key, for [`JoinIndex::row_at`].

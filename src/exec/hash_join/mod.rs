@@ -10,11 +10,13 @@
 //! it continues on disk (`spill`), and then keeps only an order that the plan declares. On a cluster, a
 //! join may also be partitioned, so that each task has its own build side.
 
+mod alternatives;
 mod build;
 mod index;
 mod key_filter;
 mod keys;
 mod probe;
+mod secondary;
 mod spill;
 mod task;
 
@@ -42,8 +44,10 @@ use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
 
+pub(crate) use self::alternatives::{Alternative, find_alternatives};
 use self::build::Build;
 pub(crate) use self::key_filter::KeyFilterExpr;
+use self::keys::KeyEncoder;
 use self::task::{ProbePass, Task};
 use super::Expr;
 use super::expr::conjunction::ConjunctionExpr;
@@ -61,6 +65,7 @@ struct Spec {
     probe_keys: Vec<Expr>,
     /// The expression of the join filter.
     predicate: Option<Expr>,
+    alternatives: Option<Vec<Alternative>>,
     outputs: Vec<ColumnIndex>,
     /// False on a cluster, where other processes compute some partitions of the output.
     runs_all_partitions: bool,
@@ -79,7 +84,16 @@ impl Spec {
         });
         let (predicate, (build_keys, probe_keys)) =
             (predicate.transpose()?, join.on().iter().cloned().unzip());
-        Ok(Spec { join, build_keys, probe_keys, predicate, outputs, runs_all_partitions })
+        let alternatives = join.filter().and_then(find_alternatives);
+        Ok(Spec {
+            join,
+            build_keys,
+            probe_keys,
+            predicate,
+            alternatives,
+            outputs,
+            runs_all_partitions,
+        })
     }
 
     fn is_partitioned(&self) -> bool {
@@ -98,6 +112,15 @@ impl Spec {
     fn evaluate_keys(&self, side: JoinSide, batch: &RecordBatch) -> Result<Vec<ArrayRef>> {
         let keys = if side == JoinSide::Left { &self.build_keys } else { &self.probe_keys };
         Ok(evaluate_expressions_to_arrays(keys, batch)?.iter().map(normalize_float_zero).collect())
+    }
+
+    fn outputs_pairs(&self) -> bool {
+        self.join.join_type == JoinType::Inner || self.join.join_type.is_outer()
+    }
+
+    /// Whether the key id of a row alone says if it has a match, and nothing else is needed.
+    fn marks_by_key(&self, encoder: &KeyEncoder) -> bool {
+        !self.outputs_pairs() && encoder.is_exact() && self.predicate.is_none()
     }
 
     fn keeps_unmatched_probe_rows(&self) -> bool {

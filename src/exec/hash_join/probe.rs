@@ -21,6 +21,7 @@ use datafusion::physical_plan::joins::utils::ColumnIndex;
 use super::Spec;
 use super::build::BuildSide;
 use super::index::NO_KEY;
+use super::secondary::Candidates;
 use crate::common::string_view::release_unused_buffers;
 use crate::exec::expr::conjunction::holds;
 use crate::exec::set_indices;
@@ -35,6 +36,8 @@ pub(super) struct Probe {
     keys: Vec<ArrayRef>,
     /// The key id of each row.
     ids: Vec<u32>,
+    /// Takes the place of the rows of each key id, if the build side has secondary indexes.
+    candidates: Option<Candidates>,
     /// The first row whose candidates are not all paired yet, and how many of them are.
     next_row: usize,
     paired_count: u32,
@@ -71,6 +74,8 @@ impl Probe {
         let keys = spec.evaluate_keys(JoinSide::Right, &batch)?;
         build.summary.record(spec, &keys);
         let ids = build.index.find(&build.encoder.encode(&keys)?);
+        let candidates =
+            build.secondary.as_ref().and_then(|it| Candidates::new(it, &batch, &keys, &ids).ok());
         let (is_chunk, mut matched) = (earlier.is_some(), earlier.unwrap_or_default());
         if spec.outputs_by_match(JoinSide::Right) || is_chunk && spec.keeps_unmatched_probe_rows() {
             matched.resize(ids.len(), false);
@@ -79,6 +84,7 @@ impl Probe {
             batch,
             keys,
             ids,
+            candidates,
             next_row: 0,
             paired_count: 0,
             matched,
@@ -103,15 +109,11 @@ impl Probe {
         pair_count: usize,
     ) -> Result<Option<RecordBatch>> {
         let join_type = spec.join.join_type;
-        let outputs_pairs = matches!(
-            join_type,
-            JoinType::Inner | JoinType::Left | JoinType::Right | JoinType::Full
-        );
-        if !outputs_pairs && build.encoder.is_exact() && spec.join.filter().is_none() {
+        if spec.marks_by_key(&build.encoder) {
             self.mark_by_key(build);
             return if self.is_chunk { Ok(None) } else { self.output_probe_rows(spec, build) };
         }
-        let (build_rows, probe_rows) = self.next_candidates(build, pair_count);
+        let (build_rows, probe_rows) = self.next_candidates(spec, build, pair_count);
         let (build_rows, probe_rows) =
             self.keep_matches(spec, build, build_rows.into(), probe_rows.into())?;
         if !build.matched.is_empty() {
@@ -122,7 +124,7 @@ impl Probe {
         if !self.matched.is_empty() {
             probe_rows.values().iter().for_each(|row| self.matched[*row as usize] = true);
         }
-        if !outputs_pairs {
+        if !spec.outputs_pairs() {
             return if self.is_finished() && !self.is_chunk {
                 self.output_probe_rows(spec, build)
             } else {
@@ -165,7 +167,23 @@ impl Probe {
     }
 
     /// The next pairs of a build row and a probe row with equal codes.
-    fn next_candidates(&mut self, build: &BuildSide, pair_count: usize) -> (Vec<u32>, Vec<u32>) {
+    fn next_candidates(
+        &mut self,
+        spec: &Spec,
+        build: &BuildSide,
+        pair_count: usize,
+    ) -> (Vec<u32>, Vec<u32>) {
+        if let Some(candidates) = &mut self.candidates {
+            let pairs = if spec.outputs_pairs() {
+                candidates.next_pairs(pair_count)
+            } else if spec.outputs_by_match(JoinSide::Left) {
+                candidates.next_for_build_rows(&build.matched, pair_count)
+            } else {
+                candidates.next_for_probe_rows(&self.matched, pair_count)
+            };
+            self.next_row = candidates.next_row().unwrap_or(self.ids.len());
+            return pairs;
+        }
         let (index, ids) = (&build.index, &self.ids[..]);
         if index.has_unique_keys() {
             self.next_row = ids.len();
@@ -297,11 +315,14 @@ pub(super) fn output_build_rows(
     build: &BuildSide,
     rows: Range<usize>,
 ) -> Result<Option<RecordBatch>> {
-    let flags = &build.matched[rows.clone()];
-    let matched = BooleanBuffer::collect_bool(flags.len(), |idx| flags[idx].load(Relaxed));
+    let flag = |row: usize| {
+        &build.matched[build.secondary.as_ref().map_or(row, |it| it.representative(row))]
+    };
+    let matched =
+        BooleanBuffer::collect_bool(rows.len(), |idx| flag(rows.start + idx).load(Relaxed));
     let mut kept = match spec.join.join_type {
         JoinType::LeftSemi => set_indices(&matched),
-        JoinType::LeftMark => (0..flags.len() as u32).collect(),
+        JoinType::LeftMark => (0..rows.len() as u32).collect(),
         _ => set_indices(&!&matched),
     };
     kept.iter_mut().for_each(|row| *row += rows.start as u32);

@@ -19,6 +19,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::utils::{ColumnIndex, JoinFilter, build_join_schema};
 use datafusion::physical_plan::joins::{HashJoinExec, JoinOnRef, NestedLoopJoinExec};
 
+use super::band::parse_band;
 use crate::exec::remap_columns;
 
 type Expr = Arc<dyn PhysicalExpr>;
@@ -128,8 +129,13 @@ impl JoinSpec {
             .filter_map(|(idx, conjunct)| Some((idx, parse_inequality(conjunct, filter)?)))
             .filter(|(_, found)| can_compare(&found.build.value, &found.probe.value))
             .collect();
-        let (indexed, inequalities): (Vec<usize>, Vec<Inequality>) =
+        let (mut indexed, mut inequalities): (Vec<usize>, Vec<Inequality>) =
             choose_inequalities(candidates).into_iter().unzip();
+        if inequalities.len() < 2
+            && let Some(band) = conjuncts.iter().find_map(|it| parse_band(it, filter))
+        {
+            (indexed, inequalities) = (Vec::new(), band);
+        }
         if inequalities.is_empty() {
             return Ok(None);
         }
@@ -227,7 +233,7 @@ fn add_guard(mut inequality: Inequality, (side, guard): (JoinSide, Expr)) -> Opt
 }
 
 /// Rewrites part of a filter over the columns of an input, if it uses exactly one of the inputs.
-fn over_input(expr: &Expr, filter: &JoinFilter) -> Option<(JoinSide, Expr)> {
+pub(crate) fn over_input(expr: &Expr, filter: &JoinFilter) -> Option<(JoinSide, Expr)> {
     let source = |column: &Column| filter.column_indices().get(column.index());
     let columns = collect_columns(expr);
     let side = source(columns.iter().next()?)?.side;

@@ -39,6 +39,7 @@ use futures::stream::{self};
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
 
+mod band;
 mod condition;
 mod index;
 mod key_groups;
@@ -47,7 +48,7 @@ mod order_keys;
 mod probe;
 mod spill;
 
-pub(crate) use condition::JoinSpec;
+pub(crate) use condition::{JoinSpec, over_input};
 
 use super::YieldTimer;
 use super::shared_subplan::finished;

@@ -56,6 +56,13 @@ pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
     Some(ScalarUDF::new_from_impl(CheckedArithmetic::new(operations)))
 }
 
+/// Whether a function is the checked form of `a - b`.
+pub(crate) fn is_subtraction(function: &ScalarUDF) -> bool {
+    let checked =
+        (function.inner().as_ref() as &dyn std::any::Any).downcast_ref::<CheckedArithmetic>();
+    checked.is_some_and(|checked| checked.operations == [Operation::Subtract])
+}
+
 fn call(function: CheckedArithmetic, args: Vec<Expr>) -> Expr {
     let function = Arc::new(ScalarUDF::new_from_impl(function));
     Expr::ScalarFunction(ScalarFunction::new_udf(function, args))

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use datafusion::common::{JoinSide, Result};
+use datafusion::common::{JoinSide, JoinType, Result};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::ExecutionPlanProperties;
@@ -17,6 +17,7 @@ use datafusion::physical_plan::limit::LocalLimitExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 
+use crate::exec::hash_join::{Alternative, find_alternatives};
 use crate::exec::range_join::{JoinSpec, RangeJoinExec};
 use crate::optimizer::tree::{Plan, replace_operators};
 
@@ -28,7 +29,8 @@ pub(crate) fn use_range_joins(plan: Plan) -> Result<Plan> {
     replace_operators(plan, |join| {
         let Some(spec) = JoinSpec::from_join(join)? else { return Ok(None) };
         let &[left, right] = &join.children()[..] else { return Ok(None) };
-        if has_unique_keys(left, &spec, JoinSide::Left)
+        if has_better_keys(&spec)
+            || has_unique_keys(left, &spec, JoinSide::Left)
             || has_unique_keys(right, &spec, JoinSide::Right)
         {
             return Ok(None);
@@ -46,6 +48,13 @@ pub(crate) fn use_range_joins(plan: Plan) -> Result<Plan> {
             None => range_join,
         }))
     })
+}
+
+/// Whether the hash join lists fewer pairs, as for `a.id < b.id AND (a.x = b.x OR a.y = b.y)`.
+fn has_better_keys(spec: &JoinSpec) -> bool {
+    (spec.join_type == JoinType::Inner || spec.join_type.is_outer())
+        && !spec.has_two_bounds()
+        && find_alternatives(&spec.filter).is_some_and(|all| all.iter().all(Alternative::has_keys))
 }
 
 /// Whether an input is grouped by the join keys. Each row of the other input then has at most one

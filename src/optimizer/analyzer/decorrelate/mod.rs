@@ -501,6 +501,13 @@ impl Decorrelator {
         };
         let rows = Arc::new(self.dependent(input, domain)?);
         let rows = LogicalPlan::Window(Window::try_new(vec![number.alias(&place)], rows)?);
+        // The per-group top-N recognizes only a comparison of the row number itself with a constant.
+        if let Some(skipped) = limit.skip.as_deref().map_or(Some(0), literal_count)
+            && let Some(count) = limit.fetch.as_deref().and_then(literal_count)
+        {
+            let last = lit(skipped.saturating_add(count));
+            return filter(rows, vec![column(&place).gt(lit(skipped)), column(&place).lt_eq(last)]);
+        }
         let count = |expr: &Option<Box<Expr>>| -> Result<Option<Expr>> {
             let count = expr.as_ref().map(|expr| put(expr)).transpose()?;
             Ok(count.map(|count| cast(count, DataType::Int64)))
@@ -581,6 +588,16 @@ impl Decorrelator {
         let keys = domain.keys.iter().zip(others);
         items.extend(keys.map(|((_, key), other)| coalesce(vec![column(key), other]).alias(key)));
         projected(rows, items)
+    }
+}
+
+/// The value of a LIMIT or OFFSET that is written as an integer.
+fn literal_count(expr: &Expr) -> Option<u64> {
+    match expr {
+        Expr::Literal(ScalarValue::Int64(Some(count)), _) => u64::try_from(*count).ok(),
+        Expr::Literal(ScalarValue::Int32(Some(count)), _) => u64::try_from(*count).ok(),
+        Expr::Cast(cast) if *cast.field.data_type() == DataType::Int64 => literal_count(&cast.expr),
+        _ => None,
     }
 }
 
