@@ -19,7 +19,8 @@ use parking_lot::Mutex;
 
 use super::analyzer::normalize_zero;
 use super::logical::{
-    aggregate_join_keys, build_side, common_subplan, eager_aggregation, grouping_sets, not_in,
+    aggregate_join_keys, build_side, common_subplan, computed_structs, eager_aggregation,
+    grouping_sets, not_in,
 };
 use super::physical::{hash_window, parquet_scan, range_join};
 use super::tree::replace_operators;
@@ -35,7 +36,7 @@ type Plan = Arc<dyn ExecutionPlan>;
 type LogicalPass = fn(LogicalPlan, Goal) -> Result<LogicalPlan>;
 type OperatorPass = fn(Plan, PlanTarget) -> Result<Plan>;
 
-const LOGICAL_PASSES: [(&str, LogicalPass); 5] = [
+const LOGICAL_PASSES: [(&str, LogicalPass); 6] = [
     ("hash_window", |plan, _| hash_window::move_filters_into_arguments(plan)),
     ("eager_aggregation", |plan, goal| match goal {
         Goal::Incremental => Ok(plan),
@@ -44,6 +45,7 @@ const LOGICAL_PASSES: [(&str, LogicalPass); 5] = [
     ("window_string_view", |plan, _| window_string_view::copied(plan)),
     ("aggregate_join_keys", |plan, _| aggregate_join_keys::move_to_filters(plan)),
     ("not_in", |plan, _| not_in::use_plain_anti_joins(plan)),
+    ("computed_structs", |plan, _| computed_structs::compute_once(plan)),
 ];
 
 /// Replace DataFusion's operators with swath's. They run last: optimizer rules match only DataFusion's.

@@ -16,6 +16,7 @@ use uuid::Uuid;
 use super::nested_to_string;
 use crate::common::error::{Detail, Error, ErrorCode};
 use crate::functions::errors::quote_value;
+use crate::functions::json::scan;
 
 /// The functions that casts to these kinds call, with and without TRY.
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
@@ -88,6 +89,9 @@ impl ScalarUDFImpl for ValidatingCast {
         }
         let texts = args.args[0].cast_to(&DataType::Utf8View, None)?.to_array(args.number_rows)?;
         let texts = as_string_view_array(&texts)?;
+        if self.kind == Kind::Json && texts.iter().flatten().all(scan::accepts) {
+            return Ok(ColumnarValue::Array(Arc::new(texts.clone())));
+        }
         let mut written = Vec::with_capacity(texts.len());
         for text in texts {
             written.push(match text.map(|text| self.kind.written(text)).transpose() {

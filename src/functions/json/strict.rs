@@ -14,6 +14,7 @@ use datafusion::logical_expr::{
 use datafusion::prelude::SessionContext;
 use serde::de::IgnoredAny;
 
+use super::index;
 use crate::functions::errors::invalid_json;
 
 /// So many characters of a text are shown.
@@ -55,6 +56,11 @@ impl ScalarUDFImpl for StrictJsonFunction {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if let name @ ("json_as_text" | "json_get_json") = self.name()
+            && let Some(found) = index::extract(&args.args, name == "json_as_text")
+        {
+            return Ok(ColumnarValue::Array(found));
+        }
         let text = args.args.first().cloned();
         let found = self.inner.invoke_with_args(args)?;
         let (Some(text), Some(missing)) = (text, missing(&found)?) else { return Ok(found) };

@@ -19,6 +19,7 @@ use datafusion::logical_expr::{
 };
 
 use super::arguments::{json_texts, with_stack, wrong_arguments};
+use super::projection;
 use super::structure::Shape;
 use super::value::{Json, excerpt};
 use crate::common::error::{Error, ErrorCode};
@@ -89,7 +90,12 @@ impl ScalarUDFImpl for FromJson {
         let texts = json_texts(&args, 0)?;
         let converter = Converter { is_strict: self.is_strict, types: &types };
         with_stack(|| {
-            let documents = texts.iter().map(|text| text.map_or(Ok(Json::Null), Json::parse));
+            let documents = texts.iter().map(|text| match text {
+                None => Ok(Json::Null),
+                // The errors of strict mode show whole values.
+                Some(text) if self.is_strict => Json::parse(text),
+                Some(text) => projection::parse(text, &shape).map_or_else(|| Json::parse(text), Ok),
+            });
             let documents = documents.collect::<Result<Vec<_>, Error>>()?;
             let values: Vec<_> = documents.iter().collect();
             converter.convert(&values, &shape).map(ColumnarValue::Array)

@@ -8,6 +8,7 @@ use std::fmt::{self, Write};
 
 use serde::de::IgnoredAny;
 
+use super::scan;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::functions::errors::invalid_json;
 
@@ -35,9 +36,16 @@ pub(super) enum Json<'a> {
 impl<'a> Json<'a> {
     /// Parses a document.
     pub(super) fn parse(text: &'a str) -> Result<Self> {
-        if let Err(error) = serde_json::from_str::<IgnoredAny>(text) {
+        if !scan::accepts(text)
+            && let Err(error) = serde_json::from_str::<IgnoredAny>(text)
+        {
             return Err(invalid_json(&excerpt(text), &error));
         }
+        Self::parse_valid(text)
+    }
+
+    /// Parses a document whose syntax has been validated.
+    pub(super) fn parse_valid(text: &'a str) -> Result<Self> {
         Reader { rest: text }.read_value(0)
     }
 

@@ -17,6 +17,7 @@ use datafusion::physical_expr::aggregate::AggregateExprBuilder;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::prelude::SessionContext;
 
+use super::totals;
 use crate::functions::errors::wrong_argument_type;
 
 /// The aggregates that lists have too.
@@ -120,6 +121,11 @@ impl ScalarUDFImpl for ListAggregate {
         let item = Arc::new(Field::new_list_field(taken, true));
         let lists = args.args[0].to_array(args.number_rows)?;
         let lists = cast(&lists, &DataType::List(Arc::clone(&item)))?;
+        if let Some(found) =
+            totals::compute(self.aggregate.name(), lists.as_list(), args.return_type())
+        {
+            return found.map(ColumnarValue::Array);
+        }
         let column = Arc::new(Column::new(item.name(), 0));
         let aggregate = AggregateExprBuilder::new(Arc::clone(&self.aggregate), vec![column])
             .schema(Arc::new(Schema::new(vec![item])))

@@ -9,4 +9,5 @@ pub(crate) mod length;
 pub(crate) mod range;
 pub(crate) mod select;
 pub(crate) mod set_ops;
+mod totals;
 pub(crate) mod vector;

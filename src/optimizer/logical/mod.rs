@@ -6,6 +6,7 @@
 //! | `build_side` | yes | The smaller input of a join is its build side |
 //! | `case_to_filter` | yes | Many `sum(CASE WHEN k = 1 THEN x END)` use FILTER instead |
 //! | `common_subplan` | yes | An aggregate that is used twice is computed once |
+//! | `computed_structs` | yes | A struct is computed once for all fields that are read |
 //! | `distinct_to_group_by` | yes | `count(DISTINCT x)` groups by `x` first |
 //! | `eager_aggregation` | yes | Rows are aggregated by their join keys before the join |
 //! | `eliminate_group_keys` | yes | Keys derived from other keys are computed per group |
@@ -21,12 +22,13 @@
 //!
 //! The planner calls some of them directly: `tie_break` before all other rules; then, on the
 //! optimized plan, `common_subplan`, `grouping_sets`, `eager_aggregation`, `aggregate_join_keys`,
-//! `not_in` and `build_side`.
+//! `not_in`, `computed_structs` and `build_side`.
 
 pub(crate) mod aggregate_join_keys;
 pub(crate) mod build_side;
 pub(crate) mod case_to_filter;
 pub(crate) mod common_subplan;
+pub(crate) mod computed_structs;
 pub(crate) mod distinct_to_group_by;
 pub(crate) mod eager_aggregation;
 pub(crate) mod eliminate_group_keys;

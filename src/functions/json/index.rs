@@ -1,0 +1,273 @@
+//! Extraction by constant paths (`->`, `->>`) through a lazy index of a batch of documents.
+//!
+//! A document is scanned only as far as a path requires, and the positions of the values on the way
+//! are recorded. Each thread keeps the indexes of its last arrays, so further paths into the same
+//! array continue from there, whichever expression or operator evaluates them.
+//!
+//! As in [`super::scan`], `None` leaves the batch to the general parser.
+
+use std::borrow::Cow;
+use std::cell::RefCell;
+use std::sync::{Arc, Weak};
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringBuilder};
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::ColumnarValue;
+
+use super::scan::{self, LEVELS_MAX, Next};
+
+/// One for a column, and one for the intermediate result of `j -> 'a' ->> 'b'`.
+const INDEXES_MAX: usize = 2;
+/// An index keeps at most 6 MB of children. Further rows are scanned for each path.
+const CHILDREN_MAX: usize = 250_000;
+/// A position or link that has not been scanned yet. No child is the first node.
+const UNKNOWN: u32 = 0;
+/// The link after the last child.
+const ABSENT: u32 = u32::MAX;
+/// The length of a key that must be decoded to be compared.
+const ESCAPED: u32 = u32::MAX;
+
+/// The weak reference prevents reuse of the address of the array, without holding its buffers.
+type Index = (Weak<dyn Array>, Vec<Node>);
+
+thread_local! {
+    static INDEXES: RefCell<Vec<Index>> = const { RefCell::new(Vec::new()) };
+}
+
+/// A value, with positions in its document. Node `n` is the root of row `n`.
+#[derive(Clone, Copy, Default)]
+struct Node {
+    key_start: u32,
+    key_len: u32,
+    start: u32,
+    end: u32,
+    first_child: u32,
+    sibling: u32,
+}
+
+#[derive(Clone, Copy)]
+enum Step<'a> {
+    Key(&'a str),
+    Index(u64),
+}
+
+/// The result of `json_as_text` if `unquotes`, else of `json_get_json`. A document whose result is
+/// NULL has been validated.
+pub(super) fn extract(args: &[ColumnarValue], unquotes: bool) -> Option<ArrayRef> {
+    let [ColumnarValue::Array(array), path @ ..] = args else { return None };
+    let path: Vec<_> = path.iter().map(to_step).collect::<Option<_>>()?;
+    let key = Arc::downgrade(array);
+    INDEXES.with_borrow_mut(|indexes| {
+        indexes.retain(|(array, _)| array.strong_count() > 0);
+        let mut nodes = match indexes.iter().position(|(array, _)| array.ptr_eq(&key)) {
+            Some(at) => indexes.remove(at).1,
+            None => vec![Node::default(); array.len()],
+        };
+        let texts: Vec<_> = match array.data_type() {
+            DataType::Utf8View => array.as_string_view().iter().collect(),
+            DataType::Utf8 => array.as_string::<i32>().iter().collect(),
+            _ => return None,
+        };
+        let found = extract_rows(&texts, &mut nodes, &path, unquotes)?;
+        indexes.insert(0, (key, nodes));
+        indexes.truncate(INDEXES_MAX);
+        Some(found)
+    })
+}
+
+fn to_step(arg: &ColumnarValue) -> Option<Step<'_>> {
+    let ColumnarValue::Scalar(step) = arg else { return None };
+    Some(match step {
+        ScalarValue::Int64(index) => Step::Index(u64::try_from((*index)?).ok()?),
+        ScalarValue::UInt64(index) => Step::Index((*index)?),
+        key => Step::Key(key.try_as_str()??),
+    })
+}
+
+fn extract_rows(
+    texts: &[Option<&str>],
+    nodes: &mut Vec<Node>,
+    path: &[Step<'_>],
+    unquotes: bool,
+) -> Option<ArrayRef> {
+    let mut results = StringBuilder::with_capacity(texts.len(), 8 * texts.len());
+    for (row, text) in texts.iter().enumerate() {
+        let Some(text) = *text else {
+            results.append_null();
+            continue;
+        };
+        let known_len = nodes.len();
+        results.append_option(Document { text, nodes }.extract(row, path, unquotes)?);
+        if nodes.len() > texts.len() + CHILDREN_MAX {
+            nodes.truncate(known_len);
+            nodes[row] = Node::default();
+        }
+    }
+    Some(Arc::new(results.finish()))
+}
+
+struct Document<'a, 'n> {
+    text: &'a str,
+    nodes: &'n mut Vec<Node>,
+}
+
+impl<'a> Document<'a, '_> {
+    fn extract(
+        &mut self,
+        root: usize,
+        path: &[Step<'_>],
+        unquotes: bool,
+    ) -> Option<Option<Cow<'a, str>>> {
+        let (text, bytes) = (self.text, self.text.as_bytes());
+        self.nodes[root].start = scan::skip_spaces(bytes, 0) as u32;
+        let mut found = Some(root);
+        for step in path {
+            let Some(parent) = found else { break };
+            found = self.find_child(parent, *step)?;
+        }
+        if let Some(node) = found {
+            let start = self.nodes[node].start as usize;
+            if unquotes && *bytes.get(start)? == b'"' {
+                let (contents, end) = scan::read_string(text, start)?;
+                self.nodes[node].end = end as u32;
+                return Some(Some(contents));
+            }
+            let json = text.get(start..self.find_end(node)?)?;
+            if !unquotes || json != "null" {
+                return Some(Some(Cow::Borrowed(json)));
+            }
+        }
+        (scan::skip_spaces(bytes, self.find_end(root)?) == bytes.len()).then_some(None)
+    }
+
+    #[inline(always)]
+    fn find_end(&mut self, node: usize) -> Option<usize> {
+        let node = &mut self.nodes[node];
+        if node.end == UNKNOWN {
+            let end = scan::skip_value(self.text.as_bytes(), node.start as usize, LEVELS_MAX)?;
+            node.end = end as u32;
+        }
+        Some(node.end as usize)
+    }
+
+    #[inline]
+    fn find_child(&mut self, parent: usize, step: Step<'_>) -> Option<Option<usize>> {
+        let (bytes, start) = (self.text.as_bytes(), self.nodes[parent].start as usize);
+        let close = match (*bytes.get(start)?, step) {
+            (b'{', Step::Key(_)) => b'}',
+            (b'[', Step::Index(_)) => b']',
+            // The general parser takes such a key as an index.
+            (b'[', Step::Key(key)) if key.parse::<isize>().is_ok() => return None,
+            _ => return Some(None),
+        };
+        let mut link = self.nodes[parent].first_child;
+        if link == UNKNOWN {
+            link = self.record(parent, scan::first_child(bytes, start, close), close)?;
+            self.nodes[parent].first_child = link;
+        }
+        for position in 0..CHILDREN_MAX as u64 {
+            if link == ABSENT {
+                return Some(None);
+            }
+            let child = link as usize;
+            let Node { key_start, key_len, sibling, .. } = self.nodes[child];
+            let is_wanted = match step {
+                Step::Index(index) => index == position,
+                Step::Key(key) if key_len == ESCAPED => {
+                    scan::read_string(self.text, key_start as usize)?.0 == key
+                }
+                Step::Key(key) => {
+                    key_len as usize == key.len()
+                        && key.bytes().zip(&bytes[key_start as usize + 1..]).all(|(a, b)| a == *b)
+                }
+            };
+            if is_wanted {
+                return Some(Some(child));
+            }
+            link = sibling;
+            if link == UNKNOWN {
+                let next = scan::next_child(bytes, self.find_end(child)?, close)?;
+                link = self.record(parent, next, close)?;
+                self.nodes[child].sibling = link;
+            }
+        }
+        None
+    }
+
+    /// Records the next child or the end of a parent, and returns the link to it.
+    #[inline(always)]
+    fn record(&mut self, parent: usize, next: Next, close: u8) -> Option<u32> {
+        let bytes = self.text.as_bytes();
+        let node = match next {
+            Next::End(end) => {
+                self.nodes[parent].end = end as u32;
+                return Some(ABSENT);
+            }
+            Next::Child(at) if close == b']' => Node { start: at as u32, ..Node::default() },
+            Next::Child(at) => {
+                let (end, has_escapes) = scan::skip_string(bytes, at)?;
+                let key_len = if has_escapes { ESCAPED } else { (end - at - 2) as u32 };
+                let start = scan::skip_colon(bytes, end)? as u32;
+                Node { key_start: at as u32, key_len, start, ..Node::default() }
+            }
+        };
+        let link = self.nodes.len() as u32;
+        self.nodes.push(node);
+        Some(link)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::array::StringViewArray;
+    use datafusion::arrow::datatypes::Field;
+    use datafusion::logical_expr::ScalarFunctionArgs;
+    use datafusion_functions_json::udfs::{json_as_text_udf, json_get_json_udf};
+
+    use super::super::value::Json;
+    use super::*;
+
+    /// Compares several paths into one array with the general parser.
+    fn check(text: &str, row_count: usize, paths: &[&str]) {
+        let array: ArrayRef = Arc::new(StringViewArray::from(vec![text; row_count]));
+        let is_valid = Json::parse(text).is_ok();
+        for path in paths {
+            let mut args = vec![ColumnarValue::Array(Arc::clone(&array))];
+            args.extend(path.split_whitespace().map(|step| {
+                let index = step.parse::<i64>();
+                ColumnarValue::Scalar(index.map_or(ScalarValue::from(step), ScalarValue::from))
+            }));
+            for (unquotes, general) in [(true, json_as_text_udf()), (false, json_get_json_udf())] {
+                let Some(found) = extract(&args, unquotes) else {
+                    assert!(!is_valid, "{text}");
+                    continue;
+                };
+                let expected = general.inner().invoke_with_args(ScalarFunctionArgs {
+                    args: args.clone(),
+                    arg_fields: Vec::new(),
+                    number_rows: row_count,
+                    return_field: Arc::new(Field::new("", DataType::Utf8, true)),
+                    config_options: Arc::default(),
+                });
+                let expected = expected.and_then(|it| it.into_array(row_count)).expect("strings");
+                assert_eq!(&found, &expected, "{path} in {text}");
+                assert!(is_valid || found.null_count() == 0, "{path} in {text}");
+                assert_eq!(Arc::weak_count(&array), 1, "the paths share one index");
+            }
+        }
+    }
+
+    #[test]
+    fn agrees_with_the_general_parser() {
+        for text in scan::sample_documents() {
+            check(&text, 1, &["b c 2 a", "a", "d", "b c 1", "e 0", "b", "z", "1 0", ""]);
+        }
+    }
+
+    #[test]
+    fn rows_beyond_the_size_limit_are_scanned_again() {
+        let text = format!("{:?}", (0..1000).collect::<Vec<_>>());
+        check(&text, CHILDREN_MAX / 900, &["5", "999", "7"]);
+    }
+}

@@ -1,0 +1,13 @@
+"""Shapes for the functions over JSON strings and lists."""
+
+from .model import SMALL
+from .shapes import Shape
+
+DOCUMENTS = "(SELECT id, to_json({'id': id, 'o': {'tag': tag, 'l': [qty, item]}, 'qty': qty})::VARCHAR AS j FROM $returns)"
+STRUCTURE = """'{"qty": "BIGINT", "z": "VARCHAR", "o": {"tag": "VARCHAR", "l": ["BIGINT"]}}'"""
+
+SHAPES = {
+    "json_paths": Shape(f"SELECT id, j ->> '«qty|id|z»' AS a, j -> 'o' ->> 'tag' AS b, «j|j::JSON» ->> '/o/l/«0|1|2»' AS c FROM {DOCUMENTS}", SMALL),
+    "computed_structs": Shape(f"SELECT id, s.qty, s.o.tag, «s.z|s.o.l[2]» AS c FROM (SELECT id, from_json(j, {STRUCTURE}) AS s FROM {DOCUMENTS}) «|WHERE s.qty > 2»", SMALL),
+    "list_totals": Shape("SELECT id, list_«sum|avg»(list_filter([qty, item]::«BIGINT|DOUBLE|DECIMAL(18,0)»[], lambda x: x > 2 «|OR x IS NULL»))::DOUBLE FROM $returns", SMALL),
+}  # fmt: skip
