@@ -100,6 +100,7 @@ pub(crate) fn register(context: &mut SessionContext) {
     context.register_udaf(mode_histogram::histogram());
     context.register_udaf(mode_histogram::entropy());
     context.register_udaf(aggregate::mad::mad());
+    context.register_udaf(aggregate::frame_quantile::function());
     context.register_udaf(distribution::distribution());
     context.register_udaf(string_agg::string_agg());
     context.register_udaf(percentile::percentile_cont());

@@ -16,6 +16,7 @@ import dataclasses
 import re
 
 from . import join_shapes, tables
+from . import moving_shapes, tables
 from .aggregates import aggregate
 from .clock_changes import unambiguous_key
 from .expressions import predicate
@@ -67,6 +68,7 @@ SHAPES = {
     "first_floats": Shape("SELECT DISTINCT odd FROM $sales ORDER BY odd «|DESC» LIMIT «1|3»"),
     "constant_branch": Shape("SELECT 1 UNION ALL SELECT store FROM $customers, (SELECT count(*) AS n FROM $items WHERE qty > 0) WHERE n «<|>» store", size=LARGE, setting="cluster"),
     # Calendars and time zones
+    **{name: Shape(template, size=SMALL) for name, template in moving_shapes.TEMPLATES.items()},
     "distribution": Shape("SELECT id, ntile(«3|100») OVER (ORDER BY qty, id), «percent_rank|cume_dist»() OVER (ORDER BY «qty|odd DESC|tag NULLS FIRST, day») FROM $sales", size=SMALL, setting="spill"),
     "range_timestamp": Shape(f"SELECT id, {CALL} OVER («|PARTITION BY flag» ORDER BY clock «|DESC» $frame({INTERVAL})) FROM $returns", setting="spill"),
     "range_timestamptz": Shape(f"SELECT id, {CALL} OVER («|PARTITION BY store» ORDER BY «moment «|DESC» $frame(INTERVAL «1 MONTH|36 HOUR|1 YEAR»)|{unambiguous_key('moment')} «|DESC» $frame(INTERVAL «1 DAY|'1 month 1 day'»)») FROM $events"),

@@ -3,6 +3,7 @@
 //! Nothing is ever subtracted from a state, so a value that has left the frame leaves no trace,
 //! even if it is NaN or huge. Each row is added at most twice, however long the frame is.
 
+use std::convert::Infallible;
 use std::ops::Range;
 
 /// The aggregate of a range of positions, in two parts that the caller combines. The default of
@@ -59,6 +60,33 @@ impl<Older, Newer: Default> TwoStacks<Older, Newer> {
     #[inline(always)]
     pub(crate) fn states(&mut self) -> (Option<&Older>, &mut Newer) {
         (self.older.last(), &mut self.newer)
+    }
+}
+
+impl<S: Copy + Default> TwoStacks<S> {
+    /// Moves to any frame and returns its [`Self::states`]. `add` adds a position to a state.
+    #[inline(always)]
+    pub(crate) fn move_to(
+        &mut self,
+        Range { start, end }: Range<usize>,
+        add: impl Fn(&mut S, usize),
+    ) -> (Option<&S>, &S) {
+        let previous = self.frame();
+        let has_moved_back = end < previous.end || start < previous.start;
+        if start >= previous.end || has_moved_back {
+            self.restart_at(start);
+        }
+        let entering = self.end..end;
+        let newer = self.extend_to(end);
+        for at in entering {
+            add(newer, at);
+        }
+        let mut suffix = S::default();
+        let Ok(()) = self.shrink_to(start, |at| {
+            add(&mut suffix, at);
+            Ok::<S, Infallible>(suffix)
+        });
+        (self.older.last(), &self.newer)
     }
 }
 

@@ -1,6 +1,5 @@
 //! Aggregates over frames, in linear time.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, Float64Array, UInt32Array};
@@ -118,22 +117,7 @@ fn slide<S: State>(
     frames.iter().map(
         #[inline(always)]
         move |(start, end)| {
-            let previous = stacks.frame();
-            let has_moved_back = end < previous.end || start < previous.start;
-            if start >= previous.end || has_moved_back {
-                stacks.restart_at(start);
-            }
-            let entering = stacks.frame().end..end;
-            let newer = stacks.extend_to(end);
-            for at in entering {
-                add(newer, at);
-            }
-            let mut suffix = S::default();
-            let Ok(()) = stacks.shrink_to(start, |at| {
-                add(&mut suffix, at);
-                Ok::<S, Infallible>(suffix)
-            });
-            let (older, newer) = stacks.states();
+            let (older, newer) = stacks.move_to(start..end, &add);
             let mut state = *newer;
             if let Some(older) = older {
                 state.combine(older);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, BooleanArray, RecordBatch, RecordBatchOptions,
+    Array, ArrayRef, AsArray, BooleanArray, RecordBatch, RecordBatchOptions, StructArray,
 };
 use datafusion::arrow::compute::{SortColumn, cast, is_not_null, lexsort_to_indices, take};
 use datafusion::arrow::datatypes::DataType;
@@ -20,6 +20,7 @@ use super::input::{Input, concat, gather};
 use super::output::{Output, Permutation, ResultColumn};
 use super::sort::{Chunk, KeyPart, group_by_id, range_buckets};
 use super::{OutputOrder, Window, kernels};
+use crate::common::string_view;
 use crate::exec::YieldTimer;
 use crate::exec::hash_aggregate::group_ids::GroupIds;
 
@@ -244,7 +245,7 @@ fn spawn_sorts(rows: Vec<u32>, starts: Vec<u32>, key: Vec<KeyPart>) -> Vec<Spawn
 #[derive(Default)]
 struct Arguments {
     sort_key: Option<ArrayRef>,
-    /// For each function, its argument or the validity of that.
+    /// For each function, its argument, the validity of that, or a struct of its arguments.
     values: Vec<Option<ArrayRef>>,
 }
 
@@ -271,6 +272,13 @@ async fn prepare(
                 }
                 _ => (Some(concat(&source)?), None),
             }
+        }
+        Function::Moving { args, .. } => {
+            let mut columns: Vec<(&str, ArrayRef)> = Vec::new();
+            for arg in args {
+                columns.push(("", evaluate_column(arg, input).await?));
+            }
+            (Some(Arc::new(StructArray::try_from(columns)?) as ArrayRef), None)
         }
         Function::Ranking(_) | Function::WholePartition(_) | Function::Other(_) => (None, None),
     })
@@ -331,6 +339,17 @@ fn evaluate_chunk(
             Function::Aggregate { aggregate, frame, .. } => {
                 let frames = frame.evaluate(chunk, sort_key.as_ref())?;
                 Some(aggregate.evaluate(chunk, &frames, argument.as_ref(), missing)?)
+            }
+            Function::Moving { aggregate, frame, .. } => {
+                let Some(args) = argument else {
+                    return internal_err!("a moving aggregate requires its arguments");
+                };
+                let frames = frame.evaluate(chunk, sort_key.as_ref())?;
+                let frames = frames.iter().map(|(start, end)| start..end).map(|rows| [rows]);
+                let values = aggregate.evaluate(args.as_struct().columns(), frames)?;
+                // Strings were read as views.
+                let field = window.exprs[results.len()].field()?;
+                Some(string_view::compact(&cast(&values, field.data_type())?, 2.0))
             }
             Function::Other(expr) => match &batch {
                 Some(batch) => Some(evaluate_partitions(expr.as_ref(), batch, chunk)?),

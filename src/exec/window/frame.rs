@@ -17,6 +17,7 @@ use crate::common::window::frames::{BoundBuilder, Frames, Positions};
 use crate::functions::datetime::shift_saturating;
 use crate::functions::window::general::spec::{Bound as SpecBound, Exclude, Spec};
 
+const NARROW_ROWS: i64 = 64;
 const NANOSECONDS_PER_DAY: i128 = 86_400_000_000_000;
 
 /// One end of a frame. Negative offsets precede the current row.
@@ -101,6 +102,11 @@ impl Frame {
         };
         let frame = Frame { start: convert(spec.start, start)?, end: convert(spec.end, end)? };
         (spec.exclude == Exclude::NoOthers && frame.has_range_offset()).then_some(frame)
+    }
+
+    /// Whether the frame is known to have few rows.
+    pub(super) fn is_narrow(&self) -> bool {
+        matches!(self, Frame { start: Bound::Rows(start), end: Bound::Rows(end) } if end - start < NARROW_ROWS)
     }
 
     /// Whether [`Frame::evaluate`] needs the values of the sort key.

@@ -20,6 +20,8 @@ use super::aggregate::Aggregate;
 use super::calls::{function_flags, has_filter};
 use super::frame::{Bound, Frame};
 use super::kernels::Ranking;
+use super::sort;
+use crate::functions::aggregate::moving::MovingAggregate;
 use crate::functions::registry::{Property, has_property};
 use crate::functions::window::general::spec::Spec;
 use crate::functions::window::{general, non_reversible};
@@ -39,6 +41,11 @@ pub(super) enum Function {
     Aggregate {
         aggregate: Aggregate,
         value: Arc<dyn PhysicalExpr>,
+        frame: Frame,
+    },
+    Moving {
+        aggregate: MovingAggregate,
+        args: Vec<Arc<dyn PhysicalExpr>>,
         frame: Frame,
     },
     /// An aggregate that needs neither order nor frames.
@@ -65,9 +72,21 @@ impl Function {
         (is_small || !is_streamable).then(|| Function::Other(Arc::clone(expr)))
     }
 
+    /// Whether the streaming evaluator would read a wide frame again for each row.
+    pub(super) fn is_slow_to_stream(&self) -> bool {
+        matches!(self, Function::Moving { aggregate, frame, .. } if aggregate.is_holistic() && !frame.is_narrow())
+    }
+
+    /// Its working memory, in columns. A moving aggregate also ranks or numbers its values.
+    pub(super) fn column_count(&self) -> usize {
+        if matches!(self, Function::Moving { .. }) { 3 } else { 1 }
+    }
+
     pub(super) fn frame(&self) -> Option<&Frame> {
         match self {
-            Function::NthValue { frame, .. } | Function::Aggregate { frame, .. } => Some(frame),
+            Function::NthValue { frame, .. }
+            | Function::Aggregate { frame, .. }
+            | Function::Moving { frame, .. } => Some(frame),
             Function::Ranking(_) | Function::WholePartition(_) | Function::Other(_) => None,
         }
     }
@@ -168,17 +187,29 @@ fn aggregate_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function
         Some(plain) => plain.get_aggregate_expr(),
         None => expr.as_any().downcast_ref::<SlidingAggregateWindowExpr>()?.get_aggregate_expr(),
     };
-    if call.is_distinct() || has_filter(expr) {
+    if has_filter(expr) {
         return None;
     }
     let (name, frame) = (call.fun().name(), Frame::new(expr, schema)?);
-    if matches!(frame, Frame { start: Bound::Unbounded, end: Bound::Unbounded })
+    let is_whole = matches!(frame, Frame { start: Bound::Unbounded, end: Bound::Unbounded });
+    if is_whole
+        && !call.is_distinct()
         && has_property(name, Property::OrderInsensitive)
         && call.groups_accumulator_supported()
     {
         return Some(Function::WholePartition(Box::new(call.clone())));
     }
-    let [value] = <[_; 1]>::try_from(call.expressions()).ok()?;
-    let aggregate = Aggregate::new(name, &value.data_type(schema).ok()?, call.field().data_type())?;
-    Some(Function::Aggregate { aggregate, value, frame })
+    let args = call.expressions();
+    let value_type = args.first()?.data_type(schema).ok()?;
+    if let ([value], false) = (args.as_slice(), call.is_distinct())
+        && let Some(aggregate) = Aggregate::new(name, &value_type, call.field().data_type())
+    {
+        return Some(Function::Aggregate { aggregate, value: Arc::clone(value), frame });
+    }
+    let aggregate = MovingAggregate::new(name, &args, &value_type, call.is_distinct())?;
+    (!is_whole && sort::is_supported(&value_type)).then_some(Function::Moving {
+        aggregate,
+        args,
+        frame,
+    })
 }

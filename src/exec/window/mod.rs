@@ -113,10 +113,6 @@ impl Window {
                 (window.window_expr(), window.input(), false)
             }
         };
-        // Input that arrives in order without a sort is better streamed than buffered.
-        if is_streamable && input.pipeline_behavior() != EmissionType::Final {
-            return None;
-        }
         let (first, schema) = (exprs.first()?, input.schema());
         let has_same_keys = |expr: &Arc<dyn WindowExpr>| {
             expr.partition_by() == first.partition_by() && expr.order_by() == first.order_by()
@@ -138,8 +134,16 @@ impl Window {
             return None;
         }
         let functions = exprs.iter().map(|expr| Function::new(expr, &schema, is_streamable));
+        let functions: Vec<Function> = functions.collect::<Option<_>>()?;
+        // Input that arrives in order without a sort is usually better streamed than buffered.
+        if is_streamable
+            && input.pipeline_behavior() != EmissionType::Final
+            && !functions.iter().any(Function::is_slow_to_stream)
+        {
+            return None;
+        }
         Some(Window {
-            functions: functions.collect::<Option<_>>()?,
+            functions,
             exprs: exprs.to_vec(),
             strategy: Strategy::Hash,
             order_by,

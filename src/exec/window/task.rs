@@ -9,6 +9,7 @@ use datafusion::execution::TaskContext;
 use datafusion::physical_plan::metrics::{SpillMetrics, Time};
 use futures::{StreamExt, TryStreamExt, stream};
 
+use super::function::Function;
 use super::input::Input;
 use super::{
     Batches, HashWindowExec, NumberedBatches, OutputOrder, Strategy, evaluate, presorted,
@@ -142,7 +143,9 @@ pub(super) struct Footprint {
 
 impl Footprint {
     pub(super) fn new(task: &Task) -> Self {
-        let column_count = task.plan.window.order_by.len() + task.plan.window.functions.len();
+        let window = &task.plan.window;
+        let column_count = window.order_by.len()
+            + window.functions.iter().map(Function::column_count).sum::<usize>();
         Footprint {
             memory: task.new_budget(),
             counter: RecordBatchMemoryCounter::new(),

@@ -12,6 +12,7 @@ use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Accumulator, EmitTo, GroupsAccumulator};
 
+use super::frame_quantile::discrete_quantiles;
 use super::mad::median_absolute_deviations;
 use super::order_statistics::continuous_quantiles;
 
@@ -20,6 +21,8 @@ use super::order_statistics::continuous_quantiles;
 pub(super) enum Summary {
     /// The interpolated quantile at a fraction.
     Quantile(f64),
+    /// The discrete quantile at a signed fraction.
+    Discrete(f64),
     Mad,
 }
 
@@ -55,6 +58,7 @@ impl Collector {
             Summary::Quantile(fraction) => {
                 continuous_quantiles(values, groups, fraction, self.is_distinct)
             }
+            Summary::Discrete(fraction) => discrete_quantiles(values, groups, fraction),
             Summary::Mad => median_absolute_deviations(values, &groups, self.is_distinct),
         }
     }

@@ -70,7 +70,7 @@ pub(super) fn continuous_quantiles(
     interpolate(lows, &highs, &weights)
 }
 
-fn interpolate(lows: ArrayRef, highs: &ArrayRef, weights: &[f64]) -> Result<ArrayRef> {
+pub(super) fn interpolate(lows: ArrayRef, highs: &ArrayRef, weights: &[f64]) -> Result<ArrayRef> {
     match lows.data_type() {
         DataType::Timestamp(unit, _) | DataType::Duration(unit) | DataType::Time64(unit) => {
             let is_nanos = *unit == TimeUnit::Nanosecond;

@@ -86,7 +86,7 @@ impl ScalarUDFImpl for DiscreteQuantile {
 }
 
 /// The 0-based rank of the first of `count` values at or beyond a fraction of them.
-fn rank_of(fraction: f64, count: usize) -> usize {
+pub(super) fn rank_of(fraction: f64, count: usize) -> usize {
     // 0.07 * 100 is slightly more than 7 as a DOUBLE, and must not select the eighth value.
     let position = (fraction * count as f64 * (1.0 - 4.0 * f64::EPSILON)).ceil() as usize;
     position.clamp(1, count) - 1

@@ -59,8 +59,12 @@ pub(super) enum Statistic {
 }
 
 impl Statistic {
+    pub(super) fn from_name(name: &str) -> Option<Self> {
+        Some(STATISTICS.into_iter().chain(ADDED).find(|(known, _)| *known == name)?.1)
+    }
+
     /// Whether it needs the third or fourth powers.
-    fn is_higher_moment(self) -> bool {
+    pub(super) fn is_higher_moment(self) -> bool {
         matches!(self, Self::Skewness | Self::SampleKurtosis | Self::PopulationKurtosis)
     }
 }
@@ -337,13 +341,13 @@ pub(super) trait Sums: fmt::Debug + Clone + Copy + Default + Send + Sync + 'stat
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-struct UnivariateSums {
+pub(super) struct UnivariateSums {
     count: u64,
     y: Values,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-struct BivariateSums {
+pub(super) struct BivariateSums {
     count: u64,
     y: Values,
     x: Values,
@@ -496,7 +500,7 @@ impl Sums for BivariateSums {
 }
 
 /// The statistic of some sums; NULL where there are too few rows for it.
-fn value_of<S: Sums>(sums: &S, statistic: Statistic) -> Result<Option<f64>> {
+pub(super) fn value_of<S: Sums>(sums: &S, statistic: Statistic) -> Result<Option<f64>> {
     if sums.overflow() {
         let (powers, hint) = match statistic.is_higher_moment() {
             true => ("fourth powers", "scale the values first: skewness(x / 1e100)"),

@@ -91,6 +91,11 @@ pub(crate) fn register(context: &mut SessionContext) {
     }
 }
 
+/// Lets an aggregate slide by reading the rows of each frame.
+pub(crate) fn by_rows(inner: AggregateUDF) -> AggregateUDF {
+    AggregateUDF::new_from_impl(SlidingAggregate { inner, how: How::ByRows })
+}
+
 /// An aggregate that can also slide.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct SlidingAggregate {

@@ -89,8 +89,10 @@ fn within(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
             one_zero(std::iter::once(&mut **asked).chain(values), schema)
         }
         Expr::WindowFunction(call) => {
+            let is_distinct = call.params.distinct;
             let sorted = call.params.order_by.iter_mut().map(|key| &mut key.expr);
-            one_zero(call.params.partition_by.iter_mut().chain(sorted), schema)
+            let distinct = call.params.args.iter_mut().filter(|_| is_distinct);
+            one_zero(call.params.partition_by.iter_mut().chain(sorted).chain(distinct), schema)
         }
         Expr::InList(InList { expr, list, .. }) => {
             let other = list.iter().find_map(other_zero);

@@ -19,6 +19,7 @@
 //! | `postpone_left_join` | yes | Inner joins that do not add rows run before a left join |
 //! | `recursive_nullability` | no | A recursive CTE accepts nullable columns from its terms |
 //! | `tie_break` | no | The groups that a LIMIT returns do not depend on scheduling |
+//! | `window_quantile` | yes | `quantile_disc` over a window builds no lists |
 //!
 //! The planner calls some of them directly: `tie_break` before all other rules; then, on the
 //! optimized plan, `common_subplan`, `grouping_sets`, `eager_aggregation`, `aggregate_join_keys`,
@@ -41,3 +42,4 @@ pub(crate) mod outer_to_inner;
 pub(crate) mod postpone_left_join;
 pub(crate) mod recursive_nullability;
 pub(crate) mod tie_break;
+pub(crate) mod window_quantile;

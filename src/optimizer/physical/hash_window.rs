@@ -28,6 +28,7 @@ use datafusion::physical_plan::{ExecutionPlanProperties, InputOrderMode};
 
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::exec::window::{HashWindowExec, OutputOrder, Window};
+use crate::functions::aggregate::moving::MovingAggregate;
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::tree::{Plan, has_windows, rewrite_exprs};
 
@@ -159,8 +160,9 @@ pub(crate) fn move_filters_into_arguments(plan: LogicalPlan) -> Result<LogicalPl
 fn has_movable_filter(expr: &Expr) -> bool {
     // All functions that ignore the row order also skip NULLs.
     matches!(expr, Expr::WindowFunction(call) if call.params.filter.is_some()
-        && call.params.args.len() == 1
-        && has_property(call.fun.name(), Property::OrderInsensitive))
+        && (MovingAggregate::exists_for(call.fun.name())
+            || call.params.args.len() == 1
+                && has_property(call.fun.name(), Property::OrderInsensitive)))
 }
 
 fn move_filter(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
@@ -171,7 +173,7 @@ fn move_filter(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         && call.params.args[0].get_type(schema).is_ok_and(|of| of.is_primitive() || of.is_string())
     {
         let branch = (filter, Box::new(call.params.args.remove(0)));
-        call.params.args.push(Expr::Case(Case::new(None, vec![branch], None)));
+        call.params.args.insert(0, Expr::Case(Case::new(None, vec![branch], None)));
         call.params.filter = None;
         return Ok(Transformed::yes(expr));
     }

@@ -1,8 +1,8 @@
 //! Aggregates over general frames.
 //!
-//! Aggregates with small states use a segment tree, `count(DISTINCT x)` follows the rows that enter
-//! and leave the frame, and `median` looks up the middle rows. Any other aggregate reads its whole
-//! frame. Consecutive rows with the same frame share one result.
+//! A [`MovingAggregate`] follows the rows that enter and leave the frame. Otherwise, aggregates with
+//! small states use a segment tree, `median` looks up the middle rows, and any other aggregate reads
+//! its whole frame. Consecutive rows with the same frame then share one result.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
@@ -21,6 +21,7 @@ use super::frames::{self, Frame, Frames};
 use super::keys;
 use super::selection::{Selection, take_rows};
 use crate::common::error::Error;
+use crate::functions::aggregate::moving::MovingAggregate;
 use crate::functions::registry::{Property, has_property};
 
 /// The number of children of a node in the segment tree.
@@ -91,11 +92,15 @@ impl Aggregator {
         is_distinct: bool,
     ) -> Result<ArrayRef> {
         let name = self.function.name();
+        if let Some(values) = args.first()
+            && let Some(moving) =
+                MovingAggregate::new(name, &self.exprs, values.data_type(), is_distinct)
+            && (!moving.has_index() || frames.is_sliding())
+        {
+            let frames = (0..selection.row_count()).map(|row| selection.narrow(frames.get(row)));
+            return moving.evaluate(&selection.filter(args)?, frames);
+        }
         match (name, args, is_distinct) {
-            ("count", [_], true) => {
-                let mut counter = DistinctCounter::try_new(&selection.filter(args)?)?;
-                self.map_frames(selection, frames, |frame| Ok(counter.move_to(frame).into()))
-            }
             (_, _, true) => {
                 let ids = value_ids(args)?;
                 self.map_frames(selection, frames, |frame| {
@@ -218,50 +223,4 @@ fn value_ids(columns: &[ArrayRef]) -> Result<Vec<usize>> {
     let rows = keys::encode(columns, &[])?;
     let mut firsts = HashMap::new();
     Ok(rows.iter().enumerate().map(|(row, values)| *firsts.entry(values).or_insert(row)).collect())
-}
-
-/// Counts the distinct values of a frame that moves.
-struct DistinctCounter {
-    /// `None` for NULL.
-    ids: Vec<Option<usize>>,
-    /// How often the frame has each id.
-    counts: Vec<isize>,
-    distinct_count: i64,
-    frame: Frame,
-}
-
-impl DistinctCounter {
-    fn try_new(column: &[ArrayRef]) -> Result<DistinctCounter> {
-        let nulls = column[0].logical_nulls();
-        let ids = value_ids(column)?.into_iter().map(|first_row| {
-            nulls.as_ref().is_none_or(|nulls| nulls.is_valid(first_row)).then_some(first_row)
-        });
-        let counts = vec![0; column[0].len()];
-        Ok(DistinctCounter {
-            ids: ids.collect(),
-            counts,
-            distinct_count: 0,
-            frame: Frame::default(),
-        })
-    }
-
-    /// Visits only the rows that enter or leave each range of the frame.
-    fn move_to(&mut self, frame: &Frame) -> i64 {
-        let old = std::mem::replace(&mut self.frame, frame.clone());
-        for (old, new) in old.iter().zip(frame) {
-            self.count_difference(new, old, 1);
-            self.count_difference(old, new, -1);
-        }
-        self.distinct_count
-    }
-
-    fn count_difference(&mut self, rows: &Range<usize>, except: &Range<usize>, change: isize) {
-        let before = rows.start..rows.end.min(except.start);
-        let after = rows.start.max(except.end)..rows.end;
-        for id in before.chain(after).filter_map(|row| self.ids[row]) {
-            self.distinct_count -= i64::from(self.counts[id] > 0);
-            self.counts[id] += change;
-            self.distinct_count += i64::from(self.counts[id] > 0);
-        }
-    }
 }

@@ -32,6 +32,11 @@ pub(super) struct Frames {
 }
 
 impl Frames {
+    /// Whether no bound ever moves back.
+    pub(super) fn is_sliding(&self) -> bool {
+        self.bounds.iter().is_sorted_by(|a, b| a.0 <= b.0 && a.1 <= b.1)
+    }
+
     pub(super) fn get(&self, row: usize) -> Frame {
         let (start, end) = self.bounds.get(row);
         let within = |rows: Range<usize>| rows.start.clamp(start, end)..rows.end.clamp(start, end);

@@ -15,7 +15,7 @@ use super::spec::Direction;
 const NANOS_PER_DAY: i128 = 86_400_000_000_000;
 
 /// Values that Arrow orders as SQL orders the given ones.
-pub(super) fn comparable(values: &ArrayRef) -> ArrayRef {
+pub(crate) fn comparable(values: &ArrayRef) -> ArrayRef {
     match values.data_type() {
         DataType::Float32 => {
             Arc::new(values.as_primitive::<Float32Type>().unary::<_, Float32Type>(|x| x + 0.0))
@@ -35,7 +35,7 @@ pub(super) fn comparable(values: &ArrayRef) -> ArrayRef {
 }
 
 /// Encodes columns as rows that compare bytewise. A column without a direction is ascending.
-pub(super) fn encode(columns: &[ArrayRef], directions: &[Direction]) -> Result<Rows> {
+pub(crate) fn encode(columns: &[ArrayRef], directions: &[Direction]) -> Result<Rows> {
     let columns: Vec<ArrayRef> = columns.iter().map(comparable).collect();
     let fields = columns.iter().enumerate().map(|(index, column)| {
         let options = directions.get(index).map_or_else(SortOptions::default, |direction| {

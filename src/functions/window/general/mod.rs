@@ -17,7 +17,7 @@
 mod aggregate;
 mod fill;
 mod frames;
-mod keys;
+pub(crate) mod keys;
 mod positional;
 mod selection;
 pub(crate) mod spec;
