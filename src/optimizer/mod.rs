@@ -134,7 +134,7 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
         rules.insert(position.unwrap_or(rules.len()), Arc::new(empty_scan::EmptyScan));
         let position = rules.iter().position(|rule| rule.name() == "eliminate_outer_join");
         rules.insert(position.unwrap_or(rules.len()), Arc::new(outer_to_inner::OuterToInner));
-        // Fractions are literals by then, and no projection separates a window from its readers.
+        // Fractions are literals by then, and unused columns are dropped later.
         let position = rules.iter().position(|rule| rule.name() == "replace_distinct_aggregate");
         rules.insert(position.unwrap_or(0), Arc::new(logical::window_quantile::WindowQuantile));
         rules.push(Arc::new(case_to_filter::RULE));

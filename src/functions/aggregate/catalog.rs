@@ -366,7 +366,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "weighted_avg(x, w) AS sum(x * w) / sum(w) FILTER (WHERE x IS NOT NULL)",
             "wavg(x, w) AS sum(x * w) / sum(w) FILTER (WHERE x IS NOT NULL)",
         ]),
-    unlisted("swath_frame_quantile").properties(&[Property::Replaceable]),
+    unlisted("swath_frame_quantile"),
     unlisted("swath_list_head").properties(&[OrderSensitive]),
     unlisted("swath_quantile_disc").properties(&[PicksItem, SortsItems]),
     unlisted("swath_quantile_lower").properties(&[PicksItem, SortsItems]),

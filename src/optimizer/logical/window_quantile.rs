@@ -56,10 +56,11 @@ impl OptimizerRule for WindowQuantile {
     }
 }
 
-/// QUALIFY puts a filter above the window.
+/// QUALIFY puts a filter above the window, and `normalize_nan` a projection.
 fn is_window(plan: &LogicalPlan) -> bool {
     match plan {
         LogicalPlan::Filter(filter) => is_window(&filter.input),
+        LogicalPlan::Projection(projection) => is_window(&projection.input),
         other => matches!(other, LogicalPlan::Window(_)),
     }
 }
@@ -105,6 +106,17 @@ fn add_call(
                 return Ok(None);
             };
             LogicalPlan::Filter(Filter::try_new(filter.predicate.clone(), input)?)
+        }
+        LogicalPlan::Projection(projection)
+            if projection.expr.iter().any(|expr| expr.try_as_col() == Some(list))
+                && !projection.input.schema().has_column_with_unqualified_name(name) =>
+        {
+            let Some(input) = add_call(&projection.input, list, fraction, name)? else {
+                return Ok(None);
+            };
+            let mut exprs = projection.expr.clone();
+            exprs.push(Expr::Column(Column::new_unqualified(name)));
+            LogicalPlan::Projection(Projection::try_new(exprs, input)?)
         }
         LogicalPlan::Window(window) => {
             let (mut calls, index) =
