@@ -350,8 +350,9 @@ fn scaled(value: &ScalarValue) -> Option<f64> {
         ScalarValue::Decimal128(value, _, scale) => {
             (*value)? as f64 / 10f64.powi(i32::from(*scale))
         }
-        ScalarValue::Date32(value) => f64::from((*value)?),
-        ScalarValue::TimestampSecond(value, _)
+        ScalarValue::Date32(value) | ScalarValue::Int32(value) => f64::from((*value)?),
+        ScalarValue::Int64(value)
+        | ScalarValue::TimestampSecond(value, _)
         | ScalarValue::TimestampMillisecond(value, _)
         | ScalarValue::TimestampMicrosecond(value, _)
         | ScalarValue::TimestampNanosecond(value, _) => (*value)? as f64,

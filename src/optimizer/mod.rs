@@ -42,9 +42,9 @@ use physical::{
 };
 use workarounds::{
     aggregate_order_by, computed_sort_keys, constant_equivalence, disabled_rules, filter_barriers,
-    functional_dependencies, in_list_simplify, join_literal_order, mark_join_fields, not_in_nulls,
-    null_equality, range_ordering, regex_match_all, shadowed_columns, sort_properties,
-    sort_pushdown, unwrap_lossy_cast, volatile_predicates, window_key_aliases,
+    functional_dependencies, join_literal_order, mark_join_fields, not_in_nulls, null_equality,
+    range_ordering, regex_match_all, shadowed_columns, sort_properties, sort_pushdown,
+    unwrap_lossy_cast, volatile_predicates, window_key_aliases,
 };
 
 pub(crate) mod analyzer;
@@ -54,6 +54,7 @@ pub(crate) mod logical;
 pub(crate) mod passes;
 pub(crate) mod physical;
 mod rule;
+mod shortcuts;
 pub(crate) mod trace;
 mod tree;
 pub(crate) mod workarounds;
@@ -110,7 +111,9 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
     let mut rules = Optimizer::new().rules;
     for rule in &mut rules {
         let rewrite = match rule.name() {
-            "simplify_expressions" => in_list_simplify::rewrite,
+            "simplify_expressions" => shortcuts::simplify_expressions,
+            "rewrite_set_comparison" => shortcuts::rewrite_set_comparison,
+            "optimize_unions" => shortcuts::optimize_unions,
             "push_down_filter" => volatile_predicates::rewrite,
             "extract_leaf_expressions" => mark_join_fields::rewrite,
             "push_down_leaf_projections" => shadowed_columns::rewrite,
@@ -262,7 +265,7 @@ mod tests {
         let guarded = |rule: &&Arc<dyn OptimizerRule + Send + Sync>| {
             format!("{rule:?}").starts_with("GuardedRule")
         };
-        assert_eq!(logical.iter().filter(guarded).count(), 10);
+        assert_eq!(logical.iter().filter(guarded).count(), 12);
         let physical = physical(PlanTarget::Local);
         let names: Vec<&str> = physical.iter().map(|rule| rule.name()).collect();
         let pushed = |name: &&&str| name.starts_with("FilterPushdown");

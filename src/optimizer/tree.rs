@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
-use datafusion::common::{DFSchema, Result};
+use datafusion::common::{DFSchema, DFSchemaRef, Result};
 use datafusion::logical_expr::expr::{Cast, TryCast};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::merge_schema;
-use datafusion::logical_expr::{Expr, LogicalPlan, Operator};
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Operator};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 
@@ -126,11 +126,25 @@ pub(crate) fn any_expr(
 }
 
 /// The columns that the expressions of a plan node can refer to.
-pub(crate) fn schema_within(plan: &LogicalPlan) -> Result<DFSchema> {
-    let mut schema = merge_schema(&plan.inputs());
-    if let LogicalPlan::TableScan(scan) = plan {
-        let name = scan.table_name.clone();
-        schema.merge(&DFSchema::try_from_qualified_schema(name, &scan.source.schema())?);
-    }
-    Ok(schema)
+pub(crate) fn schema_within(plan: &LogicalPlan) -> Result<DFSchemaRef> {
+    Ok(match (plan, &plan.inputs()[..]) {
+        (_, [input]) => Arc::clone(input.schema()),
+        // Building a schema hashes every column, and a node without expressions needs none.
+        _ if !any_expr(plan, |_| Ok(true))? => Arc::clone(plan.schema()),
+        (LogicalPlan::TableScan(scan), _) => {
+            let name = scan.table_name.clone();
+            Arc::new(DFSchema::try_from_qualified_schema(name, &scan.source.schema())?)
+        }
+        (_, inputs) => Arc::new(merge_schema(inputs)),
+    })
+}
+
+/// Whether an expression is a binary operation whose right operand has a matching type. Rules ask
+/// this first: in `a + b + c + ...`, finding the type of each left operand takes quadratic time.
+pub(super) fn has_right_operand(
+    expr: &Expr,
+    schema: &DFSchema,
+    is_it: fn(&DataType) -> bool,
+) -> bool {
+    matches!(expr, Expr::BinaryExpr(both) if both.right.get_type(schema).is_ok_and(|given| is_it(&given)))
 }

@@ -34,9 +34,16 @@ impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
         let mut file_fields = file.fields().to_vec();
         let mut table_fields = table.fields().to_vec();
         let (mut spellings, mut conversions) = (HashMap::new(), HashMap::new());
+        // In reverse, so that the first of equal names wins.
+        let positions: HashMap<&String, usize> =
+            (0..file_fields.len()).rev().map(|idx| (file.field(idx).name(), idx)).collect();
         for field in &mut table_fields {
             let name = field.name().clone();
-            let Some(idx) = find_field(file.fields(), &name, table.fields()) else { continue };
+            let exact = positions.get(&name).copied();
+            let Some(idx) = exact.or_else(|| find_field(file.fields(), &name, table.fields()))
+            else {
+                continue;
+            };
             let found = file.field(idx);
             if *found.name() != name {
                 file_fields[idx] = Arc::new(found.clone().with_name(&name));

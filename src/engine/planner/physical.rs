@@ -19,7 +19,7 @@ use crate::engine::preserve_order::comes_in_order;
 use crate::engine::remote::Remote;
 use crate::exec::aggregate_cache::{self, AggregateCache};
 use crate::exec::ordered_coalesce::{preserve_order_where_observable, preserve_partition_order};
-use crate::optimizer::logical::tie_break;
+use crate::optimizer::logical::{prune_columns, tie_break};
 use crate::optimizer::passes::{CacheUse, Passes, replace_with_shared, with_partitions};
 use crate::optimizer::{PlanTarget, cte_marker, trace};
 
@@ -100,7 +100,11 @@ impl Planner<'_> {
         // As in PostgreSQL and DuckDB, `now()` has microseconds, which every Parquet reader accepts.
         let start = &mut state.execution_props_mut().query_execution_start_time;
         *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));
-        let logical = state.optimize(logical).map_err(not_decorrelated)?;
+        let mut logical = logical.clone();
+        if target != PlanTarget::Plain {
+            logical = trace::logical("prune_columns", logical, prune_columns::prune)?;
+        }
+        let logical = state.optimize(&logical).map_err(not_decorrelated)?;
         let logical = MaterializedViews::prepare_plan(self, logical).await?;
         let physical = passes.plan(state, logical, shared_count).await.map_err(not_decorrelated)?;
         // Every physical plan passes here, so none with an incomplete scan can run.

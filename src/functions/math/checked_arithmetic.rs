@@ -68,6 +68,11 @@ fn call(function: CheckedArithmetic, args: Vec<Expr>) -> Expr {
     Expr::ScalarFunction(ScalarFunction::new_udf(function, args))
 }
 
+/// Whether an expression is a result of [`checked`], and therefore an integer.
+pub(crate) fn is_chain(expr: &Expr) -> bool {
+    chain_of(expr).is_some()
+}
+
 /// The operations and arguments of a chain of ours.
 fn chain_of(expr: &Expr) -> Option<(&[Operation], &[Expr])> {
     let Expr::ScalarFunction(ScalarFunction { func, args }) = expr else { return None };

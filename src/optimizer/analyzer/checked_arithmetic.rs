@@ -38,7 +38,9 @@ fn replace(expr: &Expr, schema: &DFSchema) -> Option<Expr> {
         |expr: &Expr| expr.get_type(schema).is_ok_and(|data_type| data_type.is_integer());
     match expr {
         Expr::BinaryExpr(BinaryExpr { left, op, right })
-            if is_integer(left) && is_integer(right) && magnitude(expr, schema).is_none() =>
+            if is_integer(right)
+                && (checked_arithmetic::is_chain(left) || is_integer(left))
+                && magnitude(expr, schema).is_none() =>
         {
             checked_arithmetic::checked(left, *op, right)
         }

@@ -12,6 +12,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast};
 
 use crate::functions::math::range_check;
 use crate::optimizer::rule::ExprRule;
+use crate::optimizer::tree::has_right_operand;
 
 /// The rule.
 pub(crate) const RULE: ExprRule =
@@ -74,6 +75,7 @@ fn add_check(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         }
         expr if matches!(expr, Expr::BinaryExpr(_))
             && needs_check(&expr)
+            && !has_right_operand(&expr, schema, DataType::is_floating)
             && matches!(
                 expr.get_type(schema),
                 Ok(DataType::Decimal128(DECIMAL128_MAX_PRECISION, _))

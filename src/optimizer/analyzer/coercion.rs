@@ -118,6 +118,8 @@ fn coerce_expr(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     let changed = match &mut expr {
         Expr::BinaryExpr(BinaryExpr { left, op, right }) => match crate::optimizer::compares(*op) {
             true => agree(&mut [left, right], schema),
+            // The left operand may be a long chain, whose type is slow to find.
+            false if right.get_type(schema).is_ok_and(|given| given.is_integer()) => false,
             false => as_doubles(&mut [left, right], schema),
         },
         Expr::Between(Between { expr, low, high, .. }) => {

@@ -32,6 +32,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use crate::formats::canonical_nan;
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::rule::OperatorRule;
+use crate::optimizer::tree::has_right_operand;
 
 /// The rule for statements.
 #[derive(Debug, Default)]
@@ -115,8 +116,7 @@ fn within(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
         Expr::TryCast(cast) => is_from_text(&cast.expr, schema),
         _ => false,
     };
-    if !may_make || !expr.get_type(schema).is_ok_and(|data_type| canonical_nan::has_nan(&data_type))
-    {
+    if !may_make || !can_be_nan(&expr, schema) {
         return Transformed::no(expr);
     }
     match &mut expr {
@@ -131,6 +131,13 @@ fn within(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
     }
     let call = ScalarFunction::new_udf(canonical_nan::function(), vec![expr]);
     Transformed::yes(Expr::ScalarFunction(call))
+}
+
+fn can_be_nan(expr: &Expr, schema: &DFSchema) -> bool {
+    let continues_chain = matches!(expr, Expr::BinaryExpr(both)
+        if matches!(&*both.left, Expr::ScalarFunction(call) if call.name() == canonical_nan::NAME));
+    (continues_chain && has_right_operand(expr, schema, canonical_nan::has_nan))
+        || expr.get_type(schema).is_ok_and(|data_type| canonical_nan::has_nan(&data_type))
 }
 
 fn is_from_text(expr: &Expr, schema: &DFSchema) -> bool {

@@ -31,6 +31,7 @@ use crate::functions::datetime;
 use crate::functions::list::higher_order::CAUGHT;
 use crate::optimizer::compares;
 use crate::optimizer::rule::ExprRule;
+use crate::optimizer::tree::has_right_operand;
 
 /// The rule.
 pub(crate) const RULE: ExprRule =
@@ -83,6 +84,7 @@ fn rewrite_expr(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         Expr::TryCast(_) => {
             convert_local_times(expr, schema)?.transform_data(|kept| check_range(kept, schema))?
         }
+        _ if has_right_operand(&expr, schema, DataType::is_numeric) => Transformed::no(expr),
         Expr::BinaryExpr(both) => match (both.left.get_type(schema), both.right.get_type(schema)) {
             (Ok(DataType::Interval(_)), _) | (_, Ok(DataType::Interval(_))) => {
                 later(expr, |operand| zone_of(operand, schema).is_some())

@@ -13,7 +13,7 @@ use datafusion::catalog::TableProvider;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{Column, Result};
 use datafusion::datasource::provider_as_source;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection};
 
 use crate::optimizer::{any_expr, any_node};
 
@@ -109,7 +109,11 @@ pub(crate) fn replace_with_table(
                 .alias_qualified(qualifier.cloned(), field.name())
         });
         let scan = LogicalPlanBuilder::scan(name.clone(), Arc::clone(&source), None)?;
-        let read = scan.project(columns.collect::<Vec<_>>())?.build()?;
+        // The builder's `project` would resolve every name again.
+        let read = LogicalPlan::Projection(Projection::try_new(
+            columns.collect(),
+            Arc::new(scan.build()?),
+        )?);
         Ok(Transformed::new(read, true, TreeNodeRecursion::Jump))
     })?;
     Ok(plan.data)

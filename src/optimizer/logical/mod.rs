@@ -17,6 +17,7 @@
 //! | `not_in` | yes | NOT IN with a small subquery is a plain anti join |
 //! | `outer_to_inner` | yes | An outer join whose NULLs a later join drops is an inner join |
 //! | `postpone_left_join` | yes | Inner joins that do not add rows run before a left join |
+//! | `prune_columns` | yes | Unused columns are dropped before the analyzer sees them |
 //! | `recursive_nullability` | no | A recursive CTE accepts nullable columns from its terms |
 //! | `tie_break` | no | The groups that a LIMIT returns do not depend on scheduling |
 //! | `window_quantile` | yes | `quantile_disc` over a window builds no lists |
@@ -24,6 +25,9 @@
 //! The planner calls some of them directly: `tie_break` before all other rules; then, on the
 //! optimized plan, `common_subplan`, `grouping_sets`, `eager_aggregation`, `aggregate_join_keys`,
 //! `not_in`, `computed_structs` and `build_side`.
+//! The planner calls some of them directly: `tie_break` and `prune_columns` before all other rules;
+//! then, on the optimized plan, `common_subplan`, `grouping_sets`, `eager_aggregation`,
+//! `aggregate_join_keys`, `not_in` and `build_side`.
 
 pub(crate) mod aggregate_join_keys;
 pub(crate) mod build_side;
@@ -40,6 +44,7 @@ pub(crate) mod list_limit_pushdown;
 pub(crate) mod not_in;
 pub(crate) mod outer_to_inner;
 pub(crate) mod postpone_left_join;
+pub(crate) mod prune_columns;
 pub(crate) mod recursive_nullability;
 pub(crate) mod tie_break;
 pub(crate) mod window_quantile;

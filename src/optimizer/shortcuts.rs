@@ -1,0 +1,62 @@
+//! Guards that save DataFusion's logical rules the work that cannot change a plan.
+
+use std::sync::Arc;
+
+use datafusion::common::tree_node::Transformed;
+use datafusion::common::{Result, internal_err};
+use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+
+use super::workarounds::in_list_simplify;
+use super::{any_expr, any_node};
+
+/// The rule builds a schema and a simplifier even for a node that has nothing but columns.
+pub(super) fn simplify_expressions(
+    rule: &dyn OptimizerRule,
+    plan: LogicalPlan,
+    config: &dyn OptimizerConfig,
+) -> Result<Transformed<LogicalPlan>> {
+    match any_expr(&plan, |expr| Ok(expr.try_as_col().is_none()))? {
+        true => in_list_simplify::rewrite(rule, plan, config),
+        false => Ok(Transformed::no(plan)),
+    }
+}
+
+/// The rule rebuilds every node and merges the schemas of its inputs, even without ANY or ALL.
+pub(super) fn rewrite_set_comparison(
+    rule: &dyn OptimizerRule,
+    plan: LogicalPlan,
+    config: &dyn OptimizerConfig,
+) -> Result<Transformed<LogicalPlan>> {
+    match any_node(&plan, |node| any_expr(node, |expr| Ok(matches!(expr, Expr::SetComparison(_)))))?
+    {
+        true => rule.rewrite(plan, config),
+        false => Ok(Transformed::no(plan)),
+    }
+}
+
+/// The rule flattens a chain of unions bottom-up, and casts all earlier branches again at each step,
+/// which is quadratic. Those that have their types already are set aside.
+pub(super) fn optimize_unions(
+    rule: &dyn OptimizerRule,
+    mut plan: LogicalPlan,
+    config: &dyn OptimizerConfig,
+) -> Result<Transformed<LogicalPlan>> {
+    let mut finished = Vec::new();
+    if let LogicalPlan::Union(union) = &mut plan
+        && let [first, _] = &mut union.inputs[..]
+        && first.schema().fields() == union.schema.fields()
+        && let LogicalPlan::Union(earlier) = Arc::make_mut(first)
+    {
+        finished = std::mem::take(&mut earlier.inputs);
+    }
+    rule.rewrite(plan, config)?.map_data(|plan| match plan {
+        LogicalPlan::Union(mut union) => {
+            finished.append(&mut union.inputs);
+            union.inputs = finished;
+            Ok(LogicalPlan::Union(union))
+        }
+        other if finished.is_empty() => Ok(other),
+        _ => internal_err!("flattening a union did not return a union"),
+    })
+}
