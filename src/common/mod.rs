@@ -1,5 +1,6 @@
 //! Types that every layer uses: errors, notes, units, SQL type names and the commit gate.
 
+pub(crate) mod calendar;
 pub(crate) mod command_line;
 pub(crate) mod commit_gate;
 pub(crate) mod cpu;
@@ -21,3 +22,4 @@ pub(crate) mod terminal;
 pub(crate) mod time_zone;
 pub(crate) mod units;
 pub(crate) mod window;
+pub(crate) mod zone_offsets;

@@ -71,7 +71,12 @@ pub(crate) fn skips_midnight(zone: &str) -> bool {
     })
 }
 
-fn ticks_per_second(unit: TimeUnit) -> i64 {
+/// Whether a zone has one of the two usual names of UTC.
+pub(crate) fn is_utc(zone: &str) -> bool {
+    matches!(zone, UTC | "UTC")
+}
+
+pub(crate) fn ticks_per_second(unit: TimeUnit) -> i64 {
     match unit {
         TimeUnit::Second => 1,
         TimeUnit::Millisecond => 1_000,

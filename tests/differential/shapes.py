@@ -20,6 +20,7 @@ from . import moving_shapes, tables
 from .aggregates import aggregate
 from .clock_changes import unambiguous_key
 from .expressions import predicate
+from .kernel_shapes import KERNEL_TEMPLATES
 from .model import LARGE, SMALL, Draw, Relation, Size, for_oracle
 from .windows import frame
 
@@ -158,6 +159,7 @@ SHAPES = {
     "exists_on_field": Shape("WITH t AS (SELECT id, {'x': qty} AS s FROM $returns ORDER BY id LIMIT 50) SELECT id FROM t WHERE EXISTS (SELECT 1 FROM t u WHERE u.id = t.id + 40) OR EXISTS (SELECT 1 FROM t u WHERE u.s['x'] «<|>» t.id - 20)", SMALL),
     "volatile_join": Shape("SELECT count(*), count(b.id) FROM $returns a LEFT JOIN $returns b ON a.id = b.id + 1 AND random() BETWEEN «-1|1.5» AND 2", SMALL),
 }  # fmt: skip
+SHAPES |= {name: Shape(template) for name, template in KERNEL_TEMPLATES.items()}
 
 
 def expand(draw: Draw, shape: Shape) -> Relation:

@@ -1,96 +1,158 @@
-//! Fast paths for DECIMAL arithmetic and casts, for values that fit in 64 bits, as nearly all do.
-//!
-//! Arrow checks each 128-bit operation for overflow. Here one check covers a batch, and a batch that
-//! fails it goes to Arrow's kernel, so results and errors are the same.
+//! Kernels for DECIMAL arithmetic, rounding and casts, for values that fit in 64 bits, as nearly all
+//! do. Arrow checks each 128-bit operation for overflow; here one check covers a batch.
 
-use std::fmt;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, Decimal128Array, RecordBatch, RecordBatchOptions,
-};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, Decimal128Array, PrimitiveArray};
 use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::datatypes::{
-    DataType, Decimal128Type, Field, FieldRef, Int32Type, Int64Type, Schema,
+    ArrowPrimitiveType, DataType, Decimal128Type, Float64Type, Int32Type, Int64Type, Schema,
 };
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
-use datafusion::common::{Result, ScalarValue};
+use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{ColumnarValue, Operator};
-use datafusion::physical_expr::PhysicalExpr;
-use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, Column, lit};
-use datafusion::physical_expr_common::physical_expr::is_volatile;
+use datafusion::physical_expr::ScalarFunctionExpr;
+use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, Literal};
 
+use super::kernel::{Kernel, try_map_values, unary_kernel};
 use crate::exec::Expr;
 
-#[derive(Debug, Clone, Copy)]
-enum Operation {
-    /// The sum of the operands, each multiplied by a factor.
-    Add(i64, i64),
-    Multiply,
-    /// The operand times a factor; the magnitude of the result must be below the bound.
-    Rescale {
-        factor: i64,
-        bound: u128,
-    },
+#[derive(Clone, Copy)]
+enum Rounding {
+    HalfAwayFromZero,
+    Floor,
+    Ceiling,
 }
 
-#[derive(Debug)]
-pub(super) struct DecimalExpr {
-    /// The expression that it stands for.
-    original: Expr,
-    /// The operands of that, which may have fast paths themselves.
-    operands: Vec<Expr>,
-    operation: Operation,
-    data_type: DataType,
-}
-
-/// Gives the DECIMAL operations of an expression their fast paths.
-///
-/// # Errors
-/// Those of rebuilding the expression.
-pub(crate) fn with_fast_paths(expr: Expr, schema: &Schema) -> Result<Expr> {
-    let wrap = |expr: Expr| {
-        let data_type =
-            (expr.is::<BinaryExpr>() || expr.is::<CastExpr>()).then(|| expr.data_type(schema).ok());
-        let data_type = data_type.flatten();
-        let operation =
-            data_type.as_ref().and_then(|data_type| find_operation(&expr, data_type, schema));
-        Ok(match operation.zip(data_type).filter(|_| !is_volatile(&expr)) {
-            Some((operation, data_type)) => {
-                let operands = expr.children().into_iter().cloned().collect();
-                Transformed::yes(Arc::new(DecimalExpr {
-                    original: expr,
-                    operands,
-                    operation,
-                    data_type,
-                }) as Expr)
-            }
-            None => Transformed::no(expr),
-        })
-    };
-    expr.transform_up(wrap).data()
-}
-
-fn find_operation(expr: &Expr, result: &DataType, schema: &Schema) -> Option<Operation> {
-    let DataType::Decimal128(precision, scale) = *result else { return None };
-    let factor_from = |own: i8| 10_i64.checked_pow(u32::try_from(scale.checked_sub(own)?).ok()?);
+/// The kernel for an expression of the type `result`, if there is one.
+pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Option<Kernel> {
+    if let Some(cast) = expr.downcast_ref::<CastExpr>() {
+        return cast_kernel(&cast.expr().data_type(schema).ok()?, result);
+    }
+    let DataType::Decimal128(_, scale) = *result else { return None };
     let scale_of = |operand: &Expr| match operand.data_type(schema).ok()? {
         DataType::Decimal128(_, scale) => Some(scale),
-        DataType::Int32 | DataType::Int64 if expr.is::<CastExpr>() => Some(0),
         _ => None,
     };
-    if let Some(cast) = expr.downcast_ref::<CastExpr>() {
-        let factor = factor_from(scale_of(cast.expr())?)?;
-        return Some(Operation::Rescale { factor, bound: 10_u128.checked_pow(precision.into())? });
+    if let Some(call) = expr.downcast_ref::<ScalarFunctionExpr>() {
+        let (rounding, places) = match (call.name(), call.args()) {
+            ("floor", [_]) => (Rounding::Floor, 0),
+            ("ceil", [_]) => (Rounding::Ceiling, 0),
+            ("round", [_]) => (Rounding::HalfAwayFromZero, 0),
+            ("round", [_, places]) => match places.downcast_ref::<Literal>()?.value() {
+                ScalarValue::Int64(Some(places)) => {
+                    (Rounding::HalfAwayFromZero, i8::try_from(*places).ok()?)
+                }
+                _ => return None,
+            },
+            _ => return None,
+        };
+        return rounding_kernel(scale_of(&call.args()[0])?, places, rounding, result);
     }
     let binary = expr.downcast_ref::<BinaryExpr>()?;
     let (left, right) = (scale_of(binary.left())?, scale_of(binary.right())?);
-    match binary.op() {
-        Operator::Plus => Some(Operation::Add(factor_from(left)?, factor_from(right)?)),
-        Operator::Minus => Some(Operation::Add(factor_from(left)?, -factor_from(right)?)),
-        Operator::Multiply if left.checked_add(right) == Some(scale) => Some(Operation::Multiply),
-        _ => None,
-    }
+    let sign: i64 = match binary.op() {
+        Operator::Plus => 1,
+        Operator::Minus => -1,
+        Operator::Multiply if left.checked_add(right) == Some(scale) => {
+            return Some(binary_kernel(result.clone(), widening_mul));
+        }
+        _ => return None,
+    };
+    let (of_left, of_right) = (scale_factor(left, scale)?, sign * scale_factor(right, scale)?);
+    Some(binary_kernel(result.clone(), move |left, right| {
+        widening_mul(left, of_left).wrapping_add(widening_mul(right, of_right))
+    }))
+}
+
+/// The factor that converts values to a scale that is not smaller.
+fn scale_factor(from: i8, to: i8) -> Option<i64> {
+    10_i64.checked_pow(u32::try_from(to.checked_sub(from)?).ok()?)
+}
+
+fn cast_kernel(source: &DataType, target: &DataType) -> Option<Kernel> {
+    use DataType::{Decimal128, Float64, Int32, Int64};
+    Some(match (source, target) {
+        (&Decimal128(_, from), &Decimal128(_, to)) if to < from => {
+            rounding_kernel(from, to, Rounding::HalfAwayFromZero, target)?
+        }
+        (Decimal128(..) | Int32 | Int64, &Decimal128(precision, to)) => {
+            let from = if let Decimal128(_, from) = *source { from } else { 0 };
+            let (factor, bound) = (scale_factor(from, to)?, 10_u128.checked_pow(precision.into())?);
+            unary_kernel(0, move |array| {
+                Some(rescale(array, factor, bound)?.with_data_type(Decimal128(precision, to)))
+            })
+        }
+        (&Decimal128(_, scale), Float64) => {
+            let divisor = 10_f64.powi(scale.into());
+            value_kernel::<Decimal128Type, Float64Type>(Float64, move |value| {
+                Some(i64::try_from(value).ok()? as f64 / divisor)
+            })
+        }
+        (Decimal128(_, 0), Int32) => {
+            value_kernel::<Decimal128Type, Int32Type>(Int32, |value| i32::try_from(value).ok())
+        }
+        (Decimal128(_, 0), Int64) => {
+            value_kernel::<Decimal128Type, Int64Type>(Int64, |value| i64::try_from(value).ok())
+        }
+        (Float64, &Decimal128(precision, scale)) => {
+            let (factor, bound) =
+                (10_f64.powi(scale.into()), 10_f64.powi(precision.min(18).into()));
+            value_kernel::<Float64Type, Decimal128Type>(target.clone(), move |value| {
+                let scaled = (value * factor).round();
+                (scaled.abs() < bound).then_some(i128::from(scaled as i64))
+            })
+        }
+        _ => return None,
+    })
+}
+
+/// Rounds values of the scale `from` to a number of decimal places.
+fn rounding_kernel(from: i8, places: i8, rounding: Rounding, result: &DataType) -> Option<Kernel> {
+    let DataType::Decimal128(precision, scale) = *result else { return None };
+    let (divisor, factor) =
+        (scale_factor(places, from)?.unsigned_abs(), scale_factor(places, scale)?);
+    let bound = (10_i64.pow(precision.min(18).into()) / factor).unsigned_abs();
+    let (if_positive, if_negative) = match rounding {
+        Rounding::HalfAwayFromZero => (divisor / 2, divisor / 2),
+        Rounding::Floor => (0, divisor - 1),
+        Rounding::Ceiling => (divisor - 1, 0),
+    };
+    let reciprocal = u64::MAX / divisor;
+    Some(value_kernel::<Decimal128Type, Decimal128Type>(result.clone(), move |value| {
+        let value = i64::try_from(value).ok()?;
+        let dividend =
+            value.unsigned_abs().wrapping_add(if value < 0 { if_negative } else { if_positive });
+        // Multiplying by the reciprocal gives the quotient, or one less.
+        let estimate = ((u128::from(dividend) * u128::from(reciprocal)) >> 64) as u64;
+        let remainder = dividend.wrapping_sub(estimate.wrapping_mul(divisor));
+        let quotient = estimate.wrapping_add(u64::from(remainder >= divisor));
+        (quotient < bound)
+            .then_some(widening_mul(quotient as i64, factor.wrapping_mul(value.signum())))
+    }))
+}
+
+fn value_kernel<I: ArrowPrimitiveType, O: ArrowPrimitiveType>(
+    result: DataType,
+    convert: impl Fn(I::Native) -> Option<O::Native> + Copy + Send + Sync + 'static,
+) -> Kernel {
+    unary_kernel(0, move |array| {
+        let values: &[I::Native] = array.as_primitive_opt::<I>()?.values();
+        let converted = PrimitiveArray::<O>::new(
+            try_map_values(values, convert)?.into(),
+            array.nulls().cloned(),
+        );
+        Some(converted.with_data_type(result.clone()))
+    })
+}
+
+fn binary_kernel(
+    result: DataType,
+    operation: impl Fn(i64, i64) -> i128 + Copy + Send + Sync + 'static,
+) -> Kernel {
+    Box::new(move |operands: &[ColumnarValue]| {
+        let [left, right] = operands else { return None };
+        Some(Arc::new(combine(left, right, operation)?.with_data_type(result.clone())) as ArrayRef)
+    })
 }
 
 /// The product of two values of 64 bits, which has at most 127.
@@ -177,75 +239,4 @@ fn rescale(array: &ArrayRef, factor: i64, bound: u128) -> Option<Decimal128Array
     };
     let fits = u128::from(greatest) * u128::from(factor.unsigned_abs()) < bound;
     fits.then(|| Decimal128Array::new(results.into(), array.nulls().cloned()))
-}
-
-as_wrapped!(DecimalExpr, original);
-
-impl PhysicalExpr for DecimalExpr {
-    fn data_type(&self, _: &Schema) -> Result<DataType> {
-        Ok(self.data_type.clone())
-    }
-
-    fn return_field(&self, input_schema: &Schema) -> Result<FieldRef> {
-        self.original.return_field(input_schema)
-    }
-
-    fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
-        let operands =
-            self.operands.iter().map(|it| it.evaluate(batch)).collect::<Result<Vec<_>>>()?;
-        let result = match (self.operation, &operands[..]) {
-            (Operation::Add(of_left, of_right), [left, right]) => {
-                combine(left, right, |left, right| {
-                    widening_mul(left, of_left).wrapping_add(widening_mul(right, of_right))
-                })
-            }
-            (Operation::Multiply, [left, right]) => combine(left, right, widening_mul),
-            (Operation::Rescale { factor, bound }, [ColumnarValue::Array(array)]) => {
-                rescale(array, factor, bound)
-            }
-            _ => None,
-        };
-        match result {
-            Some(result) => {
-                Ok(ColumnarValue::Array(Arc::new(result.with_data_type(self.data_type.clone()))))
-            }
-            None => evaluate_on(&self.original, operands, batch.num_rows()),
-        }
-    }
-
-    fn children(&self) -> Vec<&Expr> {
-        vec![&self.original]
-    }
-
-    fn with_new_children(self: Arc<Self>, mut children: Vec<Expr>) -> Result<Expr> {
-        Ok(children.pop().unwrap_or(self))
-    }
-
-    fn fmt_sql(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.original.fmt_sql(f)
-    }
-}
-
-/// Evaluates an operation on operands that are already computed.
-fn evaluate_on(
-    operation: &Expr,
-    operands: Vec<ColumnarValue>,
-    row_count: usize,
-) -> Result<ColumnarValue> {
-    let (mut fields, mut arrays) = (Vec::new(), Vec::new());
-    let children = operands.into_iter().map(|operand| match operand {
-        ColumnarValue::Scalar(value) => lit(value),
-        ColumnarValue::Array(array) => {
-            fields.push(Field::new("operand", array.data_type().clone(), true));
-            arrays.push(array);
-            Arc::new(Column::new("operand", arrays.len() - 1)) as Expr
-        }
-    });
-    let operation = Arc::clone(operation).with_new_children(children.collect())?;
-    let options = RecordBatchOptions::new().with_row_count(Some(row_count));
-    operation.evaluate(&RecordBatch::try_new_with_options(
-        Arc::new(Schema::new(fields)),
-        arrays,
-        &options,
-    )?)
 }

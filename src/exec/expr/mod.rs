@@ -3,10 +3,11 @@
 pub(crate) mod adaptive_filter;
 mod compare;
 pub(crate) mod conjunction;
-pub(crate) mod date_cast;
 mod decimal;
+mod kernel;
 pub(crate) mod memoize;
 mod substring_search;
+mod temporal;
 
 use std::sync::Arc;
 
@@ -20,7 +21,7 @@ use super::Expr;
 /// Whether an expression always has the value of its only child, and hashes as that does.
 pub(crate) fn is_wrapper(expr: &Expr) -> bool {
     expr.is::<conjunction::ConjunctionExpr>()
-        || expr.is::<decimal::DecimalExpr>()
+        || expr.is::<kernel::KernelExpr>()
         || expr.is::<memoize::MemoizedExpr>()
         || expr.is::<SubstringSearchExpr>()
 }
@@ -42,5 +43,5 @@ pub(crate) fn accelerate(expr: &Expr, schema: &SchemaRef) -> Result<Expr> {
             None => Transformed::no(expr),
         })
     })?;
-    decimal::with_fast_paths(searching.data, schema)
+    kernel::with_kernels(searching.data, schema)
 }

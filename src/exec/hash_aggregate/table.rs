@@ -33,7 +33,6 @@ use super::input::GroupingSet;
 use super::partitioning::Exchange;
 use super::table_keys::{FinishedKeys, TableKeys};
 use crate::exec::expr::accelerate;
-use crate::exec::expr::date_cast;
 use crate::formats::dictionary_codes::take_with_codes;
 use crate::functions::aggregate::grouped;
 
@@ -223,7 +222,8 @@ impl GroupingSpec {
 
     /// Evaluates keys and arguments.
     pub(super) fn evaluate(&self, batch: &RecordBatch) -> Result<Rows> {
-        let evaluate = |expr: &Arc<dyn PhysicalExpr>| date_cast::evaluate(expr, batch);
+        let evaluate =
+            |expr: &Arc<dyn PhysicalExpr>| expr.evaluate(batch)?.into_array(batch.num_rows());
         let argument = |expr: &Arc<dyn PhysicalExpr>| match expr.downcast_ref::<Literal>() {
             Some(constant) => Ok(ColumnarValue::Scalar(constant.value().clone())),
             None => evaluate(expr).map(ColumnarValue::Array),

@@ -24,7 +24,7 @@ use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
 use crate::formats::text::nested::NestedParser;
 use crate::formats::text::parse::parse_interval;
-use crate::functions::datetime::{clock_of, date_of, instant_in_zone, time_of};
+use crate::functions::datetime::{cast_iso_strings, clock_of, date_of, instant_in_zone, time_of};
 
 /// A call that casts `value`, a string, a timestamp or a nested value, to `target`.
 ///
@@ -180,8 +180,11 @@ impl Caster {
         target: &DataType,
         normalize: fn(&str) -> Cow<'_, str>,
     ) -> Result<ArrayRef> {
-        let texts: StringViewArray =
-            views(values)?.iter().map(|text| text.map(normalize)).collect();
+        let texts = views(values)?;
+        if let Some(times) = cast_iso_strings(&texts, target) {
+            return Ok(times);
+        }
+        let texts: StringViewArray = texts.iter().map(|text| text.map(normalize)).collect();
         self.arrow_cast(&texts, target)
     }
 

@@ -23,7 +23,7 @@ use super::from_string::Caster;
 use super::{nested_to_string, timestamp_range};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
-use crate::common::time_zone::{local_to_utc, utc_to_local};
+use crate::common::zone_offsets::ZoneOffsets;
 use crate::formats::text::nested::{build_maps, entry_types, find_field};
 
 impl Caster {
@@ -64,13 +64,16 @@ impl Caster {
             }
             // Arrow would give the time in UTC instead of the local time.
             (Timestamp(unit, Some(zone)), Timestamp(_, None)) => {
-                let local = self.shift(values, *unit, zone, utc_to_local)?;
+                let local = self.shift(values, *unit, zone, ZoneOffsets::utc_to_local)?;
                 self.arrow_cast(&cast(&local, &Timestamp(*unit, None))?, target)
             }
             // Arrow would reject the local times that a daylight saving transition skips or repeats.
             (DataType::Date32 | Timestamp(_, None), Timestamp(unit, Some(zone))) => {
                 let times = self.arrow_cast(values, &Timestamp(*unit, None)).and_then(|local| {
-                    self.arrow_cast(&self.shift(&local, *unit, zone, local_to_utc)?, target)
+                    self.arrow_cast(
+                        &self.shift(&local, *unit, zone, ZoneOffsets::local_to_utc)?,
+                        target,
+                    )
                 });
                 timestamp_range::check_cast(values, target, times)
             }
@@ -94,11 +97,12 @@ impl Caster {
         times: &ArrayRef,
         unit: TimeUnit,
         zone: &str,
-        convert: fn(i64, TimeUnit, &Tz) -> Option<i64>,
+        convert: impl Fn(&ZoneOffsets, i64, TimeUnit) -> Option<i64>,
     ) -> Result<Int64Array> {
-        let (ticks, zone) = (cast(times, &DataType::Int64)?, zone.parse::<Tz>()?);
+        let ticks = cast(times, &DataType::Int64)?;
+        let zone = ZoneOffsets::shared(zone, zone.parse::<Tz>()?);
         let shifted: Int64Array =
-            ticks.as_primitive::<Int64Type>().unary_opt(|time| convert(time, unit, &zone));
+            ticks.as_primitive::<Int64Type>().unary_opt(|time| convert(&zone, time, unit));
         if !self.is_try && shifted.null_count() > ticks.null_count() {
             let error = Error::data("a timestamp is out of range in the session time zone");
             return Err(error.with_code(ErrorCode::NumericOutOfRange).into());

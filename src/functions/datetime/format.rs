@@ -1,10 +1,12 @@
 //! A `strptime` format, compiled once and applied to many strings.
 //!
-//! chrono does the parsing. This file adapts what it does differently from C, Python and DuckDB.
+//! chrono parses what `fast_parse` declines. This file adapts what chrono does differently from C,
+//! Python and DuckDB.
 
 use chrono::format::{Fixed, Item, Numeric, Pad, Parsed, StrftimeItems, parse_and_remainder};
 use chrono::{TimeDelta, Weekday};
 
+use super::fast_parse::SimpleFormat;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::formats::text::parse::names_offset;
 use crate::functions::errors::quote_value;
@@ -15,6 +17,7 @@ const FRACTION: Item<'static> = Item::Numeric(Numeric::Nanosecond, Pad::Zero);
 pub(super) struct Format {
     pub(super) text: String,
     pub(super) has_offset: bool,
+    pub(super) simple: Option<SimpleFormat>,
     items: Vec<Item<'static>>,
 }
 
@@ -38,11 +41,17 @@ impl Format {
             other => other,
         });
         let (text, has_offset) = (text.to_string(), names_offset(&translated));
-        Ok(Format { text, has_offset, items: items.collect() })
+        let items: Vec<_> = items.collect();
+        Ok(Format { text, has_offset, simple: SimpleFormat::new(&items), items })
     }
 
     /// Microseconds since 1970, or `None` if the string does not match.
     pub(super) fn parse(&self, text: &str) -> Option<i64> {
+        let time = self.simple.as_ref().and_then(|simple| simple.parse(text.as_bytes()));
+        time.or_else(|| self.parse_with_chrono(text))
+    }
+
+    fn parse_with_chrono(&self, text: &str) -> Option<i64> {
         let mut parts = self.parse_parts(text).or_else(|| self.parse_parts(text.trim_start()))?;
         // chrono accepts a leap second in any minute.
         if parts.second() == Some(60) {

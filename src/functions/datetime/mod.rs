@@ -5,6 +5,7 @@ mod arithmetic;
 mod bucket;
 pub(crate) mod catalog;
 mod date_part;
+mod fast_parse;
 mod format;
 mod make_time;
 mod normalize;
@@ -21,6 +22,7 @@ pub(crate) use arithmetic::{
 };
 pub(crate) use bucket::{date_bin, date_trunc};
 pub(crate) use date_part::date_part;
+pub(crate) use fast_parse::cast_iso_strings;
 pub(crate) use make_time::make_time;
 pub(crate) use normalize::{clock_of, date_of, instant_in_zone, time_of};
 pub(crate) use parse::{strptime, try_strptime};

@@ -111,7 +111,11 @@ impl ScalarUDFImpl for Strptime {
         let times: TimestampMicrosecondArray = match &args.args[1] {
             ColumnarValue::Scalar(formats) => {
                 let formats = formats_in(&formats.to_array()?, 0)?;
-                texts.map(|text| self.read(text, &formats)).collect::<Result<_>>()?
+                let mut times = TimestampMicrosecondArray::builder(args.number_rows);
+                for text in texts {
+                    times.append_option(self.read(text, &formats)?);
+                }
+                times.finish()
             }
             ColumnarValue::Array(formats) => {
                 let read = |(row, text)| self.read(text, &formats_in(formats, row)?);

@@ -18,6 +18,7 @@ use datafusion::logical_expr::{
 
 use crate::common::error::{Error, ErrorCode};
 use crate::common::time_zone;
+use crate::common::zone_offsets::ZoneOffsets;
 use crate::functions::cast::timestamp_range::find_far_timestamp;
 use crate::functions::errors::{quote_value, wrong_argument_type};
 
@@ -80,10 +81,8 @@ impl ScalarUDFImpl for AtTimeZone {
             _ => None,
         };
         let given_zone = zone_of(&args.args[0].data_type());
-        let convert = if given_zone.is_some() { utc_to_local } else { local_to_utc };
-        let convert = |time: i64, zone: &Tz| {
-            convert(time, zone).ok_or_else(|| out_of_range("the result of AT TIME ZONE"))
-        };
+        let is_instant = given_zone.is_some();
+        let overflow = || out_of_range("the result of AT TIME ZONE");
         let nanoseconds = DataType::Timestamp(TimeUnit::Nanosecond, given_zone);
         let times = match args.args[0].cast_to(&nanoseconds, None) {
             Ok(times) => times.to_array(args.number_rows)?,
@@ -94,15 +93,20 @@ impl ScalarUDFImpl for AtTimeZone {
         };
         let times = as_timestamp_nanosecond_array(&times)?;
         let converted: TimestampNanosecondArray = match &args.args[1] {
-            ColumnarValue::Scalar(zone) => {
-                let zone = zone.try_as_str().flatten().map(parse_zone).transpose()?;
-                match zone {
-                    Some(zone) => times.try_unary(|time| convert(time, &zone))?,
-                    None => TimestampNanosecondArray::new_null(times.len()),
+            ColumnarValue::Scalar(zone) => match zone.try_as_str().flatten() {
+                Some(name) => {
+                    let zone = ZoneOffsets::shared(name, parse_zone(name)?);
+                    let convert = |time: i64| match is_instant {
+                        true => zone.utc_to_local(time, TimeUnit::Nanosecond),
+                        false => zone.local_to_utc(time, TimeUnit::Nanosecond),
+                    };
+                    times.try_unary(|time| convert(time).ok_or_else(overflow))?
                 }
-            }
+                None => TimestampNanosecondArray::new_null(times.len()),
+            },
             names => {
                 let names = names.cast_to(&DataType::Utf8View, None)?.to_array(args.number_rows)?;
+                let convert = if is_instant { utc_to_local } else { local_to_utc };
                 let mut zones = HashMap::new();
                 let mut converted = Vec::with_capacity(times.len());
                 for (time, name) in times.iter().zip(as_string_view_array(&names)?) {
@@ -114,7 +118,7 @@ impl ScalarUDFImpl for AtTimeZone {
                         Entry::Occupied(known) => *known.get(),
                         Entry::Vacant(new) => *new.insert(parse_zone(name)?),
                     };
-                    converted.push(Some(convert(time, &zone)?));
+                    converted.push(Some(convert(time, &zone).ok_or_else(overflow)?));
                 }
                 converted.into()
             }

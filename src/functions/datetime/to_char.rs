@@ -7,21 +7,24 @@ use chrono::{Datelike, NaiveDate};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringArray};
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, Int64Type, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, Int64Type};
 use datafusion::common::Result;
 use datafusion::functions::datetime::to_char::ToCharFunc;
 use datafusion::logical_expr::{
     ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
 };
 
+use crate::common::calendar::SECONDS_PER_DAY;
+use crate::common::time_zone::{is_utc, ticks_per_second};
+use crate::common::zone_offsets::ZoneOffsets;
+
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
-const SECONDS_PER_DAY: i64 = 86_400;
 /// 1970-01-01 as a day of the common era.
 const EPOCH_DAY: i64 = 719_163;
 const WEEKDAYS: [&str; 7] =
     ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 #[rustfmt::skip]
-const MONTHS: [&str; 12] = [
+pub(super) const MONTHS: [&str; 12] = [
     "January", "February", "March", "April", "May", "June", "July", "August", "September",
     "October", "November", "December",
 ];
@@ -130,30 +133,29 @@ fn weekday_name(parts: &Parts) -> &'static str {
     WEEKDAYS[parts.date.weekday().num_days_from_monday() as usize]
 }
 
-/// Returns `None` for a time zone other than UTC, or a year that does not have four digits.
+/// Returns `None` for a year that does not have four digits.
 fn format_all(times: &ArrayRef, items: &[Item]) -> Option<StringArray> {
     let (per_day, nanos_per_unit) = match times.data_type() {
         DataType::Date32 => (1, 0),
-        DataType::Timestamp(unit, zone)
-            if matches!(zone.as_deref(), None | Some("UTC" | "+00:00")) =>
-        {
-            let per_second = match unit {
-                TimeUnit::Second => 1,
-                TimeUnit::Millisecond => 1000,
-                TimeUnit::Microsecond => 1_000_000,
-                TimeUnit::Nanosecond => NANOS_PER_SECOND,
-            };
+        DataType::Timestamp(unit, _) => {
+            let per_second = ticks_per_second(*unit);
             (per_second * SECONDS_PER_DAY, NANOS_PER_SECOND / per_second)
         }
         _ => return None,
     };
-    let numbers = cast(times, &DataType::Int64).ok()?;
+    let mut numbers = cast(times, &DataType::Int64).ok()?.as_primitive::<Int64Type>().clone();
+    if let DataType::Timestamp(unit, Some(name)) = times.data_type()
+        && !is_utc(name)
+    {
+        let zone = ZoneOffsets::shared(name, name.parse().ok()?);
+        numbers = numbers.try_unary(|time| zone.utc_to_local(time, *unit).ok_or(())).ok()?;
+    }
     let mut bytes = Vec::with_capacity(times.len() * items.len() * 2);
     let mut offsets = Vec::with_capacity(times.len() + 1);
     offsets.push(0_i32);
     // Consecutive rows are often of the same day.
     let (mut date, mut day) = (NaiveDate::MIN, 0..0);
-    for time in numbers.as_primitive::<Int64Type>() {
+    for time in &numbers {
         if let Some(time) = time {
             if !day.contains(&time) {
                 let number = time.div_euclid(per_day);
@@ -178,6 +180,7 @@ fn write(parts: &Parts, items: &[Item], bytes: &mut Vec<u8>) {
         match item {
             Item::Byte(byte) => bytes.push(*byte),
             Item::Name(name) => bytes.extend_from_slice(name(parts).as_bytes()),
+            Item::Number(2, number) => bytes.extend_from_slice(&two_digits(number(parts))),
             Item::Number(width, number) => {
                 let (start, mut rest) = (bytes.len(), number(parts));
                 bytes.extend_from_slice(&[0; 8]);
@@ -189,6 +192,10 @@ fn write(parts: &Parts, items: &[Item], bytes: &mut Vec<u8>) {
             }
         }
     }
+}
+
+fn two_digits(number: u32) -> [u8; 2] {
+    [b'0' + (number / 10) as u8, b'0' + (number % 10) as u8]
 }
 
 #[cfg(test)]

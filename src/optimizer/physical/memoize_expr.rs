@@ -1,5 +1,5 @@
 //! Faster expressions in filters and projections: expensive string functions are evaluated once for
-//! repeated strings, and DECIMAL arithmetic in 64 bits. See [`crate::exec::expr::accelerate`].
+//! repeated strings, and decimals and dates get kernels. See [`crate::exec::expr::accelerate`].
 
 use std::sync::Arc;
 

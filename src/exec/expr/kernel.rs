@@ -1,0 +1,277 @@
+//! Faster kernels for operators, casts and functions, chosen once for an expression.
+//!
+//! A kernel handles ordinary values and never fails. If it declines a batch, the original expression
+//! is evaluated on the same operands, so results and errors are the same. Only finished plans get
+//! kernels, so rewrites and pruning see the original expressions.
+
+use std::fmt;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchOptions};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema};
+use datafusion::common::Result;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::logical_expr::ColumnarValue;
+use datafusion::logical_expr::sort_properties::ExprProperties;
+use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, Column, lit};
+use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
+use datafusion::physical_expr_common::physical_expr::is_volatile;
+
+use super::memoize::MemoizedExpr;
+use super::{decimal, temporal};
+use crate::common::cpu::with_best_instructions;
+use crate::exec::Expr;
+
+/// Computes an expression from the values of its children, or declines.
+pub(super) type Kernel = Box<dyn Fn(&[ColumnarValue]) -> Option<ArrayRef> + Send + Sync>;
+
+/// A kernel that needs only one operand, as an array.
+pub(super) fn unary_kernel<A: Array + 'static>(
+    operand: usize,
+    compute: impl Fn(&ArrayRef) -> Option<A> + Send + Sync + 'static,
+) -> Kernel {
+    Box::new(move |operands: &[ColumnarValue]| match operands.get(operand)? {
+        ColumnarValue::Array(array) => Some(Arc::new(compute(array)?) as ArrayRef),
+        ColumnarValue::Scalar(_) => None,
+    })
+}
+
+/// Applies a function to all values, also those under NULLs. The loop has no early exit, so that it
+/// can be vectorized.
+pub(super) fn try_map_values<T: Copy, U: Copy + Default>(
+    values: &[T],
+    function: impl Fn(T) -> Option<U>,
+) -> Option<Vec<U>> {
+    with_best_instructions(
+        #[inline(always)]
+        move || {
+            let (mut results, mut is_complete) = (vec![U::default(); values.len()], true);
+            for (slot, value) in results.iter_mut().zip(values) {
+                let result = function(*value);
+                is_complete &= result.is_some();
+                *slot = result.unwrap_or_default();
+            }
+            is_complete.then_some(results)
+        },
+    )
+}
+
+/// [`try_map_values`] for a function that accepts every value.
+pub(super) fn map_values<T: Copy, U: Copy + Default>(
+    values: &[T],
+    function: impl Fn(T) -> U,
+) -> Vec<U> {
+    try_map_values(values, |value| Some(function(value))).expect("no value is declined")
+}
+
+pub(super) struct KernelExpr {
+    /// The expression that it stands for, whose operands may have kernels themselves.
+    original: Expr,
+    kernel: Kernel,
+    data_type: DataType,
+}
+
+/// Gives the parts of an expression their kernels.
+///
+/// # Errors
+/// Those of rebuilding the expression.
+pub(super) fn with_kernels(expr: Expr, schema: &Schema) -> Result<Expr> {
+    // Replacing a part of a wrapper would remove the wrapper.
+    let skip_wrappers = |expr: Expr| {
+        Ok(match expr.is::<MemoizedExpr>() || expr.is::<KernelExpr>() {
+            true => Transformed::new(expr, false, TreeNodeRecursion::Jump),
+            false => Transformed::no(expr),
+        })
+    };
+    let wrap = |expr: Expr| {
+        Ok(match KernelExpr::new(&expr, schema) {
+            Some(fast) => Transformed::yes(Arc::new(fast) as Expr),
+            None => Transformed::no(expr),
+        })
+    };
+    expr.transform_down_up(skip_wrappers, wrap).data()
+}
+
+impl KernelExpr {
+    fn new(expr: &Expr, schema: &Schema) -> Option<Self> {
+        if !(expr.is::<BinaryExpr>() || expr.is::<CastExpr>() || expr.is::<ScalarFunctionExpr>()) {
+            return None;
+        }
+        let data_type = expr.data_type(schema).ok()?;
+        let kernel = decimal::find_kernel(expr, &data_type, schema)
+            .or_else(|| temporal::find_kernel(expr, &data_type, schema))?;
+        (!is_volatile(expr)).then(|| KernelExpr { original: Arc::clone(expr), kernel, data_type })
+    }
+
+    fn evaluate_operands(&self, batch: &RecordBatch) -> Result<Vec<ColumnarValue>> {
+        self.original.children().into_iter().map(|operand| operand.evaluate(batch)).collect()
+    }
+}
+
+impl fmt::Debug for KernelExpr {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("KernelExpr").field(&self.original).finish()
+    }
+}
+
+as_wrapped!(KernelExpr, original);
+
+impl PhysicalExpr for KernelExpr {
+    fn data_type(&self, _: &Schema) -> Result<DataType> {
+        Ok(self.data_type.clone())
+    }
+
+    fn return_field(&self, input_schema: &Schema) -> Result<FieldRef> {
+        self.original.return_field(input_schema)
+    }
+
+    fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
+        let operands = self.evaluate_operands(batch)?;
+        match (self.kernel)(&operands) {
+            Some(result) => Ok(ColumnarValue::Array(result)),
+            None => evaluate_on(&self.original, operands, batch.num_rows()),
+        }
+    }
+
+    /// Operators above may rely on the order that `date_trunc` or a cast preserves.
+    fn get_properties(&self, children: &[ExprProperties]) -> Result<ExprProperties> {
+        Ok(children.first().cloned().unwrap_or_else(ExprProperties::new_unknown))
+    }
+
+    fn children(&self) -> Vec<&Expr> {
+        vec![&self.original]
+    }
+
+    fn with_new_children(self: Arc<Self>, mut children: Vec<Expr>) -> Result<Expr> {
+        Ok(children.pop().unwrap_or(self))
+    }
+
+    fn fmt_sql(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.original.fmt_sql(f)
+    }
+}
+
+/// Evaluates an operation on operands that are already computed.
+fn evaluate_on(
+    operation: &Expr,
+    operands: Vec<ColumnarValue>,
+    row_count: usize,
+) -> Result<ColumnarValue> {
+    let (mut fields, mut arrays) = (Vec::new(), Vec::new());
+    let children = operands.into_iter().map(|operand| match operand {
+        ColumnarValue::Scalar(value) => lit(value),
+        ColumnarValue::Array(array) => {
+            fields.push(Field::new("operand", array.data_type().clone(), true));
+            arrays.push(array);
+            Arc::new(Column::new("operand", arrays.len() - 1)) as Expr
+        }
+    });
+    let operation = Arc::clone(operation).with_new_children(children.collect())?;
+    let options = RecordBatchOptions::new().with_row_count(Some(row_count));
+    operation.evaluate(&RecordBatch::try_new_with_options(
+        Arc::new(Schema::new(fields)),
+        arrays,
+        &options,
+    )?)
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::array::{Decimal128Array, Int64Array};
+    use datafusion::arrow::compute::cast;
+    use datafusion::arrow::datatypes::TimeUnit;
+    use datafusion::common::{DFSchema, ScalarValue};
+    use datafusion::functions::math;
+    use datafusion::logical_expr::{self as logical, col};
+    use datafusion::prelude::SessionContext;
+
+    use super::*;
+    use crate::functions::datetime::{date_part, date_trunc, later};
+
+    /// Compares an expression of the column `x` with its kernel. Returns whether the kernel ran.
+    fn compare(expr: &logical::Expr, column: &ArrayRef) -> bool {
+        let batch = RecordBatch::try_from_iter([("x", column.slice(1, column.len() - 1))])
+            .expect("a batch");
+        let schema = DFSchema::try_from(batch.schema()).expect("a schema");
+        let plain =
+            SessionContext::new().create_physical_expr(expr.clone(), &schema).expect("valid");
+        let fast = with_kernels(Arc::clone(&plain), batch.schema_ref()).expect("valid");
+        let run = |expr: &Expr| {
+            expr.evaluate(&batch).and_then(|it| it.into_array(1)).map_err(|it| it.to_string())
+        };
+        assert_eq!(run(&fast), run(&plain), "{expr} of {}", column.data_type());
+        fast.downcast_ref::<KernelExpr>().is_some_and(|fast| {
+            (fast.kernel)(&fast.evaluate_operands(&batch).expect("operands")).is_some()
+        })
+    }
+
+    #[test]
+    fn temporal_kernels_run_and_agree_with_the_original() {
+        let decades = (-2_000..2_000_i64).map(|step| step * 987_654_321_987);
+        // The two transitions of 2024 in New York.
+        let hours = (-99..99_i64).flat_map(|step| {
+            [1_710_054_000_i64, 1_730_613_600].map(|time| (time + step * 1_200) * 1_000_000)
+        });
+        let micros: Int64Array = decades.chain(hours).map(Some).chain([None]).collect();
+        let in_zone = |zone: Option<&str>| {
+            cast(&micros, &DataType::Timestamp(TimeUnit::Microsecond, zone.map(Arc::from)))
+                .expect("times")
+        };
+        let dates = cast(&in_zone(None), &DataType::Date32).expect("dates");
+        for times in [dates, in_zone(None), in_zone(Some("UTC")), in_zone(Some("America/New_York"))]
+        {
+            let is_date = *times.data_type() == DataType::Date32;
+            let is_zoned = matches!(times.data_type(), DataType::Timestamp(_, Some(_)));
+            for part in "year quarter month week day doy dow isodow hour minute second".split(' ') {
+                assert!(compare(&date_part().call(vec![logical::lit(part), col("x")]), &times));
+            }
+            for part in ["year", "quarter", "month", "week", "day", "hour"] {
+                let has_run =
+                    compare(&date_trunc().call(vec![logical::lit(part), col("x")]), &times);
+                assert_eq!(has_run, is_zoned || !matches!(part, "day" | "hour"));
+            }
+            assert_eq!(compare(&logical::cast(col("x"), DataType::Date32), &times), !is_date);
+            for (months, days, nanos, runs) in [
+                (0, 1, 0, true),
+                (-13, 2, 0, true),
+                (1, 0, 5_000, !is_date),
+                (0, 0, 1, false),
+                (9_000, 0, 0, false),
+            ] {
+                let interval = logical::lit(ScalarValue::new_interval_mdn(months, days, nanos));
+                if is_zoned {
+                    assert_eq!(compare(&later().call(vec![col("x"), interval]), &times), runs);
+                } else {
+                    assert_eq!(compare(&(col("x") + interval.clone()), &times), runs);
+                    assert_eq!(compare(&(col("x") - interval), &times), runs);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn decimal_kernels_run_and_agree_with_the_original() {
+        let with_value = |last: i128| -> ArrayRef {
+            let values: Decimal128Array =
+                (-2_100..2_100_i128).map(Some).chain([None, Some(last)]).collect();
+            Arc::new(values.with_data_type(DataType::Decimal128(30, 3)))
+        };
+        let cast_to = |target| logical::cast(col("x"), target);
+        for expr in [
+            math::round().call(vec![col("x")]),
+            crate::functions::math::round::round().call(vec![col("x"), logical::lit(2_i64)]),
+            math::floor().call(vec![col("x")]),
+            math::ceil().call(vec![col("x")]),
+            cast_to(DataType::Decimal128(4, 1)),
+            cast_to(DataType::Float64),
+            logical::cast(cast_to(DataType::Decimal128(38, 0)), DataType::Int32),
+            logical::cast(cast_to(DataType::Float64), DataType::Decimal128(5, 2)),
+        ] {
+            assert!(compare(&expr, &with_value(0)), "{expr}");
+            assert!(!compare(&expr, &with_value(1 << 80)), "{expr}");
+            for edge in [999_950, -999_999, i64::MAX, i64::MIN] {
+                compare(&expr, &with_value(edge.into()));
+            }
+        }
+    }
+}

@@ -1,0 +1,296 @@
+//! Kernels for dates and timestamps: `date_part`, `date_trunc`, casts to DATE, and adding intervals.
+//!
+//! Arrow and DataFusion build a chrono value from each row. These kernels make a few passes of
+//! integer arithmetic instead: to seconds, to local time, to days, and through the calendar.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, Date32Array, Int32Array, Int64Array};
+use datafusion::arrow::buffer::NullBuffer;
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::TimeUnit::{Microsecond, Millisecond, Nanosecond, Second};
+use datafusion::arrow::datatypes::{
+    DataType, Date32Type, Int64Type, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit,
+    Schema,
+};
+use datafusion::logical_expr::{ColumnarValue, Operator};
+use datafusion::physical_expr::ScalarFunctionExpr;
+use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, Literal};
+
+use super::kernel::{Kernel, map_values, try_map_values, unary_kernel};
+use crate::common::calendar::{
+    SECONDS_PER_DAY, add_months, civil_from_days, days_from_civil, weekday,
+};
+use crate::common::time_zone::{is_utc, ticks_per_second};
+use crate::common::zone_offsets::ZoneOffsets;
+use crate::exec::Expr;
+use crate::functions::datetime::LATER;
+
+/// The seconds that the kernels accept: about the years 1020 to 10,200.
+const SECONDS: Range<i64> = -30_000_000_000..260_000_000_000;
+/// Not far beyond these seconds, `date_trunc` of a TIMESTAMPTZ is an error.
+const ZONED_TRUNC_SECONDS: Range<i64> = -9_000_000_000..9_000_000_000;
+/// The longest intervals that keep every accepted time within the calendar.
+const MONTHS_MAX: u32 = 6_000;
+const DAYS_MAX: u32 = 150_000;
+
+/// The kernel for an expression of the type `result`, if there is one.
+pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Option<Kernel> {
+    use DataType::{Date32, Int32, Interval, Timestamp};
+    if !matches!(result, Date32 | Int32 | Timestamp(..)) {
+        return None;
+    }
+    let operands = expr.children();
+    let type_of = |index: usize| operands.get(index)?.data_type(schema).ok();
+    let shift_kernel = |sign: i32| -> Option<Kernel> {
+        if type_of(1)? != Interval(IntervalUnit::MonthDayNano) || type_of(0)? != *result {
+            return None;
+        }
+        Some(Box::new(move |operands: &[ColumnarValue]| match operands {
+            [ColumnarValue::Array(times), intervals] => shift(times, intervals, sign),
+            _ => None,
+        }))
+    };
+    if let Some(binary) = expr.downcast_ref::<BinaryExpr>() {
+        return match (binary.op(), result) {
+            // Arrow has its own rules for daylight saving transitions.
+            (_, Timestamp(_, Some(zone))) if !is_utc(zone) => None,
+            (Operator::Plus, _) => shift_kernel(1),
+            (Operator::Minus, _) => shift_kernel(-1),
+            _ => None,
+        };
+    }
+    if expr.is::<CastExpr>() {
+        return (*result == Date32 && matches!(type_of(0)?, Timestamp(..))).then(|| {
+            unary_kernel(0, |times| {
+                Some(Date32Array::new(local_days(times)?.into(), times.nulls().cloned()))
+            })
+        });
+    }
+    let part = || {
+        let name = operands.first()?.downcast_ref::<Literal>()?.value().try_as_str()??;
+        matches!(type_of(1)?, Date32 | Timestamp(..)).then(|| name.to_lowercase())
+    };
+    match expr.downcast_ref::<ScalarFunctionExpr>()?.name() {
+        "date_part" => part_kernel(&part()?),
+        "date_trunc" => trunc_kernel(&part()?, result.clone()),
+        LATER => shift_kernel(1),
+        _ => None,
+    }
+}
+
+/// Dates or timestamps as whole seconds since 1970, all of which are in [`SECONDS`].
+struct Times {
+    seconds: Vec<i64>,
+    /// `None` if local time is UTC.
+    zone: Option<Arc<ZoneOffsets>>,
+}
+
+impl Times {
+    fn new(times: &ArrayRef) -> Option<Self> {
+        fn divide<const PER_SECOND: i64>(ticks: &[i64]) -> Option<Vec<i64>> {
+            try_map_values(ticks, |tick| {
+                Some(tick.div_euclid(PER_SECOND)).filter(|it| SECONDS.contains(it))
+            })
+        }
+        let DataType::Timestamp(unit, zone) = times.data_type() else {
+            let seconds = map_values(checked_days(times)?, midnight_of);
+            return Some(Times { seconds, zone: None });
+        };
+        let ticks = ticks_of(times)?;
+        let seconds = match unit {
+            Second => divide::<1>(ticks.values()),
+            Millisecond => divide::<1_000>(ticks.values()),
+            Microsecond => divide::<1_000_000>(ticks.values()),
+            Nanosecond => divide::<1_000_000_000>(ticks.values()),
+        }?;
+        let zone = match zone {
+            Some(name) if !is_utc(name) => Some(ZoneOffsets::shared(name, name.parse().ok()?)),
+            _ => None,
+        };
+        Some(Times { seconds, zone })
+    }
+
+    /// Applies a function to the seconds of each local time.
+    fn map_local<T: Copy + Default>(&self, function: impl Fn(i64) -> T) -> Option<Vec<T>> {
+        match &self.zone {
+            Some(zone) => {
+                try_map_values(&self.seconds, |time| zone.utc_to_local(time, Second).map(&function))
+            }
+            None => Some(map_values(&self.seconds, function)),
+        }
+    }
+}
+
+fn ticks_of(timestamps: &ArrayRef) -> Option<Int64Array> {
+    Some(cast(timestamps, &DataType::Int64).ok()?.as_primitive::<Int64Type>().clone())
+}
+
+/// The values of a DATE array, if all of them are in [`SECONDS`].
+fn checked_days(dates: &ArrayRef) -> Option<&[i32]> {
+    let days: &[i32] = dates.as_primitive_opt::<Date32Type>()?.values();
+    let accepted = day_of(SECONDS.start) + 1..day_of(SECONDS.end);
+    days.iter().fold(true, |all, day| all & accepted.contains(day)).then_some(days)
+}
+
+fn local_days(times: &ArrayRef) -> Option<Vec<i32>> {
+    checked_days(times).map(<[i32]>::to_vec).or_else(|| Times::new(times)?.map_local(day_of))
+}
+
+#[inline(always)]
+fn day_of(seconds: i64) -> i32 {
+    seconds.div_euclid(SECONDS_PER_DAY) as i32
+}
+
+#[inline(always)]
+fn midnight_of(day: i32) -> i64 {
+    i64::from(day).wrapping_mul(SECONDS_PER_DAY)
+}
+
+#[inline(always)]
+fn monday_of(day: i32) -> i32 {
+    day.wrapping_sub_unsigned(weekday(day))
+}
+
+/// The first day of the month, quarter or year that a day is in.
+#[inline(always)]
+fn start_of<const MONTHS: u32>(day: i32) -> i32 {
+    let (year, month, _) = civil_from_days(day);
+    days_from_civil(year, month.wrapping_sub(month.wrapping_sub(1) % MONTHS), 1)
+}
+
+#[inline(always)]
+fn day_of_year(day: i32) -> u32 {
+    day.abs_diff(start_of::<12>(day)).wrapping_add(1)
+}
+
+fn part_kernel(part: &str) -> Option<Kernel> {
+    fn of_day(part: impl Fn(i32) -> u32 + Send + Sync + 'static) -> Kernel {
+        unary_kernel(1, move |times| {
+            let parts = map_values(&local_days(times)?, |day| part(day) as i32);
+            Some(Int32Array::new(parts.into(), times.nulls().cloned()))
+        })
+    }
+    fn of_clock<const LENGTH: i64, const CYCLE: i64>() -> Kernel {
+        unary_kernel(1, |times| {
+            let parts =
+                Times::new(times)?.map_local(|time| (time.rem_euclid(CYCLE) / LENGTH) as i32)?;
+            Some(Int32Array::new(parts.into(), times.nulls().cloned()))
+        })
+    }
+    Some(match part {
+        "year" => of_day(|day| civil_from_days(day).0),
+        "quarter" => of_day(|day| civil_from_days(day).1.div_ceil(3)),
+        "month" => of_day(|day| civil_from_days(day).1),
+        // An ISO week belongs to the year of its Thursday.
+        "week" => of_day(|day| day_of_year(monday_of(day).wrapping_add(3)).div_ceil(7)),
+        "day" => of_day(|day| civil_from_days(day).2),
+        "doy" => of_day(day_of_year),
+        "dow" => of_day(|day| weekday(day.wrapping_add(1))),
+        "isodow" => of_day(|day| weekday(day) + 1),
+        "hour" => of_clock::<3600, SECONDS_PER_DAY>(),
+        "minute" => of_clock::<60, 3600>(),
+        "second" => of_clock::<1, 60>(),
+        _ => return None,
+    })
+}
+
+fn trunc_kernel(part: &str, result: DataType) -> Option<Kernel> {
+    fn by_day(times: &Times, first_day: impl Fn(i32) -> i32) -> Option<Vec<i64>> {
+        Some(map_values(&times.map_local(day_of)?, |day| midnight_of(first_day(day))))
+    }
+    let DataType::Timestamp(unit, zone) = &result else { return None };
+    let (per_second, is_zoned) = (ticks_per_second(*unit), zone.is_some());
+    let local_starts: fn(&Times) -> Option<Vec<i64>> = match part {
+        "year" => |times| by_day(times, start_of::<12>),
+        "quarter" => |times| by_day(times, start_of::<3>),
+        "month" => |times| by_day(times, start_of::<1>),
+        "week" => |times| by_day(times, monday_of),
+        // Without a zone, DataFusion needs only one division.
+        "day" if is_zoned => |times| by_day(times, |day| day),
+        "hour" if is_zoned => |times| times.map_local(|time| time - time.rem_euclid(3600)),
+        _ => return None,
+    };
+    Some(Box::new(move |operands: &[ColumnarValue]| {
+        let [_, ColumnarValue::Array(array)] = operands else { return None };
+        let times = Times::new(array)?;
+        if is_zoned && !times.seconds.iter().all(|time| ZONED_TRUNC_SECONDS.contains(time)) {
+            return None;
+        }
+        let mut starts = local_starts(&times)?;
+        if let Some(zone) = &times.zone {
+            for (start, &time) in starts.iter_mut().zip(&times.seconds) {
+                let local = *start;
+                // A local time that occurs twice keeps the offset of the operand.
+                *start = zone.unique_instant(local).or_else(|| {
+                    let instant = local - (zone.utc_to_local(time, Second)? - time);
+                    (zone.utc_to_local(instant, Second)? == local).then_some(instant)
+                })?;
+            }
+        }
+        let ticks = try_map_values(&starts, |start| start.checked_mul(per_second))?;
+        cast(&Int64Array::new(ticks.into(), array.nulls().cloned()), &result).ok()
+    }))
+}
+
+/// Adds intervals to dates or timestamps, or subtracts them if `sign` is -1.
+fn shift(times: &ArrayRef, intervals: &ColumnarValue, sign: i32) -> Option<ArrayRef> {
+    let array = intervals.to_array(1).ok()?;
+    let values: &[IntervalMonthDayNano] =
+        array.as_primitive_opt::<IntervalMonthDayNanoType>()?.values();
+    match intervals {
+        ColumnarValue::Array(_) => {
+            let nulls = NullBuffer::union(times.nulls(), array.nulls());
+            shift_rows(times, values.iter().copied(), sign, nulls)
+        }
+        ColumnarValue::Scalar(interval) if interval.is_null() => None,
+        ColumnarValue::Scalar(_) => {
+            shift_rows(times, std::iter::repeat(values[0]), sign, times.nulls().cloned())
+        }
+    }
+}
+
+fn shift_rows(
+    array: &ArrayRef,
+    intervals: impl Iterator<Item = IntervalMonthDayNano>,
+    sign: i32,
+    nulls: Option<NullBuffer>,
+) -> Option<ArrayRef> {
+    let DataType::Timestamp(unit, _) = array.data_type() else {
+        let mut days = checked_days(array)?.to_vec();
+        for (day, interval) in days.iter_mut().zip(intervals) {
+            *day = shift_day(*day, interval, sign).filter(|_| interval.nanoseconds == 0)?;
+        }
+        return Some(Arc::new(Date32Array::new(days.into(), nulls)));
+    };
+    let (times, per_second) = (Times::new(array)?, ticks_per_second(*unit));
+    let nanos_per_tick = 1_000_000_000 / per_second;
+    let mut ticks = ticks_of(array)?.values().to_vec();
+    for ((tick, &time), interval) in ticks.iter_mut().zip(&times.seconds).zip(intervals) {
+        if interval.months != 0 || interval.days != 0 {
+            let zone = times.zone.as_deref();
+            let local = zone.map_or(Some(time), |zone| zone.utc_to_local(time, Second))?;
+            let day = day_of(local);
+            let local = local + midnight_of(shift_day(day, interval, sign)? - day);
+            let shifted = zone.map_or(Some(local), |zone| zone.local_to_utc(local, Second))?;
+            *tick = tick.checked_add((shifted - time).checked_mul(per_second)?)?;
+        }
+        if interval.nanoseconds != 0 {
+            let nanos = interval.nanoseconds.checked_mul(sign.into())?;
+            *tick =
+                tick.checked_add(nanos / nanos_per_tick).filter(|_| nanos % nanos_per_tick == 0)?;
+        }
+    }
+    cast(&Int64Array::new(ticks.into(), nulls), array.data_type()).ok()
+}
+
+#[inline(always)]
+fn shift_day(day: i32, interval: IntervalMonthDayNano, sign: i32) -> Option<i32> {
+    let IntervalMonthDayNano { months, days, .. } = interval;
+    if months.unsigned_abs() > MONTHS_MAX || days.unsigned_abs() > DAYS_MAX {
+        return None;
+    }
+    let day = if months == 0 { day } else { add_months(day, months * sign) };
+    Some(day.wrapping_add(days * sign))
+}

@@ -1,0 +1,237 @@
+//! Parsers for the common forms of dates and timestamps, which read bytes directly into fields.
+//!
+//! They accept a subset of what chrono and Arrow do, with the same values. `None` never means that
+//! a string is invalid, only that the general parser must decide.
+
+use std::sync::Arc;
+
+use chrono::format::{Fixed, Item, Numeric};
+use datafusion::arrow::array::{
+    Array, ArrayRef, Date32Array, StringViewArray, TimestampMicrosecondArray,
+};
+use datafusion::arrow::datatypes::DataType;
+
+use super::TIMESTAMP;
+use super::to_char::MONTHS;
+use crate::common::calendar::{SECONDS_PER_DAY, seconds_from_fields};
+
+const MICROS_PER_SECOND: i64 = 1_000_000;
+// The positions of the fields.
+const YEAR: usize = 0;
+const MONTH: usize = 1;
+const DAY: usize = 2;
+const HOUR: usize = 3;
+const MINUTE: usize = 4;
+const SECOND: usize = 5;
+const MICROSECOND: usize = 6;
+const IS_PM: usize = 7;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Notation {
+    OneOrTwoDigits,
+    FourDigits,
+    ShortYear,
+    Hour12,
+    MonthName,
+    AmPm,
+    Fraction,
+}
+
+/// A field, and the literal bytes after it.
+struct Step {
+    field: usize,
+    notation: Notation,
+    separator: Vec<u8>,
+}
+
+/// A `strptime` format that starts with a field and has no field twice.
+pub(super) struct SimpleFormat {
+    steps: Vec<Step>,
+}
+
+impl SimpleFormat {
+    pub(super) fn new(items: &[Item<'_>]) -> Option<Self> {
+        let mut steps: Vec<Step> = Vec::new();
+        for item in items {
+            let (field, notation) = match item {
+                Item::OwnedLiteral(text) | Item::OwnedSpace(text) => {
+                    steps.last_mut()?.separator.extend_from_slice(text.as_bytes());
+                    continue;
+                }
+                Item::Numeric(Numeric::Year, _) => (YEAR, Notation::FourDigits),
+                Item::Numeric(Numeric::YearMod100, _) => (YEAR, Notation::ShortYear),
+                Item::Numeric(Numeric::Month, _) => (MONTH, Notation::OneOrTwoDigits),
+                Item::Numeric(Numeric::Day, _) => (DAY, Notation::OneOrTwoDigits),
+                Item::Numeric(Numeric::Hour, _) => (HOUR, Notation::OneOrTwoDigits),
+                Item::Numeric(Numeric::Hour12, _) => (HOUR, Notation::Hour12),
+                Item::Numeric(Numeric::Minute, _) => (MINUTE, Notation::OneOrTwoDigits),
+                Item::Numeric(Numeric::Second, _) => (SECOND, Notation::OneOrTwoDigits),
+                Item::Fixed(Fixed::LongMonthName) => (MONTH, Notation::MonthName),
+                Item::Fixed(Fixed::Nanosecond) if steps.last()?.field == SECOND => {
+                    (MICROSECOND, Notation::Fraction)
+                }
+                Item::Fixed(Fixed::UpperAmPm)
+                    if steps.iter().any(|step| step.notation == Notation::Hour12) =>
+                {
+                    (IS_PM, Notation::AmPm)
+                }
+                _ => return None,
+            };
+            if steps.iter().any(|step| step.field == field) {
+                return None;
+            }
+            steps.push(Step { field, notation, separator: Vec::new() });
+        }
+        Some(SimpleFormat { steps })
+    }
+
+    /// Microseconds since 1970.
+    pub(super) fn parse(&self, mut text: &[u8]) -> Option<i64> {
+        let mut fields: [u32; 8] = [1900, 1, 1, 0, 0, 0, 0, 0];
+        for step in &self.steps {
+            let (value, len) = read_field(text, step.notation)?;
+            fields[step.field] = value;
+            text = text.get(len..)?;
+            for expected in &step.separator {
+                text = text.split_first().filter(|(byte, _)| *byte == expected)?.1;
+            }
+        }
+        let [year, month, day, hour, minute, second, micros, is_pm] = fields;
+        let seconds = seconds_from_fields([year, month, day, hour + 12 * is_pm, minute, second])?;
+        text.is_empty().then_some(seconds * MICROS_PER_SECOND + i64::from(micros))
+    }
+}
+
+/// The value and the length of the field at the start of a string.
+#[inline(always)]
+fn read_field(text: &[u8], notation: Notation) -> Option<(u32, usize)> {
+    let starts_with = |word: &str| {
+        text.get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word.as_bytes()))
+    };
+    match notation {
+        Notation::OneOrTwoDigits => read_short_number(text),
+        Notation::FourDigits => Some((read_digits(text.get(..4)?)?, 4)),
+        Notation::ShortYear => read_short_number(text)
+            .map(|(year, len)| (year + if year < 69 { 2000 } else { 1900 }, len)),
+        Notation::Hour12 => {
+            let (hour, len) = read_short_number(text)?;
+            (1..=12).contains(&hour).then_some((hour % 12, len))
+        }
+        Notation::MonthName => {
+            let index = MONTHS.iter().position(|name| starts_with(&name[..3]))?;
+            Some((
+                index as u32 + 1,
+                if starts_with(MONTHS[index]) { MONTHS[index].len() } else { 3 },
+            ))
+        }
+        Notation::AmPm => Some((["AM", "PM"].into_iter().position(starts_with)? as u32, 2)),
+        Notation::Fraction => {
+            let [b'.', digits @ ..] = text else { return Some((0, 0)) };
+            let len = digits.iter().take_while(|byte| byte.is_ascii_digit()).count();
+            let factor =
+                [100_000_u32, 10_000, 1_000, 100, 10, 1].get(len.checked_sub(1)?).copied()?;
+            Some((read_digits(&digits[..len])? * factor, len + 1))
+        }
+    }
+}
+
+#[inline(always)]
+fn read_short_number(text: &[u8]) -> Option<(u32, usize)> {
+    match text.get(..2).and_then(read_digits) {
+        Some(number) => Some((number, 2)),
+        None => Some((read_digits(text.get(..1)?)?, 1)),
+    }
+}
+
+#[inline(always)]
+fn read_digits(digits: &[u8]) -> Option<u32> {
+    let mut number = 0;
+    for digit in digits {
+        number = number * 10 + char::from(*digit).to_digit(10)?;
+    }
+    Some(number)
+}
+
+/// Microseconds since 1970 of `2024-01-31`, `2024-01-31 10:00:00` or `2024-01-31T10:00:00.5Z`.
+fn parse_iso(text: &[u8]) -> Option<i64> {
+    let [_, _, _, _, b'-', _, _, b'-', _, _, clock @ ..] = text else { return None };
+    let pair = |start: usize| read_digits(&text[start..start + 2]);
+    let (hour, minute, second, micros) = match clock {
+        [] => (0, 0, 0, 0),
+        [b' ' | b'T', _, _, b':', _, _, b':', _, _, rest @ ..] => {
+            let (micros, _) = read_field(rest, Notation::Fraction)
+                .filter(|(_, len)| matches!(&rest[*len..], [] | [b'Z']))?;
+            (pair(11)?, pair(14)?, pair(17)?, micros)
+        }
+        _ => return None,
+    };
+    let fields = [read_digits(&text[..4])?, pair(5)?, pair(8)?, hour, minute, second];
+    Some(seconds_from_fields(fields)? * MICROS_PER_SECOND + i64::from(micros))
+}
+
+/// Casts strings to DATE or TIMESTAMP, if all of them are in ISO 8601 form without an offset.
+pub(crate) fn cast_iso_strings(texts: &StringViewArray, target: &DataType) -> Option<ArrayRef> {
+    if ![TIMESTAMP, DataType::Date32].contains(target) {
+        return None;
+    }
+    let mut micros = Vec::with_capacity(texts.len());
+    for text in texts {
+        micros.push(text.map_or(Some(0), |text| parse_iso(text.as_bytes()))?);
+    }
+    let times = TimestampMicrosecondArray::new(micros.into(), texts.nulls().cloned());
+    if *target == TIMESTAMP {
+        return Some(Arc::new(times));
+    }
+    let dates: Date32Array =
+        times.unary(|time| time.div_euclid(SECONDS_PER_DAY * MICROS_PER_SECOND) as i32);
+    Some(Arc::new(dates))
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::compute::cast;
+
+    use super::super::format::Format;
+    use super::*;
+
+    /// A string with each of its characters removed or replaced.
+    fn variants(text: &str) -> Vec<String> {
+        let replacements = ["", "0", "1", "3", "6", "9", "11", " ", ".", "-", "ü"];
+        let replace =
+            |at: usize| replacements.map(|new| format!("{}{new}{}", &text[..at], &text[at + 1..]));
+        (0..text.len()).flat_map(replace).collect()
+    }
+
+    #[test]
+    fn simple_formats_agree_with_chrono() {
+        for (format, text) in [
+            ("%d/%m/%Y %H:%M:%S", "29/02/2024 23:50:50"),
+            ("%FT%T.%fZ", "1969-12-31T00:00:01.123456Z"),
+            ("%b %d, %y %I:%M %p", "march 5, 68 12:30 pm"),
+            ("%d-%B %I", "30-Sep 12"),
+            ("%Y%m%d", "19000228"),
+        ] {
+            let mut general = Format::new(format).expect("a format");
+            let simple = general.simple.take().expect("a simple format");
+            assert!(simple.parse(text.as_bytes()).is_some(), "{text}");
+            for text in variants(text) {
+                let time = simple.parse(text.as_bytes());
+                assert!(time.is_none() || time == general.parse(&text), "{text}");
+            }
+        }
+    }
+
+    #[test]
+    fn iso_strings_agree_with_arrow() {
+        for text in ["2024-02-29", "1969-12-31 23:50:50", "1000-01-01T00:00:00.123456Z"] {
+            assert!(parse_iso(text.as_bytes()).is_some(), "{text}");
+            for text in variants(text) {
+                let texts = StringViewArray::from(vec![Some(text.as_str()), None]);
+                for target in [TIMESTAMP, DataType::Date32] {
+                    let times = cast_iso_strings(&texts, &target);
+                    assert!(times.is_none() || times == cast(&texts, &target).ok(), "{text}");
+                }
+            }
+        }
+    }
+}
