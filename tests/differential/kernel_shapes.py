@@ -5,8 +5,8 @@ FORMATS = ["%d/%m/%Y %H:%M:%S", "%b %d, %Y %I:%M %p", "%y%m%d", "%Y-%m-%dT%H:%M:
 ROUND_TRIP = "|".join(f"strptime(strftime(clock, '{it}'), '{it}')" for it in FORMATS)
 
 KERNEL_TEMPLATES = {
-    "calendar_kernels": f"SELECT id, date_part('«year|quarter|month|week|day|doy|dow|isodow|hour|minute»', {TIME}), date_trunc('«year|quarter|month|week|day»', {TIME})::DATE FROM $sales",
-    "interval_kernels": "SELECT id, due «+|-» «30|(id % 400)::INTEGER», clock «+|-» INTERVAL '«13 months|1 month 1 day|90 minutes»', moment AT TIME ZONE '«America/New_York|Australia/Lord_Howe»' FROM $sales",
-    "parsing_kernels": f"SELECT id, «{ROUND_TRIP}», «due|clock»::VARCHAR::«DATE|TIMESTAMP» FROM $sales",
-    "decimal_kernels": "SELECT id, round(«price|price * price|total», «0|1»), «floor|ceil»(price), price::«INTEGER|BIGINT|DOUBLE|DECIMAL(9, 1)» FROM $sales",
+    "calendar_kernels": f"SELECT cust, date_part('«year|quarter|month|week|day|doy|dow|isodow|hour|minute»', {TIME}), date_trunc('«year|quarter|month|week|day»', {TIME})::DATE FROM $customers",
+    "interval_kernels": "SELECT cust, due «+|-» «30|(cust % 400)::INTEGER», clock «+|-» INTERVAL '«13 months|1 month 1 day|90 minutes»', moment AT TIME ZONE '«America/New_York|Australia/Lord_Howe»' FROM $customers",
+    "parsing_kernels": f"SELECT cust, «{ROUND_TRIP}», «due|clock»::VARCHAR::«DATE|TIMESTAMP» FROM $customers",
+    "decimal_kernels": "SELECT cust, round(«price|price * price», «0|1»), «floor|ceil»(price), price::«INTEGER|BIGINT|DOUBLE|DECIMAL(9, 1)» FROM $customers",
 }  # fmt: skip

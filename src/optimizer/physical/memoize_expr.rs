@@ -40,5 +40,10 @@ fn replacement(
         return Ok(None);
     }
     let projection = ProjectionExec::try_new(columns, Arc::clone(projection.input()))?;
-    Ok(Some(Arc::new(projection)))
+    // A wrapper can hide that the input is sorted or partitioned by its expression, which operators
+    // above rely on. Partitionings are compared as text because unknown ones are never equal.
+    let (old, new) = (plan.properties(), projection.properties());
+    let keeps_properties = old.output_ordering() == new.output_ordering()
+        && old.output_partitioning().to_string() == new.output_partitioning().to_string();
+    Ok(keeps_properties.then(|| Arc::new(projection) as Arc<dyn ExecutionPlan>))
 }
