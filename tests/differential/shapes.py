@@ -15,8 +15,7 @@ The result is compared without regard to order, and must be exact. A table name 
 import dataclasses
 import re
 
-from . import join_shapes, tables
-from . import moving_shapes, tables
+from . import join_shapes, moving_shapes, tables
 from .aggregates import aggregate
 from .clock_changes import unambiguous_key
 from .expressions import predicate

@@ -6,7 +6,7 @@
 //! Equality is the same as for GROUP BY elsewhere: all NULLs are equal, -0.0 equals 0.0, and each
 //! NaN bit pattern equals only itself.
 
-use std::hint::{black_box, select_unpredictable};
+use std::hint::select_unpredictable;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayData, ArrayRef, AsArray, UInt32Array, make_array};

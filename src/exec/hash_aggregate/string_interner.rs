@@ -3,7 +3,7 @@
 
 use std::cell::Cell;
 use std::hash::BuildHasher;
-use std::hint::{black_box, select_unpredictable};
+use std::hint::select_unpredictable;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringViewArray, UInt32Array};

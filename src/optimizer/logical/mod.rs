@@ -22,12 +22,9 @@
 //! | `tie_break` | no | The groups that a LIMIT returns do not depend on scheduling |
 //! | `window_quantile` | yes | `quantile_disc` over a window builds no lists |
 //!
-//! The planner calls some of them directly: `tie_break` before all other rules; then, on the
-//! optimized plan, `common_subplan`, `grouping_sets`, `eager_aggregation`, `aggregate_join_keys`,
-//! `not_in`, `computed_structs` and `build_side`.
 //! The planner calls some of them directly: `tie_break` and `prune_columns` before all other rules;
 //! then, on the optimized plan, `common_subplan`, `grouping_sets`, `eager_aggregation`,
-//! `aggregate_join_keys`, `not_in` and `build_side`.
+//! `aggregate_join_keys`, `not_in`, `computed_structs` and `build_side`.
 
 pub(crate) mod aggregate_join_keys;
 pub(crate) mod build_side;
