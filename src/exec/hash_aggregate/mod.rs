@@ -175,7 +175,9 @@ fn without_keys(aggregate: &AggregateExec) -> Result<Option<Plan>> {
     let can_spill = (reads_rows || merges_states(aggregate))
         && !aggregate.group_expr().has_grouping_set()
         && !super::ordered_coalesce::has_ordered_states(aggregate)
-        && calls.iter().any(|call| large_group::supports(call, &input));
+        && calls
+            .iter()
+            .any(|call| large_group::supports(call, &input) || grouped::one_group::is_faster(call));
     if !can_spill {
         return Ok(fast);
     }

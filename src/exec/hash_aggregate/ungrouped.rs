@@ -17,6 +17,7 @@ use super::spill::SpillContext;
 use super::{large_group, merges_states};
 use crate::exec::YieldTimer;
 use crate::exec::spill::{Frugal, MemoryBudget, SpilledRows};
+use crate::functions::aggregate::grouped::one_group;
 
 type Accumulators = Vec<Box<dyn Accumulator>>;
 
@@ -72,7 +73,7 @@ pub(super) async fn aggregate(
 }
 
 fn create(phase: &AggregateExec) -> Result<Accumulators> {
-    phase.aggr_expr().iter().map(|call| call.create_accumulator()).collect()
+    phase.aggr_expr().iter().map(|call| one_group::create_accumulator(call)).collect()
 }
 
 fn update(

@@ -5,6 +5,7 @@
 //! can be merged in any order.
 
 use super::compensated_sum::Sum;
+use super::moment_runs::{Run, add_terms};
 use super::statistical::{PARTS_MAX, Statistic, Sums, difference, exactly, product};
 
 /// A skewness below this is the rounding error of symmetric values, which depends on their order.
@@ -32,6 +33,12 @@ fn shift(powers: [Sum; 4], count: u64, by: Sum) -> [Sum; 4] {
         }
     }
     powers
+}
+
+#[inline(always)]
+fn powers_of(offset: Sum) -> [Sum; 4] {
+    let square = product(offset, offset);
+    [offset, square, product(square, offset), product(square, square)]
 }
 
 impl PowerSums {
@@ -63,11 +70,22 @@ impl Sums for PowerSums {
         if self.count == 0 && value.is_finite() {
             self.origin = value;
         }
-        let offset = difference(value, self.origin);
-        let square = product(offset, offset);
-        let powers = [offset, square, product(square, offset), product(square, square)];
+        let powers = powers_of(difference(value, self.origin));
         self.powers.iter_mut().zip(powers).for_each(|(sum, power)| sum.merge(power));
         self.count += 1;
+    }
+
+    fn add_run(&mut self, values: &Run, _x: &Run) {
+        if self.count == 0 && values[0].is_finite() {
+            self.origin = values[0];
+        }
+        let origin = self.origin;
+        add_terms(
+            self.powers.each_mut(),
+            #[inline(always)]
+            move |row| powers_of(difference(values[row], origin)),
+        );
+        self.count += values.len() as u64;
     }
 
     fn merge(&mut self, other: &Self) {

@@ -16,6 +16,7 @@ pub(crate) mod mad;
 pub(crate) mod min_max;
 pub(crate) mod mode_histogram;
 pub(crate) mod moving;
+mod moment_runs;
 pub(crate) mod order_statistics;
 pub(crate) mod partial_state;
 pub(crate) mod percentile;

@@ -56,7 +56,7 @@ enum Statistic {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct FrequencyAggregate {
+pub(super) struct FrequencyAggregate {
     statistic: Statistic,
     signature: Signature,
 }
@@ -131,7 +131,7 @@ impl AggregateUDFImpl for FrequencyAggregate {
             Statistic::Histogram => Summary::Histogram { count_max },
             Statistic::Entropy => Summary::Entropy { count_max },
         };
-        Ok(Box::new(ValueCounts::try_new(summary, args.expr_fields[0].data_type())?))
+        Ok(Box::new(ValueCounts::new(summary, args.expr_fields[0].data_type())))
     }
 }
 

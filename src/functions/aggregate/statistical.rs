@@ -28,6 +28,7 @@ use datafusion::prelude::SessionContext;
 
 use super::compensated_sum::Sum;
 use super::higher_moments::PowerSums;
+use super::moment_runs::{PendingRuns, RUN_LEN, Run, add_rows, add_terms};
 use crate::common::error::{Error, ErrorCode};
 
 /// What a variance is divided by: the number of values, or one less.
@@ -207,6 +208,7 @@ fn rest_of_product(a: f64, b: f64, product: f64) -> f64 {
     (((a * b - product) + a * b_low) + a_low * b) + a_low * b_low
 }
 
+#[inline]
 pub(super) fn exactly(total: f64) -> Sum {
     Sum { total, rest: 0.0 }
 }
@@ -266,13 +268,19 @@ struct Values {
 }
 
 impl Values {
-    /// Adds a value, and says how far off it is.
+    /// The origin, which the first value sets.
     #[inline]
-    fn add<const WHOLE: bool>(&mut self, value: f64, is_first: bool) -> Sum {
+    fn origin_for(&mut self, value: f64, is_first: bool) -> f64 {
         if is_first && value.is_finite() {
             self.origin = value;
         }
-        let off = difference(value, self.origin);
+        self.origin
+    }
+
+    /// Adds a value, and says how far off it is.
+    #[inline]
+    fn add<const WHOLE: bool>(&mut self, value: f64, is_first: bool) -> Sum {
+        let off = difference(value, self.origin_for(value, is_first));
         add::<WHOLE>(&mut self.sum, off);
         add::<WHOLE>(&mut self.squares, product(off, off));
         off
@@ -330,8 +338,12 @@ pub(super) const PARTS_MAX: usize = 12;
 pub(super) trait Sums: fmt::Debug + Clone + Copy + Default + Send + Sync + 'static {
     /// What their states are made of beside the count of rows.
     const PARTS: &'static [&'static str];
+    const ARGUMENTS: usize = 1;
+    /// Whether a row costs enough to repay collecting the runs of each group.
+    const IS_COSTLY: bool = true;
 
     fn add<const WHOLE: bool>(&mut self, y: f64, x: f64);
+    fn add_run(&mut self, y: &Run, x: &Run);
     fn merge(&mut self, other: &Self);
     fn count(&self) -> u64;
     fn parts(&self) -> [f64; PARTS_MAX];
@@ -363,12 +375,26 @@ fn divided(sum: f64, count: u64, of: Of) -> Option<f64> {
 }
 
 impl Sums for UnivariateSums {
+    const IS_COSTLY: bool = false;
     const PARTS: &'static [&'static str] = &["sum", "rest", "squares", "squares rest", "origin"];
 
     #[inline]
     fn add<const WHOLE: bool>(&mut self, y: f64, _x: f64) {
         self.y.add::<WHOLE>(y, self.count == 0);
         self.count += 1;
+    }
+
+    fn add_run(&mut self, y: &Run, _x: &Run) {
+        let origin = self.y.origin_for(y[0], self.count == 0);
+        add_terms(
+            [&mut self.y.sum, &mut self.y.squares],
+            #[inline(always)]
+            move |row| {
+                let y = difference(y[row], origin);
+                [y, product(y, y)]
+            },
+        );
+        self.count += RUN_LEN as u64;
     }
 
     fn merge(&mut self, other: &Self) {
@@ -407,6 +433,7 @@ impl Sums for UnivariateSums {
 }
 
 impl Sums for BivariateSums {
+    const ARGUMENTS: usize = 2;
     const PARTS: &'static [&'static str] = &[
         "y sum",
         "y rest",
@@ -428,6 +455,20 @@ impl Sums for BivariateSums {
         let (y, x) = (self.y.add::<WHOLE>(y, is_first), self.x.add::<WHOLE>(x, is_first));
         add::<WHOLE>(&mut self.products, product(y, x));
         self.count += 1;
+    }
+
+    fn add_run(&mut self, y: &Run, x: &Run) {
+        let BivariateSums { count, y: of_y, x: of_x, products } = self;
+        let origins = (of_y.origin_for(y[0], *count == 0), of_x.origin_for(x[0], *count == 0));
+        add_terms(
+            [&mut of_y.sum, &mut of_y.squares, &mut of_x.sum, &mut of_x.squares, products],
+            #[inline(always)]
+            move |row| {
+                let (y, x) = (difference(y[row], origins.0), difference(x[row], origins.1));
+                [y, product(y, y), x, product(x, x), product(y, x)]
+            },
+        );
+        *count += RUN_LEN as u64;
     }
 
     fn merge(&mut self, other: &Self) {
@@ -589,7 +630,17 @@ struct MomentsAccumulator<S> {
 
 impl<S: Sums> Accumulator for MomentsAccumulator<S> {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        for_each_row(values, None, |_, y, x| self.sums.add::<false>(y, x));
+        let [y, x] = [0, S::ARGUMENTS - 1].map(|at| values[at].as_primitive::<Float64Type>());
+        if y.null_count() + x.null_count() == 0 {
+            add_rows(&mut self.sums, y.values(), x.values());
+        } else {
+            let mut valid = (Vec::with_capacity(y.len()), Vec::with_capacity(x.len()));
+            for_each_row(values, None, |_, y, x| {
+                valid.0.push(y);
+                valid.1.push(x);
+            });
+            add_rows(&mut self.sums, &valid.0, &valid.1);
+        }
         Ok(())
     }
 
@@ -668,13 +719,19 @@ impl<S: Sums> Accumulator for Distinct<S> {
 struct MomentsGroupsAccumulator<S> {
     statistic: Statistic,
     sums: Vec<S>,
+    pending: PendingRuns,
     /// The greatest magnitude so far and the number of rows, as long as all values are whole.
     whole: Option<(f64, usize)>,
 }
 
 impl<S: Sums> MomentsGroupsAccumulator<S> {
     fn new(statistic: Statistic) -> Self {
-        MomentsGroupsAccumulator { statistic, sums: Vec::new(), whole: Some((0.0, 0)) }
+        MomentsGroupsAccumulator {
+            statistic,
+            sums: Vec::new(),
+            pending: PendingRuns::default(),
+            whole: Some((0.0, 0)),
+        }
     }
 
     /// Whether all sums remain whole numbers that a DOUBLE holds: nothing is rounded away then.
@@ -706,11 +763,18 @@ impl<S: Sums> GroupsAccumulator for MomentsGroupsAccumulator<S> {
         filter: Option<&BooleanArray>,
         group_count: usize,
     ) -> Result<()> {
-        let remain_whole = self.remain_whole(values);
+        let remain_whole = !self.statistic.is_higher_moment() && self.remain_whole(values);
         self.sums.resize(group_count, S::default());
-        let sums = &mut self.sums;
+        let (sums, pending) = (self.sums.as_mut_slice(), &mut self.pending);
         if remain_whole {
             for_each_row(values, filter, |row, y, x| sums[group_indices[row]].add::<true>(y, x));
+        } else if S::IS_COSTLY && pending.prepare(sums, group_indices.len()) {
+            for_each_row(
+                values,
+                filter,
+                #[inline(always)]
+                |row, y, x| pending.push(sums, group_indices[row], y, x),
+            );
         } else {
             for_each_row(values, filter, |row, y, x| sums[group_indices[row]].add::<false>(y, x));
         }
@@ -730,12 +794,14 @@ impl<S: Sums> GroupsAccumulator for MomentsGroupsAccumulator<S> {
     }
 
     fn evaluate(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
+        self.pending.flush(&mut self.sums);
         let sums = emit_to.take_needed(&mut self.sums);
         let values = sums.iter().map(|sums| value_of(sums, self.statistic));
         Ok(Arc::new(values.collect::<Result<Float64Array>>()?))
     }
 
     fn state(&mut self, emit_to: EmitTo) -> Result<Vec<ArrayRef>> {
+        self.pending.flush(&mut self.sums);
         let sums = emit_to.take_needed(&mut self.sums);
         let counts = UInt64Array::from_iter_values(sums.iter().map(Sums::count));
         let part = |idx: usize| -> ArrayRef {
@@ -757,7 +823,7 @@ impl<S: Sums> GroupsAccumulator for MomentsGroupsAccumulator<S> {
     }
 
     fn size(&self) -> usize {
-        self.sums.capacity() * size_of::<S>()
+        self.sums.capacity() * size_of::<S>() + self.pending.size()
     }
 }
 
@@ -819,6 +885,29 @@ mod tests {
         assert_eq!(of(&pairs, 10, Statistic::Correlation), None);
         assert_eq!(of(&[(f64::NAN, 1.0)], 1, Statistic::SquaresOfY).map(f64::is_nan), Some(true));
         assert_eq!(of(&[], 1, Statistic::Slope), None);
+    }
+
+    fn check_runs<S: Sums>(statistic: Statistic) {
+        let y: Vec<f64> = (0..1000).map(|row| f64::from(row).sqrt() + 1e6).collect();
+        let x: Vec<f64> = (0..1000).map(|row| f64::from(row % 77).ln_1p()).collect();
+        let groups: Vec<usize> = (0..1000).map(|row| row % 3).collect();
+        let mut expected = [S::default(); 3];
+        (0..1000).for_each(|row| expected[row % 3].add::<false>(y[row], x[row]));
+        let columns = [y, x].map(|values| Arc::new(Float64Array::from(values)) as ArrayRef);
+        let mut runs = MomentsGroupsAccumulator::<S>::new(statistic);
+        runs.update_batch(&columns[..S::ARGUMENTS], &groups, None, 3).expect("an update");
+        assert_eq!(runs.pending.size() > 0, S::IS_COSTLY);
+        let found = runs.evaluate(EmitTo::All).expect("results");
+        let found: Vec<_> = found.as_primitive::<Float64Type>().iter().collect();
+        assert_eq!(found, expected.map(|sums| sums.value(statistic)));
+    }
+
+    #[test]
+    fn runs_agree_with_single_rows() {
+        check_runs::<UnivariateSums>(Statistic::Variance(Of::Sample));
+        check_runs::<BivariateSums>(Statistic::Correlation);
+        check_runs::<PowerSums>(Statistic::Skewness);
+        check_runs::<PowerSums>(Statistic::SampleKurtosis);
     }
 
     #[test]

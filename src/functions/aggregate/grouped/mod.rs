@@ -6,10 +6,13 @@
 
 mod arrays;
 pub(crate) mod list_head;
+pub(crate) mod one_group;
 mod ordered;
+mod pair_set;
 mod retained_strings;
 mod sort;
 pub(super) mod value_counts;
+mod value_keys;
 
 use std::sync::Arc;
 
@@ -58,16 +61,16 @@ pub(crate) fn has_accumulator(call: &AggregateFunctionExpr) -> bool {
     call.groups_accumulator_supported() || distinct_count_type(call).is_some()
 }
 
-/// The grouped accumulator of a call. Unlike the call's own method, it covers `count(DISTINCT x)` of
-/// other types than integers. `count` is not wrapped, because DataFusion's rules create it directly.
+/// The grouped accumulator of a call. Unlike the call's own method, it uses ours for
+/// `count(DISTINCT x)`. `count` is not wrapped, because DataFusion's rules create it directly.
 ///
 /// # Errors
 /// If the call has no grouped accumulator.
 pub(crate) fn create_accumulator(
     call: &AggregateFunctionExpr,
 ) -> Result<Box<dyn GroupsAccumulator>> {
-    match distinct_count_type(call).filter(|_| !call.groups_accumulator_supported()) {
-        Some(value_type) => Ok(Box::new(ValueCounts::try_new(Summary::Count, &value_type)?)),
+    match distinct_count_type(call) {
+        Some(value_type) => Ok(Box::new(ValueCounts::new(Summary::Count, &value_type))),
         None if call.groups_accumulator_supported() => call.create_groups_accumulator(),
         None => {
             let call = call.clone();
@@ -208,7 +211,7 @@ impl AggregateUDFImpl for Vectorized {
         match self.method(&args) {
             Some(Method::Ordered(call)) => Ok(Box::new(OrderedAccumulator::new(call))),
             Some(Method::Distinct(summary)) => {
-                Ok(Box::new(ValueCounts::try_new(summary, args.expr_fields[0].data_type())?))
+                Ok(Box::new(ValueCounts::new(summary, args.expr_fields[0].data_type())))
             }
             None => match self.inner.create_groups_accumulator(args)? {
                 lists if self.kind == Kind::List => Ok(RetainedStrings::wrap(lists)),

@@ -1,24 +1,24 @@
 //! The grouped accumulator of aggregates of distinct values: `mode`, `histogram`, `entropy`, and
 //! `count`, `array_agg` and `string_agg` with DISTINCT.
 //!
-//! One hash table holds the pairs of a group and a value for all groups. Results do not depend on
+//! One set holds the pairs of a group and a value for all groups. Results do not depend on
 //! the order of the input, because distinct values are listed in ascending order.
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, BooleanArray, Float64Array, Int64Array, MapArray, StructArray,
-    UInt32Array, UInt64Array, make_comparator, new_empty_array,
+    UInt32Array, UInt64Array, make_comparator,
 };
-use datafusion::arrow::compute::{SortOptions, cast, take};
-use datafusion::arrow::datatypes::{DataType, Field, Schema, UInt32Type, UInt64Type};
+use datafusion::arrow::compute::{SortOptions, take};
+use datafusion::arrow::datatypes::{DataType, Field, UInt64Type};
 use datafusion::common::Result;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
-use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
-use datafusion::physical_plan::aggregates::order::GroupOrdering;
 
 use super::arrays::{check_count, list_items, selected_rows, take_or_null};
+use super::pair_set::{PairSet, Pairs, new_pair_set};
 use super::sort::{GroupedRows, RowOrder};
+use super::value_keys::ValueKeys;
 use crate::functions::aggregate::mode_histogram::{entries, entropy_of};
 
 const ASCENDING: SortOptions = SortOptions { descending: false, nulls_first: false };
@@ -45,13 +45,27 @@ pub(in crate::functions::aggregate) enum Summary {
     },
 }
 
+impl Summary {
+    fn count_max(&self) -> Option<u64> {
+        match *self {
+            Summary::Mode { count_max }
+            | Summary::Histogram { count_max }
+            | Summary::Entropy { count_max } => Some(count_max),
+            Summary::Count | Summary::List { .. } | Summary::Joined(_) => None,
+        }
+    }
+
+    fn keeps_nulls(&self) -> bool {
+        matches!(self, Summary::List { skips_nulls: false })
+    }
+}
+
 /// The distinct values of all groups, and how often each occurs if that matters.
 pub(in crate::functions::aggregate) struct ValueCounts {
     summary: Summary,
     value_type: DataType,
-    pairs: Box<dyn GroupValues>,
-    /// For each pair; empty if the summary needs no counts.
-    counts: Vec<u64>,
+    keys: ValueKeys,
+    pairs: Box<dyn PairSet>,
     group_count: usize,
 }
 
@@ -68,69 +82,49 @@ impl ValueCounts {
         value_type.is_primitive() || value_type.is_string() || *value_type == DataType::Boolean
     }
 
-    pub(in crate::functions::aggregate) fn try_new(
-        summary: Summary,
-        value_type: &DataType,
-    ) -> Result<Self> {
-        let group = Field::new("group", DataType::UInt32, false);
-        let schema = Schema::new(vec![group, Field::new("value", value_type.clone(), true)]);
-        let pairs = new_group_values(Arc::new(schema), &GroupOrdering::None)?;
-        let value_type = value_type.clone();
-        Ok(ValueCounts { summary, value_type, pairs, counts: Vec::new(), group_count: 0 })
+    pub(in crate::functions::aggregate) fn new(summary: Summary, value_type: &DataType) -> Self {
+        let keys = ValueKeys::new(value_type, summary.keeps_nulls());
+        let pairs = new_pair_set(keys.key_bytes(), summary.count_max().is_some());
+        ValueCounts { summary, value_type: value_type.clone(), keys, pairs, group_count: 0 }
     }
 
-    fn count_max(&self) -> Option<u64> {
-        match self.summary {
-            Summary::Mode { count_max }
-            | Summary::Histogram { count_max }
-            | Summary::Entropy { count_max } => Some(count_max),
-            Summary::Count | Summary::List { .. } | Summary::Joined(_) => None,
-        }
+    fn empty(&self) -> Self {
+        Self::new(self.summary.clone(), &self.value_type)
     }
 
-    /// Adds some rows of `values`, each to the group at its position in `groups`. `count` says how
-    /// often the value at such a position occurs.
-    fn add(
-        &mut self,
-        values: &ArrayRef,
-        rows: Vec<u32>,
-        groups: Vec<u32>,
-        count: impl Fn(usize) -> u64,
-    ) -> Result<()> {
-        check_count(self.group_count.max(self.pairs.len() + rows.len()))?;
-        if rows.is_empty() {
-            return Ok(());
-        }
-        // The cast unpacks a dictionary.
-        let values = cast(&take(values, &UInt32Array::from(rows), None)?, &self.value_type)?;
-        let mut pairs = Vec::new();
-        self.pairs.intern(&[Arc::new(UInt32Array::from(groups)), values], &mut pairs)?;
-        if let Some(count_max) = self.count_max() {
-            self.counts.resize(self.pairs.len(), 0);
-            for (at, pair) in pairs.into_iter().enumerate() {
-                self.counts[pair] = (self.counts[pair] + count(at)).min(count_max);
-            }
+    /// Adds values to their groups. Without `counts`, each occurs once.
+    fn add(&mut self, values: &ArrayRef, groups: Vec<u32>, counts: Vec<u64>) -> Result<()> {
+        check_count(self.group_count.max(self.pairs.pair_count() + groups.len()))?;
+        if !groups.is_empty() {
+            self.pairs.add(Pairs { groups, keys: self.keys.encode(values)?, counts });
         }
         Ok(())
     }
 
     fn emit(&mut self, emit_to: EmitTo) -> Result<Emitted> {
-        let empty = Self::try_new(self.summary.clone(), &self.value_type)?;
-        let ValueCounts { mut pairs, counts, group_count, .. } = std::mem::replace(self, empty);
-        let columns = match pairs.is_empty() {
-            true => vec![new_empty_array(&DataType::UInt32), new_empty_array(&self.value_type)],
-            false => pairs.emit(EmitTo::All)?,
-        };
-        drop(pairs);
-        let groups = columns[0].as_primitive::<UInt32Type>().values();
-        let mut grouped = GroupedRows::new(groups, group_count);
+        let empty = self.empty();
+        let full = std::mem::replace(self, empty);
+        let Pairs { groups, keys, mut counts } = full.pairs.into_pairs();
+        let values = full.keys.decode(keys, &self.value_type)?;
+        if let Some(count_max) = self.summary.count_max() {
+            counts.iter_mut().for_each(|count| *count = count_max.min(*count));
+        }
+        let mut grouped = GroupedRows::new(&groups, full.group_count);
         if let EmitTo::First(count) = emit_to {
             let rest = grouped.split_off(count);
-            self.group_count = group_count - count;
-            let count = |at: usize| counts[rest.rows[at] as usize];
-            self.add(&columns[1], rest.rows.clone(), rest.group_of_rows(), count)?;
+            self.group_count = full.group_count - count;
+            let counts = rest.rows.iter().filter_map(|row| counts.get(*row as usize).copied());
+            self.add(&rest.take(&values)?, rest.group_of_rows(), counts.collect())?;
         }
-        Ok(Emitted { values: Arc::clone(&columns[1]), counts: counts.into(), grouped })
+        Ok(Emitted { values, counts: counts.into(), grouped })
+    }
+}
+
+/// The values in `rows`, which must ascend.
+fn select(values: &ArrayRef, rows: Vec<u32>) -> Result<ArrayRef> {
+    match rows.len() == values.len() {
+        true => Ok(Arc::clone(values)),
+        false => Ok(take(values, &UInt32Array::from(rows), None)?),
     }
 }
 
@@ -175,10 +169,9 @@ impl GroupsAccumulator for ValueCounts {
         group_count: usize,
     ) -> Result<()> {
         self.group_count = group_count;
-        let keeps_nulls = matches!(self.summary, Summary::List { skips_nulls: false });
-        let rows = selected_rows(&values[0], filter, !keeps_nulls);
+        let rows = selected_rows(&values[0], filter, !self.summary.keeps_nulls());
         let groups = rows.iter().map(|row| group_indices[*row as usize] as u32).collect();
-        self.add(&values[0], rows, groups, |_| 1)
+        self.add(&select(&values[0], rows)?, groups, Vec::new())
     }
 
     fn merge_batch(
@@ -204,10 +197,16 @@ impl GroupsAccumulator for ValueCounts {
             let (items, _) = list_items(lists, group_indices);
             counts.extend(items.iter().map(|item| all.value(*item as usize)));
         }
-        self.add(lists.values(), rows, groups, |at| counts[at])
+        self.add(&select(lists.values(), rows)?, groups, counts)
     }
 
     fn evaluate(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
+        self.pairs.deduplicate();
+        if let (Summary::Count, EmitTo::All) = (&self.summary, emit_to) {
+            let counts = self.pairs.count_by_group(self.group_count);
+            *self = self.empty();
+            return Ok(Arc::new(Int64Array::from(counts)));
+        }
         let emitted = self.emit(emit_to)?;
         match &self.summary {
             Summary::Count => {
@@ -235,9 +234,11 @@ impl GroupsAccumulator for ValueCounts {
     }
 
     fn state(&mut self, emit_to: EmitTo) -> Result<Vec<ArrayRef>> {
+        // A state may list a value twice, because merging it removes duplicates.
+        self.pairs.compact();
         let Emitted { values, counts, grouped } = self.emit(emit_to)?;
         let mut states = vec![grouped.lists(&values)?];
-        if self.count_max().is_some() {
+        if self.summary.count_max().is_some() {
             let counts: ArrayRef = Arc::new(counts);
             states.push(grouped.lists(&counts)?);
         }
@@ -249,11 +250,10 @@ impl GroupsAccumulator for ValueCounts {
         values: &[ArrayRef],
         filter: Option<&BooleanArray>,
     ) -> Result<Vec<ArrayRef>> {
-        let mut empty = Self::try_new(self.summary.clone(), &self.value_type)?;
-        super::state_of_each_row(&mut empty, values, filter)
+        super::state_of_each_row(&mut self.empty(), values, filter)
     }
 
     fn size(&self) -> usize {
-        self.pairs.size() + self.counts.capacity() * size_of::<u64>()
+        self.pairs.size() + self.keys.size()
     }
 }
