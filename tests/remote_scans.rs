@@ -75,6 +75,28 @@ fn a_limit_fetches_the_samples_and_one_block() {
 }
 
 #[test]
+fn only_the_used_leaves_of_nested_columns_are_fetched() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("a.parquet");
+    let copy = format!(
+        "COPY (SELECT s, [s] AS l FROM (SELECT {{'wide': md5(id::VARCHAR), 'a': id % 7, 'b': id % 3}} AS s FROM range(100000) t(id))) TO '{}' (COMPRESSION uncompressed)",
+        path.display()
+    );
+    Engine::open().and_then(|engine| engine.query(&copy)).expect("written");
+    let file = std::fs::read(path).expect("a file");
+    for (sql, is_pruned) in [
+        ("SELECT sum(s.a) FROM '@' WHERE s.b = 1 AND s IS NOT NULL", true),
+        ("SELECT sum(x.a + s.b) FROM '@', unnest(l) u(x) WHERE x.b = 1", true),
+        ("SELECT sum(len(l)), max(l[1].a) FROM '@'", true),
+        ("SELECT sum(list_sum([x.a FOR x IN l IF x.b = 1])) FROM '@'", true),
+        ("SELECT max(x.wide) FROM '@', unnest(l) u(x)", false),
+    ] {
+        let fetched = check(engine(2, "1GB"), &["a.parquet"], &file, sql);
+        assert_eq!(fetched < file.len() as u64 / 4, is_pruned, "{fetched} bytes: {sql}");
+    }
+}
+
+#[test]
 fn our_parquet_scan_fetches_each_needed_byte_once() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("a.parquet");

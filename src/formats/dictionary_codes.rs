@@ -5,14 +5,18 @@
 //! and live as long as those do. An operator that does not know them sees an ordinary array, and an
 //! array that it derives has none. The registry is sharded by address, so threads that work on
 //! different arrays rarely use the same lock.
+//!
+//! The strings in nested columns are `Utf8`. Their codes are registered under the address of their
+//! bytes, which slices share, and are found only by [`cast_to_views`].
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, UInt32Array};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringArray, UInt32Array};
 use datafusion::arrow::buffer::{Buffer, NullBuffer, ScalarBuffer};
-use datafusion::arrow::compute::take;
+use datafusion::arrow::compute::{cast, take};
+use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
 use datafusion::common::hash_utils::RandomState;
 use parking_lot::RwLock;
@@ -50,9 +54,11 @@ pub(crate) struct Codes {
 struct Registered {
     codes: Codes,
     nulls: Option<NullBuffer>,
+    /// Those of a `Utf8` array.
+    offsets: Option<ScalarBuffer<i32>>,
 }
 
-/// Owns the views of an array with codes, and removes those when the views are freed.
+/// Owns the views or bytes of an array with codes, and removes the codes when they are freed.
 struct Owner(Buffer);
 
 impl AsRef<[u8]> for Owner {
@@ -75,7 +81,7 @@ impl Codes {
         let strings = array.as_string_view_opt().filter(|strings| strings.len() >= ROWS_MIN)?;
         let address = strings.views().as_ptr().addr();
         let entries = shard(address).read();
-        let Registered { codes, nulls } = entries.get(&address)?;
+        let Registered { codes, nulls, .. } = entries.get(&address)?;
         let has_same_nulls = match (nulls, strings.nulls()) {
             (Some(known), Some(found)) => known.inner().ptr_eq(found.inner()),
             (known, found) => known.is_none() && found.is_none(),
@@ -92,13 +98,47 @@ impl Codes {
         let (views, buffers, nulls) = strings.clone().into_parts();
         let address = views.as_ptr().addr();
         let views = Buffer::from(bytes::Bytes::from_owner(Owner(views.into_inner())));
-        let registered = Registered { codes: self, nulls: nulls.clone() };
+        let registered = Registered { codes: self, nulls: nulls.clone(), offsets: None };
         let _replaced = { shard(address).write().insert(address, registered) };
         #[expect(unsafe_code, reason = "validating each string again costs more than codes save")]
         // SAFETY: these are the parts of a valid array.
         let strings: datafusion::arrow::array::StringViewArray =
             unsafe { array_from_valid_views(views.into(), buffers, nulls) };
         Arc::new(strings)
+    }
+
+    /// Like [`Codes::attach`]. The dictionary has string views.
+    pub(crate) fn attach_to_utf8(self, strings: &StringArray) -> StringArray {
+        if strings.len() < ROWS_MIN || strings.values().is_empty() {
+            return strings.clone();
+        }
+        let (offsets, values, nulls) = strings.clone().into_parts();
+        let address = values.as_ptr().addr();
+        let values = Buffer::from(bytes::Bytes::from_owner(Owner(values)));
+        let registered = Registered {
+            codes: self,
+            nulls: nulls.clone(),
+            offsets: Some(offsets.inner().clone()),
+        };
+        let _replaced = { shard(address).write().insert(address, registered) };
+        #[expect(unsafe_code, reason = "validating each string again costs more than codes save")]
+        // SAFETY: these are the parts of a valid array.
+        unsafe {
+            StringArray::new_unchecked(offsets, values, nulls)
+        }
+    }
+
+    /// The codes of an array from [`Codes::attach_to_utf8`], or of a slice of it.
+    fn find_utf8(strings: &StringArray) -> Option<Codes> {
+        let (address, len) = (strings.values().as_ptr().addr(), strings.len());
+        let entries = shard(address).read();
+        let Registered { codes, nulls, offsets } = entries.get(&address)?;
+        let first = offsets.as_ref()?.as_ptr().addr();
+        let start = strings.value_offsets().as_ptr().addr().checked_sub(first)? / size_of::<i32>();
+        let rows = (start + len <= codes.rows.len()).then(|| codes.rows.slice(start, len))?;
+        let known = nulls.as_ref().map(|it| it.slice(start, len)).filter(|it| it.null_count() > 0);
+        (known.as_ref() == strings.nulls().filter(|it| it.null_count() > 0))
+            .then(|| Codes { dictionary: Arc::clone(&codes.dictionary), rows })
     }
 
     /// The values that the codes stand for, with the codes.
@@ -127,6 +167,17 @@ impl Codes {
         }
         let dictionary = take(strings, &UInt32Array::from(firsts), None).ok()?;
         Some(Codes { dictionary, rows: rows.into() })
+    }
+}
+
+/// Arrow's cast to `Utf8View`, which also keeps the codes of the array.
+///
+/// # Errors
+/// Those of the cast.
+pub(crate) fn cast_to_views(array: &dyn Array) -> Result<ArrayRef, ArrowError> {
+    match array.as_string_opt::<i32>().and_then(Codes::find_utf8) {
+        Some(codes) => codes.into_array(),
+        None => cast(array, &DataType::Utf8View),
     }
 }
 
@@ -160,6 +211,18 @@ mod tests {
             let shards = (0..64_usize).map(|idx| std::ptr::from_ref(shard(idx << shift)));
             assert!(shards.collect::<std::collections::HashSet<_>>().len() >= 48, "{shift}");
         }
+    }
+
+    #[test]
+    fn slices_of_utf8_keep_their_codes_unless_the_nulls_change() {
+        let text = |row: usize| (row % 5 != 1).then(|| (row % 3).to_string());
+        let plain: StringArray = (0..200).map(text).collect();
+        let views = cast_to_views(&plain).expect("casts");
+        let coded = Codes::compute(&views, 4).expect("few values").attach_to_utf8(&plain);
+        let codes = Codes::find(&cast_to_views(&coded.slice(7, 100)).expect("casts"));
+        assert_eq!(&codes.expect("codes").into_array().expect("takes"), &views.slice(7, 100));
+        let (offsets, values, _) = coded.into_parts();
+        assert!(Codes::find_utf8(&StringArray::new(offsets, values, None)).is_none());
     }
 
     #[test]

@@ -22,7 +22,7 @@ use super::logical::{
     aggregate_join_keys, build_side, common_subplan, computed_structs, eager_aggregation,
     grouping_sets, not_in,
 };
-use super::physical::{hash_window, parquet_scan, range_join};
+use super::physical::{hash_window, nested_pruning, parquet_scan, range_join};
 use super::tree::replace_operators;
 use super::workarounds::{aggregate_dynamic_filter, unmet_distribution, window_string_view};
 use super::{PlanTarget, any_node, cardinality, trace};
@@ -49,13 +49,14 @@ const LOGICAL_PASSES: [(&str, LogicalPass); 6] = [
 ];
 
 /// Replace DataFusion's operators with swath's. They run last: optimizer rules match only DataFusion's.
-const OPERATOR_PASSES: [(&str, OperatorPass); 7] = [
+const OPERATOR_PASSES: [(&str, OperatorPass); 8] = [
     ("hash_window", |plan, _| hash_window::use_hash_windows(plan)),
     ("range_join", |plan, _| range_join::use_range_joins(plan)),
     ("loop_join", |plan, _| {
         use_loop_joins(replace_operators(plan, loop_join::indexed_replacement)?)
     }),
     ("parquet_scan", |plan, _| parquet_scan::use_selective_scans(plan)),
+    ("nested_pruning", |plan, _| nested_pruning::prune_unused_fields(plan)),
     ("hash_join", |plan, target| {
         replace_operators(plan, |join| hash_join::replacement(join, target == PlanTarget::Local))
     }),

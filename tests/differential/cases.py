@@ -12,6 +12,7 @@ import pyarrow
 from . import nested_shapes, queries, settings, shapes, tables
 from . import queries, settings, shapes, tables
 from .distinct_shapes import DISTINCT_SHAPES
+from . import queries, scan_shapes, settings, shapes, tables
 from .model import LARGE, SMALL, TINY, Draw, Relation, oracle_sql
 from .settings import Setting
 from .workspace import Workspace
@@ -41,6 +42,7 @@ def make_case(workspace: Workspace, duck: duckdb.DuckDBPyConnection, number: int
     known = list(shapes.SHAPES.values())
     known += nested_shapes.SHAPES.values()
     known += DISTINCT_SHAPES.values()
+    known += scan_shapes.SHAPES.values()
     shape = known[number // SHAPE_EVERY % len(known)] if number % SHAPE_EVERY == 0 else None
     size = (shape and shape.size) or rng.choices(list(SIZE_WEIGHTS), list(SIZE_WEIGHTS.values()))[0]
     time_zone = rng.choice(tables.TIME_ZONES)

@@ -79,9 +79,9 @@ def write_csv(duck: Duck, rng: random.Random, name: str, directory: pathlib.Path
         query = f"SELECT {stored_columns(name)} FROM {name} WHERE {condition} ORDER BY rowid"
         duck.execute(f"COPY ({query}) TO '{path}' (DELIMITER '{delimiter}')")
     types = {column: kind for column, kind, *_ in duck.execute(f"DESCRIBE {name}").fetchall()}
-    lists = {column: kind for column, kind in types.items() if kind.endswith("[]")}
-    declared = types | dict.fromkeys(lists, "VARCHAR")
-    columns = ", ".join(f"{column}::{lists[column]} AS {column}" if column in lists else column for column in types)
+    nested = {column: kind for column, kind in types.items() if kind.endswith("[]") or kind.startswith(("STRUCT", "MAP"))}
+    declared = types | dict.fromkeys(nested, "VARCHAR")
+    columns = ", ".join(f"{column}::{nested[column]} AS {column}" if column in nested else column for column in types)
     return f"SELECT {columns} FROM read_csv('csv/{name}/**/*.csv', types => {declared})"
 
 

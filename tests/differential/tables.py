@@ -52,6 +52,9 @@ def definitions(size: Size) -> dict[str, tuple[str, int, str | None, str]]:
         "note": ("text", 200_000, None, "md5(r(1000000)::VARCHAR) || ' ' || r(100)"),
         "flag": ("bool", 2, None, "[true, false, false, NULL][r(4) + 1]"),
         "parts": ("list", 1_000, None, f"CASE WHEN r(9) > 0 THEN [r(20), nullif(r(5), 0), r({items})][1:r(4)] END"),
+        "buyer": ("nested", 1_000, None, "CASE WHEN r(9) > 0 THEN {'age': nullif(r(60), 7), 'home': CASE WHEN r(7) > 0 THEN {'city': 'c' || nullif(r(30), 3), 'area': r(900) / 4} END, 'visits': [r(5), r(9)][1:r(3)]} END"),
+        "lines": ("nested", 1_000, None, "CASE WHEN r(9) > 0 THEN [{'sku': 'k' || r(50), 'units': nullif(r(9), 0), 'sizes': [r(4), NULL][1:r(3)]}, CASE WHEN r(5) > 0 THEN {'sku': 'a longer name ' || r(9), 'units': r(9), 'sizes': NULL} END][1:r(3)] END"),
+        "labels": ("nested", 100, None, "CASE WHEN r(9) > 0 THEN MAP {'os': 'v' || nullif(r(6), 0), 'k' || r(3): 'x'} END"),
         "year": ("int", 3, "year", "2022 + r(3)"),
         "region": ("text", 4, "tag", "['a', 'ab', 'zebra', NULL][r(4) + 1]"),
     }  # fmt: skip
@@ -79,6 +82,7 @@ TABLES = [
     Table("customers", 12_000, 3, Column("cust", "int", domain="cust"), "i - 2", "store day ts due clock moment price wide serial tag code zip note flag year"),
     Table("items", 2_000, 2, Column("item", "int", domain="item"), "i::INTEGER", "store qty price weight wide odd tag code zip"),
     Table("rates", 6_400, 1, Column("clock", "timestamp", domain="calendar"), RATE_TIME, "store price odd"),
+    Table("baskets", 40_000, 0, ID, "i", "qty buyer lines labels"),
     Table("stores", 10, 1, Column("store", "int", domain="store"), "(i - 1)::SMALLINT", "qty day due tag flag year"),
 ]  # fmt: skip
 BY_NAME = {size.prefix + table.name: (table, size) for table in TABLES for size in (LARGE, SMALL, TINY)}

@@ -25,6 +25,7 @@ use datafusion::physical_expr::{PhysicalExpr, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 
 use super::compare::compare_with_constant;
+use super::field_usage::field_access;
 use super::memoize::MemoizedExpr;
 use super::substring_search::SubstringSearchExpr;
 use crate::exec::{column_indices, remap_columns};
@@ -160,7 +161,9 @@ pub(crate) fn cost(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> Cost {
     if let Some(number) = canonical_nan::argument(expr) {
         return cost(number, schema);
     }
-    if expr.is::<Column>() || expr.is::<Literal>() {
+    // A field costs the same whether or not a projection below has made it a column.
+    let is_field = field_access(expr).is_some_and(|(value, _)| cost(value, schema) <= Cost::Text);
+    if is_field || expr.is::<Column>() || expr.is::<Literal>() {
         return match expr.data_type(schema) {
             Ok(data_type) if data_type.is_primitive() || data_type == DataType::Boolean => {
                 Cost::Number

@@ -5,6 +5,7 @@ mod compare;
 pub(crate) mod conjunction;
 mod decimal;
 mod kernel;
+pub(crate) mod field_usage;
 pub(crate) mod memoize;
 mod substring_search;
 mod temporal;

@@ -21,6 +21,8 @@ use super::perfect_hash::{Bits, PerfectHash};
 use super::string_interner::StringInterner;
 use crate::common::cpu::{prefetch, with_best_instructions};
 use crate::formats::dictionary_codes::Codes;
+use crate::common::cpu::with_best_instructions;
+use crate::formats::dictionary_codes::{Codes, cast_to_views};
 
 const WORD_BITS: u32 = u64::BITS;
 /// So many groups are made columns of at once to be hashed.
@@ -170,7 +172,7 @@ pub(super) fn mix(hash: u64, value: u64) -> u64 {
 /// Texts as views, whatever they are kept as; other columns as they are.
 fn as_views(column: &ArrayRef) -> Result<ArrayRef> {
     Ok(match column.data_type() {
-        DataType::Utf8 | DataType::LargeUtf8 => cast(column, &DataType::Utf8View)?,
+        DataType::Utf8 | DataType::LargeUtf8 => cast_to_views(column)?,
         _ => Arc::clone(column),
     })
 }

@@ -12,6 +12,7 @@
 
 mod fallback;
 mod filter;
+mod inputs;
 mod program;
 mod pruning;
 mod read_ahead;
@@ -54,11 +55,13 @@ pub(crate) use self::read_ahead::prefetch;
 use self::reader::FileReader;
 use super::expr::adaptive_filter::strip_adaptive_filters;
 use super::expr::conjunction::written;
+use super::expr::field_usage::field_access;
 use super::spill::Batches;
 use super::{Expr, substitute_columns};
 use crate::formats::canonical_nan;
 use crate::formats::file_source::FilePlan;
 use crate::formats::parquet::ParquetReaderFactory;
+use crate::formats::parquet::decode::Usage;
 
 /// The source. Its expressions refer to the columns of the table.
 #[derive(Clone)]
@@ -68,6 +71,8 @@ pub(crate) struct SelectiveParquetSource {
     fallback_filter: Option<(Expr, Option<Arc<[usize]>>)>,
     adapter: Arc<dyn PhysicalExprAdapterFactory>,
     projection: ProjectionExprs,
+    /// What is used of each column of the projection; empty if that is not known.
+    usage: Vec<Usage>,
     /// Predicates that every returned row satisfies.
     required: Vec<Expr>,
     /// Predicates that are also enforced above, such as the dynamic filters of joins.
@@ -110,6 +115,7 @@ impl SelectiveParquetSource {
             fallback_filter: None,
             adapter: Arc::clone(adapter),
             projection: projection.clone(),
+            usage: Vec::new(),
             required: Vec::new(),
             optional: conjuncts.filter(|filter| !is_volatile(filter)).cloned().collect(),
             pruning,
@@ -133,7 +139,11 @@ impl SelectiveParquetSource {
             None => (0..columns.len()).collect(),
         };
         let is_computed = |idx: usize| {
-            let column = canonical_nan::argument(&columns[idx]).unwrap_or(&columns[idx]);
+            let mut column = canonical_nan::argument(&columns[idx]).unwrap_or(&columns[idx]);
+            // A struct field is an input of the scan, and a map lookup saves more than it costs.
+            while let Some((value, _)) = field_access(column) {
+                column = value;
+            }
             !column.children().is_empty() && outputs.contains(&idx)
         };
         if self.fallback_filter.is_some()
@@ -152,11 +162,17 @@ impl SelectiveParquetSource {
             projection: ProjectionExprs::new(
                 outputs.iter().map(|idx| self.projection.as_ref()[*idx].clone()),
             ),
+            usage: Vec::new(),
             required: split_conjunction(&on_table).into_iter().cloned().collect(),
             optional: dynamic,
             pruning: conjunction_opt(pruning),
             ..self.clone()
         }))
+    }
+
+    /// The source that may return placeholders for the struct fields that are not used.
+    pub(crate) fn with_usage(&self, usage: Vec<Usage>) -> Self {
+        SelectiveParquetSource { usage, ..self.clone() }
     }
 
     /// The dynamic filters that were pushed into the scan.

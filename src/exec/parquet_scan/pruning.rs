@@ -84,9 +84,9 @@ pub(super) fn required_values(program: &Program) -> Vec<(FlatColumn, Vec<ScalarV
         .filter_map(|found| {
             let is_named =
                 |idx: usize| program.input_schema.field(idx).name() == found.column.name();
-            let (_, column) = program.file_columns().find(|(idx, _)| is_named(*idx))?;
+            let column = program.file_columns().find(|(idx, _)| is_named(*idx))?.1.as_flat()?;
             let has_its_type =
-                found.literals.iter().all(|value| value.data_type() == column.data_type());
+                found.literals.iter().all(|value| value.data_type() == *column.data_type());
             has_its_type.then(|| (column.clone(), found.literals.into_iter().collect()))
         })
         .collect()

@@ -58,8 +58,8 @@ pub(super) fn chunk_ranges(
     group: usize,
 ) -> Vec<Range<u64>> {
     let chunks = program
-        .file_columns()
-        .map(|(_, column)| layout.metadata.row_group(group).column(column.leaf).byte_range());
+        .leaves()
+        .map(|column| layout.metadata.row_group(group).column(column.leaf).byte_range());
     let mut ranges: Vec<_> = chunks.map(|(start, len)| start..start + len).collect();
     ranges.sort_by_key(|range| range.start);
     ranges.dedup_by(|next, last| {

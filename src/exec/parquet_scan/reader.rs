@@ -16,13 +16,14 @@ use parquet::arrow::arrow_reader::RowSelection;
 use parquet::file::metadata::RowGroupMetaData;
 
 use super::filter::Filters;
-use super::program::{Input, Program};
+use super::inputs::Input;
+use super::program::Program;
 use super::pruning::{Survivors, required_values};
 use super::read_ahead::{FileCursor, chunk_ranges, has_bloom_filters};
 use super::{Batches, Task, file_plan};
 use crate::common::string_view;
 use crate::exec::YieldTimer;
-use crate::formats::parquet::decode::{ColumnReader, Decoded, FlatColumn};
+use crate::formats::parquet::decode::{Decoded, FlatColumn, ShapeReader};
 use crate::formats::parquet::{ParquetLayout, Reader};
 use crate::storage::object_store::Lease;
 
@@ -58,7 +59,7 @@ struct Group {
     /// The only rows that are wanted of these, if an access plan lists some.
     wanted: Option<VecDeque<usize>>,
     /// For each input, its reader and its bytes per row.
-    readers: Vec<Option<ColumnReader>>,
+    readers: Vec<Option<ShapeReader>>,
     widths: Vec<f64>,
     /// The fetched column chunks of an object.
     _blocks: Vec<Lease>,
@@ -169,21 +170,23 @@ impl FileReader {
         let metadata = self.layout.metadata.row_group(idx);
         let (row_count, input_count) = (metadata.num_rows() as usize, self.program.inputs.len());
         let mut readers: Vec<_> = (0..input_count).map(|_| None).collect();
-        let (mut widths, mut ranges) = (vec![0.0; input_count], Vec::new());
+        let (mut widths, mut ranges) = (vec![0.0; input_count], Vec::<Range<u64>>::new());
         let predicates = &self.filters.predicates;
         for (input, column) in self.program.file_columns() {
-            let chunk = metadata.column(column.leaf);
-            readers[input] = Some(ColumnReader::new(column, metadata));
-            widths[input] = chunk.uncompressed_size() as f64 / row_count.max(1) as f64;
+            let chunks = column.leaves.iter().map(|it| metadata.column(it.leaf));
+            readers[input] = Some(ShapeReader::new(column, metadata));
+            let len_bytes: f64 = chunks.clone().map(|it| it.uncompressed_size() as f64).sum();
+            widths[input] = len_bytes / row_count.max(1) as f64;
             // After a selective filter, most pages of the other columns are not needed.
             let is_dense = self.window_rows < self.task.source.batch_rows * WINDOW_BATCHES_MAX;
             if wanted.is_none()
                 && (is_dense || predicates.iter().any(|it| it.inputs.contains(&input)))
             {
-                let (start, len) = chunk.byte_range();
-                ranges.push(start..start + len);
+                ranges.extend(chunks.map(|it| it.byte_range()).map(|(at, len)| at..at + len));
             }
         }
+        ranges.sort_by_key(|range| range.start);
+        ranges.dedup();
         self.source.will_read(&ranges)?;
         let blocks = self.source.hold(|| chunk_ranges(&self.program, &self.layout, idx))?;
         if let Some(cursor) = &self.cursor {

@@ -6,6 +6,7 @@
 //! | `late_materialization` | yes | A top-N reads its other columns only for its rows |
 //! | `list_unnest` | yes | Unnesting one list does not copy its items |
 //! | `memoize_expr` | yes | Expensive functions run once per distinct string |
+//! | `nested_pruning` | yes | A Parquet scan reads only the struct fields that are used above it |
 //! | `parquet_filter_pushdown` | yes | Selective filters are applied while decoding Parquet |
 //! | `parquet_scan` | yes | Parquet files are decoded for selected rows only |
 //! | `partition_wise_aggregate` | yes | GROUP BY a Hive partition key needs no exchange |
@@ -21,6 +22,7 @@ pub(crate) mod hash_window;
 pub(crate) mod late_materialization;
 pub(crate) mod list_unnest;
 pub(crate) mod memoize_expr;
+pub(crate) mod nested_pruning;
 pub(crate) mod parquet_filter_pushdown;
 pub(crate) mod parquet_scan;
 pub(crate) mod partition_wise_aggregate;

@@ -7,15 +7,17 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, BooleanArray, NullBufferBuilder, UInt32Array, make_array, new_empty_array,
+    Array, ArrayRef, AsArray, BooleanArray, NullBufferBuilder, UInt32Array, make_array,
+    new_empty_array,
 };
 use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer, ScalarBuffer};
 use datafusion::arrow::compute::{concat, nullif, take};
 use datafusion::arrow::error::ArrowError;
 use parquet::file::metadata::RowGroupMetaData;
 
+use super::convert::convert;
 use super::hybrid::{HybridDecoder, read_bits};
-use super::list::Levels;
+use super::levels::{Levels, at_least, count_at_least};
 use super::page::{ByteSource, PageHeader, PageKind, PageReader};
 use super::plain::{PlainDecoder, PlainValues, decoder_for, insert_nulls};
 use super::transcode::{BIT_PACKED, PLAIN, PLAIN_DICTIONARY, RLE, RLE_DICTIONARY, to_plain};
@@ -32,7 +34,9 @@ const SPARSE_RATIO: usize = 12;
 pub(crate) struct Dictionary {
     /// The value of each code.
     pub(crate) values: ArrayRef,
-    /// The same with an arbitrary value in place of NULL, which is faster to gather from.
+    /// The same with strings as views.
+    views: ArrayRef,
+    /// These with an arbitrary value in place of NULL, which is faster to gather from.
     without_null: ArrayRef,
 }
 
@@ -68,7 +72,11 @@ impl Decoded {
     ) -> Result<ArrayRef, ArrowError> {
         let array = finish(self.to_array()?);
         let Decoded::Codes { dictionary, codes, .. } = self else { return Ok(array) };
-        Ok(Codes { dictionary: Arc::clone(&dictionary.values), rows: codes.clone() }.attach(array))
+        let codes = Codes { dictionary: Arc::clone(&dictionary.views), rows: codes.clone() };
+        Ok(match array.as_string_opt::<i32>() {
+            Some(strings) => Arc::new(codes.attach_to_utf8(strings)),
+            None => codes.attach(array),
+        })
     }
 
     pub(crate) fn to_array(&self) -> Result<ArrayRef, ArrowError> {
@@ -79,21 +87,22 @@ impl Decoded {
             }
         };
         let values = take(&dictionary.without_null, &UInt32Array::new(codes.clone(), None), None)?;
+        let data_type = dictionary.values.data_type();
         if !may_have_nulls {
-            return Ok(values);
+            return convert(values, data_type);
         }
         let null_code = dictionary.values.len() as u32 - 1;
         let is_null = BooleanBuffer::collect_bool(codes.len(), |row| codes[row] == null_code);
         match is_null.count_set_bits() {
-            0 => Ok(values),
-            _ => nullif(&values, &BooleanArray::new(is_null, None)),
+            0 => convert(values, data_type),
+            _ => convert(nullif(&values, &BooleanArray::new(is_null, None))?, data_type),
         }
     }
 }
 
 /// A decompressed data page. For a list, its rows are the entries of the column.
-pub(super) struct Page {
-    pub(super) levels: Levels,
+struct Page {
+    levels: Levels,
     /// The rows of the row group that were not consumed yet.
     rows: Range<usize>,
     /// Which of the page's rows are not NULL, and the first of these rows.
@@ -103,7 +112,7 @@ pub(super) struct Page {
     codes: Option<HybridDecoder>,
 }
 
-pub(crate) struct ColumnReader {
+pub(super) struct ColumnReader {
     column: FlatColumn,
     row_count: usize,
     pages: PageReader,
@@ -119,18 +128,20 @@ pub(crate) struct ColumnReader {
     has_codes: Option<bool>,
     scratch: Vec<u32>,
     /// For a list, the rows whose first entry was consumed.
-    pub(super) started_lists: usize,
-    /// For a list, whether the last entry of the page that was loaded last is an element.
-    ends_with_element: bool,
+    started_rows: usize,
+    /// The definition level of the last entry of the page that was loaded last.
+    last_definition: u8,
+    /// The levels that the current call has collected, if the column keeps them.
+    levels: Levels,
 }
 
 impl ColumnReader {
-    pub(crate) fn new(column: &FlatColumn, group: &RowGroupMetaData) -> Self {
+    pub(super) fn new(column: &FlatColumn, group: &RowGroupMetaData) -> Self {
         ColumnReader {
             column: column.clone(),
-            row_count: match column.list {
-                Some(_) => usize::try_from(group.column(column.leaf).num_values()).unwrap_or(0),
-                None => group.num_rows() as usize,
+            row_count: match column.is_repeated() {
+                true => usize::try_from(group.column(column.leaf).num_values()).unwrap_or(0),
+                false => group.num_rows() as usize,
             },
             pages: PageReader::new(group.column(column.leaf)),
             page: None,
@@ -142,27 +153,24 @@ impl ColumnReader {
             nulls: NullBufferBuilder::new(0),
             has_codes: None,
             scratch: Vec::new(),
-            started_lists: 0,
-            ends_with_element: false,
+            started_rows: 0,
+            last_definition: 0,
+            levels: Levels::default(),
         }
     }
 
-    /// Reads a range of rows, or those of them at the ascending offsets `selected`. The range must
-    /// come after those of earlier calls.
-    ///
-    /// # Errors
-    /// When the file cannot be read or is malformed.
-    pub(crate) fn read(
+    /// The values and the levels for [`super::ShapeReader::read`].
+    pub(super) fn read(
         &mut self,
         source: &mut dyn ByteSource,
         rows: Range<usize>,
         selected: Option<&[u32]>,
-    ) -> Result<Decoded> {
-        let read = match self.column.list.clone() {
-            Some(shape) => self.read_lists(source, &shape, rows, selected),
-            None => self.read_rows(source, rows, selected),
+    ) -> Decoding<(Decoded, Levels)> {
+        let values = match self.column.is_repeated() {
+            true => self.read_lists(source, rows, selected)?,
+            false => self.read_rows(source, rows, selected)?,
         };
-        read.map_err(|failure| failure.in_file(source.file_name()))
+        Ok((values, std::mem::take(&mut self.levels)))
     }
 
     fn read_rows(
@@ -179,57 +187,102 @@ impl ColumnReader {
                 None if next < rows.end => next,
                 _ => break,
             };
-            let page = self.seek(source, first)?;
+            let mut page = self.seek(source, first)?;
+            self.follow_encoding(&page, &mut parts)?;
             next = page.rows.end.min(rows.end);
             match &mut selected {
-                None => self.collect(page, next - first, None, &mut parts)?,
+                None => self.consume(&mut page, next - first, None)?,
                 Some(rest) => {
                     let count = rest.partition_point(|row| rows.start + (*row as usize) < next);
                     let (own, base) = (&rest[..count], rest[0]);
                     let own: Vec<u32> = own.iter().map(|row| row.wrapping_sub(base)).collect();
-                    self.collect(page, own[count - 1] as usize + 1, Some(&own), &mut parts)?;
+                    self.consume(&mut page, own[count - 1] as usize + 1, Some(&own))?;
                     *rest = &rest[count..];
                 }
             }
+            self.page = Some(page);
         }
         self.finish_parts(parts)
     }
 
-    /// The page with the next entry of a list column, and the index of that entry in it.
-    pub(super) fn next_entries(
+    /// Reads the elements in rows of lists. Only their levels count the rows, so no page is skipped.
+    fn read_lists(
         &mut self,
         source: &mut dyn ByteSource,
-    ) -> Decoding<Option<(Page, usize)>> {
-        let next = self.page.as_ref().map_or(0, |page| page.rows.start);
-        if next == self.row_count {
-            return Ok(None);
+        rows: Range<usize>,
+        selected: Option<&[u32]>,
+    ) -> Decoding<Decoded> {
+        while let Some((mut page, entries)) = self.next_entries(source, rows.start)? {
+            let definitions = &page.levels.definitions[entries];
+            let count = count_at_least(definitions, self.column.nesting.defined);
+            self.skip_values(&mut page, count)?;
+            self.page = Some(page);
         }
-        let page = self.seek(source, next)?;
-        let first = page.levels.definitions.len() - page.rows.len();
-        Ok(Some((page, first)))
+        // It starts with the row before the range.
+        let is_wanted = selected.map(|selected| {
+            let mut is_wanted = vec![false; rows.len() + 1];
+            selected.iter().for_each(|row| is_wanted[*row as usize + 1] = true);
+            is_wanted
+        });
+        let (mut parts, mut started) = (Vec::new(), 0);
+        while let Some((mut page, entries)) = self.next_entries(source, rows.end)? {
+            self.follow_encoding(&page, &mut parts)?;
+            let (mut levels, leaf) = (page.levels.slice(entries), &self.column.nesting);
+            let count = count_at_least(&levels.definitions, leaf.defined);
+            let values = is_wanted.as_ref().map(|it| levels.retain_rows(leaf, &it[started..]));
+            match levels.nulls(leaf) {
+                Some(nulls) => self.nulls.append_buffer(&nulls),
+                None => self.nulls.append_n_non_nulls(values.as_ref().map_or(count, Vec::len)),
+            }
+            self.read_values(&mut page, count, values.as_deref())?;
+            if self.column.keeps_levels {
+                self.levels.repetitions.extend(levels.repetitions);
+                self.levels.definitions.extend(levels.definitions);
+            }
+            (self.page, started) = (Some(page), self.started_rows - rows.start);
+        }
+        self.finish_parts(parts)
     }
 
-    /// Consumes `count` rows of the current page. A writer switches from codes to values when its
-    /// dictionary is full; the rows up to such a switch become one of the `parts`.
-    pub(super) fn collect(
+    /// Consumes the entries of one page that come before the row `end_row`, and returns their
+    /// indices in it; `None` if there are no more.
+    fn next_entries(
         &mut self,
-        mut page: Page,
-        count: usize,
-        selected: Option<&[u32]>,
-        parts: &mut Vec<Decoded>,
-    ) -> Decoding<()> {
+        source: &mut dyn ByteSource,
+        end_row: usize,
+    ) -> Decoding<Option<(Page, Range<usize>)>> {
+        let next = self.page.as_ref().map_or(0, |page| page.rows.start);
+        if next == self.row_count {
+            return match self.started_rows < end_row {
+                true => Err(Failure::Malformed("a column has fewer rows than its row group")),
+                false => Ok(None),
+            };
+        }
+        let mut page = self.seek(source, next)?;
+        let first = page.levels.definitions.len() - page.rows.len();
+        let (end, row_count) = page.levels.find_rows(first, end_row - self.started_rows);
+        if end == first {
+            self.page = Some(page);
+            return Ok(None);
+        }
+        self.started_rows += row_count;
+        page.rows.start += end - first;
+        Ok(Some((page, first..end)))
+    }
+
+    /// A writer switches from codes to values when its dictionary is full; the rows up to such a
+    /// switch become one of the `parts`.
+    fn follow_encoding(&mut self, page: &Page, parts: &mut Vec<Decoded>) -> Decoding<()> {
         if self.has_codes.replace(page.codes.is_some()) == Some(page.codes.is_none()) {
             parts.push(self.finish(page.codes.is_none())?);
         }
-        self.consume(&mut page, count, selected)?;
-        self.page = Some(page);
         Ok(())
     }
 
     /// All rows that the current call has collected.
-    pub(super) fn finish_parts(&mut self, mut parts: Vec<Decoded>) -> Decoding<Decoded> {
+    fn finish_parts(&mut self, mut parts: Vec<Decoded>) -> Decoding<Decoded> {
         let Some(has_codes) = self.has_codes.take() else {
-            return Ok(Decoded::Values(new_empty_array(&self.column.value_type)));
+            return Ok(Decoded::Values(new_empty_array(&self.column.data_type)));
         };
         let last = self.finish(has_codes)?;
         if parts.is_empty() {
@@ -252,13 +305,17 @@ impl ColumnReader {
         };
         let skipped = page.rows.start..row;
         let count = page.validity_of(&skipped).map_or(skipped.len(), |bits| bits.count_set_bits());
-        match &mut page.codes {
-            _ if count == 0 => {}
-            Some(codes) => codes.skip(&page.values.bytes, count)?,
-            None => self.plain.read(&mut page.values, count, Some(&[]))?,
-        }
+        self.skip_values(&mut page, count)?;
         page.rows.start = row;
         Ok(page)
+    }
+
+    fn skip_values(&mut self, page: &mut Page, count: usize) -> Decoding<()> {
+        match &mut page.codes {
+            _ if count == 0 => Ok(()),
+            Some(codes) => codes.skip(&page.values.bytes, count),
+            None => self.plain.read(&mut page.values, count, Some(&[])),
+        }
     }
 
     fn load_page(
@@ -293,23 +350,21 @@ impl ColumnReader {
             self.dictionary = Some(Arc::new(self.load_dictionary(source)?));
         }
         let rows = self.next_row - header.value_count..self.next_row;
-        if self.column.list.is_some() {
+        if self.column.is_nested {
             source.check_page_size(rows.len() as u64 * 8)?;
         }
         let raw = self.pages.read_body(source, &header, &mut body)?;
-        let mut levels = Levels::default();
-        let (validity, start) = match (&self.column.list, header.kind) {
-            (Some(shape), _) => {
+        let (mut levels, leaf) = (Levels::default(), &self.column.nesting);
+        let (validity, start) = match header.kind {
+            _ if leaf.defined == 0 => (None, 0),
+            _ if self.column.is_nested => {
                 let len;
-                (levels, len) = Levels::read(shape, &header, raw, &body)?;
-                levels.check_nesting(shape, &mut self.ends_with_element)?;
-                let valid = BooleanBuffer::collect_bool(rows.len(), |at| {
-                    levels.definitions[at] == shape.value_level
-                });
+                (levels, len) = Levels::read(leaf, &header, raw, &body)?;
+                levels.check_nesting(leaf, &mut self.last_definition)?;
+                let valid = at_least(&levels.definitions, leaf.defined);
                 (Some(valid).filter(|valid| valid.count_set_bits() < rows.len()), len)
             }
-            _ if !self.column.is_optional => (None, 0),
-            (_, PageKind::DataV2) => (read_bits(&raw[header.level_lens[0]..], rows.len())?, 0),
+            PageKind::DataV2 => (read_bits(&raw[header.level_lens[0]..], rows.len())?, 0),
             _ => read_leading_levels(&header, &body)?,
         };
         let count = validity.as_ref().map_or(rows.len(), BooleanBuffer::count_set_bits);
@@ -344,7 +399,8 @@ impl ColumnReader {
         let mut nulls = NullBufferBuilder::new_with_len(count);
         nulls.append_null();
         let values = decoder.finish(&self.column.value_type, nulls.finish())?;
-        Ok(Dictionary { without_null: without_nulls(&values), values })
+        let (without_null, views) = (without_nulls(&values), Arc::clone(&values));
+        Ok(Dictionary { values: convert(values, &self.column.data_type)?, views, without_null })
     }
 
     /// Consumes `count` rows of a page, and collects the selected ones.
@@ -354,6 +410,14 @@ impl ColumnReader {
         mut count: usize,
         selected: Option<&[u32]>,
     ) -> Decoding<()> {
+        if self.column.keeps_levels && self.column.nesting.defined > 0 {
+            let (all, kept) = (&page.levels.definitions, &mut self.levels.definitions);
+            let own = &all[all.len() - page.rows.len()..][..count];
+            match selected {
+                Some(rows) => kept.extend(rows.iter().map(|row| own[*row as usize])),
+                None => kept.extend_from_slice(own),
+            }
+        }
         let rows = page.rows.start..page.rows.start + count;
         page.rows.start = rows.end;
         let mut selected_values = None;
@@ -370,7 +434,16 @@ impl ColumnReader {
                 (count, selected_values) = (validity.count_set_bits(), Some(values));
             }
         }
-        let selected = selected_values.as_deref().or(selected);
+        self.read_values(page, count, selected_values.as_deref().or(selected))
+    }
+
+    /// Consumes `count` values of a page, and collects the selected ones.
+    fn read_values(
+        &mut self,
+        page: &mut Page,
+        count: usize,
+        selected: Option<&[u32]>,
+    ) -> Decoding<()> {
         let Some(decoder) = &mut page.codes else {
             return self.plain.read(&mut page.values, count, selected);
         };
@@ -397,7 +470,8 @@ impl ColumnReader {
     fn finish(&mut self, has_codes: bool) -> Decoding<Decoded> {
         let nulls = self.nulls.finish().filter(|nulls| nulls.null_count() > 0);
         let Some(dictionary) = self.dictionary.clone().filter(|_| has_codes) else {
-            return Ok(Decoded::Values(self.plain.finish(&self.column.value_type, nulls)?));
+            let values = self.plain.finish(&self.column.value_type, nulls)?;
+            return Ok(Decoded::Values(convert(values, &self.column.data_type)?));
         };
         let (codes, null_code) =
             (std::mem::take(&mut self.codes), dictionary.values.len() as u32 - 1);

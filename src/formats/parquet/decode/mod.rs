@@ -1,47 +1,54 @@
-//! The Parquet decoder for flat columns and lists: it decodes only selected rows, and keeps dictionaries.
+//! The Parquet decoder: it decodes only selected rows, and keeps dictionaries.
 //!
 //! ```text
+//! assemble (structs, lists, maps) <- column, for each leaf of the shape
 //! column (rows, NULLs) <- page (I/O, checksum, decompression)
 //!                      <- hybrid (dictionary codes, levels), plain (values), transcode (the rest)
 //! ```
 //!
-//! The `parquet` crate reads other nested columns and rare types, and is the reference in the tests.
+//! The `parquet` crate reads rare types, and is the reference in the tests.
 //!
 //! Invariant: malformed bytes are an error. No size from the file is allocated before it is checked.
 
+mod assemble;
 mod column;
+mod convert;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzzing;
 mod hybrid;
-mod list;
+mod levels;
 mod page;
 mod plain;
+mod shape;
 mod snappy;
 mod transcode;
 mod unpack;
-
-use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use parquet::basic::{Compression, Type as PhysicalType};
 use parquet::file::metadata::ParquetMetaData;
 
-pub(crate) use self::column::{ColumnReader, Decoded, Dictionary};
-use self::list::ListShape;
+pub(crate) use self::assemble::ShapeReader;
+pub(crate) use self::column::{Decoded, Dictionary};
+use self::levels::Nesting;
 pub(crate) use self::page::ByteSource;
+pub(crate) use self::shape::{ColumnShape, Usage};
 use super::diagnose::undecodable;
 use crate::common::error::Error;
 
-/// A column that this decoder can read.
+/// A leaf column that this decoder can read.
 #[derive(Debug, Clone)]
 pub(crate) struct FlatColumn {
     /// Its position among the leaf columns of the file.
     pub(crate) leaf: usize,
-    /// The type of the values, or of the elements of a list.
+    /// The type in which values are decoded, and the one in which they are returned.
     value_type: DataType,
-    list: Option<ListShape>,
+    data_type: DataType,
     storage: Storage,
-    is_optional: bool,
+    is_nested: bool,
+    nesting: Nesting,
+    /// Whether a struct or a list is built from its levels.
+    keeps_levels: bool,
 }
 
 /// How a PLAIN page stores the values.
@@ -63,14 +70,8 @@ impl FlatColumn {
         data_type: &DataType,
     ) -> Option<Self> {
         use DataType::*;
-        let column = metadata.file_metadata().schema_descr().column(leaf);
-        let (item, data_type) =
-            match (data_type, column.max_rep_level(), column.path().parts().len()) {
-                (List(item), 1, 3) => (Some(item), item.data_type()),
-                (_, 0, 1) => (None, data_type),
-                _ => return None,
-            };
-        let data_type = match data_type {
+        let column = metadata.file_metadata().schema_descr().columns().get(leaf)?;
+        let value_type = match data_type {
             Utf8 | LargeUtf8 => Utf8View,
             Binary | LargeBinary => BinaryView,
             Dictionary(_, values) if values.is_string() => Utf8View,
@@ -79,7 +80,7 @@ impl FlatColumn {
             }
             other => other.clone(),
         };
-        let storage = match (column.physical_type(), &data_type) {
+        let storage = match (column.physical_type(), &value_type) {
             (PhysicalType::BOOLEAN, Boolean) => Storage::Bits,
             (PhysicalType::INT32, Int8 | Int16 | Int32 | UInt8 | UInt16 | UInt32 | Date32)
             | (PhysicalType::INT32, Time32(TimeUnit::Millisecond) | Decimal128(..))
@@ -94,25 +95,34 @@ impl FlatColumn {
             (PhysicalType::BYTE_ARRAY, Utf8View | BinaryView) => Storage::ByteArray,
             _ => return None,
         };
-        let list = item.map(|item| ListShape {
-            item: Arc::new(item.as_ref().clone().with_data_type(data_type.clone())),
-            element_level: column.repeated_ancestor_def_level().unsigned_abs().into(),
-            value_level: column.max_def_level().unsigned_abs().into(),
-        });
+        let is_nested = column.path().parts().len() > 1 || column.max_rep_level() > 0;
         Some(FlatColumn {
             leaf,
-            value_type: data_type,
-            list,
+            data_type: if is_nested { data_type.clone() } else { value_type.clone() },
+            value_type,
             storage,
-            is_optional: column.max_def_level() > 0,
+            is_nested,
+            nesting: Nesting::default(),
+            keeps_levels: false,
         })
     }
 
-    /// The type of the decoded rows.
-    pub(crate) fn data_type(&self) -> DataType {
-        self.list
-            .as_ref()
-            .map_or_else(|| self.value_type.clone(), |list| DataType::List(Arc::clone(&list.item)))
+    /// `None` if the footer gives the leaf other levels.
+    fn with_nesting(self, metadata: &ParquetMetaData, nesting: &Nesting) -> Option<Self> {
+        let column = metadata.file_metadata().schema_descr().column(self.leaf);
+        let fits = column.max_def_level() == i16::from(nesting.defined)
+            && column.max_rep_level() == nesting.lists.len() as i16
+            && column.repeated_ancestor_def_level() == i16::from(nesting.slot_level());
+        fits.then(|| FlatColumn { nesting: nesting.clone(), ..self })
+    }
+
+    /// The type of the decoded values.
+    pub(crate) fn data_type(&self) -> &DataType {
+        &self.data_type
+    }
+
+    fn is_repeated(&self) -> bool {
+        !self.nesting.lists.is_empty()
     }
 
     /// Whether all chunks of the column in a file have a supported compression codec.

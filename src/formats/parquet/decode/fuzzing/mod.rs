@@ -1,5 +1,7 @@
 //! The fuzz targets of the decoder, and the random files that they and its tests use.
 
+#[cfg(test)]
+mod nested;
 pub(crate) mod pages;
 pub(super) mod sample;
 pub(crate) mod snappy;

@@ -91,7 +91,7 @@ fn can_compare(sample: &Sample, mut bytes: Bytes, rows: &ArrayRef) -> bool {
         let has_unchecked_lengths = header.value_count <= missing_count
             && matches!(header.encoding, DELTA_LENGTH_BYTE_ARRAY | DELTA_BYTE_ARRAY);
         // The crate reads BIT_PACKED levels from the lowest bit on, unlike the specification.
-        if header.level_encodings[1] == BIT_PACKED
+        if header.level_encodings.contains(&BIT_PACKED)
             || has_unchecked_lengths
             || has_collection(&mut Thrift(&bytes[header_start as usize..]), true)
             || header.value_count > entry_count

@@ -16,7 +16,7 @@ use parquet::basic::{Compression, Encoding};
 use parquet::file::metadata::RowGroupMetaData;
 use parquet::file::properties::{WriterProperties, WriterVersion};
 
-use super::super::{ByteSource, ColumnReader, Decoded, FlatColumn};
+use super::super::{ByteSource, ColumnShape, Decoded, ShapeReader, Usage};
 use crate::common::error::{Error, Result};
 
 /// A seeded xorshift generator.
@@ -59,7 +59,7 @@ impl ByteSource for Bytes {
 }
 
 /// A column, and the encodings that its physical type can have besides PLAIN.
-fn random_column(random: &mut Random, row_count: usize) -> (ArrayRef, Vec<Encoding>) {
+pub(super) fn random_column(random: &mut Random, row_count: usize) -> (ArrayRef, Vec<Encoding>) {
     use DataType::*;
     let null_percent = random.pick(&[0, 0, 3, 50, 99, 100]);
     let (spread, run_len) = (random.pick(&[1, 3, 100, 5000, i64::MAX]), random.pick(&[1, 1, 40]));
@@ -137,13 +137,22 @@ fn random_file(random: &mut Random, value_count: usize, codec: Compression) -> B
         column = random_lists(random, column);
     }
     encodings.extend([Encoding::PLAIN; 2]);
+    write_column(random, column, &encodings, codec)
+}
+
+pub(super) fn write_column(
+    random: &mut Random,
+    column: ArrayRef,
+    encodings: &[Encoding],
+    codec: Compression,
+) -> Bytes {
     let is_optional = column.null_count() > 0 || random.below(2) == 0;
     let batch =
         RecordBatch::try_from_iter_with_nullable([("c", column, is_optional)]).expect("a batch");
     let properties = WriterProperties::builder()
         .set_writer_version(random.pick(&[WriterVersion::PARQUET_1_0, WriterVersion::PARQUET_2_0]))
         .set_compression(codec)
-        .set_encoding(random.pick(&encodings))
+        .set_encoding(random.pick(encodings))
         .set_dictionary_enabled(random.below(2) == 0)
         .set_dictionary_page_size_limit(random.pick(&[500, 1 << 20]))
         .set_write_page_header_statistics(random.below(2) == 0)
@@ -159,15 +168,20 @@ fn random_file(random: &mut Random, value_count: usize, codec: Compression) -> B
 pub(super) struct Sample {
     pub(super) bytes: Bytes,
     metadata: ArrowReaderMetadata,
-    column: FlatColumn,
+    column: ColumnShape,
 }
 
 impl Sample {
     pub(super) fn new(random: &mut Random, value_count: usize, codec: Compression) -> Self {
-        let bytes = random_file(random, value_count, codec);
+        Self::from_file(random_file(random, value_count, codec))
+    }
+
+    pub(super) fn from_file(bytes: Bytes) -> Self {
         let metadata = ArrowReaderMetadata::load(&bytes, Default::default()).expect("a footer");
-        let data_type = metadata.schema().field(0).data_type();
-        let column = FlatColumn::new(metadata.metadata(), 0, data_type).expect("supported");
+        let (field, leaves) =
+            (metadata.schema().field(0), 0..metadata.parquet_schema().num_columns());
+        let column = ColumnShape::new(metadata.metadata(), field, leaves, &[], &Usage::All)
+            .expect("supported");
         Sample { bytes, metadata, column }
     }
 
@@ -184,13 +198,15 @@ impl Sample {
         let builder =
             ParquetRecordBatchReaderBuilder::new_with_metadata(bytes, self.metadata.clone());
         let batch = builder.with_batch_size(self.row_count()).build().ok()?.next()?.ok()?;
-        let rows = cast(batch.column(0), &self.column.data_type()).ok()?;
+        let data_type =
+            self.column.as_flat().map_or(&self.column.root.data_type, |it| it.data_type());
+        let rows = cast(batch.column(0), data_type).ok()?;
         (batch.num_rows() == self.row_count()).then_some(rows)
     }
 
     /// All rows as our decoder reads them.
     pub(super) fn read(&self, mut bytes: Bytes) -> Result<ArrayRef> {
-        let mut reader = ColumnReader::new(&self.column, self.row_group());
+        let mut reader = ShapeReader::new(&self.column, self.row_group());
         Ok(validated(&reader.read(&mut bytes, 0..self.row_count(), None)?, self.row_count()))
     }
 
@@ -201,7 +217,7 @@ impl Sample {
         mut bytes: Bytes,
         expected: Option<&ArrayRef>,
     ) -> Result<()> {
-        let (mut reader, mut start) = (ColumnReader::new(&self.column, self.row_group()), 0);
+        let (mut reader, mut start) = (ShapeReader::new(&self.column, self.row_group()), 0);
         while start < self.row_count() {
             let len_max = random.pick(&[8, 70, 900, 900]);
             let len = (1 + random.below(len_max)).min(self.row_count() - start);
