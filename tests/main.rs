@@ -51,6 +51,7 @@ mod library;
 /// Materialized views equal their queries, and read only what has changed.
 mod materialized_views;
 mod mock_store;
+mod nested_scans;
 /// Inferred notations: their notes, and values beyond the sample.
 mod notation;
 /// The requests that list object stores.
