@@ -19,6 +19,8 @@ use parking_lot::Mutex;
 use parquet::file::reader::{ChunkReader, Length};
 
 use super::archive::{Entry, Member};
+#[cfg(feature = "excel")]
+use super::excel::sheet_cache::SheetCache;
 use crate::common::error::{Error, Place, Result};
 use crate::storage::object_store::{Charge, Lease, Object, ObjectReader};
 use crate::storage::sandbox::Sandbox;
@@ -118,6 +120,8 @@ pub struct SourceFile {
     listed_ns: i128,
     /// All bytes of a small file, once they were read.
     small: OnceLock<Small>,
+    #[cfg(feature = "excel")]
+    pub(super) sheet_cache: SheetCache,
 }
 
 #[derive(Debug)]
@@ -168,6 +172,8 @@ impl SourceFile {
             changed_ns: changed_ns(metadata),
             listed_ns: now_ns(),
             small: OnceLock::new(),
+            #[cfg(feature = "excel")]
+            sheet_cache: SheetCache::default(),
         }
     }
 
@@ -184,6 +190,8 @@ impl SourceFile {
             changed_ns: 0,
             listed_ns: now_ns(),
             small: OnceLock::new(),
+            #[cfg(feature = "excel")]
+            sheet_cache: SheetCache::default(),
         }
     }
 
@@ -196,6 +204,8 @@ impl SourceFile {
             changed_ns: 0,
             listed_ns: 0,
             small: OnceLock::new(),
+            #[cfg(feature = "excel")]
+            sheet_cache: SheetCache::default(),
         }
     }
 
@@ -231,6 +241,8 @@ impl SourceFile {
             changed_ns: 0,
             listed_ns: 0,
             small: OnceLock::new(),
+            #[cfg(feature = "excel")]
+            sheet_cache: SheetCache::default(),
         })
     }
 
@@ -246,6 +258,8 @@ impl SourceFile {
             listed_ns: archive.listed_ns,
             bytes: Bytes::Member(Box::new(Member::new(archive, entry))),
             small: OnceLock::new(),
+            #[cfg(feature = "excel")]
+            sheet_cache: SheetCache::default(),
         }
     }
 

@@ -88,6 +88,10 @@ impl Strings {
         Ok((span.0 < span.1).then_some(Cell { position, kind, span }))
     }
 
+    pub(super) fn len_bytes(&self) -> usize {
+        self.0.len()
+    }
+
     /// The value of a cell in a VARCHAR column.
     pub(super) fn text(&self, cell: &Cell) -> &str {
         &self.0[cell.span.0 as usize..cell.span.1 as usize]
@@ -109,8 +113,8 @@ fn write_value(out: &mut String, value: &DataRef, format: NumberFormat) -> Kind 
         DataRef::Int(number) => write_number(out, *number as f64, format),
         DataRef::Float(number) => write_number(out, *number, format),
         DataRef::Bool(flag) => write_as(out, Kind::Boolean, flag),
-        DataRef::String(text) => write_as(out, Kind::Text, text),
-        DataRef::SharedString(text) => write_as(out, Kind::Text, text),
+        DataRef::String(text) => write_text(out, Kind::Text, text),
+        DataRef::SharedString(text) => write_text(out, Kind::Text, text),
         DataRef::Error(error) => write_as(out, Kind::Text, error),
         DataRef::DateTime(serial) => write_serial(out, serial, format),
         DataRef::DateTimeIso(text) => write_iso_date(out, text),
@@ -119,6 +123,11 @@ fn write_value(out: &mut String, value: &DataRef, format: NumberFormat) -> Kind 
             None => write_as(out, Kind::Text, text),
         },
     }
+}
+
+fn write_text(out: &mut String, kind: Kind, text: &str) -> Kind {
+    out.push_str(text);
+    kind
 }
 
 fn write_as(out: &mut String, kind: Kind, value: impl std::fmt::Display) -> Kind {
@@ -143,7 +152,7 @@ fn write_number(out: &mut String, number: f64, format: NumberFormat) -> Kind {
             let width = usize::from(width);
             write_as(out, Kind::Padded, format_args!("{integer:0width$}"))
         }
-        _ => write_as(out, kind, integer),
+        _ => write_text(out, kind, itoa::Buffer::new().format(integer)),
     }
 }
 
@@ -170,7 +179,7 @@ fn write_serial(out: &mut String, serial: &ExcelDateTime, format: NumberFormat) 
         return write_date(out, epoch.unwrap_or_default() + TimeDelta::days(whole), rest as u64);
     }
     let seconds = u64::from(hour) * 3600 + u64::from(minute) * 60 + u64::from(second);
-    let date = format!("{year:04}-{month:02}-{day:02}");
+    let date = format_args!("{year:04}-{month:02}-{day:02}");
     let kind = write_date(out, date, seconds * 1000 + u64::from(milli));
     // Excel has a 29 February 1900, which is not a date.
     if (year, month, day) == (1900, 2, 29) { Kind::Text } else { kind }

@@ -62,6 +62,7 @@ fn inspect_sheet(
         notes.extend(merged::report(&sheet, &layout, &names));
     }
     let evidence = gather_evidence(&sheet, &layout, &names, &options.csv, notes);
+    file.sheet_cache.put(&layout, sheet);
     let to_column = |(name, evidence)| FileColumn { name, found: Found::Sniffed(evidence) };
     Ok((names.into_iter().zip(evidence).map(to_column).collect(), layout))
 }

@@ -35,6 +35,8 @@ mod reader;
 #[cfg(feature = "excel")]
 mod sheet;
 #[cfg(feature = "excel")]
+pub(super) mod sheet_cache;
+#[cfg(feature = "excel")]
 mod workbook;
 
 use std::ops::Range;
@@ -79,7 +81,7 @@ pub(crate) enum SheetChoice {
 }
 
 /// Where the data of a workbook is, and how it is read.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SheetLayout {
     /// The options, with the sheet given by its name.
     options: ExcelOptions,

@@ -106,13 +106,14 @@ fn write_field(out: &mut String, cell: &Cell, sheet: &Sheet, duration_columns: &
         return out.push_str(text);
     }
     out.push('"');
-    for character in text.chars() {
-        match character {
+    match memchr::memchr3(b'"', b'\n', b'\r', text.as_bytes()) {
+        None => out.push_str(text),
+        Some(_) => text.chars().for_each(|character| match character {
             '"' => out.push_str("\"\""),
             '\n' => out.push(LINE_FEED),
             '\r' => out.push(CARRIAGE_RETURN),
             other => out.push(other),
-        }
+        }),
     }
     out.push('"');
 }

@@ -64,7 +64,14 @@ pub(super) fn open(
     }))
 }
 
-fn read_sheet(file: &Arc<SourceFile>, layout: &FileLayout, details: &SheetLayout) -> Result<Sheet> {
+pub(super) fn read_sheet(
+    file: &Arc<SourceFile>,
+    layout: &FileLayout,
+    details: &SheetLayout,
+) -> Result<Sheet> {
+    if let Some(sheet) = file.sheet_cache.take(details) {
+        return Ok(sheet);
+    }
     let options = &details.options;
     let mut workbook = Workbook::open(file, layout.compression, false)?;
     let (name, _) = workbook.choose_sheet(options.sheet.as_ref())?;

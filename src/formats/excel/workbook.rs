@@ -11,6 +11,7 @@ use calamine::{
 };
 use zip::ZipArchive;
 
+use super::metadata::merge_search::MergeSearch;
 use super::metadata::{self, EXPANDED_LEN_MAX_BYTES, Metadata};
 use super::number_format::NumberFormat;
 use super::range::{CellRange, Position};
@@ -29,6 +30,8 @@ pub(super) struct Workbook {
     sheets: Sheets<Cursor<Bytes>>,
     /// The program that wrote the file marked the results of its formulas as unreliable.
     pub(super) asks_for_recalculation: bool,
+    /// False if an xlsx file is known to have no merged cells.
+    may_have_merged: bool,
 }
 
 impl Workbook {
@@ -39,10 +42,16 @@ impl Workbook {
         verifies_members: bool,
     ) -> Result<Self> {
         let bytes = read_bytes(file, compression)?;
-        let sheets = open_sheets(&bytes, verifies_members)?;
+        let is_verified = verifies_members && !bytes.starts_with(OLE_SIGNATURE);
+        let mut search = MergeSearch::default();
+        if is_verified {
+            verify_members(&bytes, &mut search)?;
+        }
+        let may_have_merged = !is_verified || search.is_found;
+        let sheets = open_sheets(&bytes)?;
         let asks_for_recalculation =
             matches!(sheets, Sheets::Xlsx(_)) && metadata::asks_for_recalculation(&bytes);
-        Ok(Workbook { bytes, sheets, asks_for_recalculation })
+        Ok(Workbook { bytes, sheets, asks_for_recalculation, may_have_merged })
     }
 
     /// The sheet to read. If the user chose none, also the other visible sheets that have values.
@@ -152,7 +161,9 @@ impl Workbook {
             Sheets::Ods(_) => idx.and_then(|idx| metadata::ods::read(&self.bytes, idx)),
         };
         let merged = match &mut self.sheets {
-            Sheets::Xlsx(workbook) if needs_merged => workbook.merge_cells_by_sheet_name(name).ok(),
+            Sheets::Xlsx(workbook) if needs_merged && self.may_have_merged => {
+                workbook.merge_cells_by_sheet_name(name).ok()
+            }
             Sheets::Xlsb(workbook) if needs_merged => workbook.merge_cells_by_sheet_name(name).ok(),
             Sheets::Xls(workbook) if needs_merged => workbook.merge_cells_by_sheet_name(name).ok(),
             _ => None,
@@ -200,7 +211,7 @@ fn read_bytes(file: &Arc<SourceFile>, compression: Compression) -> Result<Bytes>
     if bytes.len() as u64 > FILE_LEN_MAX_BYTES { Err(too_large()) } else { Ok(bytes.into()) }
 }
 
-fn open_sheets(bytes: &Bytes, verifies_members: bool) -> Result<Sheets<Cursor<Bytes>>> {
+fn open_sheets(bytes: &Bytes) -> Result<Sheets<Cursor<Bytes>>> {
     let reader = || Cursor::new(bytes.clone());
     if bytes.starts_with(OLE_SIGNATURE) {
         return match Xls::new(reader()) {
@@ -212,10 +223,7 @@ fn open_sheets(bytes: &Bytes, verifies_members: bool) -> Result<Sheets<Cursor<By
             Err(error) => Err(damaged(error)),
         };
     }
-    let mut archive = ZipArchive::new(reader()).map_err(damaged)?;
-    if verifies_members {
-        verify_members(&mut archive)?;
-    }
+    let archive = ZipArchive::new(reader()).map_err(damaged)?;
     let has = |name| archive.index_for_name(name).is_some();
     if has("content.xml") {
         Ods::new(reader()).map(Sheets::Ods).map_err(damaged)
@@ -227,8 +235,9 @@ fn open_sheets(bytes: &Bytes, verifies_members: bool) -> Result<Sheets<Cursor<By
 }
 
 /// Checks the expanded size and the checksums. calamine trusts the declared sizes, and stops
-/// reading a member before its checksum.
-fn verify_members(archive: &mut ZipArchive<Cursor<Bytes>>) -> Result<()> {
+/// reading a member before its checksum. The members are searched on the way.
+fn verify_members(bytes: &Bytes, search: &mut MergeSearch) -> Result<()> {
+    let mut archive = ZipArchive::new(Cursor::new(bytes.clone())).map_err(damaged)?;
     let too_large = || limit_error("the expanded workbook", EXPANDED_LEN_MAX_BYTES);
     if archive.decompressed_size().is_some_and(|len| len > u128::from(EXPANDED_LEN_MAX_BYTES)) {
         return Err(too_large());
@@ -238,7 +247,7 @@ fn verify_members(archive: &mut ZipArchive<Cursor<Bytes>>) -> Result<()> {
         let member = archive.by_index(idx).map_err(damaged)?;
         let declared = member.size();
         remaining = remaining.checked_sub(declared).ok_or_else(too_large)?;
-        if io::copy(&mut member.take(declared + 1), &mut io::sink()).map_err(damaged)? > declared {
+        if io::copy(&mut member.take(declared + 1), search).map_err(damaged)? > declared {
             return Err(damaged("a member is larger than its declared size"));
         }
     }
