@@ -14,6 +14,7 @@ use flate2::write::GzEncoder;
 use parking_lot::Mutex;
 use tempfile::NamedTempFile;
 
+use super::background_sync::SyncingFile;
 use super::fs_ops::{Disk, claim};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
@@ -36,6 +37,7 @@ pub(crate) struct OutputFile {
 /// What packs the bytes, by the target's extension.
 enum Compressor {
     Plain(File),
+    Syncing(SyncingFile),
     Gzip(GzEncoder<File>),
     Zstd(zstd::Encoder<'static, File>),
     Finished,
@@ -56,10 +58,19 @@ impl Compressor {
         })
     }
 
+    /// The same for a regular file that will be synced.
+    fn for_stage(file: File, target: &Path) -> io::Result<Self> {
+        Ok(match Compressor::new(file, target)? {
+            Compressor::Plain(file) => Compressor::Syncing(SyncingFile::new(file)),
+            other => other,
+        })
+    }
+
     /// Writes what is still held back.
     fn finish(&mut self) -> io::Result<()> {
         match std::mem::replace(self, Compressor::Finished) {
             Compressor::Plain(mut file) => file.flush(),
+            Compressor::Syncing(mut file) => file.flush(),
             Compressor::Gzip(encoder) => encoder.finish().map(drop),
             Compressor::Zstd(encoder) => encoder.finish().map(drop),
             Compressor::Finished => Ok(()),
@@ -85,6 +96,7 @@ impl Write for Handle {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let count = match &mut *self.compressor.lock() {
             Compressor::Plain(file) => file.write(bytes),
+            Compressor::Syncing(file) => file.write(bytes),
             Compressor::Gzip(encoder) => encoder.write(bytes),
             Compressor::Zstd(encoder) => encoder.write(bytes),
             Compressor::Finished => Err(io::Error::other("the file has already been committed")),
@@ -173,7 +185,7 @@ impl OutputFile {
             }
         };
         let file = stage.as_file().try_clone().map_err(fail)?;
-        let compressor = Arc::new(Mutex::new(Compressor::new(file, &target).map_err(fail)?));
+        let compressor = Arc::new(Mutex::new(Compressor::for_stage(file, &target).map_err(fail)?));
         Ok(OutputFile { target, stage: Stage::Beside(stage, place), compressor })
     }
 
@@ -182,7 +194,7 @@ impl OutputFile {
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         let stage = NamedTempFile::new_in(objects.temp_dir()).map_err(fail)?;
         let file = stage.as_file().try_clone().map_err(fail)?;
-        let compressor = Arc::new(Mutex::new(Compressor::new(file, target).map_err(fail)?));
+        let compressor = Arc::new(Mutex::new(Compressor::for_stage(file, target).map_err(fail)?));
         let stage = Stage::Upload { file: stage, objects: objects.clone(), may_replace: true };
         Ok(OutputFile { target: target.to_path_buf(), stage, compressor })
     }
@@ -229,7 +241,7 @@ impl OutputFile {
         let create = || {
             let file =
                 roots.open_with(target, File::options().read(true).write(true).create_new(true))?;
-            Ok((Compressor::new(file.try_clone()?, Path::new(name))?, file))
+            Ok((Compressor::for_stage(file.try_clone()?, Path::new(name))?, file))
         };
         let (compressor, file) =
             create().map_err(|error: io::Error| Error::cannot_write(target, &error))?;

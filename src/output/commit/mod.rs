@@ -13,6 +13,7 @@
 //! [`store_directory`].
 
 pub(super) mod atomic_file;
+mod background_sync;
 pub(super) mod destination;
 pub(super) mod fs_ops;
 mod journal;
