@@ -13,6 +13,7 @@ mod parquet;
 pub(super) mod parquet_concat;
 mod parquet_dictionary;
 pub(super) mod parquet_lookahead;
+mod parquet_queue;
 pub(super) mod parquet_types;
 mod scalar_text;
 #[cfg(feature = "excel")]

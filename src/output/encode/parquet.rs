@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 use parquet::arrow::ArrowWriter;
 use parquet::arrow::arrow_writer::{
     ArrowColumnWriter, ArrowRowGroupWriterFactory, PageKey, PageStore, PageStoreArgs,
-    PageStoreFactory, compute_leaves,
+    PageStoreFactory,
 };
 use parquet::column::writer::ColumnCloseResult;
 use parquet::errors::{ParquetError, Result};
@@ -32,13 +32,15 @@ use parquet::file::reader::{ChunkReader, Length};
 use parquet::file::writer::SerializedFileWriter;
 
 use super::parquet_dictionary::would_overflow;
+use super::parquet_queue::Queue;
 use super::parquet_types::{has_nanoseconds, storable_column, storable_type};
 use crate::common::error::{Error, ErrorCode};
-use crate::common::parallel::in_parallel;
 use crate::output::format::RowWriter;
 
-/// Fewer values are encoded faster than threads are started.
-const PARALLEL_VALUES_MIN: usize = 16_384;
+/// The limit for rows that wait to be encoded.
+const QUEUE_LEN_MAX_BYTES: usize = 24 << 20;
+/// The same for a writer with one thread, which may be one of many.
+const SERIAL_QUEUE_LEN_MAX_BYTES: usize = 1 << 20;
 
 /// Writes rows as one Parquet file.
 pub(super) struct ParquetWriter<W: Write + Send> {
@@ -59,6 +61,8 @@ pub(super) struct ParquetWriter<W: Write + Send> {
 struct Group {
     columns: Vec<ArrowColumnWriter>,
     pages: Vec<Blobs>,
+    queue: Queue,
+    /// Includes the rows in the queue.
     row_count: usize,
 }
 
@@ -115,7 +119,8 @@ impl<W: Write + Send> ParquetWriter<W> {
     /// Begins a row group, whose first rows decide which columns get a dictionary.
     fn begin_group(&mut self, batch: &RecordBatch) -> Result<Group> {
         let columns = self.encoders.create_column_writers(self.group_count)?;
-        let mut group = Group { columns, pages: self.pages.take(), row_count: 0 };
+        let mut group =
+            Group { columns, pages: self.pages.take(), queue: Queue::default(), row_count: 0 };
         let (properties, leaves) = (self.file.properties(), self.file.schema_descr());
         let is_plain = |leaf: usize| {
             let column = batch.column(leaves.get_column_root_idx(leaf));
@@ -163,22 +168,21 @@ impl<W: Write + Send> ParquetWriter<W> {
             None => room,
         };
         let rows = batch.slice(0, room.min(batch.num_rows()));
-        let mut leaves = Vec::with_capacity(group.columns.len());
         for (field, array) in self.schema.fields().iter().zip(rows.columns()) {
             let finest = match has_nanoseconds(field.data_type()) {
                 true => TimeUnit::Nanosecond,
                 false => TimeUnit::Microsecond,
             };
-            let array = storable_column(array, finest)?;
-            leaves.extend(compute_leaves(field, &array)?);
+            group.queue.push(field, storable_column(array, finest)?)?;
         }
-        let is_large = rows.num_rows() * leaves.len() >= PARALLEL_VALUES_MIN;
-        let columns: Vec<_> = group.columns.iter_mut().map(Mutex::new).collect();
-        let write = |idx: usize| columns[idx].lock().write(&leaves[idx]);
-        let failed = || Err(ParquetError::General("a column encoder failed".into()));
-        in_parallel(leaves.len(), if is_large { self.thread_count } else { 1 }, write)
-            .into_iter()
-            .try_for_each(|result| result.unwrap_or_else(failed))?;
+        let queue_len_max =
+            if self.thread_count > 1 { QUEUE_LEN_MAX_BYTES } else { SERIAL_QUEUE_LEN_MAX_BYTES };
+        // Only encoded rows have a known length, so none wait once the group is half full.
+        if group.queue.len_bytes >= queue_len_max
+            || self.len_max_bytes.is_some_and(|max| group.len_bytes() >= max / 2)
+        {
+            group.queue.encode(&mut group.columns, self.thread_count)?;
+        }
         group.row_count += rows.num_rows();
         let is_full = self.rows_max.is_some_and(|max| group.row_count >= max)
             || self.len_max_bytes.is_some_and(|max| group.len_bytes() >= max);
@@ -189,7 +193,8 @@ impl<W: Write + Send> ParquetWriter<W> {
     }
 
     fn end_group(&mut self) -> Result<()> {
-        let Some(group) = self.group.take() else { return Ok(()) };
+        let Some(mut group) = self.group.take() else { return Ok(()) };
+        group.queue.encode(&mut group.columns, self.thread_count)?;
         let mut written = self.file.next_row_group()?;
         for (column, blobs) in group.columns.into_iter().zip(group.pages) {
             let close = column.close()?.close().clone();
@@ -205,7 +210,8 @@ impl<W: Write + Send> ParquetWriter<W> {
 
 impl Group {
     fn len_bytes(&self) -> usize {
-        self.columns.iter().map(ArrowColumnWriter::get_estimated_total_bytes).sum()
+        let encoded = self.columns.iter().map(ArrowColumnWriter::get_estimated_total_bytes);
+        encoded.sum::<usize>() + self.queue.len_bytes
     }
 }
 
@@ -502,6 +508,26 @@ mod tests {
         let read_again = builder(&bytes);
         assert!(read_again.metadata().num_row_groups() > 1);
         assert_eq!(read(read_again).expect("readable"), rows);
+    }
+
+    #[test]
+    fn queued_rows_give_the_same_file() {
+        let [queued, direct] = [true, false].map(|is_queued| {
+            let (mut bytes, schema) = (Vec::new(), rows(0, 3000).schema());
+            let writer = ParquetWriter::new(&mut bytes, &schema, WriterProperties::default(), 2);
+            let mut writer = Box::new(writer.expect("opens"));
+            for start in [0, 3000, 6000] {
+                writer.write(&rows(start, 3000).slice(1, 2900)).expect("written");
+                let group = writer.group.as_mut().expect("a group");
+                assert!(group.queue.len_bytes > 0);
+                if !is_queued {
+                    group.queue.encode(&mut group.columns, 1).expect("encoded");
+                }
+            }
+            writer.finish().expect("written");
+            bytes
+        });
+        assert!(queued == direct);
     }
 
     #[test]
