@@ -139,7 +139,8 @@ struct Column<'a> {
 enum FastColumn {
     /// Values that never need quotes.
     Scalars(Scalars),
-    Strings(StringViewArray),
+    /// Strings, and whether each is written as it is.
+    Strings(StringViewArray, Vec<bool>),
 }
 
 impl Dialect {
@@ -162,7 +163,11 @@ impl Dialect {
             && matches!(self.null_text.as_str(), "" | "NULL" | "NA" | "\\N");
         let fast = if array.data_type().is_string() {
             let strings = cast(array, &DataType::Utf8View).map_err(io::Error::other)?;
-            Some(FastColumn::Strings(strings.as_string_view().clone()))
+            let strings = strings.as_string_view();
+            // In a loop of its own, the cache misses of scattered strings overlap.
+            let is_plain =
+                (0..strings.len()).map(|row| strings.is_valid(row) && self.is_plain(strings, row));
+            Some(FastColumn::Strings(strings.clone(), is_plain.collect()))
         } else {
             let scalars = Scalars::new(array, TimestampStyle::Sql).filter(|_| needs_no_quotes);
             scalars.map(FastColumn::Scalars)
@@ -230,7 +235,12 @@ impl Dialect {
                     Some(_) if column.nulls.is_some_and(|nulls| nulls.is_null(row)) => {
                         out.extend_from_slice(null);
                     }
-                    Some(FastColumn::Strings(strings)) => self.write_string(strings, row, out),
+                    Some(FastColumn::Strings(strings, is_plain)) if is_plain[row] => {
+                        append_string(strings, row, out);
+                    }
+                    Some(FastColumn::Strings(strings, _)) => {
+                        self.write_field(strings.value(row), false, out);
+                    }
                     Some(FastColumn::Scalars(scalars)) if scalars.write(row, out) => {}
                     _ => match column.values.get(row)? {
                         Some(text) => self.write_field(&text, column.is_numeric, out),
@@ -243,26 +253,20 @@ impl Dialect {
         Ok(())
     }
 
-    /// Writes a string, which is checked in blocks of a fixed size for what may need quotes.
+    /// Whether a string is sure to need no quotes. It is checked in blocks of a fixed size.
     #[inline]
-    fn write_string(&self, strings: &StringViewArray, row: usize, out: &mut Vec<u8>) {
-        let text = strings.value(row);
-        let bytes = text.as_bytes();
+    fn is_plain(&self, strings: &StringViewArray, row: usize) -> bool {
+        let bytes = strings.value(row).as_bytes();
         if self.escapes_formulas || self.is_ambiguous(bytes) {
-            return self.write_field(text, false, out);
-        }
-        if bytes.len() <= INLINE_LEN_MAX {
-            let padded = (strings.views()[row] >> 32).to_le_bytes();
-            if !self.has_special(&padded) {
-                return append_prefix(padded, bytes.len(), out);
-            }
+            false
+        } else if bytes.len() <= INLINE_LEN_MAX {
+            !self.has_special(&(strings.views()[row] >> 32).to_le_bytes())
         } else if let Some(last) = bytes.last_chunk::<16>() {
             let (blocks, _) = bytes.as_chunks::<16>();
-            if !self.has_special(last) && !blocks.iter().any(|block| self.has_special(block)) {
-                return out.extend_from_slice(bytes);
-            }
+            !self.has_special(last) && !blocks.iter().any(|block| self.has_special(block))
+        } else {
+            !self.has_special(bytes)
         }
-        self.write_field(text, false, out);
     }
 
     fn write_field(&self, text: &str, is_numeric: bool, out: &mut Vec<u8>) {
@@ -304,6 +308,17 @@ impl Dialect {
     }
 }
 
+#[inline]
+fn append_string(strings: &StringViewArray, row: usize, out: &mut Vec<u8>) {
+    let view = strings.views()[row];
+    let len = view as u32 as usize;
+    if len <= INLINE_LEN_MAX {
+        append_prefix((view >> 32).to_le_bytes(), len, out);
+    } else {
+        out.extend_from_slice(strings.value(row).as_bytes());
+    }
+}
+
 /// Whether a spreadsheet would evaluate a string.
 fn is_formula(text: &str) -> bool {
     text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
@@ -321,7 +336,10 @@ mod tests {
             for at in 0..=len {
                 let text: String = (0..len).map(|idx| if idx == at { ',' } else { 'a' }).collect();
                 let mut out = Vec::new();
-                dialect.write_string(&StringViewArray::from(vec![text.as_str()]), 0, &mut out);
+                let column: ArrayRef = Arc::new(StringViewArray::from(vec![text.as_str()]));
+                let batch = RecordBatch::try_from_iter([("text", column)]).expect("a batch");
+                dialect.write_rows(&batch, &mut out).expect("written");
+                assert_eq!(out.pop(), Some(b'\n'));
                 let expected = if at < len { format!("\"{text}\"") } else { text };
                 assert_eq!(out, expected.as_bytes());
             }

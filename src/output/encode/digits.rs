@@ -41,6 +41,21 @@ fn write_long(value: u64, out: &mut Vec<u8>) {
     out.extend_from_slice(&(eight_digits(value % EIGHT_DIGITS) | ZEROS).to_le_bytes());
 }
 
+/// Appends a value in units of 10^-`scale`. Returns false, without writing, unless it has a
+/// fraction and at most eight digits.
+#[inline]
+pub(super) fn write_short_decimal(value: u128, scale: usize, out: &mut Vec<u8>) -> bool {
+    if value >= u128::from(EIGHT_DIGITS) || !(1..8).contains(&scale) {
+        return false;
+    }
+    let (digits, point) = (eight_digits(value as u64), 8 - scale);
+    let skipped = (digits.trailing_zeros() as usize / 8).min(point - 1);
+    append_prefix(((digits | ZEROS) >> (8 * skipped)).to_le_bytes(), point - skipped, out);
+    let fraction = ((digits | ZEROS) >> (8 * point) << 8) | u64::from(b'.');
+    append_prefix(fraction.to_le_bytes(), scale + 1, out);
+    true
+}
+
 /// The eight digits of a fraction in units of 10^-8, and how many remain without trailing zeros.
 #[inline]
 pub(super) fn fraction_digits(value: u64) -> ([u8; 8], usize) {

@@ -11,7 +11,7 @@ use datafusion::arrow::datatypes::{
     DataType, Date32Type, Decimal128Type, Float64Type, Int64Type, TimeUnit,
 };
 
-use super::digits::{append_prefix, fraction_digits, write_unsigned};
+use super::digits::{append_prefix, fraction_digits, write_short_decimal, write_unsigned};
 
 /// The days from 0001-01-01, which is day 1, to 1970-01-01.
 const EPOCH_DAYS_FROM_CE: i64 = 719_163;
@@ -133,15 +133,18 @@ fn write_double(value: f64, out: &mut Vec<u8>) {
 }
 
 fn write_decimal(value: i128, scale: usize, out: &mut Vec<u8>) {
+    if value < 0 {
+        out.push(b'-');
+    }
+    if write_short_decimal(value.unsigned_abs(), scale, out) {
+        return;
+    }
     let mut buffer = itoa::Buffer::new();
     let digits = match u64::try_from(value.unsigned_abs()) {
         Ok(short) => buffer.format(short),
         Err(_) => buffer.format(value.unsigned_abs()),
     };
     let (integer, fraction) = digits.as_bytes().split_at(digits.len().saturating_sub(scale));
-    if value < 0 {
-        out.push(b'-');
-    }
     out.extend_from_slice(if integer.is_empty() { b"0" } else { integer });
     if scale > 0 {
         out.push(b'.');
@@ -205,7 +208,7 @@ mod tests {
             let doubles = values().map(|v| v as f64 / divisor).chain([f64::NAN, f64::INFINITY]);
             columns.push(Arc::new(Float64Array::from_iter_values(doubles)));
         }
-        for scale in [0, 2, 20] {
+        for scale in [0, 1, 2, 7, 8, 20] {
             let decimals = Decimal128Array::from_iter_values(values().map(|v| i128::from(v) * 9));
             columns.push(Arc::new(decimals.with_precision_and_scale(38, scale).expect("valid")));
         }
