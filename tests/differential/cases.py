@@ -9,10 +9,8 @@ import random
 import duckdb
 import pyarrow
 
-from . import nested_shapes, queries, settings, shapes, tables
-from . import queries, settings, shapes, tables
+from . import nested_shapes, queries, scan_shapes, settings, shapes, tables
 from .distinct_shapes import DISTINCT_SHAPES
-from . import queries, scan_shapes, settings, shapes, tables
 from .model import LARGE, SMALL, TINY, Draw, Relation, oracle_sql
 from .settings import Setting
 from .workspace import Workspace

@@ -20,8 +20,6 @@ use super::partitioning::Exchange;
 use super::perfect_hash::{Bits, PerfectHash};
 use super::string_interner::StringInterner;
 use crate::common::cpu::{prefetch, with_best_instructions};
-use crate::formats::dictionary_codes::Codes;
-use crate::common::cpu::with_best_instructions;
 use crate::formats::dictionary_codes::{Codes, cast_to_views};
 
 const WORD_BITS: u32 = u64::BITS;
