@@ -122,3 +122,21 @@ fn joins_without_keys_spill() {
         }
     }
 }
+
+#[test]
+fn a_probe_side_in_morsels_returns_each_row_once() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("facts.parquet").display().to_string();
+    let setup = format!(
+        "SET datafusion.optimizer.repartition_file_min_size = 1;
+        COPY (SELECT n // 100 AS k, nullif(n % 97, 5) AS x FROM range(60000) t(n)) TO '{file}' (ROW_GROUP_SIZE 2048)"
+    );
+    let sql = format!(
+        "SELECT count(*), count(x), sum(x * k) FROM range(50, 450) d(n) JOIN '{file}' ON n = k"
+    );
+    let [plain, fast] =
+        [(true, setup.as_str()), (false, "SET datafusion.optimizer.repartition_file_min_size = 1")]
+            .map(|(is_plain, setup)| run(&open("1GB", is_plain, setup), &sql));
+    assert_eq!(fast, plain);
+    assert_eq!(fast[0][0], "40000");
+}

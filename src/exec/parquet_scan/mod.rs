@@ -13,6 +13,7 @@
 mod fallback;
 mod filter;
 mod inputs;
+mod morsels;
 mod program;
 mod pruning;
 mod read_ahead;
@@ -28,7 +29,7 @@ use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::parquet::ParquetAccessPlan;
 use datafusion::datasource::physical_plan::parquet::source::ParquetSource;
 use datafusion::datasource::physical_plan::{
-    FileOpenFuture, FileOpener, FileScanConfig, FileScanConfigBuilder, FileSource,
+    FileGroup, FileOpenFuture, FileOpener, FileScanConfig, FileScanConfigBuilder, FileSource,
 };
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::functions::core::input_file_name::InputFileNameFunc;
@@ -183,6 +184,18 @@ impl SelectiveParquetSource {
     /// Reads the row groups first that have the first values of a column, which suits a top-N.
     pub(crate) fn prefer_order(&mut self, column: &str, is_descending: bool) {
         self.preferred_order = Some((column.to_string(), is_descending));
+    }
+
+    /// The files of a scan, in [`morsels`] if a dynamic filter may leave its tasks unequal shares.
+    pub(crate) fn balanced_groups(&self, config: &FileScanConfig) -> Vec<FileGroup> {
+        let needs_morsels = self.dynamic_filters().next().is_some()
+            && self.preferred_order.is_none()
+            && config.output_ordering.is_empty()
+            && config.file_groups.len() > 1;
+        match needs_morsels {
+            true => config.file_groups.iter().map(morsels::divide).collect(),
+            false => config.file_groups.clone(),
+        }
     }
 
     fn read_ahead(&self, config: &FileScanConfig) -> Option<Arc<Mutex<ReadAhead>>> {

@@ -60,7 +60,9 @@ fn replace_scan(plan: &Plan, directions: &HashMap<u64, bool>) -> Result<Option<P
     if let Some((column, is_descending)) = order {
         source.prefer_order(&column, is_descending);
     }
-    Ok(Some(DataSourceExec::from_data_source(source.into_config(config).build())))
+    let groups = source.balanced_groups(config);
+    let config = source.into_config(config).with_file_groups(groups).build();
+    Ok(Some(DataSourceExec::from_data_source(config)))
 }
 
 /// A scan that does the work of `filter`, if `input` is one or distributes its batches.
