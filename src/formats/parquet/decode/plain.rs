@@ -56,27 +56,24 @@ pub(super) fn decoder_for(column: &FlatColumn) -> Box<dyn PlainDecoder> {
 
 /// Spreads values over the valid rows, and puts `filler` in the others.
 pub(super) fn insert_nulls<T: Copy>(
-    mut values: Vec<T>,
+    values: Vec<T>,
     nulls: Option<&NullBuffer>,
     filler: T,
 ) -> Vec<T> {
     let Some(nulls) = nulls else { return values };
-    // The last value is the filler, so that the loop needs no branch.
-    let (last, mut next) = (values.len(), 0_usize);
-    values.push(filler);
-    let mut spread = Vec::with_capacity(nulls.len().next_multiple_of(64));
-    for word in nulls.inner().bit_chunks().iter_padded().take(nulls.len().div_ceil(64)) {
+    let (mut spread, mut rest) = (vec![filler; nulls.len().next_multiple_of(64)], &values[..]);
+    let words = nulls.inner().bit_chunks();
+    for (rows, mut word) in spread.as_chunks_mut::<64>().0.iter_mut().zip(words.iter_padded()) {
+        let own;
+        (own, rest) = rest.split_at(word.count_ones() as usize);
         if word == u64::MAX {
-            spread.extend_from_slice(&values[next..next + 64]);
-            next += 64;
+            rows.copy_from_slice(own);
             continue;
         }
-        spread.extend((0..64).map(|bit| {
-            let is_valid = word >> bit & 1 == 1;
-            let value = values[std::hint::select_unpredictable(is_valid, next, last)];
-            next = next.wrapping_add(usize::from(is_valid));
-            value
-        }));
+        for value in own {
+            rows[word.trailing_zeros() as usize % 64] = *value;
+            word &= word.wrapping_sub(1);
+        }
     }
     spread.truncate(nulls.len());
     spread
