@@ -57,6 +57,16 @@ fn aggregates_spill_under_a_limit() {
 }
 
 #[test]
+fn a_constant_key_needs_no_fallback() {
+    let table = "CREATE TABLE t AS SELECT n, n % 3 AS y, n % 50 AS k FROM range(100000) r(n)";
+    let sql = "SELECT y, k, sum(n) FROM t WHERE y = 1 GROUP BY y, k ORDER BY y, k";
+    let (fast, plain) = (open("1GB", false, table), open("1GB", true, table));
+    assert_eq!(run(&fast, sql), run(&plain, sql));
+    let plan = run(&fast, &format!("EXPLAIN {sql}")).concat().concat();
+    assert!(!plan.contains("[fallback]"), "{plan}");
+}
+
+#[test]
 fn grouping_sets_spill_under_a_limit() {
     let sql = "SELECT id % 2 AS k, count(DISTINCT id), median(id) FROM range(300000) t(id) GROUP BY ROLLUP (k) ORDER BY k";
     let (small, plain) = (open("10MB", false, "SELECT 1"), open("1GB", true, "SELECT 1"));

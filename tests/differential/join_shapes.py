@@ -9,6 +9,7 @@ TEMPLATES = {
     "exists with frequent keys": f"SELECT count(*), sum(a.qty) FROM «$sales|$items» a WHERE «|a.qty = 1 OR» «|NOT» EXISTS (SELECT 1 FROM «$events|$items» b WHERE {KEY} «|AND a.qty <> b.qty|AND a.qty + b.qty = 50»)",
     "row not in": "SELECT count(*), sum(id) FROM $sales WHERE «(item, qty) NOT IN (SELECT item, qty|(item, tag, store) NOT IN (SELECT item, tag, store» FROM $items)",
     "join on alternatives": f"{PAIRS} {EITHER} «|AND a.qty < b.qty|AND {KEY}»",
+    "join to groups with a constant key": "SELECT b.qty, count(*), sum(n) FROM $items a «|LEFT|FULL» JOIN (SELECT qty, item, count(*) AS n FROM $sales WHERE qty = «1|3» GROUP BY qty, item) b ON a.item = b.item GROUP BY b.qty",
     "band join": f"{PAIRS} {BAND} «|AND a.store = b.store»",
     "lateral top-n": "SELECT a.item, l.id FROM $items a, LATERAL (SELECT id FROM $sales b WHERE b.item = a.item ORDER BY price «|DESC», id LIMIT «1|3» «|OFFSET 2») l",
 }

@@ -60,6 +60,7 @@ mod top_keys;
 mod ungrouped;
 
 use super::expr::accelerate;
+use super::property_barrier::PropertyBarrierExec;
 use super::{YieldTimer, phase};
 use crate::functions::aggregate::grouped;
 use crate::functions::aggregate::partial_state::is_combinator;
@@ -192,7 +193,7 @@ fn both_phases(whole: &AggregateExec) -> Result<Option<Plan>> {
             let Some(exchange) = whole.input().downcast_ref::<RepartitionExec>() else {
                 return Ok(None);
             };
-            let Some(partial) = exchange.input().downcast_ref::<AggregateExec>() else {
+            let Some(partial) = aggregate_below(exchange) else {
                 return Ok(None);
             };
             let is_whole = *partial.mode() == AggregateMode::Partial && !exchange.preserve_order();
@@ -209,6 +210,17 @@ fn both_phases(whole: &AggregateExec) -> Result<Option<Plan>> {
         }
         _ => Ok(None),
     }
+}
+
+/// The aggregate that feeds an exchange. One with a constant key is behind a barrier, which only
+/// grouping sets still need in a finished plan.
+fn aggregate_below(exchange: &RepartitionExec) -> Option<&AggregateExec> {
+    let input = exchange.input();
+    if !input.is::<PropertyBarrierExec>() {
+        return input.downcast_ref::<AggregateExec>();
+    }
+    let aggregate = input.children().pop()?.downcast_ref::<AggregateExec>()?;
+    aggregate.group_expr().is_single().then_some(aggregate)
 }
 
 /// An aggregate without GROUP BY whose arguments are accelerated, if any can be.
