@@ -10,6 +10,7 @@ TEMPLATES = {
     "row not in": "SELECT count(*), sum(id) FROM $sales WHERE «(item, qty) NOT IN (SELECT item, qty|(item, tag, store) NOT IN (SELECT item, tag, store» FROM $items)",
     "join on alternatives": f"{PAIRS} {EITHER} «|AND a.qty < b.qty|AND {KEY}»",
     "join to groups with a constant key": "SELECT b.qty, count(*), sum(n) FROM $items a «|LEFT|FULL» JOIN (SELECT qty, item, count(*) AS n FROM $sales WHERE qty = «1|3» GROUP BY qty, item) b ON a.item = b.item GROUP BY b.qty",
+    "joins in a scalar subquery": "SELECT count(*) FROM $sales WHERE qty < (SELECT max(a.qty) FROM $sales a, $items b, $items c WHERE a.item = b.item AND b.item = c.item AND c.qty «= 1|> 3»)",
     "band join": f"{PAIRS} {BAND} «|AND a.store = b.store»",
     "lateral top-n": "SELECT a.item, l.id FROM $items a, LATERAL (SELECT id FROM $sales b WHERE b.item = a.item ORDER BY price «|DESC», id LIMIT «1|3» «|OFFSET 2») l",
 }

@@ -25,6 +25,7 @@ use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use crate::dataset::provider::contains_subquery;
 use crate::optimizer::cardinality::{self, Estimate};
+use crate::optimizer::tree::any_expr;
 
 /// Up to this many inputs all orders are weighed.
 const ALL_ORDERS_MAX: usize = 8;
@@ -63,7 +64,12 @@ impl OptimizerRule for JoinReorder {
 
 fn rewrite(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     if !matches!(&plan, LogicalPlan::Join(_)) || !is_of_tree(&plan) {
-        return plan.map_children(rewrite);
+        let plan = plan.map_children(rewrite)?;
+        if !any_expr(&plan.data, |expr| Ok(matches!(expr, Expr::ScalarSubquery(_))))? {
+            return Ok(plan);
+        }
+        // Uncorrelated scalar subqueries never become joins.
+        return plan.transform_data(|plan| plan.map_uncorrelated_subqueries(rewrite));
     }
     rewrite_inputs(plan)?.transform_data(|plan| {
         Ok(match reordered(&plan)? {
