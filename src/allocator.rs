@@ -20,6 +20,10 @@ const KEPT_UNDER_LIMIT_MS: std::ffi::c_long = 25;
 const HUGE_PAGES_FROM_BYTES: isize = 40 << 20;
 const COUNTED_BLOCK_BYTES: usize = 16 << 10;
 
+/// Every block of mimalloc has this alignment. Asking for it explicitly takes a slower path that pads
+/// the block, so that a buffer of 64 KiB takes 80 KiB.
+const NATURAL_ALIGNMENT: usize = size_of::<usize>();
+
 static AWAITS_HUGE_PAGES: AtomicBool = AtomicBool::new(false);
 static COUNTED_BYTES: AtomicIsize = AtomicIsize::new(0);
 
@@ -93,20 +97,30 @@ fn keep_free_memory(for_ms: std::ffi::c_long) {
 pub struct Allocator;
 
 #[expect(unsafe_code, reason = "allocators are")]
-// SAFETY: each call is handed to mimalloc as it came, and gives its result or does not return; nothing unwinds.
+// SAFETY: each call is handed to mimalloc, and gives its result or does not return; nothing unwinds.
 unsafe impl GlobalAlloc for Allocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count_block(0, layout.size());
         // SAFETY: by the promises of the caller.
-        granted(layout.size(), 0, || unsafe { MiMalloc.alloc(layout) })
+        granted(layout.size(), 0, || unsafe {
+            match layout.align() <= NATURAL_ALIGNMENT {
+                true => libmimalloc_sys::mi_malloc(layout.size()).cast::<u8>(),
+                false => MiMalloc.alloc(layout),
+            }
+        })
     }
 
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         count_block(0, layout.size());
         // SAFETY: by the promises of the caller.
-        granted(layout.size(), 0, || unsafe { MiMalloc.alloc_zeroed(layout) })
+        granted(layout.size(), 0, || unsafe {
+            match layout.align() <= NATURAL_ALIGNMENT {
+                true => libmimalloc_sys::mi_zalloc(layout.size()).cast::<u8>(),
+                false => MiMalloc.alloc_zeroed(layout),
+            }
+        })
     }
 
     #[inline]

@@ -222,13 +222,7 @@ impl Predicate {
         if passes.is_empty() {
             return None;
         }
-        let (mut kept, mut count) = (vec![0; codes.len()], 0_usize);
-        for (row, code) in codes.iter().enumerate() {
-            kept[count] = row as u32;
-            count = count.wrapping_add(usize::from(passes[*code as usize]));
-        }
-        kept.truncate(count);
-        Some(kept)
+        Some(passing_rows(codes, passes))
     }
 }
 
@@ -247,6 +241,24 @@ impl Selectivity {
     }
 }
 
+/// The rows whose code passes. They are collected in a small block, so that the memory of the result
+/// is touched only for the rows that are kept.
+fn passing_rows(codes: &[u32], passes: &[bool]) -> Vec<u32> {
+    const BLOCK_ROWS: usize = 1024;
+    let (mut kept, mut block) = (Vec::with_capacity(codes.len()), [0_u32; BLOCK_ROWS]);
+    let mut row = 0_u32;
+    for codes in codes.chunks(BLOCK_ROWS) {
+        let mut count = 0_usize;
+        for code in codes {
+            block[count % BLOCK_ROWS] = row;
+            row = row.wrapping_add(1);
+            count = count.wrapping_add(usize::from(passes[*code as usize]));
+        }
+        kept.extend_from_slice(&block[..count]);
+    }
+    kept
+}
+
 fn unpack_bits(bits: &BooleanBuffer) -> Vec<bool> {
     let mut values = vec![false; bits.len()];
     bits.set_indices().for_each(|idx| values[idx] = true);
@@ -256,4 +268,20 @@ fn unpack_bits(bits: &BooleanBuffer) -> Vec<bool> {
 /// The indices of the set bits; `None` if all are set.
 fn true_indices(bits: &BooleanBuffer) -> Option<Vec<u32>> {
     (bits.count_set_bits() < bits.len()).then(|| crate::exec::set_indices(bits))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn passing_rows_are_found_across_blocks() {
+        for len in [0_u32, 1, 1024, 1025, 3000] {
+            let codes: Vec<u32> = (0..len).map(|row| row % 3).collect();
+            for passes in [[true; 3], [false; 3], [false, true, false]] {
+                let expected: Vec<u32> = (0..len).filter(|row| passes[*row as usize % 3]).collect();
+                assert_eq!(passing_rows(&codes, &passes), expected);
+            }
+        }
+    }
 }

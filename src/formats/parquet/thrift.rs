@@ -96,6 +96,8 @@ impl Thrift<'_> {
         })
     }
 
+    /// Skips a value. Most values are scalars, which are skipped without a recursive call.
+    #[inline(always)]
     pub(super) fn skip(&mut self, kind: u8, depth: usize) -> Option<()> {
         match kind {
             _ if depth > DEPTH_MAX => None,
@@ -105,6 +107,12 @@ impl Thrift<'_> {
             DOUBLE => self.pass(8),
             UUID => self.pass(16),
             BINARY => self.varint().and_then(|len_bytes| self.pass(len_bytes)),
+            _ => self.skip_container(kind, depth),
+        }
+    }
+
+    fn skip_container(&mut self, kind: u8, depth: usize) -> Option<()> {
+        match kind {
             LIST | SET => {
                 let (kind, count) = self.list()?;
                 (0..count).try_for_each(|_| self.skip_item(kind, depth))

@@ -140,7 +140,23 @@ impl PageReader {
         } else if len > 0 {
             decompress(codec, values, body, len).filter(|()| body.len() == len).ok_or(MALFORMED)?;
         }
-        Ok(levels)
+        let levels_len = levels.len();
+        if levels_len == 0 {
+            self.release_before(header.body.end);
+            return Ok(&[]);
+        }
+        Ok(&self.buffer.as_ref()[(header.body.start - self.buffer_start) as usize..][..levels_len])
+    }
+
+    /// Returns a large buffer to the pool if little of it lies beyond `offset`, so that the columns of
+    /// a scan read into the same memory.
+    fn release_before(&mut self, offset: u64) {
+        let unread = &self.buffer.as_ref()[(offset - self.buffer_start) as usize..];
+        if self.buffer.bytes.len() >= DATA_READ_BYTES && unread.len() <= HEADER_READ_BYTES {
+            let mut small = Buffer::of(unread.len());
+            small.bytes[..unread.len()].copy_from_slice(unread);
+            (self.buffer, self.buffer_start) = (small, offset);
+        }
     }
 }
 
@@ -227,4 +243,22 @@ fn parse_header(bytes: &[u8], offset: u64) -> Option<PageHeader> {
     let start = offset + (bytes.len() - thrift.0.len()) as u64;
     header.body = start..start + stored_len? as u64;
     (header.kind == details).then_some(header)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_consumed_buffer_is_released_and_its_unread_bytes_stay() {
+        let mut buffer = Buffer::of(DATA_READ_BYTES);
+        buffer.bytes[DATA_READ_BYTES - 3..DATA_READ_BYTES].copy_from_slice(b"abc");
+        let (codec, end) = (Compression::UNCOMPRESSED, 10 + DATA_READ_BYTES as u64);
+        let mut pages = PageReader { codec, rest: 10..end, buffer, buffer_start: 10 };
+        pages.release_before(100);
+        assert_eq!(pages.buffer_start, 10);
+        pages.release_before(end - 3);
+        assert_eq!(pages.buffer_start, end - 3);
+        assert_eq!(pages.buffer.bytes, b"abc");
+    }
 }
