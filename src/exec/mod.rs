@@ -46,6 +46,7 @@ pub(crate) mod spill;
 pub(crate) mod stage_graph;
 pub(crate) mod top_n_filter;
 pub(crate) mod unnest;
+pub(crate) mod unpivot;
 pub(crate) mod window;
 pub(crate) mod write_spill;
 

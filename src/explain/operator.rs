@@ -189,6 +189,7 @@ fn other(plan: &Arc<dyn ExecutionPlan>) -> String {
         "PlaceholderRowExec" => "Single row".into(),
         "EmptyExec" => "Empty result".into(),
         "UnnestExec" | "ListUnnestExec" => "Unnest".into(),
+        "UnpivotExec" => "Unpivot".into(),
         "CrossJoinExec" => "Cross join".into(),
         "ScalarSubqueryExec" => "Scalar subqueries".into(),
         _ => {

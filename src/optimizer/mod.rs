@@ -189,6 +189,7 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
         rules.push(Arc::new(predicate_reorder::PredicateReorder));
     }
     if purpose == PlanTarget::Local {
+        rules.insert(0, Arc::new(physical::unpivot::RULE));
         rules.insert(0, Arc::new(partition_wise_aggregate::RULE));
         // After the last filter pushdown, before the sanity check.
         let last = rules.iter().rposition(|rule| rule.name().starts_with("FilterPushdown"));

@@ -5,6 +5,7 @@
 //! | `hash_window` | yes | Windows partition by hashing and evaluate whole columns |
 //! | `late_materialization` | yes | A top-N reads its other columns only for its rows |
 //! | `list_unnest` | yes | Unnesting one list does not copy its items |
+//! | `unpivot` | yes | A wide UNPIVOT passes its columns on without building lists |
 //! | `memoize_expr` | yes | Expensive functions run once per distinct string |
 //! | `nested_pruning` | yes | A Parquet scan reads only the struct fields that are used above it |
 //! | `parquet_filter_pushdown` | yes | Selective filters are applied while decoding Parquet |
@@ -31,3 +32,4 @@ pub(crate) mod predicate_reorder;
 pub(crate) mod range_join;
 pub(crate) mod recursive_cte;
 pub(crate) mod top_n_filter;
+pub(crate) mod unpivot;

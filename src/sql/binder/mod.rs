@@ -33,6 +33,7 @@ pub(crate) mod tables;
 mod unnest;
 mod using_key;
 mod values;
+mod wide_unpivot;
 mod windows;
 
 use std::collections::{HashMap, HashSet};

@@ -1,4 +1,5 @@
 //! PIVOT is one filtered aggregate for each value, and UNPIVOT a union with one branch for each column.
+//! For many columns, see `wide_unpivot.rs`.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -236,16 +237,22 @@ impl Binder<'_> {
         let scope = Scope::new(input, outer);
         let columns = self.unpivoted_columns(columns, &scope)?;
         let others = self.other_columns(columns.iter().map(|(_, expr)| expr), &scope)?;
-        let mut union = None;
-        for (label, expr) in columns {
+        let items = |label: &str, expr: &ast::Expr| -> Vec<ast::SelectItem> {
             let pair = [
                 build::item(build::text(label), build::name(normalize(name))),
                 build::item(expr.clone(), value.clone()),
             ];
-            let mut select = build::select(
-                others.iter().cloned().map(ast::SelectItem::UnnamedExpr).chain(pair),
-                [],
-            );
+            others.iter().cloned().map(ast::SelectItem::UnnamedExpr).chain(pair).collect()
+        };
+        if let Some((label, expr)) = columns.first()
+            && let Some(rows) =
+                self.bind_wide_unpivot(input, items(label, expr), &columns, keeps_nulls, outer)?
+        {
+            return Ok(rows);
+        }
+        let mut union = None;
+        for (label, expr) in columns {
+            let mut select = build::select(items(&label, &expr), []);
             select.selection = (!keeps_nulls).then(|| build::is_not_null(expr));
             let rows = self.bind_select_over(&select, input, Modifiers::default(), outer)?;
             let rows = Relation { order: Vec::new(), ..rows };
