@@ -586,7 +586,8 @@ impl GroupTotals {
             }
         }
         match rows {
-            _ if has_value.is_empty() => {}
+            // Few groups soon all have a value, which is cheaper to check than to record again.
+            _ if has_value.len() <= groups.len() && !has_value.contains(&false) => {}
             Some(rows) => rows.set_indices().for_each(|row| has_value[groups[row]] = true),
             None => groups.iter().for_each(|group| has_value[*group] = true),
         }
