@@ -7,7 +7,7 @@
 //! different arrays rarely use the same lock.
 //!
 //! The strings in nested columns are `Utf8`. Their codes are registered under the address of their
-//! bytes, which slices share, and are found only by [`cast_to_views`].
+//! bytes, which slices share, and are found only by [`cast_to_views`] and [`take_utf8_with_codes`].
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
@@ -199,6 +199,27 @@ pub(crate) fn take_with_codes(
     Ok(Codes { dictionary, rows: rows.into() }.attach(taken))
 }
 
+/// Like [`take_with_codes`], for the strings of nested columns. Indices may be NULL.
+///
+/// # Errors
+/// Those of `take`.
+pub(crate) fn take_utf8_with_codes(
+    strings: &StringArray,
+    indices: &UInt32Array,
+) -> Result<ArrayRef, ArrowError> {
+    let taken = take(strings, indices, None)?;
+    let Some(Codes { dictionary, rows }) = Codes::find_utf8(strings) else { return Ok(taken) };
+    let last = dictionary.len().checked_sub(1);
+    let Some(null_code) = last.filter(|code| dictionary.is_null(*code)) else { return Ok(taken) };
+    let (all, null_code): (&[u32], u32) = (&rows, null_code as u32);
+    let code_at = |idx: &u32| all.get(*idx as usize).copied().unwrap_or(null_code);
+    let mut kept: Vec<u32> = indices.values().iter().map(code_at).collect();
+    if let Some(nulls) = indices.nulls() {
+        (!nulls.inner()).set_indices().for_each(|row| kept[row] = null_code);
+    }
+    Ok(Arc::new(Codes { dictionary, rows: kept.into() }.attach_to_utf8(taken.as_string::<i32>())))
+}
+
 #[cfg(test)]
 mod tests {
     use datafusion::arrow::array::StringViewArray;
@@ -223,6 +244,22 @@ mod tests {
         assert_eq!(&codes.expect("codes").into_array().expect("takes"), &views.slice(7, 100));
         let (offsets, values, _) = coded.into_parts();
         assert!(Codes::find_utf8(&StringArray::new(offsets, values, None)).is_none());
+    }
+
+    #[test]
+    fn null_indices_take_the_code_of_null() {
+        let plain: StringArray =
+            (0..200).map(|row| [Some("a"), Some("b"), None][row % 3]).collect();
+        let views = cast_to_views(&plain).expect("casts");
+        let coded = Codes::compute(&views, 3).expect("few values").attach_to_utf8(&plain);
+        let indices: UInt32Array =
+            (0..100_u32).map(|row| (row % 7 != 1).then_some(row * 2)).collect();
+        let taken = take_utf8_with_codes(&coded, &indices).expect("takes");
+        let codes = Codes::find_utf8(taken.as_string::<i32>()).expect("codes");
+        assert_eq!(
+            &codes.into_array().expect("takes"),
+            &take(&views, &indices, None).expect("takes")
+        );
     }
 
     #[test]

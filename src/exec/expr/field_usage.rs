@@ -8,6 +8,7 @@ use datafusion::physical_expr::expressions::{
 };
 use datafusion::physical_expr::{HigherOrderFunctionExpr, ScalarFunctionExpr};
 
+use super::kernel::KernelExpr;
 use crate::common::units::STRUCT_FIELD;
 use crate::exec::Expr;
 use crate::formats::convert::list_item;
@@ -73,6 +74,7 @@ impl<'a> FieldUsage<'a> {
         match expr.downcast_ref::<ScalarFunctionExpr>().map(ScalarFunctionExpr::name) {
             Some("array_element" | "array_slice" | "array_reverse" | "flatten") => usage.clone(),
             Some("array_length") => Usage::no_fields(),
+            _ if expr.is::<KernelExpr>() => usage.clone(),
             _ if expr.is::<IsNullExpr>() || expr.is::<IsNotNullExpr>() => Usage::no_fields(),
             _ => Usage::All,
         }

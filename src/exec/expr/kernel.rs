@@ -18,7 +18,7 @@ use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 
 use super::memoize::MemoizedExpr;
-use super::{decimal, temporal};
+use super::{decimal, subscript, temporal};
 use crate::common::cpu::with_best_instructions;
 use crate::exec::Expr;
 
@@ -99,6 +99,7 @@ impl KernelExpr {
         }
         let data_type = expr.data_type(schema).ok()?;
         let kernel = decimal::find_kernel(expr, &data_type, schema)
+            .or_else(|| subscript::find_kernel(expr, schema))
             .or_else(|| temporal::find_kernel(expr, &data_type, schema))?;
         (!is_volatile(expr)).then(|| KernelExpr { original: Arc::clone(expr), kernel, data_type })
     }
@@ -246,6 +247,32 @@ mod tests {
                     assert_eq!(compare(&(col("x") - interval), &times), runs);
                 }
             }
+        }
+    }
+
+    #[test]
+    fn subscript_kernels_run_and_agree_with_the_original() {
+        use datafusion::arrow::array::{Int64Builder, ListArray, MapBuilder, StringBuilder};
+        use datafusion::functions::core::get_field;
+        use datafusion::functions_nested::expr_fn::array_element;
+
+        let mut maps = MapBuilder::new(None, StringBuilder::new(), Int64Builder::new());
+        for len in (0..200_i64).chain([0, 1, 0]) {
+            for key in 0..len {
+                maps.keys().append_value(key.to_string());
+                maps.values().append_option((len % 5 != 1).then_some(len * key));
+            }
+            maps.append(true).expect("entries");
+            maps.append(false).expect("no entries");
+        }
+        let maps = maps.finish();
+        let lists: ArrayRef = Arc::new(ListArray::from(maps.clone()));
+        let maps: ArrayRef = Arc::new(maps);
+        for index in [0_i64, 1, 2, 64, 150, -1, -70, i32::MAX.into(), i32::MIN.into(), 1 << 40] {
+            let element = array_element(col("x"), logical::lit(index));
+            assert_eq!(compare(&element, &lists), index != 1 << 40);
+            let value = get_field().call(vec![col("x"), logical::lit(index.to_string())]);
+            assert!(compare(&value, &maps));
         }
     }
 

@@ -7,6 +7,7 @@ mod decimal;
 pub(crate) mod field_usage;
 mod kernel;
 pub(crate) mod memoize;
+mod subscript;
 mod substring_search;
 mod temporal;
 

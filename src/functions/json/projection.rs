@@ -1,73 +1,158 @@
-//! Projected parsing for `from_json`: one pass validates a document and builds only the members
-//! that a structure names.
+//! Projected parsing for `from_json`: one pass validates a document and appends the members that a
+//! structure names to columns. No tree is built for structs and lists.
 
 use super::scan::{self, LEVELS_MAX, Next};
 use super::structure::Shape;
 use super::value::Json;
 
-/// `None` leaves the document to [`Json::parse`].
-pub(super) fn parse<'a>(text: &'a str, shape: &Shape) -> Option<Json<'a>> {
-    let bytes = text.as_bytes();
-    let (json, end) = read_value(text, scan::skip_spaces(bytes, 0), shape, LEVELS_MAX)?;
-    (scan::skip_spaces(bytes, end) == bytes.len()).then_some(json)
+/// The values at one node of a structure.
+pub(super) enum Column<'a> {
+    Leaf { shape: &'a Shape, values: Vec<Json<'a>> },
+    Struct { fields: &'a [(String, Shape)], columns: Vec<Column<'a>>, validity: Vec<bool> },
+    List { items: Box<Column<'a>>, lengths: Vec<usize>, validity: Vec<bool> },
 }
 
-/// A value and its end.
-type Parsed<'a> = Option<(Json<'a>, usize)>;
+/// `None` leaves the documents to [`Json::parse`].
+pub(super) fn parse<'a>(
+    texts: impl Iterator<Item = Option<&'a str>>,
+    shape: &'a Shape,
+) -> Option<Column<'a>> {
+    let mut column = Column::new(shape, texts.size_hint().0);
+    for text in texts {
+        let text = text.unwrap_or("null");
+        let end = column.read(text, scan::skip_spaces(text.as_bytes(), 0), LEVELS_MAX)?;
+        if scan::skip_spaces(text.as_bytes(), end) != text.len() {
+            return None;
+        }
+    }
+    Some(column)
+}
 
-#[inline(always)]
-fn read_value<'a>(text: &'a str, at: usize, shape: &Shape, levels: usize) -> Parsed<'a> {
-    match (*text.as_bytes().get(at)?, shape) {
-        (b'"', _) => scan::read_string(text, at).map(|(text, end)| (Json::String(text), end)),
-        (b'[', Shape::List(item)) => read_array(text, at, item, levels.checked_sub(1)?),
-        (b'{', Shape::Struct(fields)) => read_object(text, at, fields, levels.checked_sub(1)?),
-        (first, _) => {
-            let end = scan::skip_value(text.as_bytes(), at, levels)?;
-            let json = match first {
-                b'[' | b'{' => Json::parse_valid(text.get(at..end)?).ok()?,
-                b'n' => Json::Null,
-                b't' | b'f' => Json::Bool(first == b't'),
-                _ => Json::Number(text.get(at..end)?),
-            };
-            Some((json, end))
+impl<'a> Column<'a> {
+    fn new(shape: &'a Shape, capacity: usize) -> Self {
+        match shape {
+            Shape::Struct(fields) => Column::Struct {
+                fields,
+                columns: fields.iter().map(|(_, shape)| Column::new(shape, capacity)).collect(),
+                validity: Vec::with_capacity(capacity),
+            },
+            Shape::List(item) => Column::List {
+                items: Box::new(Column::new(item, capacity)),
+                lengths: Vec::with_capacity(capacity),
+                validity: Vec::with_capacity(capacity),
+            },
+            _ => Column::Leaf { shape, values: Vec::with_capacity(capacity) },
+        }
+    }
+
+    fn row_count(&self) -> usize {
+        match self {
+            Column::Leaf { values, .. } => values.len(),
+            Column::Struct { validity, .. } | Column::List { validity, .. } => validity.len(),
+        }
+    }
+
+    fn push_null(&mut self) {
+        match self {
+            Column::Leaf { values, .. } => values.push(Json::Null),
+            Column::Struct { columns, validity, .. } => {
+                columns.iter_mut().for_each(Column::push_null);
+                validity.push(false);
+            }
+            Column::List { lengths, validity, .. } => {
+                lengths.push(0);
+                validity.push(false);
+            }
+        }
+    }
+
+    /// Appends a value and returns its end.
+    #[inline(always)]
+    fn read(&mut self, text: &'a str, at: usize, levels: usize) -> Option<usize> {
+        let bytes = text.as_bytes();
+        let first = *bytes.get(at)?;
+        match self {
+            Column::Leaf { values, .. } if first == b'"' => {
+                let (contents, end) = scan::read_string(text, at)?;
+                values.push(Json::String(contents));
+                Some(end)
+            }
+            Column::Leaf { values, .. } => {
+                let end = scan::skip_value(bytes, at, levels)?;
+                values.push(match first {
+                    b'[' | b'{' => Json::parse_valid(text.get(at..end)?).ok()?,
+                    b'n' => Json::Null,
+                    b't' | b'f' => Json::Bool(first == b't'),
+                    _ => Json::Number(text.get(at..end)?),
+                });
+                Some(end)
+            }
+            Column::Struct { fields, columns, validity } => {
+                let row = validity.len();
+                let end = match first {
+                    b'{' => read_object(text, at, fields, columns, row, levels.checked_sub(1)?),
+                    _ => scan::skip_value(bytes, at, levels),
+                };
+                columns.iter_mut().filter(|it| it.row_count() == row).for_each(Column::push_null);
+                validity.push(first != b'n');
+                end
+            }
+            Column::List { items, lengths, validity } => {
+                let start = items.row_count();
+                let end = match first {
+                    b'[' => read_array(text, at, items, levels.checked_sub(1)?),
+                    _ => scan::skip_value(bytes, at, levels),
+                };
+                lengths.push(items.row_count() - start);
+                validity.push(first == b'[');
+                end
+            }
         }
     }
 }
 
-fn read_array<'a>(text: &'a str, at: usize, item: &Shape, levels: usize) -> Parsed<'a> {
-    let (bytes, mut items) = (text.as_bytes(), Vec::new());
-    let mut next = scan::first_child(bytes, at, b']');
+fn read_array<'a>(
+    text: &'a str,
+    at: usize,
+    items: &mut Column<'a>,
+    levels: usize,
+) -> Option<usize> {
+    let mut next = scan::first_child(text.as_bytes(), at, b']');
     loop {
-        let (json, end) = match next {
-            Next::End(end) => return Some((Json::Array(items), end)),
-            Next::Child(at) => read_value(text, at, item, levels)?,
+        let end = match next {
+            Next::End(end) => return Some(end),
+            Next::Child(at) => items.read(text, at, levels)?,
         };
-        items.push(json);
-        next = scan::next_child(bytes, end, b']')?;
+        next = scan::next_child(text.as_bytes(), end, b']')?;
     }
 }
 
+/// Appends the first value of each key to its column, which has `row` values before.
 fn read_object<'a>(
     text: &'a str,
     at: usize,
     fields: &[(String, Shape)],
+    columns: &mut [Column<'a>],
+    row: usize,
     levels: usize,
-) -> Parsed<'a> {
-    let (bytes, mut members) = (text.as_bytes(), Vec::with_capacity(fields.len().min(8)));
+) -> Option<usize> {
+    let bytes = text.as_bytes();
     let mut next = scan::first_child(bytes, at, b'}');
     loop {
         let (key, key_end) = match next {
-            Next::End(end) => return Some((Json::Object(members), end)),
+            Next::End(end) => return Some(end),
             Next::Child(at) => scan::read_string(text, at)?,
         };
         let start = scan::skip_colon(bytes, key_end)?;
-        let end = match fields.iter().find(|(name, _)| *name == key) {
-            Some((_, shape)) => {
-                let (json, end) = read_value(text, start, shape, levels)?;
-                members.push((key, json));
-                end
+        // Keys are too short for a call of `memcmp` to pay off.
+        let found = fields.iter().position(|(name, _)| {
+            name.len() == key.len() && name.bytes().zip(key.bytes()).all(|(a, b)| a == b)
+        });
+        let end = match found {
+            Some(idx) if columns[idx].row_count() == row => {
+                columns[idx].read(text, start, levels)?
             }
-            None => scan::skip_value(bytes, start, levels)?,
+            _ => scan::skip_value(bytes, start, levels)?,
         };
         next = scan::next_child(bytes, end, b'}')?;
     }
@@ -78,15 +163,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keeps_the_named_members_of_valid_documents() {
+    fn accepts_exactly_the_valid_documents() {
         let (shape, _) = Shape::parse(r#"{"b":{"c":["JSON"]},"d":"JSON"}"#).expect("a structure");
-        let documents = scan::sample_documents();
-        let json = parse(&documents[0], &shape).expect("valid");
-        assert_eq!(json.to_string(), r#"{"b":{"c":[true,null,{"a":"é long\n😀"}]},"d":"x"}"#);
-        for text in &documents {
+        for text in &scan::sample_documents() {
             let is_valid = serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok()
                 && Json::parse_valid(text).is_ok();
-            assert_eq!(parse(text, &shape).is_some(), is_valid, "{text}");
+            let column = parse(std::iter::once(Some(text.as_str())), &shape);
+            assert_eq!(column.is_some(), is_valid, "{text}");
             assert_eq!(scan::accepts(text), is_valid, "{text}");
         }
     }

@@ -8,10 +8,12 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    ArrayRef, ListArray, MapArray, NullArray, StringViewArray, StructArray,
+    ArrayRef, ListArray, MapArray, NullArray, PrimitiveBuilder, StringViewArray, StructArray,
 };
 use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields};
+use datafusion::arrow::datatypes::{
+    ArrowPrimitiveType, DataType, Field, FieldRef, Fields, Float64Type, Int32Type, Int64Type,
+};
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{
     ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
@@ -19,7 +21,7 @@ use datafusion::logical_expr::{
 };
 
 use super::arguments::{json_texts, with_stack, wrong_arguments};
-use super::projection;
+use super::projection::{self, Column};
 use super::structure::Shape;
 use super::value::{Json, excerpt};
 use crate::common::error::{Error, ErrorCode};
@@ -90,12 +92,13 @@ impl ScalarUDFImpl for FromJson {
         let texts = json_texts(&args, 0)?;
         let converter = Converter { is_strict: self.is_strict, types: &types };
         with_stack(|| {
-            let documents = texts.iter().map(|text| match text {
-                None => Ok(Json::Null),
-                // The errors of strict mode show whole values.
-                Some(text) if self.is_strict => Json::parse(text),
-                Some(text) => projection::parse(text, &shape).map_or_else(|| Json::parse(text), Ok),
-            });
+            // The errors of strict mode show whole values.
+            if !self.is_strict
+                && let Some(column) = projection::parse(texts.iter(), &shape)
+            {
+                return converter.convert_column(column).map(ColumnarValue::Array);
+            }
+            let documents = texts.iter().map(|text| text.map_or(Ok(Json::Null), Json::parse));
             let documents = documents.collect::<Result<Vec<_>, Error>>()?;
             let values: Vec<_> = documents.iter().collect();
             converter.convert(&values, &shape).map(ColumnarValue::Array)
@@ -137,6 +140,26 @@ struct Converter<'a> {
 }
 
 impl Converter<'_> {
+    fn convert_column(self, column: Column<'_>) -> Result<ArrayRef> {
+        match column {
+            Column::Leaf { shape, values } => {
+                self.convert(&values.iter().collect::<Vec<_>>(), shape)
+            }
+            Column::Struct { fields, columns, validity } => {
+                let columns = columns.into_iter().map(|column| self.convert_column(column));
+                let columns = columns.collect::<Result<Vec<_>>>()?;
+                let fields = struct_fields(fields, self.types);
+                Ok(Arc::new(StructArray::try_new(fields, columns, Some(validity.into()))?))
+            }
+            Column::List { items, lengths, validity } => {
+                let items = self.convert_column(*items)?;
+                let field = Arc::new(Field::new_list_field(items.data_type().clone(), true));
+                let offsets = OffsetBuffer::from_lengths(lengths);
+                Ok(Arc::new(ListArray::try_new(field, offsets, items, Some(validity.into()))?))
+            }
+        }
+    }
+
     /// Converts a column of values, in which `null` stands for NULL.
     fn convert(self, values: &[&Json<'_>], shape: &Shape) -> Result<ArrayRef> {
         Ok(match shape {
@@ -208,6 +231,17 @@ impl Converter<'_> {
     }
 
     fn convert_scalars(self, values: &[&Json<'_>], target: &DataType) -> Result<ArrayRef> {
+        let numbers = match target {
+            DataType::Int32 => parse_numbers::<Int32Type>(values, |digits| digits.parse().ok()),
+            DataType::Int64 => parse_numbers::<Int64Type>(values, |digits| digits.parse().ok()),
+            DataType::Float64 => parse_numbers::<Float64Type>(values, |digits| {
+                digits.parse::<f64>().ok().filter(|number| number.is_finite())
+            }),
+            _ => None,
+        };
+        if let Some(numbers) = numbers {
+            return Ok(numbers);
+        }
         let mut texts = Vec::with_capacity(values.len());
         for value in values {
             let text = scalar_text(value, target);
@@ -233,6 +267,22 @@ impl Converter<'_> {
     }
 }
 
+/// `None` leaves the values to the cast, because one is neither `null` nor a number that parses.
+fn parse_numbers<T: ArrowPrimitiveType>(
+    values: &[&Json<'_>],
+    parse: impl Fn(&str) -> Option<T::Native>,
+) -> Option<ArrayRef> {
+    let mut numbers = PrimitiveBuilder::<T>::with_capacity(values.len());
+    for value in values {
+        match **value {
+            Json::Null => numbers.append_null(),
+            Json::Number(digits) => numbers.append_value(parse(digits)?),
+            _ => return None,
+        }
+    }
+    Some(Arc::new(numbers.finish()))
+}
+
 /// The key, if the parent is an object, and the value.
 type Child<'j, 'a> = (Option<&'j str>, &'j Json<'a>);
 
@@ -252,4 +302,28 @@ fn scalar_text<'j>(value: &'j Json<'_>, target: &DataType) -> Option<Cow<'j, str
         Json::Number(digits) if target.is_numeric() => Cow::Borrowed(*digits),
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::scan;
+    use super::*;
+
+    #[test]
+    fn projected_columns_agree_with_whole_documents() {
+        let mut texts = scan::sample_documents();
+        texts.retain(|text| scan::accepts(text));
+        let documents: Vec<_> = texts.iter().map(|it| Json::parse(it).expect("valid")).collect();
+        let values: Vec<_> = documents.iter().collect();
+        let converter = Converter { is_strict: false, types: &[DataType::Float64] };
+        for structure in [
+            r#"{"a":"DOUBLE","b":{"c":[{"a":"JSON"}],"a":["JSON"]},"d":{"x":"JSON"},"e":["JSON"]}"#,
+            r#"[["DOUBLE"]]"#,
+        ] {
+            let (shape, _) = Shape::parse(structure).expect("a structure");
+            let column = projection::parse(texts.iter().map(|it| Some(it.as_str())), &shape);
+            let found = converter.convert_column(column.expect("valid")).expect("converts");
+            assert_eq!(&found, &converter.convert(&values, &shape).expect("converts"));
+        }
+    }
 }

@@ -34,9 +34,10 @@ fn copy_strings(strings: &StringViewArray) -> Result<StringArray, ArrowError> {
     let (mut offsets, mut end) = (vec![0_i32; strings.len() + 1], 0_usize);
     for (row, (view, offset)) in strings.views().iter().zip(&mut offsets[1..]).enumerate() {
         let (len, free) = (*view as u32 as usize, &mut bytes[end..]);
-        match len <= INLINE_LEN_MAX {
-            true => free[..16].copy_from_slice(&(*view >> 32).to_le_bytes()),
-            false => free[..len].copy_from_slice(strings.value(row).as_bytes()),
+        // In an `else` branch, the compiler would merge this store into the call of `memcpy`.
+        free[..16].copy_from_slice(&(*view >> 32).to_le_bytes());
+        if len > INLINE_LEN_MAX {
+            free[..len].copy_from_slice(strings.value(row).as_bytes());
         }
         end = end.wrapping_add(len);
         *offset = end as i32;

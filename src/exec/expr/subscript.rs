@@ -1,0 +1,105 @@
+//! Kernels for `list[index]` and `map[key]`: they find the positions of all rows, then gather once.
+//!
+//! DataFusion copies one row at a time, which also loses the dictionary codes of strings.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, StructArray, UInt32Array, new_null_array,
+};
+use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
+use datafusion::arrow::compute::kernels::cmp::eq;
+use datafusion::arrow::compute::{is_not_null, take};
+use datafusion::arrow::datatypes::{DataType, Int64Type, Schema};
+use datafusion::logical_expr::ColumnarValue;
+use datafusion::physical_expr::ScalarFunctionExpr;
+
+use super::kernel::{Kernel, try_map_values};
+use crate::exec::Expr;
+use crate::formats::dictionary_codes::take_utf8_with_codes;
+
+/// The kernel for an expression, if there is one.
+pub(super) fn find_kernel(expr: &Expr, schema: &Schema) -> Option<Kernel> {
+    let call = expr.downcast_ref::<ScalarFunctionExpr>()?;
+    let [container, _] = call.args() else { return None };
+    let data_type = || container.data_type(schema).ok();
+    match call.name() {
+        "array_element" if matches!(data_type()?, DataType::List(_)) => {
+            Some(Box::new(list_element))
+        }
+        "get_field" if matches!(data_type()?, DataType::Map(..)) => Some(Box::new(map_value)),
+        _ => None,
+    }
+}
+
+fn list_element(operands: &[ColumnarValue]) -> Option<ArrayRef> {
+    let [ColumnarValue::Array(lists), indices] = operands else { return None };
+    let (lists, indices) = (lists.as_list_opt::<i32>()?, indices.to_array(lists.len()).ok()?);
+    let nulls = NullBuffer::union(lists.nulls(), indices.nulls());
+    let indices: &[i64] = indices.as_primitive_opt::<Int64Type>()?.values();
+    let indices = try_map_values(indices, |index| i32::try_from(index).ok())?;
+    let offsets = lists.value_offsets();
+    // A sum that wraps is negative, and so outside the list.
+    let positions = offsets.iter().zip(&offsets[1..]).zip(indices).map(|((start, end), index)| {
+        index.wrapping_add(if index < 0 { *end } else { start.wrapping_sub(1) })
+    });
+    gather(lists.values(), &to_indices(positions.collect(), offsets, nulls.as_ref()))
+}
+
+fn map_value(operands: &[ColumnarValue]) -> Option<ArrayRef> {
+    let [ColumnarValue::Array(maps), ColumnarValue::Scalar(key)] = operands else { return None };
+    let maps = maps.as_map_opt().filter(|_| !key.is_null() && !key.data_type().is_nested())?;
+    let is_wanted = eq(&key.to_scalar().ok()?, maps.keys()).ok()?;
+    let words: Vec<u64> = is_wanted.values().bit_chunks().iter_padded().chain([0]).collect();
+    let offsets = maps.value_offsets();
+    let positions = offsets
+        .iter()
+        .zip(&offsets[1..])
+        .map(|(start, end)| find_set_bit(&words, *start as usize, *end as usize) as i32);
+    gather(maps.values(), &to_indices(positions.collect(), offsets, maps.nulls()))
+}
+
+/// The first set bit in `at..end`, or a later position. A word must follow that of bit `end`.
+fn find_set_bit(words: &[u64], mut at: usize, end: usize) -> usize {
+    loop {
+        let pair = (u128::from(words[at / 64 + 1]) << 64) | u128::from(words[at / 64]);
+        let bits = (pair >> (at % 64)) as u64;
+        at += bits.trailing_zeros() as usize;
+        if bits != 0 || at >= end {
+            return at;
+        }
+    }
+}
+
+/// A position outside the offsets of its row becomes a NULL index with the value 0.
+fn to_indices(mut positions: Vec<i32>, offsets: &[i32], nulls: Option<&NullBuffer>) -> UInt32Array {
+    for ((position, start), end) in positions.iter_mut().zip(offsets).zip(&offsets[1..]) {
+        *position = if (*start..*end).contains(&*position) { *position } else { -1 };
+    }
+    let is_found = BooleanBuffer::collect_bool(positions.len(), |row| positions[row] >= 0);
+    let indices: Vec<u32> = positions.into_iter().map(|position| position.max(0) as u32).collect();
+    UInt32Array::new(indices.into(), NullBuffer::union(Some(&NullBuffer::new(is_found)), nulls))
+}
+
+/// Arrow's `take`, which also keeps codes and skips the all-NULL fields that a scan did not read.
+fn gather(values: &ArrayRef, indices: &UInt32Array) -> Option<ArrayRef> {
+    match values.data_type() {
+        DataType::Union(..) | DataType::RunEndEncoded(..) => None,
+        data_type if values.null_count() == values.len() => {
+            Some(new_null_array(data_type, indices.len()))
+        }
+        DataType::Utf8 => take_utf8_with_codes(values.as_string::<i32>(), indices).ok(),
+        DataType::Struct(fields) => {
+            let columns = values.as_struct().columns().iter().map(|it| gather(it, indices));
+            let columns = columns.collect::<Option<Vec<_>>>()?;
+            let mut nulls = indices.nulls().cloned();
+            if values.null_count() > 0 {
+                let is_valid = take(&is_not_null(values).ok()?, indices, None).ok()?;
+                let own = NullBuffer::new(is_valid.as_boolean().values().clone());
+                nulls = NullBuffer::union(Some(&own), indices.nulls());
+            }
+            Some(Arc::new(StructArray::try_new(fields.clone(), columns, nulls).ok()?))
+        }
+        _ => take(values, indices, None).ok(),
+    }
+}
