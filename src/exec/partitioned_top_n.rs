@@ -39,8 +39,10 @@ use crate::common::string_view;
 const TRIAL_ROWS: usize = 1 << 20;
 /// If more than this share of the rows is kept, all are passed through.
 const KEPT_SHARE_MAX: f64 = 0.7;
-/// Rows that may be buffered beyond four times those that are kept.
-const BUFFERED_ROWS_MIN: usize = 1 << 19;
+/// Rows that may be buffered beyond four times those that are kept. Few stay in the CPU cache, but
+/// pruning reads all tracked keys, so the number grows with those.
+const SPARE_ROWS_MIN: usize = 1 << 15;
+const SPARE_ROWS_MAX: usize = 1 << 19;
 
 /// The operator.
 #[derive(Debug)]
@@ -283,7 +285,9 @@ impl TopNState {
             self.insert(batch)?;
         }
         let buffered_rows_max = match self.memory.try_resize(self.size()) {
-            true => BUFFERED_ROWS_MIN + 4 * self.kept_rows,
+            true => {
+                (8 * self.smallest.len()).clamp(SPARE_ROWS_MIN, SPARE_ROWS_MAX) + 4 * self.kept_rows
+            }
             false => 2 * self.kept_rows,
         };
         if self.buffered_rows > buffered_rows_max {

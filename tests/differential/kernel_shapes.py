@@ -8,5 +8,8 @@ KERNEL_TEMPLATES = {
     "calendar_kernels": f"SELECT cust, date_part('«year|quarter|month|week|day|doy|dow|isodow|hour|minute»', {TIME}), date_trunc('«year|quarter|month|week|day»', {TIME})::DATE FROM $customers",
     "interval_kernels": "SELECT cust, due «+|-» «30|(cust % 400)::INTEGER», clock «+|-» INTERVAL '«13 months|1 month 1 day|90 minutes»', moment AT TIME ZONE '«America/New_York|Australia/Lord_Howe»' FROM $customers",
     "parsing_kernels": f"SELECT cust, «{ROUND_TRIP}», «due|clock»::VARCHAR::«DATE|TIMESTAMP» FROM $customers",
+    "dictionary_functions": "SELECT cust, «length(trim(tag))|replace(tag, 'a', '')|coalesce(left(tag, 2), 'none')» FROM $customers",
+    "decimal_parsing": "SELECT cust, TRY_CAST(price::VARCHAR AS DECIMAL(«9, 1|12, 2|30, 6»)) FROM $customers",
+    "shift_by_table": "SELECT cust, (TIMESTAMP '2024-01-28' + to_hours(cust % 900)) «+|-» INTERVAL '«1 month|13 months 2 days»' FROM $customers",
     "decimal_kernels": "SELECT cust, round(«price|price * price», «0|1»), «floor|ceil»(price), price::«INTEGER|BIGINT|DOUBLE|DECIMAL(9, 1)» FROM $customers",
 }  # fmt: skip

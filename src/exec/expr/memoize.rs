@@ -2,7 +2,8 @@
 //! batch.
 //!
 //! Pattern matching and similar functions are far slower than a hash lookup. If few strings repeat,
-//! nothing is gained, and memoization is switched off for a while.
+//! nothing is gained, and memoization is switched off for a while. Cheaper functions are memoized
+//! only by dictionary codes, which need no hashing.
 
 use std::fmt;
 use std::hash::BuildHasher;
@@ -25,9 +26,10 @@ use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 
 use super::conjunction::ConjunctionExpr;
+use super::with_fast_parts;
 use crate::exec::remap_columns;
 use crate::formats::dictionary_codes::Codes;
-use crate::functions::registry::{Property, has_property};
+use crate::functions::registry::{Property, has_property, is_built_in};
 
 /// Fewer rows than this are not worth a table.
 const ROWS_MIN: usize = 64;
@@ -41,9 +43,17 @@ const PAUSE_ROWS: usize = 1 << 20;
 /// The dictionaries whose results are kept.
 const DICTIONARIES_MAX: usize = 256;
 
+/// Functions whose result can be huge for a value that a filter has removed.
+const SIZED_BY_ARGUMENT: [&str; 7] =
+    ["repeat", "lpad", "rpad", "bar", "format", "printf", "to_base"];
+
 /// Computes an expression once for each text of a batch.
 pub(crate) struct MemoizedExpr {
     whole: Arc<dyn PhysicalExpr>,
+    /// The same with kernels, for batches that are not memoized.
+    per_row: Arc<dyn PhysicalExpr>,
+    /// Whether it is slow enough to hash strings that have no codes.
+    is_expensive: bool,
     /// The same over just its column.
     narrow: Arc<dyn PhysicalExpr>,
     column: usize,
@@ -118,6 +128,25 @@ fn takes_long(expr: &Arc<dyn PhysicalExpr>) -> bool {
     seen.is_ok() && is_long && is_fixed
 }
 
+/// Whether an expression calls functions, and may run on dictionary values that no row has.
+fn suits_dictionaries(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> bool {
+    let mut has_call = false;
+    let has_obstacle = expr.exists(|part| {
+        let is_suitable = if let Some(call) = part.downcast_ref::<ScalarFunctionExpr>() {
+            has_call = true;
+            call.fun().signature().volatility == Volatility::Immutable
+                && is_built_in(call.name())
+                && !SIZED_BY_ARGUMENT.contains(&call.name())
+        } else if part.children().is_empty() {
+            part.is::<Column>() || part.is::<Literal>()
+        } else {
+            !super::is_wrapper(part) && !part.is_volatile_node() && part.snapshot()?.is_none()
+        };
+        Ok(!is_suitable || part.data_type(schema)?.is_nested())
+    });
+    matches!(has_obstacle, Ok(false)) && has_call
+}
+
 /// Whether a pattern needs a regular expression.
 fn is_searched(like: &LikeExpr) -> bool {
     let Some(pattern) = like.pattern().downcast_ref::<Literal>() else { return true };
@@ -146,13 +175,19 @@ impl MemoizedExpr {
                 .is_some_and(|binary| matches!(binary.op(), Operator::And | Operator::Or));
         let field = schema.fields().get(column);
         let is_text = field.is_some_and(|field| *field.data_type() == DataType::Utf8View);
-        if is_of_parts || !is_text || !takes_long(expr) {
+        if is_of_parts || !is_text {
+            return Ok(None);
+        }
+        let is_expensive = takes_long(expr);
+        if !is_expensive && !suits_dictionaries(expr, schema) {
             return Ok(None);
         }
         let narrow_schema = Arc::new(schema.project(&[column])?);
         Ok(Some(MemoizedExpr {
             whole: Arc::clone(expr),
-            narrow: remap_columns(expr, &[column])?,
+            per_row: with_fast_parts(Arc::clone(expr), schema)?,
+            is_expensive,
+            narrow: with_fast_parts(remap_columns(expr, &[column])?, &narrow_schema)?,
             column,
             schema: narrow_schema,
             pace: HitRate::default(),
@@ -179,9 +214,11 @@ impl MemoizedExpr {
         });
         known.row_count = known.row_count.map(|count| count + codes.rows.len());
         let value_count = codes.dictionary.len();
-        if known.results.is_none()
-            && known.row_count.is_some_and(|count| is_dictionary_due(count, value_count))
-        {
+        let is_due = |count: usize| match self.is_expensive {
+            true => is_dictionary_due(count, value_count),
+            false => count >= 2 * value_count,
+        };
+        if known.results.is_none() && known.row_count.is_some_and(is_due) {
             let values =
                 RecordBatch::try_new(Arc::clone(&self.schema), vec![Arc::clone(&codes.dictionary)]);
             let results = values.ok().and_then(|values| self.narrow.evaluate(&values).ok());
@@ -273,11 +310,14 @@ impl PhysicalExpr for MemoizedExpr {
             return Ok(ColumnarValue::Array(Codes { dictionary, ..codes }.into_array()?));
         }
         // A batch without columns is how DataFusion asks whether it depends on any.
-        let column = batch.columns().get(self.column).filter(|_| self.pace.is_on(batch.num_rows()));
+        let column = batch
+            .columns()
+            .get(self.column)
+            .filter(|_| self.is_expensive && self.pace.is_on(batch.num_rows()));
         let Some((column, texts)) =
             column.and_then(|column| Some((column, column.as_string_view_opt()?)))
         else {
-            return self.whole.evaluate(batch);
+            return self.per_row.evaluate(batch);
         };
         let (rows, places) = first_rows(texts);
         self.pace.found(places.len(), rows.len());
@@ -345,6 +385,28 @@ mod tests {
                 assert_eq!(column.value(first), column.value(row));
             }
         }
+    }
+
+    #[test]
+    fn cheap_functions_run_on_the_dictionary() {
+        let plain = batch(500, |row| (row % 13 > 0).then(|| format!(" {}", row % 7)));
+        let (schema, texts) = (plain.schema(), plain.column(1));
+        let coded = Codes::compute(texts, 8).expect("few values").attach(Arc::clone(texts));
+        let coded = RecordBatch::try_new(plain.schema(), vec![Arc::clone(plain.column(0)), coded]);
+        let (trim, text) =
+            (datafusion::functions::string::ltrim(), col("text", &schema).expect("there"));
+        let call = ScalarFunctionExpr::try_new(trim, vec![text], &schema, Arc::default());
+        let call: Arc<dyn PhysicalExpr> = Arc::new(call.expect("typed"));
+        let once = memoize_expensive_parts(&call, &schema).expect("known");
+        let found = once
+            .evaluate(&coded.expect("a batch"))
+            .and_then(|it| it.into_array(500))
+            .expect("values");
+        assert!(Codes::find(&found).is_some());
+        assert_eq!(
+            &found,
+            &call.evaluate(&plain).and_then(|it| it.into_array(500)).expect("values")
+        );
     }
 
     #[test]

@@ -33,7 +33,12 @@ pub(crate) fn is_wrapper(expr: &Expr) -> bool {
 /// # Errors
 /// When a column is not of the schema.
 pub(crate) fn accelerate(expr: &Expr, schema: &SchemaRef) -> Result<Expr> {
-    let searching = memoize::memoize_expensive_parts(expr, schema)?.transform_down(|expr| {
+    with_fast_parts(memoize::memoize_expensive_parts(expr, schema)?, schema)
+}
+
+/// Adds substring searches and kernels.
+fn with_fast_parts(expr: Expr, schema: &SchemaRef) -> Result<Expr> {
+    let searching = expr.transform_down(|expr| {
         Ok(match SubstringSearchExpr::new(&expr, schema) {
             Some(search) => {
                 Transformed::new(Arc::new(search) as Expr, true, TreeNodeRecursion::Jump)

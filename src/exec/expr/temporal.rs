@@ -138,9 +138,13 @@ fn local_days(times: &ArrayRef) -> Option<Vec<i32>> {
     checked_days(times).map(<[i32]>::to_vec).or_else(|| Times::new(times)?.map_local(day_of))
 }
 
+/// The day of a time in or near [`SECONDS`]. A day has 128 * 675 seconds, so a division of 32 bits
+/// is enough, which can be vectorized.
 #[inline(always)]
 fn day_of(seconds: i64) -> i32 {
-    seconds.div_euclid(SECONDS_PER_DAY) as i32
+    const FIRST_DAY: i32 = -400_000;
+    let steps = (seconds.wrapping_sub(midnight_of(FIRST_DAY)) >> 7) as u32;
+    FIRST_DAY.wrapping_add_unsigned(steps / 675)
 }
 
 #[inline(always)]
@@ -245,10 +249,34 @@ fn shift(times: &ArrayRef, intervals: &ColumnarValue, sign: i32) -> Option<Array
             shift_rows(times, values.iter().copied(), sign, nulls)
         }
         ColumnarValue::Scalar(interval) if interval.is_null() => None,
-        ColumnarValue::Scalar(_) => {
+        ColumnarValue::Scalar(_) => shift_by_table(times, values[0], sign).or_else(|| {
             shift_rows(times, std::iter::repeat(values[0]), sign, times.nulls().cloned())
-        }
+        }),
     }
+}
+
+/// Adds months and days by computing the step once for each day, if the rows span few days.
+fn shift_by_table(times: &ArrayRef, interval: IntervalMonthDayNano, sign: i32) -> Option<ArrayRef> {
+    let per_day = match times.data_type() {
+        _ if interval.nanoseconds != 0 => return None,
+        DataType::Timestamp(unit, zone) if zone.as_ref().is_none_or(|zone| is_utc(zone)) => {
+            ticks_per_second(*unit) * SECONDS_PER_DAY
+        }
+        _ => return None,
+    };
+    let days = local_days(times)?;
+    let (first, last) = (days.iter().copied().min()?, days.iter().copied().max()?);
+    if (last - first) as usize >= days.len() / 2 {
+        return None;
+    }
+    let steps = (first..=last)
+        .map(|day| i64::from(shift_day(day, interval, sign)? - day).checked_mul(per_day))
+        .collect::<Option<Vec<i64>>>()?;
+    let mut ticks = ticks_of(times)?.values().to_vec();
+    for (tick, day) in ticks.iter_mut().zip(&days) {
+        *tick = tick.checked_add(steps[day.wrapping_sub(first) as usize])?;
+    }
+    cast(&Int64Array::new(ticks.into(), times.nulls().cloned()), times.data_type()).ok()
 }
 
 fn shift_rows(
@@ -293,4 +321,33 @@ fn shift_day(day: i32, interval: IntervalMonthDayNano, sign: i32) -> Option<i32>
     }
     let day = if months == 0 { day } else { add_months(day, months * sign) };
     Some(day.wrapping_add(days * sign))
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::array::TimestampSecondArray;
+
+    use super::*;
+
+    #[test]
+    fn days_are_exact_in_the_accepted_range() {
+        for seconds in [SECONDS.start - 90_000, -86_401, -1, 0, 86_399, SECONDS.end + 90_000] {
+            assert_eq!(i64::from(day_of(seconds)), seconds.div_euclid(SECONDS_PER_DAY));
+        }
+    }
+
+    #[test]
+    fn shifting_by_table_equals_shifting_each_row() {
+        let seconds = (-2_000..2_000_i64).map(|step| Some(step * 20_000)).chain([None]);
+        let times: ArrayRef = Arc::new(seconds.collect::<TimestampSecondArray>());
+        for (months, days, sign) in [(1, 0, 1), (13, -2, -1), (0, 1, -1)] {
+            let interval = IntervalMonthDayNano::new(months, days, 0);
+            let rows =
+                shift_rows(&times, std::iter::repeat(interval), sign, times.nulls().cloned());
+            assert_eq!(
+                &shift_by_table(&times, interval, sign).expect("few days"),
+                &rows.expect("in range")
+            );
+        }
+    }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, BinaryArray, IntervalMonthDayNanoArray, StringViewArray,
 };
-use datafusion::arrow::compute::{CastOptions, cast, cast_with_options};
+use datafusion::arrow::compute::{CastOptions, cast, cast_with_options, is_null};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit};
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{
@@ -19,6 +19,7 @@ use datafusion::logical_expr::{
     Volatility, lit,
 };
 
+use super::decimal_text::cast_strings;
 use super::{number_text, timestamp_range};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
@@ -147,20 +148,23 @@ impl Caster {
         target: &DataType,
         rewrite: impl Fn(&str) -> Option<String>,
     ) -> Result<ArrayRef> {
-        let mut result = cast(values, target)?;
+        let mut result = cast_strings(values, target)?;
         if result.null_count() == values.null_count() {
             return Ok(result);
         }
         let texts = views(values)?;
-        let rewritten: Vec<Option<String>> = texts
-            .iter()
-            .enumerate()
-            .map(|(row, text)| text.filter(|_| result.is_null(row)).and_then(&rewrite))
+        let rewritten: Vec<(usize, String)> = is_null(&result)?
+            .values()
+            .set_indices()
+            .filter(|row| texts.is_valid(*row))
+            .filter_map(|row| Some((row, rewrite(texts.value(row))?)))
             .collect();
-        if rewritten.iter().any(Option::is_some) {
-            let merged: StringViewArray =
-                texts.iter().zip(&rewritten).map(|(old, new)| new.as_deref().or(old)).collect();
-            result = cast(&merged, target)?;
+        if !rewritten.is_empty() {
+            let mut merged: Vec<Option<&str>> = texts.iter().collect();
+            for (row, text) in &rewritten {
+                merged[*row] = Some(text.as_str());
+            }
+            result = cast_strings(&(Arc::new(StringViewArray::from(merged)) as ArrayRef), target)?;
         }
         if !self.is_try
             && let Some(row) =

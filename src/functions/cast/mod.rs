@@ -1,6 +1,7 @@
 //! Functions that implement casts, or that convert or inspect types.
 
 pub(crate) mod catalog;
+mod decimal_text;
 pub(crate) mod enums;
 pub(crate) mod from_string;
 pub(crate) mod json_uuid;
