@@ -16,6 +16,8 @@ mod cells;
 #[cfg(feature = "excel")]
 mod column;
 #[cfg(feature = "excel")]
+mod hand_over;
+#[cfg(feature = "excel")]
 mod inspection;
 #[cfg(feature = "excel")]
 mod late_header;

@@ -76,7 +76,9 @@ fn render(sheet: &Sheet, bounds: CellRange) -> std::result::Result<String, TooLa
     }
     let durations = sheet.cells.iter().filter(|cell| cell.kind == Kind::Duration);
     let duration_columns: HashSet<u32> = durations.map(|cell| cell.position.1).collect();
-    let (mut text, mut line) = (String::new(), 0);
+    // Each cell may need two quotes and a delimiter.
+    let capacity = sheet.strings.len_bytes() + 3 * sheet.cells.len();
+    let (mut text, mut line) = (String::with_capacity(capacity), 0);
     for cells in sheet.rows() {
         let (row, mut previous) = (cells[0].position.0, first);
         text.extend((line..row).map(|_| '\n'));

@@ -93,11 +93,15 @@ struct SheetReader {
 }
 
 impl SheetReader {
+    /// Decodes one or more rows, which are in ascending order.
     fn read_batch(&mut self, rows: &[u32]) -> Result<RecordBatch> {
         let (sheet, request) = (&self.sheet, &*self.request);
         let mut is_kept = vec![true; rows.len()];
+        let mut rest = sheet.cells_in_rows(rows[0], u32::MAX);
         for (&row, is_kept) in rows.iter().zip(&mut is_kept) {
-            let cells = sheet.cells_in_rows(row, row);
+            rest = &rest[rest.iter().take_while(|cell| cell.position.0 < row).count()..];
+            let cells = &rest[..rest.iter().take_while(|cell| cell.position.0 == row).count()];
+            rest = &rest[cells.len()..];
             for decoder in self.decoders.iter_mut().flatten() {
                 let cell = find_cell(cells, (row, decoder.column));
                 if let (false, Some(&cell)) = (decoder.push(cell, sheet), cell) {

@@ -49,13 +49,14 @@ impl Sheet {
         let metadata = workbook.read_metadata(name, needs_merged)?;
         let is_selected = |position| options.range.is_none_or(|range| range.contains(position));
         let origins: HashSet<Position> = metadata.merged.iter().map(CellRange::first).collect();
-        let (mut strings, mut cells) = (Strings::default(), Vec::new());
+        let (mut strings, mut cells) = (Strings::default(), Vec::<Cell>::new());
         let mut formulas = Formulas { uncomputed: metadata.uncomputed.clone(), zeros: Vec::new() };
         let (doubts_zeros, mut has_results) = (workbook.asks_for_recalculation, false);
         let mut early_date = None;
-        workbook.visit_cells(name, |position, value, is_formula| {
+        workbook.visit_cells(name, |parsed| {
+            let (position, value) = (parsed.cell.get_position(), parsed.cell.get_value());
             match value {
-                _ if !is_formula => {}
+                _ if !parsed.is_formula => {}
                 DataRef::Empty => formulas.uncomputed.push(position),
                 _ if doubts_zeros && is_zero(value) => formulas.zeros.push(position),
                 _ => has_results = true,
@@ -63,7 +64,7 @@ impl Sheet {
             if is_selected(position) || origins.contains(&position) {
                 let format = match value {
                     DataRef::SharedString(_) | DataRef::String(_) => NumberFormat::Other,
-                    _ => metadata.format_at(position),
+                    _ => parsed.format.unwrap_or_else(|| metadata.format_at(position)),
                 };
                 let cell = strings.add(position, value, format)?;
                 if is_before_1900(value) && cell.is_some_and(|cell| cell.kind == Kind::Date) {
@@ -73,17 +74,21 @@ impl Sheet {
             }
             Ok(true)
         })?;
-        cells.sort_by_key(|cell: &Cell| cell.position);
-        cells.dedup_by_key(|cell| cell.position);
+        if !cells.is_sorted_by(|a, b| a.position < b.position) {
+            cells.sort_by_key(|cell| cell.position);
+            cells.dedup_by_key(|cell| cell.position);
+        }
         // A writer that computes nothing stores 0 as the result of every formula.
-        if !has_results {
+        if !has_results && !formulas.zeros.is_empty() {
             formulas.zeros.sort_unstable();
             cells.retain(|cell| formulas.zeros.binary_search(&cell.position).is_err());
             formulas.uncomputed.append(&mut formulas.zeros);
         }
         let with_value = |range: &CellRange| Some((*range, *find_cell(&cells, range.first())?));
         let merged = metadata.merged.iter().filter_map(with_value).collect();
-        cells.retain(|cell| is_selected(cell.position));
+        if options.range.is_some() {
+            cells.retain(|cell| is_selected(cell.position));
+        }
         formulas.uncomputed.retain(|position| is_selected(*position));
         formulas.zeros.retain(|position| is_selected(*position));
         let (file_name, name) = (file_name.to_string(), name.to_string());
@@ -178,7 +183,11 @@ pub(super) fn without_remarks<'r, 'c>(rows: &'r [&'c [Cell]]) -> &'r [&'c [Cell]
 
 /// The cell at a position, among cells that are sorted by position.
 pub(super) fn find_cell(cells: &[Cell], position: Position) -> Option<&Cell> {
-    cells.get(cells.binary_search_by_key(&position, |cell| cell.position).ok()?)
+    // In a row without gaps, the column gives the index.
+    let guess = cells.get(position.1.wrapping_sub(cells.first()?.position.1) as usize);
+    guess
+        .filter(|cell| cell.position == position)
+        .or_else(|| cells.get(cells.binary_search_by_key(&position, |cell| cell.position).ok()?))
 }
 
 fn is_before_1900(value: &DataRef) -> bool {

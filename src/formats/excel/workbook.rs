@@ -11,10 +11,11 @@ use calamine::{
 };
 use zip::ZipArchive;
 
-use super::metadata::merge_search::MergeSearch;
+use super::hand_over::{ParsedCell, hand_over};
+use super::metadata::element_search::ElementSearch;
 use super::metadata::{self, EXPANDED_LEN_MAX_BYTES, Metadata};
 use super::number_format::NumberFormat;
-use super::range::{CellRange, Position};
+use super::range::CellRange;
 use super::{OLE_SIGNATURE, SheetChoice};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::{format_bytes, quote_literal};
@@ -32,6 +33,9 @@ pub(super) struct Workbook {
     pub(super) asks_for_recalculation: bool,
     /// False if an xlsx file is known to have no merged cells.
     may_have_merged: bool,
+    /// False if an xlsx file is known to have no formulas. calamine gives a value with its formula
+    /// or with its style, so only then are values and number formats read in one pass.
+    may_have_formulas: bool,
 }
 
 impl Workbook {
@@ -43,15 +47,16 @@ impl Workbook {
     ) -> Result<Self> {
         let bytes = read_bytes(file, compression)?;
         let is_verified = verifies_members && !bytes.starts_with(OLE_SIGNATURE);
-        let mut search = MergeSearch::default();
+        let mut search = ElementSearch::default();
         if is_verified {
             verify_members(&bytes, &mut search)?;
         }
-        let may_have_merged = !is_verified || search.is_found;
+        let may_have_merged = !is_verified || search.may_have_merged;
+        let may_have_formulas = !is_verified || search.may_have_formulas;
         let sheets = open_sheets(&bytes)?;
         let asks_for_recalculation =
             matches!(sheets, Sheets::Xlsx(_)) && metadata::asks_for_recalculation(&bytes);
-        Ok(Workbook { bytes, sheets, asks_for_recalculation, may_have_merged })
+        Ok(Workbook { bytes, sheets, asks_for_recalculation, may_have_merged, may_have_formulas })
     }
 
     /// The sheet to read. If the user chose none, also the other visible sheets that have values.
@@ -96,51 +101,70 @@ impl Workbook {
     /// An unreadable sheet counts as having values, so that it is reported and not passed over.
     fn has_values(&mut self, name: &str) -> bool {
         let mut found = false;
-        let result = self.visit_cells(name, |_, value, _| {
-            found = !matches!(value, DataRef::Empty);
+        let result = self.visit_cells(name, |parsed| {
+            found = !matches!(parsed.cell.get_value(), DataRef::Empty);
             Ok(!found)
         });
         found || result.is_err()
     }
 
-    /// Calls `visit` with the position and value of each cell, and whether it is known to be a
-    /// formula, until it returns false. xlsx and xlsb are streamed; the others are in memory.
+    /// Calls `visit` with each cell until it returns false. xlsx and xlsb are streamed; the others
+    /// are in memory.
     pub(super) fn visit_cells(
         &mut self,
         name: &str,
-        mut visit: impl FnMut(Position, &DataRef, bool) -> Result<bool>,
+        mut visit: impl FnMut(&ParsedCell<'_>) -> Result<bool> + Send,
     ) -> Result<()> {
         let fail = |error: &dyn std::fmt::Display| damaged_sheet(error, name);
         match &mut self.sheets {
+            Sheets::Xlsx(workbook) if !self.may_have_formulas => {
+                let mut reader =
+                    workbook.worksheet_cells_reader(name).map_err(|error| fail(&error))?;
+                let styles = classify_styles(reader.styles());
+                let parse = || {
+                    let next = reader.next_cell_with_style_id().map_err(|error| fail(&error))?;
+                    Ok(next.map(|(cell, style)| {
+                        // Like `next_style_id`, this ignores the default style.
+                        let format = styles.get(style).copied().filter(|_| style > 0);
+                        ParsedCell { cell, is_formula: false, format }
+                    }))
+                };
+                hand_over(parse, visit)?;
+            }
             // Slower, but it also recognizes the cells that an array formula covers.
             Sheets::Xlsx(workbook) if self.asks_for_recalculation => {
                 let mut reader =
                     workbook.worksheet_cells_reader(name).map_err(|error| fail(&error))?;
-                while let Some(cell) =
-                    reader.next_cell_with_formula().map_err(|error| fail(&error))?
-                    && visit(cell.pos, &cell.value, cell.formula.is_some())?
-                {}
+                let parse = || {
+                    let next = reader.next_cell_with_formula().map_err(|error| fail(&error))?;
+                    Ok(next.map(|it| ParsedCell::new(it.pos, it.value, it.formula.is_some())))
+                };
+                hand_over(parse, visit)?;
             }
             Sheets::Xlsx(workbook) => {
                 let mut reader =
                     workbook.worksheet_cells_reader(name).map_err(|error| fail(&error))?;
-                while let Some(cell) =
-                    reader.next_cell_with_formula_metadata().map_err(|error| fail(&error))?
-                    && visit(cell.pos, &cell.value, cell.formula.is_some())?
-                {}
+                let parse = || {
+                    let next =
+                        reader.next_cell_with_formula_metadata().map_err(|error| fail(&error))?;
+                    Ok(next.map(|it| ParsedCell::new(it.pos, it.value, it.formula.is_some())))
+                };
+                hand_over(parse, visit)?;
             }
             Sheets::Xlsb(workbook) => {
                 let mut reader =
                     workbook.worksheet_cells_reader(name).map_err(|error| fail(&error))?;
                 while let Some(cell) = reader.next_cell().map_err(|error| fail(&error))?
-                    && visit(cell.get_position(), cell.get_value(), false)?
-                {}
+                    && visit(&ParsedCell { cell, is_formula: false, format: None })?
+                {
+                }
             }
             in_memory => {
                 let grid = in_memory.worksheet_range(name).map_err(|error| fail(&error))?;
                 let (top, left) = grid.start().unwrap_or_default();
                 for (row, column, value) in grid.used_cells() {
-                    if !visit((top + row as u32, left + column as u32), &borrow(value), false)? {
+                    let position = (top + row as u32, left + column as u32);
+                    if !visit(&ParsedCell::new(position, borrow(value), false))? {
                         break;
                     }
                 }
@@ -153,6 +177,7 @@ impl Workbook {
     pub(super) fn read_metadata(&mut self, name: &str, needs_merged: bool) -> Result<Metadata> {
         let idx = self.sheets.sheets_metadata().iter().position(|sheet| sheet.name == name);
         let found = match &mut self.sheets {
+            Sheets::Xlsx(_) if !self.may_have_formulas => None,
             Sheets::Xlsx(workbook) => Some(
                 read_xlsx_formats(workbook, name).map_err(|error| damaged_sheet(&error, name))?,
             ),
@@ -181,12 +206,8 @@ fn read_xlsx_formats(
     workbook: &mut Xlsx<Cursor<Bytes>>,
     name: &str,
 ) -> std::result::Result<Metadata, XlsxError> {
-    let classify = |style: &Style| {
-        let format = style.number_format.as_ref();
-        format.map_or(NumberFormat::Other, |format| NumberFormat::parse(&format.format_code))
-    };
     let mut reader = workbook.worksheet_cells_reader(name)?;
-    let styles: Vec<NumberFormat> = reader.styles().iter().map(classify).collect();
+    let styles = classify_styles(reader.styles());
     let mut found = Metadata::default();
     if styles.iter().any(|format| *format != NumberFormat::Other) {
         while let Some((row, column, style)) = reader.next_style_id()? {
@@ -194,6 +215,14 @@ fn read_xlsx_formats(
         }
     }
     Ok(found)
+}
+
+fn classify_styles(styles: &[Style]) -> Vec<NumberFormat> {
+    let classify = |style: &Style| {
+        let format = style.number_format.as_ref();
+        format.map_or(NumberFormat::Other, |format| NumberFormat::parse(&format.format_code))
+    };
+    styles.iter().map(classify).collect()
 }
 
 fn read_bytes(file: &Arc<SourceFile>, compression: Compression) -> Result<Bytes> {
@@ -236,7 +265,7 @@ fn open_sheets(bytes: &Bytes) -> Result<Sheets<Cursor<Bytes>>> {
 
 /// Checks the expanded size and the checksums. calamine trusts the declared sizes, and stops
 /// reading a member before its checksum. The members are searched on the way.
-fn verify_members(bytes: &Bytes, search: &mut MergeSearch) -> Result<()> {
+fn verify_members(bytes: &Bytes, search: &mut ElementSearch) -> Result<()> {
     let mut archive = ZipArchive::new(Cursor::new(bytes.clone())).map_err(damaged)?;
     let too_large = || limit_error("the expanded workbook", EXPANDED_LEN_MAX_BYTES);
     if archive.decompressed_size().is_some_and(|len| len > u128::from(EXPANDED_LEN_MAX_BYTES)) {
@@ -286,4 +315,40 @@ fn damaged(cause: impl std::fmt::Display) -> Error {
 
 fn damaged_sheet(cause: &dyn std::fmt::Display, name: &str) -> Error {
     damaged(format!("{cause} in sheet {}", quote_literal(name)))
+}
+
+#[cfg(test)]
+mod tests {
+    use rust_xlsxwriter::Format;
+
+    use super::*;
+    use crate::formats::excel::ExcelOptions;
+    use crate::formats::excel::sheet::Sheet;
+
+    #[test]
+    fn one_pass_gives_the_same_cells_as_two() {
+        let mut book = rust_xlsxwriter::Workbook::new();
+        let sheet = book.add_worksheet();
+        for (code, column) in ["0.0", "0%", "00000", "hh:mm", "yyyy-mm-dd"].into_iter().zip(0u16..)
+        {
+            let format = Format::new().set_num_format(code);
+            for row in 0..2000u32 {
+                sheet
+                    .write_number_with_format(row, column, f64::from(row) / 4.0, &format)
+                    .expect("written");
+            }
+        }
+        let bytes = book.save_to_buffer().expect("saved");
+        let file = SourceFile::from_bytes("a.xlsx".into(), bytes.into());
+        let [one, two] = [true, false].map(|is_searched| {
+            let mut book = Workbook::open(&file, Compression::None, is_searched).expect("opened");
+            assert_eq!(book.may_have_formulas, !is_searched);
+            let options = ExcelOptions::default();
+            let sheet = Sheet::read(&mut book, "a.xlsx", "Sheet1", &options, true).expect("read");
+            let cells = sheet.cells.iter();
+            cells.map(|it| format!("{it:?} {}", sheet.strings.text(it))).collect::<Vec<_>>()
+        });
+        assert_eq!(one.len(), 10_000);
+        assert_eq!(one, two);
+    }
 }

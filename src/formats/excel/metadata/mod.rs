@@ -5,7 +5,7 @@
 //! whatever they do not understand.
 
 mod compound_file;
-pub(super) mod merge_search;
+pub(super) mod element_search;
 pub(super) mod ods;
 pub(super) mod xls;
 pub(super) mod xlsb;
