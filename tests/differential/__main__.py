@@ -57,7 +57,7 @@ def parse_arguments() -> argparse.Namespace:
     add = parser.add_argument
     add("program", type=pathlib.Path, help="the swath program to test")
     add("--seed", type=int, default=1, help="decides the tables and the queries (default: %(default)s)")
-    add("--queries", type=int, default=300, metavar="COUNT", help="how many queries to run (default: %(default)s)")
+    add("--queries", type=int, default=400, metavar="COUNT", help="how many queries to run (default: %(default)s)")
     add("--first", type=int, default=0, metavar="NUMBER", help="the number of the first query")
     add("--setting", choices=settings.BY_NAME, help="run every query under this setting alone")
     add("--no-coverage", action="store_true", help="do not check which rules and operators ran")
