@@ -16,6 +16,7 @@ use datafusion::physical_expr_common::physical_expr::{
 };
 
 use super::program::Program;
+use crate::common::cpu::with_best_instructions;
 use crate::exec::expr::conjunction::{Cost, cost, holds};
 use crate::exec::expr::{accelerate, memoize::is_dictionary_due};
 use crate::exec::hash_join::KeyFilterExpr;
@@ -222,7 +223,10 @@ impl Predicate {
         if passes.is_empty() {
             return None;
         }
-        Some(passing_rows(codes, passes))
+        Some(with_best_instructions(
+            #[inline(always)]
+            || passing_rows(codes, passes),
+        ))
     }
 }
 
@@ -241,21 +245,44 @@ impl Selectivity {
     }
 }
 
+/// For each byte, the indices of its set bits.
+static SET_BITS: [[u32; 8]; 256] = {
+    let (mut indices, mut byte) = ([[0; 8]; 256], 0_usize);
+    while byte < 256 {
+        let (mut rest, mut count) = (byte, 0);
+        while rest != 0 {
+            indices[byte][count] = rest.trailing_zeros();
+            rest &= rest - 1;
+            count += 1;
+        }
+        byte += 1;
+    }
+    indices
+};
+
 /// The rows whose code passes. They are collected in a small block, so that the memory of the result
 /// is touched only for the rows that are kept.
+#[inline(always)]
 fn passing_rows(codes: &[u32], passes: &[bool]) -> Vec<u32> {
     const BLOCK_ROWS: usize = 1024;
-    let (mut kept, mut block) = (Vec::with_capacity(codes.len()), [0_u32; BLOCK_ROWS]);
+    let (mut kept, mut block) = (Vec::with_capacity(codes.len()), [0_u32; BLOCK_ROWS + 8]);
     let mut row = 0_u32;
-    for codes in codes.chunks(BLOCK_ROWS) {
+    for groups in codes.as_chunks::<8>().0.chunks(BLOCK_ROWS / 8) {
         let mut count = 0_usize;
-        for code in codes {
-            block[count % BLOCK_ROWS] = row;
-            row = row.wrapping_add(1);
-            count = count.wrapping_add(usize::from(passes[*code as usize]));
+        for group in groups {
+            let mut byte = 0_usize;
+            for code in group.iter().rev() {
+                byte = (byte << 1) | usize::from(passes[*code as usize]);
+            }
+            for (slot, bit) in block[count % BLOCK_ROWS..][..8].iter_mut().zip(&SET_BITS[byte]) {
+                *slot = row.wrapping_add(*bit);
+            }
+            row = row.wrapping_add(8);
+            count = count.wrapping_add(byte.count_ones() as usize);
         }
         kept.extend_from_slice(&block[..count]);
     }
+    kept.extend((row..codes.len() as u32).filter(|row| passes[codes[*row as usize] as usize]));
     kept
 }
 

@@ -18,8 +18,9 @@ use parquet::file::metadata::RowGroupMetaData;
 use super::convert::convert;
 use super::hybrid::{HybridDecoder, read_bits};
 use super::levels::{Levels, at_least, count_at_least};
+use super::null_codes::{find_null_codes, insert_null_codes};
 use super::page::{ByteSource, PageHeader, PageKind, PageReader};
-use super::plain::{PlainDecoder, PlainValues, decoder_for, insert_nulls};
+use super::plain::{PlainDecoder, PlainValues, decoder_for};
 use super::transcode::{BIT_PACKED, PLAIN, PLAIN_DICTIONARY, RLE, RLE_DICTIONARY, to_plain};
 use super::{Decoding, Failure, FlatColumn, Storage, TRUNCATED};
 use crate::common::cpu::with_best_instructions;
@@ -92,7 +93,7 @@ impl Decoded {
             return convert(values, data_type);
         }
         let null_code = dictionary.values.len() as u32 - 1;
-        let is_null = BooleanBuffer::collect_bool(codes.len(), |row| codes[row] == null_code);
+        let is_null = find_null_codes(codes, null_code);
         match is_null.count_set_bits() {
             0 => convert(values, data_type),
             _ => convert(nullif(&values, &BooleanArray::new(is_null, None))?, data_type),
@@ -450,7 +451,8 @@ impl ColumnReader {
         let (bytes, known) = (page.values.bytes.as_slice(), self.codes.len());
         match selected {
             None => {
-                self.codes.resize(known + count, 0);
+                // Unlike `resize`, this is inlined and becomes a `memset`.
+                self.codes.extend((0..count).map(|_| 0_u32));
                 decoder.read(bytes, &mut self.codes[known..])
             }
             Some(selected) if selected.len() * SPARSE_RATIO < count => {
@@ -482,7 +484,7 @@ impl ColumnReader {
         if greatest >= null_code && !codes.is_empty() {
             return Err(Failure::Malformed("a dictionary code is out of range"));
         }
-        let codes = insert_nulls(codes, nulls.as_ref(), null_code).into();
+        let codes = insert_null_codes(codes, nulls.as_ref(), null_code).into();
         Ok(Decoded::Codes { dictionary, codes, may_have_nulls: nulls.is_some() })
     }
 }

@@ -4,6 +4,11 @@ use datafusion::arrow::buffer::BooleanBuffer;
 
 use super::unpack::{unpack, value_at};
 use super::{Decoding, Failure, TRUNCATED, read_varint};
+use crate::common::cpu::with_best_instructions;
+
+/// A repeated value is written this many times at once, so that no branch depends on the length of
+/// a short run. The next runs overwrite the excess.
+const FILL_LEN: usize = 32;
 
 /// A position in encoded values. The bytes are passed to each call.
 pub(super) struct HybridDecoder {
@@ -33,9 +38,26 @@ impl HybridDecoder {
         Ok(HybridDecoder { width: width.into(), position, run: Run::Repeated(0), left: 0 })
     }
 
+    /// Consumes the next run if it repeats a value at most `count_max` times and has a header of one
+    /// byte, and returns the value and its count. Clustered columns consist of such runs.
+    #[inline(always)]
+    fn next_short_repeat(&mut self, bytes: &[u8], count_max: usize) -> Option<(u32, usize)> {
+        let word = u64::from_le_bytes(*bytes.get(self.position..)?.first_chunk()?);
+        let count = usize::from(word as u8 / 2);
+        if self.left != 0 || word & 0x81 != 0 || count == 0 || count > count_max {
+            return None;
+        }
+        let len = self.width.div_ceil(8) % 8;
+        self.position = self.position.wrapping_add(len as usize + 1);
+        Some((((word >> 8) & !(u64::MAX << (len * 8))) as u32, count))
+    }
+
     /// Consumes up to `count` values of one run, and returns them with their count.
     #[inline(always)]
     fn next(&mut self, bytes: &[u8], count: usize) -> Decoding<(Run, usize)> {
+        if let Some((value, count)) = self.next_short_repeat(bytes, count) {
+            return Ok((Run::Repeated(value), count));
+        }
         while self.left == 0 {
             self.start_run(bytes)?;
         }
@@ -86,15 +108,27 @@ impl HybridDecoder {
     }
 
     /// Fills `values` with the next values.
-    pub(super) fn read(&mut self, bytes: &[u8], mut values: &mut [u32]) -> Decoding<()> {
+    pub(super) fn read(&mut self, bytes: &[u8], values: &mut [u32]) -> Decoding<()> {
+        with_best_instructions(
+            #[inline(always)]
+            || self.read_runs(bytes, values),
+        )
+    }
+
+    #[inline(always)]
+    fn read_runs(&mut self, bytes: &[u8], mut values: &mut [u32]) -> Decoding<()> {
         while !values.is_empty() {
             let (run, count) = self.next(bytes, values.len())?;
-            let (part, rest) = values.split_at_mut(count);
             match run {
-                Run::Repeated(value) => part.fill(value),
-                Run::Packed { start, next } => unpack(&bytes[start..], self.width, next, part),
+                Run::Repeated(value) if count <= FILL_LEN && values.len() >= FILL_LEN => {
+                    values[..FILL_LEN].copy_from_slice(&[value; FILL_LEN]);
+                }
+                Run::Repeated(value) => values[..count].fill(value),
+                Run::Packed { start, next } => {
+                    unpack(&bytes[start..], self.width, next, &mut values[..count]);
+                }
             }
-            values = rest;
+            values = &mut values[count..];
         }
         Ok(())
     }
@@ -107,13 +141,15 @@ impl HybridDecoder {
         mut selected: &[u32],
         values: &mut Vec<u32>,
     ) -> Decoding<()> {
+        values.reserve(selected.len());
         let mut done = 0;
         while done < count {
             let (run, len) = self.next(bytes, count - done)?;
             let inside = selected.iter().take_while(|idx| (**idx as usize) < done + len).count();
             let (own, rest) = selected.split_at(inside);
             match run {
-                Run::Repeated(value) => values.resize(values.len() + inside, value),
+                _ if own.is_empty() => {}
+                Run::Repeated(value) => values.extend(own.iter().map(|_| value)),
                 Run::Packed { start, next } => {
                     let (bytes, width, shift) =
                         (&bytes[start..], self.width, next.wrapping_sub(done));
@@ -138,22 +174,24 @@ pub(super) fn read_bits(bytes: &[u8], count: usize) -> Decoding<Option<BooleanBu
         match run {
             Run::Repeated(1) if len == count => return Ok(None),
             Run::Repeated(2..) => return Err(Failure::Malformed("a level is out of range")),
-            _ if done == 0 => words.resize(count / 64 + 2, 0),
+            _ if done == 0 => words.resize(count / 64 + 2, u64::MAX),
             _ => {}
         }
-        // At most 32 values at a time, which lie in two words.
-        for offset in (0..len).step_by(32) {
+        // All bits start out set. At most 32 are cleared at a time, which lie in two words.
+        let mut offset = if matches!(run, Run::Repeated(1)) { len } else { 0 };
+        while offset < len {
             let width = len.wrapping_sub(offset).min(32) as u32;
             let bits = match run {
-                Run::Repeated(value) => value.wrapping_neg() >> 32_u32.wrapping_sub(width),
+                Run::Repeated(_) => 0,
                 Run::Packed { start, next } => {
                     value_at(&bytes[start..], next.wrapping_add(offset), width)
                 }
             };
             let at = done.wrapping_add(offset);
-            let shifted = u128::from(bits) << (at % 64);
-            words[at / 64] |= (shifted as u64).to_le();
-            words[at / 64 + 1] = ((shifted >> 64) as u64).to_le();
+            let zeros = u128::from(!(u64::from(bits) | (u64::MAX << width))) << (at % 64);
+            words[at / 64] ^= (zeros as u64).to_le();
+            words[at / 64 + 1] ^= ((zeros >> 64) as u64).to_le();
+            offset = offset.wrapping_add(32);
         }
         done += len;
     }
@@ -164,6 +202,31 @@ pub(super) fn read_bits(bytes: &[u8], count: usize) -> Decoding<Option<BooleanBu
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn repeated_runs_are_read_in_steps_of_any_length() {
+        for width in [0_u8, 1, 8, 11, 24, 32] {
+            let (mut bytes, mut expected) = (Vec::<u8>::new(), Vec::<u32>::new());
+            for len in 1..64_u8 {
+                let value = (u64::from(len) * 0x9e37_79b9 % (1_u64 << width)) as u32;
+                bytes.push(len * 2);
+                bytes.extend_from_slice(&value.to_le_bytes()[..usize::from(width.div_ceil(8))]);
+                expected.resize(expected.len() + usize::from(len), value);
+            }
+            for step in [1, 31, 32, 33, 5000] {
+                let mut decoder = HybridDecoder::new(width, 0).expect("a valid width");
+                let mut values = vec![7_u32; expected.len()];
+                for part in values.chunks_mut(step) {
+                    decoder.read(&bytes, part).expect("valid runs");
+                }
+                assert_eq!(values, expected, "width {width}, step {step}");
+            }
+            if width == 1 {
+                let bits = read_bits(&bytes, expected.len()).expect("valid runs").expect("zeros");
+                assert!(bits.iter().map(u32::from).eq(expected));
+            }
+        }
+    }
 
     #[test]
     fn a_run_has_fewer_than_two_to_the_31_values() {

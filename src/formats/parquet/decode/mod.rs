@@ -17,6 +17,7 @@ mod convert;
 pub(crate) mod fuzzing;
 mod hybrid;
 mod levels;
+mod null_codes;
 mod page;
 mod plain;
 mod shape;
