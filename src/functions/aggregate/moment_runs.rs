@@ -15,22 +15,25 @@ const GROUP_ROWS_MIN: usize = 2 * RUN_LEN;
 
 pub(super) type Run = [f64; RUN_LEN];
 
+const PAIRS: usize = RUN_LEN / 2;
+
 /// Adds the `terms` of each row of a run to `sums`.
 #[inline(always)]
 pub(super) fn add_terms<const N: usize>(sums: [&mut Sum; N], terms: impl Fn(usize) -> [Sum; N]) {
     with_best_instructions(
         #[inline(always)]
         move || {
-            let mut columns = [([0.0; RUN_LEN], [0.0; RUN_LEN]); N];
-            for row in 0..RUN_LEN {
-                let terms = terms(row);
+            let mut columns = [([0.0; PAIRS], [0.0; PAIRS]); N];
+            for row in 0..PAIRS {
+                let (first, second) = (terms(row), terms(row.wrapping_add(PAIRS)));
                 for at in 0..N {
-                    columns[at].0[row] = terms[at].total;
-                    columns[at].1[row] = terms[at].rest;
+                    let mut pair = first[at];
+                    pair.merge(second[at]);
+                    columns[at].0[row] = pair.total;
+                    columns[at].1[row] = pair.rest;
                 }
             }
             for (sum, (totals, rests)) in sums.into_iter().zip(&mut columns) {
-                fold::<32>(totals, rests);
                 fold::<16>(totals, rests);
                 fold::<8>(totals, rests);
                 fold::<4>(totals, rests);
@@ -44,7 +47,7 @@ pub(super) fn add_terms<const N: usize>(sums: [&mut Sum; N], terms: impl Fn(usiz
 
 /// Adds the second `HALF` sums to the first.
 #[inline(always)]
-fn fold<const HALF: usize>(totals: &mut Run, rests: &mut Run) {
+fn fold<const HALF: usize>(totals: &mut [f64; PAIRS], rests: &mut [f64; PAIRS]) {
     for at in 0..HALF {
         let mut sum = Sum { total: totals[at], rest: rests[at] };
         sum.merge(Sum { total: totals[at + HALF], rest: rests[at + HALF] });
