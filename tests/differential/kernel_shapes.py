@@ -12,4 +12,5 @@ KERNEL_TEMPLATES = {
     "decimal_parsing": "SELECT cust, TRY_CAST(price::VARCHAR AS DECIMAL(«9, 1|12, 2|30, 6»)) FROM $customers",
     "shift_by_table": "SELECT cust, (TIMESTAMP '2024-01-28' + to_hours(cust % 900)) «+|-» INTERVAL '«1 month|13 months 2 days»' FROM $customers",
     "decimal_kernels": "SELECT cust, round(«price|price * price», «0|1»), «floor|ceil»(price), price::«INTEGER|BIGINT|DOUBLE|DECIMAL(9, 1)» FROM $customers",
+    "masked_sums": "SELECT cust % «3|40», sum(nullif(cust % 50, 7))::BIGINT, sum(price) FILTER (WHERE cust % «2|40» <> 1) FROM $customers GROUP BY 1",
 }  # fmt: skip

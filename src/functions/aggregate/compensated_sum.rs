@@ -23,8 +23,7 @@ use datafusion::logical_expr::{
     Signature, Volatility,
 };
 
-use super::{avg, avg_interval, sum};
-use crate::common::cpu::with_best_instructions;
+use super::{avg, avg_interval, masked_rows, sum};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::window::two_stacks::SlidingQueue;
 use crate::functions::errors::wrong_argument_type;
@@ -401,18 +400,12 @@ impl GroupsAccumulator for CompensatedGroupsAccumulator {
     ) -> Result<()> {
         self.totals.resize(group_count, Total::default());
         let (values, totals) = (values[0].as_primitive::<Float64Type>(), &mut self.totals[..]);
-        if values.null_count() > 0 || filter.is_some() {
-            for_each(values, filter, move |row, value| totals[group_indices[row]].add(value));
-            return Ok(());
-        }
-        let rows = group_indices.iter().zip(&values.values()[..]);
-        with_best_instructions(
+        masked_rows::for_each(
+            &values.values()[..],
+            group_indices,
+            sum::counted_rows(values, filter).as_ref(),
             #[inline(always)]
-            move || {
-                for (group, value) in rows {
-                    totals[*group].add(*value);
-                }
-            },
+            move |group, value| totals[group].add(value),
         );
         Ok(())
     }

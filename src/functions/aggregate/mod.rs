@@ -13,6 +13,7 @@ pub(crate) mod grouped;
 mod higher_moments;
 pub(crate) mod lttb;
 pub(crate) mod mad;
+mod masked_rows;
 pub(crate) mod min_max;
 pub(crate) mod mode_histogram;
 mod moment_runs;

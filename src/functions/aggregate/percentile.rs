@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Float64Array, ListArray};
 use datafusion::arrow::buffer::OffsetBuffer;
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Float64Type};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::functions_aggregate::percentile_cont::PercentileCont;
 use datafusion::logical_expr::function::{
@@ -21,6 +21,11 @@ use datafusion::logical_expr::{
 use datafusion::physical_expr::expressions::Literal;
 
 use super::compensated_sum::for_each;
+use super::{masked_rows, sum};
+use crate::common::cpu::prefetch;
+
+/// The values in a cache line.
+const LINE_LEN: usize = 8;
 
 /// `percentile_cont`, under the name of the one it replaces.
 pub(crate) fn percentile_cont() -> AggregateUDF {
@@ -164,9 +169,19 @@ impl GroupsAccumulator for PercentileGroupsAccumulator {
         group_count: usize,
     ) -> Result<()> {
         self.grow(group_count);
-        for_each(values[0].as_primitive(), filter, |row, value| {
-            self.groups[group_indices[row]].push(value);
-        });
+        let (values, groups) = (values[0].as_primitive::<Float64Type>(), &mut self.groups[..]);
+        masked_rows::for_each(
+            &values.values()[..],
+            group_indices,
+            sum::counted_rows(values, filter).as_ref(),
+            #[inline(always)]
+            move |group: usize, value: f64| {
+                let list = &mut groups[group];
+                // The processor's own prefetcher follows only a few lists at once.
+                prefetch(list.as_slice(), list.len().wrapping_add(LINE_LEN).min(list.capacity()));
+                list.push(value);
+            },
+        );
         Ok(())
     }
 
@@ -200,7 +215,11 @@ impl GroupsAccumulator for PercentileGroupsAccumulator {
         self.grow(group_count);
         for (values, group) in states[0].as_list::<i32>().iter().zip(group_indices) {
             let Some(values) = values else { continue };
-            for_each(values.as_primitive(), None, |_, value| self.groups[*group].push(value));
+            let (values, list) = (values.as_primitive::<Float64Type>(), &mut self.groups[*group]);
+            match values.null_count() {
+                0 => list.extend_from_slice(values.values()),
+                _ => list.extend(values.iter().flatten()),
+            }
         }
         Ok(())
     }

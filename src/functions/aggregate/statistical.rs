@@ -29,6 +29,8 @@ use datafusion::prelude::SessionContext;
 use super::compensated_sum::Sum;
 use super::higher_moments::PowerSums;
 use super::moment_runs::{PendingRuns, RUN_LEN, Run, add_rows, add_terms};
+use super::sum::counted_rows;
+use crate::common::cpu::with_best_instructions;
 use crate::common::error::{Error, ErrorCode};
 
 /// What a variance is divided by: the number of values, or one less.
@@ -278,7 +280,7 @@ impl Values {
     }
 
     /// Adds a value, and says how far off it is.
-    #[inline]
+    #[inline(always)]
     fn add<const WHOLE: bool>(&mut self, value: f64, is_first: bool) -> Sum {
         let off = difference(value, self.origin_for(value, is_first));
         add::<WHOLE>(&mut self.sum, off);
@@ -378,7 +380,7 @@ impl Sums for UnivariateSums {
     const IS_COSTLY: bool = false;
     const PARTS: &'static [&'static str] = &["sum", "rest", "squares", "squares rest", "origin"];
 
-    #[inline]
+    #[inline(always)]
     fn add<const WHOLE: bool>(&mut self, y: f64, _x: f64) {
         self.y.add::<WHOLE>(y, self.count == 0);
         self.count += 1;
@@ -449,7 +451,7 @@ impl Sums for BivariateSums {
         "products rest",
     ];
 
-    #[inline]
+    #[inline(always)]
     fn add<const WHOLE: bool>(&mut self, y: f64, x: f64) {
         let is_first = self.count == 0;
         let (y, x) = (self.y.add::<WHOLE>(y, is_first), self.x.add::<WHOLE>(x, is_first));
@@ -597,16 +599,24 @@ fn for_each_row(
     let [y, x] = [values.first(), values.last()]
         .map(|column| column.map(|column| column.as_primitive::<Float64Type>()));
     let (Some(y), Some(x)) = (y, x) else { return };
-    if y.null_count() + x.null_count() == 0 && filter.is_none() {
-        for (row, (y, x)) in y.values().iter().zip(x.values()).enumerate() {
-            take(row, *y, *x);
-        }
-        return;
-    }
-    let passes = |row: usize| filter.is_none_or(|filter| filter.is_valid(row) && filter.value(row));
-    for row in (0..y.len()).filter(|row| y.is_valid(*row) && x.is_valid(*row) && passes(*row)) {
-        take(row, y.value(row), x.value(row));
-    }
+    let masks = counted_rows(y, filter).into_iter().chain(counted_rows(x, None));
+    let rows = masks.reduce(|all, mask| &all & &mask);
+    let (y, x) = (&y.values()[..], &x.values()[..]);
+    with_best_instructions(
+        #[inline(always)]
+        move || match rows {
+            Some(rows) => {
+                for row in rows.set_indices() {
+                    take(row, y[row], x[row]);
+                }
+            }
+            None => {
+                for (row, (y, x)) in y.iter().zip(x).enumerate() {
+                    take(row, *y, *x);
+                }
+            }
+        },
+    );
 }
 
 /// Calls `take` with the sums of each row of states that has any.
@@ -767,7 +777,12 @@ impl<S: Sums> GroupsAccumulator for MomentsGroupsAccumulator<S> {
         self.sums.resize(group_count, S::default());
         let (sums, pending) = (self.sums.as_mut_slice(), &mut self.pending);
         if remain_whole {
-            for_each_row(values, filter, |row, y, x| sums[group_indices[row]].add::<true>(y, x));
+            for_each_row(
+                values,
+                filter,
+                #[inline(always)]
+                move |row, y, x| sums[group_indices[row]].add::<true>(y, x),
+            );
         } else if S::IS_COSTLY && pending.prepare(sums, group_indices.len()) {
             for_each_row(
                 values,
@@ -776,7 +791,12 @@ impl<S: Sums> GroupsAccumulator for MomentsGroupsAccumulator<S> {
                 |row, y, x| pending.push(sums, group_indices[row], y, x),
             );
         } else {
-            for_each_row(values, filter, |row, y, x| sums[group_indices[row]].add::<false>(y, x));
+            for_each_row(
+                values,
+                filter,
+                #[inline(always)]
+                move |row, y, x| sums[group_indices[row]].add::<false>(y, x),
+            );
         }
         Ok(())
     }

@@ -33,7 +33,7 @@ use datafusion::logical_expr::{
 };
 
 use super::compensated_sum::{self, Statistic};
-use super::{few_groups, sum_wide};
+use super::{few_groups, masked_rows, sum_wide};
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::math::checked_arithmetic::checked;
 
@@ -564,34 +564,49 @@ impl GroupTotals {
         groups: &[usize],
         rows: Option<&BooleanBuffer>,
     ) -> Result<()> {
-        if rows.is_none()
-            && self.has_value.is_empty()
-            && let Some(sums) = few_groups::sums(values, groups, self.lows.len())
-        {
-            return sums.enumerate().try_for_each(|(group, sum)| self.add(group, sum.into()));
-        }
-        let (lows, has_value, mut deferred) =
-            (&mut self.lows[..], &mut self.has_value[..], Vec::new());
-        let mut add = |group: usize, value: i128| {
-            let (low, (sum, carries)) = (value as i64, lows[group].overflowing_add(value as i64));
-            match carries | (value != i128::from(low)) {
-                true => defer(&mut deferred, group, value),
-                false => lows[group] = sum,
-            }
-        };
         match rows {
-            Some(rows) => rows.set_indices().for_each(|row| add(groups[row], values[row].into())),
-            None => {
-                groups.iter().zip(values).for_each(|(group, value)| add(*group, (*value).into()))
-            }
+            Some(rows) => self.mark_groups(rows.set_indices().map(|row| groups[row]), groups.len()),
+            None => self.mark_groups(groups.iter().copied(), groups.len()),
         }
-        match rows {
-            // Few groups soon all have a value, which is cheaper to check than to record again.
-            _ if has_value.len() <= groups.len() && !has_value.contains(&false) => {}
-            Some(rows) => rows.set_indices().for_each(|row| has_value[groups[row]] = true),
-            None => groups.iter().for_each(|group| has_value[*group] = true),
+        if let Some(sums) = few_groups::sums(values, groups, rows, self.lows.len()) {
+            // Adding zero would mark a group that has no value.
+            let mut sums = sums.enumerate().filter(|(_, sum)| *sum != 0);
+            return sums.try_for_each(|(group, sum)| self.add(group, sum.into()));
         }
+        let mut deferred = Vec::new();
+        let (lows, wide_rows) = (&mut self.lows[..], &mut deferred);
+        masked_rows::for_each(
+            values,
+            groups,
+            rows,
+            #[inline(always)]
+            move |group, value: T| {
+                let value: i128 = value.into();
+                let (low, (sum, carries)) =
+                    (value as i64, lows[group].overflowing_add(value as i64));
+                match carries | (value != i128::from(low)) {
+                    true => defer(wide_rows, group, value),
+                    false => lows[group] = sum,
+                }
+            },
+        );
         deferred.into_iter().try_for_each(|(group, value)| self.add(group, value))
+    }
+
+    /// Records that these groups, from a batch of `row_count` rows, have a value.
+    fn mark_groups(&mut self, mut groups: impl Iterator<Item = usize>, row_count: usize) {
+        let has_value = &mut self.has_value[..];
+        if has_value.len() > row_count {
+            groups.for_each(|group| has_value[group] = true);
+            return;
+        }
+        // Few groups soon all have a value.
+        let mut missing = has_value.iter().filter(|has_value| !**has_value).count();
+        while missing > 0
+            && let Some(group) = groups.next()
+        {
+            missing -= usize::from(!std::mem::replace(&mut has_value[group], true));
+        }
     }
 
     /// Adds what does not fit into the lower half.
