@@ -313,7 +313,7 @@ impl StringInterner {
             *hash = mix(mix(HASH_START, *view as u64), (*view >> u64::BITS) as u64);
             are_short &= *view as u32 <= INLINE_MAX;
         }
-        let (buffers, mut selected) = (&rows.data_buffers()[..], [0; STRIDE]);
+        let (buffers, mut selected) = (rows.data_buffers(), [0; STRIDE]);
         let is_long = |view: &u128| *view as u32 > INLINE_MAX;
         let string = |view: u128| {
             &buffers[(view >> 64) as u32 as usize][(view >> 96) as usize..][..view as u32 as usize]

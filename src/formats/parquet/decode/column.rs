@@ -335,6 +335,9 @@ impl ColumnReader {
                 PageKind::Dictionary => self.dictionary_header = Some(header),
                 PageKind::Data | PageKind::DataV2 => {
                     self.next_row += header.value_count;
+                    if self.column.is_nested && row < self.next_row {
+                        source.check_page_size(header.value_count as u64 * 8)?;
+                    }
                     if self.next_row > self.row_count {
                         return Err(Failure::Malformed(
                             "a column has more rows than its row group",
@@ -351,9 +354,6 @@ impl ColumnReader {
             self.dictionary = Some(Arc::new(self.load_dictionary(source)?));
         }
         let rows = self.next_row - header.value_count..self.next_row;
-        if self.column.is_nested {
-            source.check_page_size(rows.len() as u64 * 8)?;
-        }
         let raw = self.pages.read_body(source, &header, &mut body)?;
         let (mut levels, leaf) = (Levels::default(), &self.column.nesting);
         let (validity, start) = match header.kind {
