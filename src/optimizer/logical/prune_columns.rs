@@ -146,7 +146,10 @@ mod tests {
         .expect("a traversal");
         scans.sort();
         assert_eq!(scans, expected, "{sql}");
-        let optimized = |plan: &LogicalPlan| state.optimize(plan).expect("a plan").to_string();
+        // A new session numbers its subqueries from the start.
+        let optimized = |plan: &LogicalPlan| {
+            SessionContext::new().state().optimize(plan).expect("a plan").to_string()
+        };
         assert_eq!(optimized(&pruned), optimized(&plan), "{sql}");
     }
 
