@@ -257,7 +257,13 @@ impl FileSource for SelectiveParquetSource {
     }
 
     fn with_batch_size(&self, batch_rows: usize) -> Arc<dyn FileSource> {
-        Arc::new(SelectiveParquetSource { batch_rows: batch_rows.max(1), ..self.clone() })
+        // A batch of hundreds of columns would not stay in the processor's cache.
+        const VALUES_MAX: usize = 1 << 20;
+        let rows_max = (VALUES_MAX / self.projection.as_ref().len().max(1)).max(1024);
+        Arc::new(SelectiveParquetSource {
+            batch_rows: batch_rows.clamp(1, rows_max),
+            ..self.clone()
+        })
     }
 
     fn filter(&self) -> Option<Expr> {
