@@ -108,3 +108,17 @@ fn partial_aggregation_is_skipped_where_it_does_not_reduce_rows() {
     fixture.local.query(&fixture.in_dir(copy)).expect("written");
     fixture.check("SELECT count(*), sum(c * k), sum(s), sum(a) FROM (SELECT k, count(*) AS c, sum(n) FILTER (n % 3 = 0) AS s, avg(n) AS a FROM 'DIR/c.parquet' GROUP BY k)");
 }
+
+#[test]
+fn a_join_without_keys_gives_unmatched_rows_once() {
+    let fixture = Fixture::new();
+    let copy = "COPY (SELECT n - 3 AS x FROM range(6) t(n)) TO 'DIR/c.parquet'";
+    fixture.local.query(&fixture.in_dir(copy)).expect("written");
+    for kind in ["LEFT", "FULL", "SEMI", "ANTI"] {
+        for condition in ["k - x = 0", "k < x", "k = x OR k * 2 = x"] {
+            fixture.check(&format!(
+                "SELECT count(*), sum(x) FROM 'DIR/c.parquet' {kind} JOIN 'DIR/a' ON {condition}"
+            ));
+        }
+    }
+}

@@ -19,6 +19,7 @@ use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, PartitionMode};
+use datafusion::physical_plan::limit::GlobalLimitExec;
 use datafusion::physical_plan::placeholder_row::PlaceholderRowExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
@@ -166,17 +167,24 @@ pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
         let Some(join) = node.downcast_ref::<NestedLoopJoinExec>() else {
             return Ok(Transformed::no(node));
         };
-        if !gives_unmatched_left(*join.join_type())
-            || join.right().output_partitioning().partition_count() == 1
-        {
+        if !gives_unmatched_left(*join.join_type()) {
             return Ok(Transformed::no(node));
         }
-        // Which rows of the left side found a match is known only to who has seen all of the right.
-        let right = Arc::new(CoalescePartitionsExec::new(Arc::clone(join.right())));
-        let children = vec![Arc::clone(join.left()), right as Arc<dyn ExecutionPlan>];
+        // Only a task that sees all right rows knows which left rows have a match.
+        let right = in_one_partition(Arc::clone(join.right()));
+        let children = vec![Arc::clone(join.left()), right];
         Ok(Transformed::yes(replace_children_if_necessary(node, children)?))
     });
     remove_restoring_exchange(shaped.data()?).data()
+}
+
+/// Ballista plans the exchanges of a stage again, and drops a gather that no operator requires. A limit
+/// requires one, even without a row count.
+fn in_one_partition(mut plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
+    if plan.output_partitioning().partition_count() > 1 {
+        plan = Arc::new(CoalescePartitionsExec::new(plan));
+    }
+    Arc::new(GlobalLimitExec::new(plan, 0, None))
 }
 
 /// Gives the inputs without a table in a branch of a union their own stage. In the tasks of other
