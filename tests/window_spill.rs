@@ -98,3 +98,21 @@ fn sorted_output_keeps_its_order() {
 fn nested_keys_are_streamed() {
     compare(&checksum(STREAMABLE, "PARTITION BY [many] ORDER BY k"));
 }
+
+#[test]
+fn a_frame_that_ends_before_a_null_key_has_all_its_peers() {
+    use crate::join_spill::{open, run};
+
+    let frugal =
+        open("1GB", false, "SET datafusion.execution.batch_size = 16; SET swath.frugal = on");
+    let in_memory = open("1GB", false, "SELECT 1");
+    for order in ["NULLS FIRST", "NULLS LAST", "DESC"] {
+        let sql = format!(
+            "SELECT i, sum(i) OVER w, last_value(k) OVER w FROM (SELECT i, nullif(i % 4, 0) AS k FROM range(200) t(i))
+             WINDOW w AS (ORDER BY k {order} RANGE BETWEEN 2 PRECEDING AND 1 PRECEDING) ORDER BY i"
+        );
+        let rows = run(&frugal, &sql);
+        assert_eq!(rows[0][1], "4900", "{sql}");
+        assert_eq!(rows, run(&in_memory, &sql), "{sql}");
+    }
+}

@@ -11,6 +11,7 @@ use datafusion::arrow::array::{Array, ArrayRef, RecordBatch, new_empty_array};
 use datafusion::arrow::compute::concat_batches;
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::window_state::PartitionBatchState;
+use datafusion::logical_expr::{WindowFrameBound, WindowFrameUnits};
 use datafusion::physical_expr::window::{
     PartitionBatches, PartitionWindowAggStates, WindowEvalContext, WindowExpr,
 };
@@ -156,7 +157,11 @@ impl Evaluator {
                     if self.columns.iter().any(|column| matches!(column, Column::Streamed { .. })) {
                         self.add_to_partitions(&batch)?;
                     }
+                    let must_wait = self.awaits_null_peers(&batch)?;
                     self.waiting.push_back(batch);
+                    if must_wait {
+                        continue;
+                    }
                 }
                 None => {
                     self.input = None;
@@ -166,6 +171,21 @@ impl Evaluator {
             self.run_evaluators()?;
             self.prune()?;
         }
+    }
+
+    /// DataFusion assumes that a RANGE frame up to `n PRECEDING` needs no later row. For a NULL key it
+    /// ends with the last NULL, which may be in a later batch.
+    fn awaits_null_peers(&self, batch: &RecordBatch) -> Result<bool> {
+        let ends_before = self.task.plan.window.exprs.iter().find(|expr| {
+            let frame = expr.get_window_frame();
+            frame.units == WindowFrameUnits::Range
+                && matches!(frame.end_bound, WindowFrameBound::Preceding(_))
+        });
+        let Some(key) = ends_before.and_then(|expr| expr.order_by().first()) else {
+            return Ok(false);
+        };
+        let last = key.expr.evaluate(&batch.slice(batch.num_rows() - 1, 1))?;
+        Ok(last.into_array(1)?.logical_null_count() > 0)
     }
 
     fn pop_finished(&mut self) -> Result<Option<RecordBatch>> {
