@@ -84,6 +84,7 @@ SHAPES = {
     # NULL, NaN and -0.0
     "not_in_nullable": Shape("SELECT count(*) FROM (SELECT coalesce(qty, 0) AS n FROM $sales) WHERE «nullif(n, 1)|CASE WHEN n > 2 THEN n END» NOT IN (SELECT m FROM range(«7|20», 23) r(m))"),
     "not_in_small": Shape("SELECT count(*), sum(qty) FROM $sales WHERE «item|nullif(item, 8)» NOT IN (SELECT «item|item|nullif(item, 1500)» FROM $items i WHERE $where(i:items))", size=LARGE),
+    "not_in_column": Shape("SELECT count(*), sum(qty) FROM $sales WHERE item NOT IN (SELECT item FROM $items WHERE qty «>|<» 3)", size=LARGE),
     "not_in_constant": Shape("SELECT store FROM $stores WHERE coalesce(«9|99», qty) NOT IN (SELECT qty FROM $items i WHERE $where(i:items))"),
     "in_lists": Shape("SELECT id, «qty IN (1, 2) AND qty IN (4, 5)|qty NOT IN (1, 2) OR qty NOT IN (4, 5)|qty IN (store, 1) AND qty IN (item, 1)» FROM $sales"),
     "null_keys": Shape("SELECT count(*) FROM $customers c JOIN $stores s ON c.flag IS NOT DISTINCT FROM s.flag JOIN $stores o ON c.tag = o.tag"),
