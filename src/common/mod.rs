@@ -7,6 +7,7 @@ pub(crate) mod cpu;
 pub(crate) mod error;
 #[cfg(test)]
 pub(crate) mod generated_docs;
+pub(crate) mod hash_index;
 #[cfg(test)]
 pub(crate) mod mutations;
 pub(crate) mod nested_types;

@@ -15,12 +15,14 @@ use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{DataType, IntervalUnit};
 use datafusion::common::{Result, internal_err};
 
-use super::hash_index::{HashIndex, STRIDE, UNKNOWN, positions};
 use super::partitioning::Exchange;
 use super::perfect_hash::{Bits, PerfectHash};
-use super::string_interner::StringInterner;
 use crate::common::cpu::{prefetch, with_best_instructions};
+use crate::common::hash_index::{
+    HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
+};
 use crate::formats::dictionary_codes::{Codes, cast_to_views};
+use crate::functions::aggregate::string_interner::StringInterner;
 
 const WORD_BITS: u32 = u64::BITS;
 /// So many groups are made columns of at once to be hashed.
@@ -38,9 +40,6 @@ const RUN_SAMPLE: usize = 128;
 const CODED_ROWS_MIN: usize = 4;
 /// The bits of NULLs of a key fit into a word.
 const COLUMNS_MAX: usize = 64;
-/// Odd numbers without a pattern: digits of pi, and of the golden ratio.
-pub(super) const HASH_START: u64 = 0x243f_6a88_85a3_08d3;
-pub(super) const HASH_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Numbers the groups of rows by their keys, from 0 and about in the order in which they come.
 #[derive(Debug)]
@@ -158,13 +157,6 @@ fn layout(types: &[DataType]) -> Option<(Vec<Column>, usize)> {
     let columns: Option<Vec<Column>> =
         columns.map(|(data_type, place)| Some(Column { data_type, place: place? })).collect();
     (taken.len() <= 6).then_some((columns?, taken.len()))
-}
-
-/// Mixes a value into a hash by a multiplication of which both halves are kept, as wyhash does.
-#[inline]
-pub(super) fn mix(hash: u64, value: u64) -> u64 {
-    let product = u128::from(hash ^ value) * u128::from(HASH_FACTOR);
-    (product as u64) ^ ((product >> WORD_BITS) as u64)
 }
 
 /// Texts as views, whatever they are kept as; other columns as they are.

@@ -13,7 +13,7 @@ use datafusion::physical_expr::Partitioning;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::repartition::REPARTITION_RANDOM_STATE;
 
-use super::group_keys::mix;
+use crate::common::hash_index::mix;
 
 /// Where a group has to go, as its exchange says.
 #[derive(Debug)]

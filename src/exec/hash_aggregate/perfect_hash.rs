@@ -4,8 +4,8 @@
 //! Such keys need neither a hash nor a comparison. The array layout is derived from the keys that a
 //! table has seen after a while; a key outside it falls back to the normal lookup.
 
-use super::hash_index::STRIDE;
 use crate::common::cpu::with_best_instructions;
+use crate::common::hash_index::STRIDE;
 
 /// With so many bits of a position its groups stay in the cache, and their numbers are as short.
 const BITS_NEAR: u32 = 16;

@@ -28,10 +28,10 @@ use futures::stream::BoxStream;
 
 use super::coded_keys;
 use super::filters::{Filters, passing};
-use super::hash_index::UNKNOWN;
 use super::input::GroupingSet;
 use super::partitioning::Exchange;
 use super::table_keys::{FinishedKeys, TableKeys};
+use crate::common::hash_index::UNKNOWN;
 use crate::exec::expr::accelerate;
 use crate::formats::dictionary_codes::take_with_codes;
 use crate::functions::aggregate::grouped;

@@ -12,7 +12,7 @@ use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::common::{JoinSide, NullEquality, Result};
 
 use super::condition::JoinSpec;
-use crate::exec::hash_aggregate::hash_index::HashIndex;
+use crate::common::hash_index::HashIndex;
 
 /// The group of a row that cannot match.
 pub(super) const NO_GROUP: u32 = u32::MAX;

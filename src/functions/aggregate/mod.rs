@@ -26,6 +26,7 @@ pub(crate) mod quantile_cont;
 pub(crate) mod quantile_disc;
 pub(crate) mod statistical;
 pub(crate) mod string_agg;
+pub(crate) mod string_interner;
 pub(crate) mod sum;
 pub(crate) mod sum_wide;
 pub(crate) mod top_count;

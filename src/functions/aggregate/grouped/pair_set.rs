@@ -7,6 +7,8 @@
 use datafusion::arrow::buffer::{Buffer, ScalarBuffer};
 use datafusion::arrow::datatypes::ArrowNativeType;
 
+use crate::common::hash_index::mix;
+
 /// Fewer pairs are not deduplicated before they are needed.
 const BUFFERED_MIN: usize = 2048;
 /// Partitions with more distinct pairs are split.
@@ -61,13 +63,9 @@ impl<K: Copy + Into<u128>, const COUNTS: usize> Pair<K, COUNTS> {
     /// The lowest bits select the partition, and the others the slot.
     #[inline(always)]
     fn hash(self) -> usize {
-        let mix = |word: u64| {
-            let product = u128::from(word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-            product as u64 ^ (product >> 64) as u64
-        };
         let key: u128 = K::into(self.key);
-        let hash = mix(mix((key >> 64) as u64) ^ key as u64);
-        mix(hash ^ u64::from(self.group)) as usize
+        let hash = mix(mix(0, (key >> 64) as u64), key as u64);
+        mix(hash, u64::from(self.group)) as usize
     }
 }
 

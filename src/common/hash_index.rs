@@ -11,9 +11,9 @@ use datafusion::common::{Result, exec_err};
 use crate::common::cpu::prefetch;
 
 /// The number of what a table that no longer grows does not have.
-pub(super) const UNKNOWN: u32 = u32::MAX;
+pub(crate) const UNKNOWN: u32 = u32::MAX;
 /// So many rows are looked up at once.
-pub(super) const STRIDE: usize = 256;
+pub(crate) const STRIDE: usize = 256;
 const COUNT_MIN: usize = 1024;
 /// Beyond that, slots and entries are hardly in the processor's cache.
 const COUNT_NEAR: usize = 1 << 15;
@@ -24,6 +24,16 @@ const SPARE_NEAR: usize = 4;
 /// The upper half of a hash says where it is in a table of so many slots.
 const COUNT_MAX: usize = 1 << 32;
 const UPPER: u64 = !(u32::MAX as u64);
+/// Odd numbers without a pattern: digits of pi, and of the golden ratio.
+pub(crate) const HASH_START: u64 = 0x243f_6a88_85a3_08d3;
+pub(crate) const HASH_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
+
+/// Mixes a value into a hash with a folded multiplication, as wyhash does.
+#[inline]
+pub(crate) fn mix(hash: u64, value: u64) -> u64 {
+    let product = u128::from(hash ^ value) * u128::from(HASH_FACTOR);
+    (product as u64) ^ ((product >> u64::BITS) as u64)
+}
 
 /// A hash table with open addressing; at most half of the slots are taken, of few ones a quarter.
 #[derive(Debug, Default)]
@@ -35,11 +45,11 @@ pub(crate) struct HashIndex {
 }
 
 /// The numbers of entries with one added; 0 if there is none.
-pub(super) type Candidates = [u32; STRIDE];
+pub(crate) type Candidates = [u32; STRIDE];
 
 /// The positions at which `selected` is true, of at most [`STRIDE`], found without branches.
 #[inline(always)]
-pub(super) fn positions(selected: impl Iterator<Item = bool>, buffer: &mut [u8; STRIDE]) -> &[u8] {
+pub(crate) fn positions(selected: impl Iterator<Item = bool>, buffer: &mut [u8; STRIDE]) -> &[u8] {
     let mut count = 0_usize;
     for (position, is_selected) in selected.enumerate() {
         buffer[count % STRIDE] = position as u8;
@@ -56,7 +66,7 @@ impl HashIndex {
 
     /// Whether entries are far away, so that it pays to ask for many at once.
     #[inline]
-    pub(super) fn are_far(&self) -> bool {
+    pub(crate) fn are_far(&self) -> bool {
         self.slots.len() > COUNT_NEAR
     }
 
@@ -68,7 +78,7 @@ impl HashIndex {
     }
 
     /// Makes room for so many entries.
-    pub(super) fn reserve(&mut self, count: usize) {
+    pub(crate) fn reserve(&mut self, count: usize) {
         let len = (count * SPARE_FAR).next_power_of_two();
         let len = if len <= COUNT_NEAR { (count * SPARE_NEAR).next_power_of_two() } else { len };
         if len.max(COUNT_MIN) > self.slots.len() {
@@ -83,13 +93,13 @@ impl HashIndex {
     }
 
     #[inline(always)]
-    pub(super) fn prefetch(&self, hash: u64) {
+    pub(crate) fn prefetch(&self, hash: u64) {
         prefetch(&self.slots, hash.wrapping_shr(self.shift()) as usize);
     }
 
     /// An entry that may be the one, for each of at most [`STRIDE`] hashes.
     #[inline]
-    pub(super) fn candidates(&self, hashes: &[u64], candidates: &mut Candidates) {
+    pub(crate) fn candidates(&self, hashes: &[u64], candidates: &mut Candidates) {
         let (shift, mask) = (self.shift(), self.slots.len() - 1);
         let slots = self.slots.as_slice();
         for (candidate, hash) in candidates.iter_mut().zip(hashes) {
@@ -110,7 +120,7 @@ impl HashIndex {
 
     /// The entry of that hash which is the one, or else the slot for [`HashIndex::add_at`].
     #[inline(always)]
-    pub(super) fn probe(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Result<u32, usize> {
+    pub(crate) fn probe(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Result<u32, usize> {
         let (mut at, mask) = ((hash >> self.shift()) as usize, self.slots.len().wrapping_sub(1));
         loop {
             let slot = self.slots[at];
@@ -136,7 +146,7 @@ impl HashIndex {
 
     /// Adds an entry in the slot that a probe for its hash has just ended at.
     #[inline(always)]
-    pub(super) fn add_at(&mut self, at: usize, hash: u64, number: usize) -> Result<()> {
+    pub(crate) fn add_at(&mut self, at: usize, hash: u64, number: usize) -> Result<()> {
         self.slots[at] = (hash & UPPER) | u64::from((number as u32).wrapping_add(1));
         self.taken = self.taken.wrapping_add(1);
         let spare = if self.are_far() { SPARE_FAR } else { SPARE_NEAR };

@@ -1,5 +1,5 @@
-//! String interning: stores each distinct string of a group key once and identifies it by an
-//! integer.
+//! String interning: stores each distinct string of a group key or a DISTINCT argument once, and
+//! identifies it by an integer.
 
 use std::cell::Cell;
 use std::hash::BuildHasher;
@@ -12,14 +12,15 @@ use datafusion::arrow::compute::take;
 use datafusion::common::hash_utils::RandomState;
 use datafusion::common::{Result, exec_err};
 
-use super::group_keys::{HASH_FACTOR, HASH_START, mix};
-use super::hash_index::{HashIndex, STRIDE, UNKNOWN, positions};
 use crate::common::cpu::prefetch;
+use crate::common::hash_index::{
+    HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
+};
 use crate::common::string_store::{NULL_VIEW, StringStore, prefetch_string};
+use crate::common::string_view::INLINE_LEN_MAX;
 use crate::formats::dictionary_codes::Codes;
 
-/// The longest text that stands in its view.
-const INLINE_MAX: u32 = 12;
+const INLINE_MAX: u32 = INLINE_LEN_MAX as u32;
 
 /// In place of the number of a dictionary value: no row has had it yet, or it is being looked up.
 const UNUSED: u32 = UNKNOWN - 1;
@@ -42,7 +43,7 @@ const PREFETCH_ROWS: usize = 12;
 
 /// A table of distinct strings, including NULL.
 #[derive(Debug)]
-pub(super) struct StringInterner {
+pub(crate) struct StringInterner {
     slots: HashIndex,
     strings: StringStore,
     finished: ArrayRef,
@@ -191,7 +192,7 @@ fn translate(codes: &[u32], known: &[u32], numbers: &mut Vec<u32>) -> bool {
 
 impl StringInterner {
     /// Bytes that are held.
-    pub(super) fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         let codes = self.dictionary.as_ref().map_or(0, |(_, numbers)| numbers.len());
         self.slots.size()
             + self.strings.size()
@@ -200,23 +201,23 @@ impl StringInterner {
     }
 
     /// How many there are.
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.strings.views().len().max(self.finished.len())
     }
 
     /// Makes room for so many, if the table is new.
-    pub(super) fn reserve(&mut self, len: usize) {
+    pub(crate) fn reserve(&mut self, len: usize) {
         self.slots.reserve(len);
         self.strings.reserve(len);
     }
 
     /// From now on no text is added: one that is new has the number [`UNKNOWN`].
-    pub(super) fn freeze(&mut self) {
+    pub(crate) fn freeze(&mut self) {
         self.is_frozen = true;
     }
 
     /// The number of each row's string; those that are new are added.
-    pub(super) fn intern(&mut self, rows: &StringViewArray) -> Result<&[u32]> {
+    pub(crate) fn intern(&mut self, rows: &StringViewArray) -> Result<&[u32]> {
         let mut numbers = std::mem::take(&mut self.numbers);
         numbers.clear();
         match Codes::find(rows) {
@@ -409,13 +410,13 @@ impl StringInterner {
     }
 
     /// Ends the growth of the table.
-    pub(super) fn finish(&mut self) {
+    pub(crate) fn finish(&mut self) {
         (self.dictionary, self.slots) = Default::default();
         self.finished = Arc::new(std::mem::take(&mut self.strings).into_array());
     }
 
     /// All texts by number, once the table has grown to its end.
-    pub(super) fn finished(&self) -> &ArrayRef {
+    pub(crate) fn finished(&self) -> &ArrayRef {
         &self.finished
     }
 }
