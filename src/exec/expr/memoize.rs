@@ -33,7 +33,7 @@ use crate::functions::registry::{Property, has_property, is_built_in};
 
 /// Fewer rows than this are not worth a table.
 const ROWS_MIN: usize = 64;
-/// After so many rows it is seen how many texts come again ...
+/// After so many rows it is seen how many strings come again ...
 const TRIAL_ROWS: usize = 1 << 15;
 /// ... of which at least this share of all rows must, ...
 const AGAIN_MIN: f64 = 0.2;
@@ -163,7 +163,7 @@ impl MemoizedExpr {
         &self.whole
     }
 
-    /// None if the expression is not of one column of texts alone, or takes no longer than a look.
+    /// None if the expression is not of one column of strings alone, or takes no longer than a look.
     fn new(expr: &Arc<dyn PhysicalExpr>, schema: &SchemaRef) -> Result<Option<Self>> {
         let columns = collect_columns(expr);
         let mut columns = columns.iter().map(Column::index);
@@ -259,15 +259,15 @@ impl HitRate {
 
 /// Rows of which each text of a column is at one at least, and for each row the place of its text among
 /// them.
-fn first_rows(texts: &StringViewArray) -> (Vec<u32>, Vec<u32>) {
-    let nulls = texts.nulls().filter(|nulls| nulls.null_count() > 0);
+fn first_rows(strings: &StringViewArray) -> (Vec<u32>, Vec<u32>) {
+    let nulls = strings.nulls().filter(|nulls| nulls.null_count() > 0);
     let hasher = RandomState::default();
-    let slot_count = (texts.len() * 2).next_power_of_two();
+    let slot_count = (strings.len() * 2).next_power_of_two();
     // In each slot the last text of that hash, as its place and one; 0 is none.
     let mut slots = vec![0_u32; slot_count];
-    let (mut rows, mut places) = (Vec::new(), Vec::with_capacity(texts.len()));
+    let (mut rows, mut places) = (Vec::new(), Vec::with_capacity(strings.len()));
     let mut null = None;
-    for (row, view) in texts.views().iter().enumerate() {
+    for (row, view) in strings.views().iter().enumerate() {
         if nulls.is_some_and(|nulls| nulls.is_null(row)) {
             places.push(*null.get_or_insert_with(|| {
                 rows.push(row as u32);
@@ -275,11 +275,11 @@ fn first_rows(texts: &StringViewArray) -> (Vec<u32>, Vec<u32>) {
             }));
             continue;
         }
-        let text = texts.value(row);
+        let text = strings.value(row);
         let slot = &mut slots[hasher.hash_one(text) as usize & (slot_count - 1)];
         let known = rows.get((*slot as usize).wrapping_sub(1)).copied();
         let is_it = known.is_some_and(|known| {
-            texts.views()[known as usize] == *view || texts.value(known as usize) == text
+            strings.views()[known as usize] == *view || strings.value(known as usize) == text
         });
         if !is_it {
             rows.push(row as u32);
@@ -314,12 +314,12 @@ impl PhysicalExpr for MemoizedExpr {
             .columns()
             .get(self.column)
             .filter(|_| self.is_expensive && self.pace.is_on(batch.num_rows()));
-        let Some((column, texts)) =
+        let Some((column, strings)) =
             column.and_then(|column| Some((column, column.as_string_view_opt()?)))
         else {
             return self.per_row.evaluate(batch);
         };
-        let (rows, places) = first_rows(texts);
+        let (rows, places) = first_rows(strings);
         self.pace.found(places.len(), rows.len());
         let row_count = rows.len();
         let few = take(column, &UInt32Array::from(rows), None)?;
@@ -359,22 +359,22 @@ mod tests {
     use datafusion::physical_expr::expressions::{binary, col, like, lit};
 
     fn batch(len: usize, text: impl Fn(usize) -> Option<String>) -> RecordBatch {
-        let texts: ArrayRef = Arc::new(StringViewArray::from_iter((0..len).map(text)));
+        let strings: ArrayRef = Arc::new(StringViewArray::from_iter((0..len).map(text)));
         let schema = Schema::new(vec![
             Field::new("row", DataType::Int64, true),
             Field::new("text", DataType::Utf8View, true),
         ]);
         let rows = Arc::new((0..len as i64).collect::<datafusion::arrow::array::Int64Array>());
-        RecordBatch::try_new(Arc::new(schema), vec![rows, texts]).expect("a batch")
+        RecordBatch::try_new(Arc::new(schema), vec![rows, strings]).expect("a batch")
     }
 
     #[test]
     fn each_row_has_the_text_of_its_place() {
-        let texts = |row: usize| {
+        let strings = |row: usize| {
             (!row.is_multiple_of(11)).then(|| format!("{} {}", row % 7, "long ".repeat(row % 5)))
         };
         for len in [0, 1, 64, 1000] {
-            let batch = batch(len, texts);
+            let batch = batch(len, strings);
             let column = batch.column(1).as_string_view();
             let (rows, places) = first_rows(column);
             assert_eq!(places.len(), len);
@@ -390,8 +390,8 @@ mod tests {
     #[test]
     fn cheap_functions_run_on_the_dictionary() {
         let plain = batch(500, |row| (row % 13 > 0).then(|| format!(" {}", row % 7)));
-        let (schema, texts) = (plain.schema(), plain.column(1));
-        let coded = Codes::compute(texts, 8).expect("few values").attach(Arc::clone(texts));
+        let (schema, strings) = (plain.schema(), plain.column(1));
+        let coded = Codes::compute(strings, 8).expect("few values").attach(Arc::clone(strings));
         let coded = RecordBatch::try_new(plain.schema(), vec![Arc::clone(plain.column(0)), coded]);
         let (trim, text) =
             (datafusion::functions::string::ltrim(), col("text", &schema).expect("there"));

@@ -26,12 +26,12 @@ pub(super) fn cast_strings(values: &ArrayRef, target: &DataType) -> Result<Array
 }
 
 fn parse_all<'a>(
-    texts: impl ExactSizeIterator<Item = Option<&'a str>>,
+    strings: impl ExactSizeIterator<Item = Option<&'a str>>,
     limit: u128,
     scale: usize,
 ) -> Decimal128Array {
-    let mut decimals = Decimal128Builder::with_capacity(texts.len());
-    for text in texts {
+    let mut decimals = Decimal128Builder::with_capacity(strings.len());
+    for text in strings {
         let value = text.and_then(|text| {
             parse_plain(text.as_bytes(), scale)
                 .or_else(|| parse_string_to_decimal_native::<Decimal128Type>(text, scale).ok())
@@ -75,11 +75,11 @@ mod tests {
     fn decimals_equal_those_of_arrow() {
         assert_eq!(parse_plain(b"-12.345", 2), Some(-1235));
         let pieces = ["", "-", "+", ".", " ", "0", "5", "49", "995", "999999999", "e"];
-        let texts = (0..11_usize.pow(4))
+        let strings = (0..11_usize.pow(4))
             .map(|number| Some([1, 11, 121, 1331].map(|step| pieces[number / step % 11]).concat()));
-        let texts: ArrayRef = Arc::new(texts.chain([None]).collect::<StringArray>());
-        let views = cast(&texts, &DataType::Utf8View).expect("views");
-        for values in [texts, views.slice(7, 5_000)] {
+        let strings: ArrayRef = Arc::new(strings.chain([None]).collect::<StringArray>());
+        let views = cast(&strings, &DataType::Utf8View).expect("views");
+        for values in [strings, views.slice(7, 5_000)] {
             for (precision, scale) in [(3, 0), (4, 2), (18, 3), (38, 18)] {
                 let target = DataType::Decimal128(precision, scale);
                 let expected = cast(&values, &target).expect("casts");

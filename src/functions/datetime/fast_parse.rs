@@ -170,15 +170,15 @@ fn parse_iso(text: &[u8]) -> Option<i64> {
 }
 
 /// Casts strings to DATE or TIMESTAMP, if all of them are in ISO 8601 form without an offset.
-pub(crate) fn cast_iso_strings(texts: &StringViewArray, target: &DataType) -> Option<ArrayRef> {
+pub(crate) fn cast_iso_strings(strings: &StringViewArray, target: &DataType) -> Option<ArrayRef> {
     if ![TIMESTAMP, DataType::Date32].contains(target) {
         return None;
     }
-    let mut micros = Vec::with_capacity(texts.len());
-    for text in texts {
+    let mut micros = Vec::with_capacity(strings.len());
+    for text in strings {
         micros.push(text.map_or(Some(0), |text| parse_iso(text.as_bytes()))?);
     }
-    let times = TimestampMicrosecondArray::new(micros.into(), texts.nulls().cloned());
+    let times = TimestampMicrosecondArray::new(micros.into(), strings.nulls().cloned());
     if *target == TIMESTAMP {
         return Some(Arc::new(times));
     }
@@ -226,10 +226,10 @@ mod tests {
         for text in ["2024-02-29", "1969-12-31 23:50:50", "1000-01-01T00:00:00.123456Z"] {
             assert!(parse_iso(text.as_bytes()).is_some(), "{text}");
             for text in variants(text) {
-                let texts = StringViewArray::from(vec![Some(text.as_str()), None]);
+                let strings = StringViewArray::from(vec![Some(text.as_str()), None]);
                 for target in [TIMESTAMP, DataType::Date32] {
-                    let times = cast_iso_strings(&texts, &target);
-                    assert!(times.is_none() || times == cast(&texts, &target).ok(), "{text}");
+                    let times = cast_iso_strings(&strings, &target);
+                    assert!(times.is_none() || times == cast(&strings, &target).ok(), "{text}");
                 }
             }
         }

@@ -64,12 +64,12 @@ pub(super) fn extract(args: &[ColumnarValue], unquotes: bool) -> Option<ArrayRef
             Some(at) => indexes.remove(at).1,
             None => vec![Node::default(); array.len()],
         };
-        let texts: Vec<_> = match array.data_type() {
+        let strings: Vec<_> = match array.data_type() {
             DataType::Utf8View => array.as_string_view().iter().collect(),
             DataType::Utf8 => array.as_string::<i32>().iter().collect(),
             _ => return None,
         };
-        let found = extract_rows(&texts, &mut nodes, &path, unquotes)?;
+        let found = extract_rows(&strings, &mut nodes, &path, unquotes)?;
         indexes.insert(0, (key, nodes));
         indexes.truncate(INDEXES_MAX);
         Some(found)
@@ -86,20 +86,20 @@ fn to_step(arg: &ColumnarValue) -> Option<Step<'_>> {
 }
 
 fn extract_rows(
-    texts: &[Option<&str>],
+    strings: &[Option<&str>],
     nodes: &mut Vec<Node>,
     path: &[Step<'_>],
     unquotes: bool,
 ) -> Option<ArrayRef> {
-    let mut results = StringBuilder::with_capacity(texts.len(), 8 * texts.len());
-    for (row, text) in texts.iter().enumerate() {
+    let mut results = StringBuilder::with_capacity(strings.len(), 8 * strings.len());
+    for (row, text) in strings.iter().enumerate() {
         let Some(text) = *text else {
             results.append_null();
             continue;
         };
         let known_len = nodes.len();
         results.append_option(Document { text, nodes }.extract(row, path, unquotes)?);
-        if nodes.len() > texts.len() + CHILDREN_MAX {
+        if nodes.len() > strings.len() + CHILDREN_MAX {
             nodes.truncate(known_len);
             nodes[row] = Node::default();
         }

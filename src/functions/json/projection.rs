@@ -14,11 +14,11 @@ pub(super) enum Column<'a> {
 
 /// `None` leaves the documents to [`Json::parse`].
 pub(super) fn parse<'a>(
-    texts: impl Iterator<Item = Option<&'a str>>,
+    strings: impl Iterator<Item = Option<&'a str>>,
     shape: &'a Shape,
 ) -> Option<Column<'a>> {
-    let mut column = Column::new(shape, texts.size_hint().0);
-    for text in texts {
+    let mut column = Column::new(shape, strings.size_hint().0);
+    for text in strings {
         let text = text.unwrap_or("null");
         let end = column.read(text, scan::skip_spaces(text.as_bytes(), 0), LEVELS_MAX)?;
         if scan::skip_spaces(text.as_bytes(), end) != text.len() {

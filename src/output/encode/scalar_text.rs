@@ -12,10 +12,10 @@ use datafusion::arrow::datatypes::{
 };
 
 use super::digits::{append_prefix, fraction_digits, write_short_decimal, write_unsigned};
+use crate::common::calendar::SECONDS_PER_DAY;
 
 /// The days from 0001-01-01, which is day 1, to 1970-01-01.
 const EPOCH_DAYS_FROM_CE: i64 = 719_163;
-const SECONDS_PER_DAY: i64 = 86_400;
 
 /// How timestamps are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -8,8 +8,7 @@ use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
 
-/// The longest string that lies in its view.
-const INLINE_LEN_MAX: usize = 12;
+use crate::common::string_view::INLINE_LEN_MAX;
 
 pub(super) fn convert(values: ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
     match to {
