@@ -26,6 +26,7 @@ macro_rules! as_wrapped {
 }
 
 pub(crate) mod aggregate_cache;
+mod counting_sort;
 pub(crate) mod expr;
 pub(crate) mod external_sort;
 pub(crate) mod hash_aggregate;

@@ -90,24 +90,7 @@ impl HashPartitions {
 
     /// The row numbers, sorted by partition, and where each partition ends.
     pub(super) fn order(self, hashes: &[u64]) -> (UInt32Array, Vec<usize>) {
-        let parts = self.assign(hashes);
-        let (mut ends, mut numbers) = (vec![0; self.count()], vec![0; hashes.len()]);
-        // The scattered stores below then need not wait for a counter.
-        let next_rank = |part: &u32| {
-            let count: &mut usize = &mut ends[*part as usize];
-            std::mem::replace(count, count.wrapping_add(1)) as u32
-        };
-        let ranks: Vec<u32> = parts.iter().map(next_rank).collect();
-        let (mut starts, mut total) = (Vec::with_capacity(ends.len()), 0);
-        for end in &mut ends {
-            starts.push(total as u32);
-            total += *end;
-            *end = total;
-        }
-        for (number, (part, rank)) in parts.into_iter().zip(ranks).enumerate() {
-            numbers[starts[part as usize].wrapping_add(rank) as usize] = number as u32;
-        }
-        (UInt32Array::from(numbers), ends)
+        crate::exec::counting_sort::sort_by_partition(&self.assign(hashes), self.count())
     }
 
     /// Of each part the numbers of the hashes that fall into it.

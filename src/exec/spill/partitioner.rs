@@ -1,6 +1,6 @@
 //! Hash partitioning to disk. Rows with equal keys end up in one partition, in their input order.
 
-use datafusion::arrow::array::{ArrayRef, RecordBatch, UInt32Array};
+use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::arrow::compute::{concat_batches, take_arrays};
 use datafusion::common::Result;
 use datafusion::common::hash_utils::{RandomState, create_hashes};
@@ -11,6 +11,7 @@ use datafusion::physical_plan::metrics::SpillMetrics;
 use super::rows::with_columns;
 use super::{MemoryBudget, RowWriter, SpilledRows};
 use crate::common::string_view::compact;
+use crate::exec::counting_sort::sort_by_partition;
 
 const PARTITION_BITS: u32 = 6;
 const PARTITION_COUNT: usize = 1 << PARTITION_BITS;
@@ -49,23 +50,18 @@ impl Partitioner {
         }
         let mut hashes = vec![0; batch.num_rows()];
         create_hashes(keys, &RandomState::default(), &mut hashes)?;
-        let mut starts = [0; PARTITION_COUNT + 1];
-        for hash in &mut hashes {
+        let rotation = self.level * PARTITION_BITS;
+        let partition_of = |hash: &u64| {
             let mixed = (*hash ^ *hash >> 29).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-            *hash = mixed.rotate_left(self.level * PARTITION_BITS) >> (64 - PARTITION_BITS);
-            starts[*hash as usize] += 1;
-        }
-        for partition in 1..starts.len() {
-            starts[partition] += starts[partition - 1];
-        }
-        let mut order = vec![0_u32; hashes.len()];
-        for (row, partition) in hashes.into_iter().enumerate().rev() {
-            starts[partition as usize] -= 1;
-            order[starts[partition as usize]] = row as u32;
-        }
+            (mixed.rotate_left(rotation) >> (64 - PARTITION_BITS)) as u32
+        };
+        let partitions: Vec<u32> = hashes.iter().map(partition_of).collect();
+        let (order, ends) = sort_by_partition(&partitions, PARTITION_COUNT);
+        let mut starts = [0; PARTITION_COUNT + 1];
+        starts[1..].copy_from_slice(&ends);
         // Rows and their strings are reordered while they are in the processor's cache.
         let (schema, columns, row_count) = batch.into_parts();
-        let columns = take_arrays(&columns, &UInt32Array::from(order), None)?;
+        let columns = take_arrays(&columns, &order, None)?;
         let batch = with_columns(
             &schema,
             columns.iter().map(|column| compact(column, 0.9)).collect(),
