@@ -110,6 +110,22 @@ fn partial_aggregation_is_skipped_where_it_does_not_reduce_rows() {
 }
 
 #[test]
+fn distinct_strings_are_aggregated_in_one_phase_only_if_they_rarely_repeat() {
+    let fixture = Fixture::new();
+    let copy = "COPY (SELECT p, g, k, s AS rare, 'a rather long string ' || (k % 3) AS frequent FROM 'DIR/a') TO 'DIR/c' (PARTITION_BY (p))";
+    fixture.local.query(&fixture.in_dir(copy)).expect("written");
+    for (column, has_partial) in [("rare", false), ("frequent", true)] {
+        // A single DISTINCT argument would become a group key.
+        let sql = format!(
+            "SELECT g, count(DISTINCT {column}), count(DISTINCT k) FROM 'DIR/c' GROUP BY g ORDER BY g"
+        );
+        let plan = fixture.explain("", &sql);
+        assert_eq!(plan.contains("(partial)"), has_partial, "{plan}");
+        fixture.check(&sql);
+    }
+}
+
+#[test]
 fn a_join_without_keys_gives_unmatched_rows_once() {
     let fixture = Fixture::new();
     let copy = "COPY (SELECT n - 3 AS x FROM range(6) t(n)) TO 'DIR/c.parquet'";

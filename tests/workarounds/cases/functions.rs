@@ -169,6 +169,22 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "range_frame_null_peers",
+        files: &["src/exec/window/streaming.rs"],
+        defect: "For a NULL key, a streamed RANGE frame that ends at `n PRECEDING` omits the \
+                 peers in later batches.",
+        options: &[
+            ("datafusion.execution.batch_size", "2"),
+            ("datafusion.execution.target_partitions", "1"),
+        ],
+        sql: "SELECT min(n) FROM (SELECT k, count(*) OVER (ORDER BY k NULLS FIRST \
+              RANGE BETWEEN 2 PRECEDING AND 1 PRECEDING) AS n \
+              FROM (VALUES (1), (NULL), (NULL), (NULL), (NULL)) t(k)) WHERE k IS NULL",
+        plain: Gives(Rows("2")),
+        right: Rows("4"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "sliding_variance",
         files: &["src/functions/window/sliding_aggregate.rs"],
         defect: "A sliding variance subtracts the rows that leave the frame, so it is wrong \

@@ -85,6 +85,19 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "keyless_outer_join_gather",
+        dependency: "ballista-scheduler",
+        files: &["src/cluster/distribute.rs"],
+        defect: "The gather below an outer join without keys is dropped, so no task sees all \
+                 right rows, and the unmatched left rows are wrong.",
+        plain: ByHand {
+            version: "55.0.0",
+            how: "remove the limit from `in_one_partition` and run the tests in \
+                  tests/cluster_operators.rs",
+        },
+        ..DEFAULT
+    },
+    Workaround {
         name: "constants_across_stages",
         dependency: "ballista-core",
         files: &["src/cluster/distribute.rs"],
