@@ -40,3 +40,9 @@ pub(crate) fn core_count() -> usize {
     static COUNT: OnceLock<usize> = OnceLock::new();
     *COUNT.get_or_init(|| std::thread::available_parallelism().map_or(1, NonZeroUsize::get))
 }
+
+/// The number of threads of the engine. The threads on which a dataset inspects many files at once
+/// are outside its runtime, so they do not start more threads.
+pub(crate) fn thread_count() -> usize {
+    tokio::runtime::Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers())
+}

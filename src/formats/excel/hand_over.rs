@@ -45,10 +45,12 @@ impl<'a> ParsedCell<'a> {
 
 /// Calls `visit` with each cell that `parse` returns, until it returns false.
 pub(super) fn hand_over<'a>(
+    thread_count: usize,
     mut parse: impl FnMut() -> Result<Option<ParsedCell<'a>>>,
     mut visit: impl FnMut(&ParsedCell<'a>) -> Result<bool> + Send,
 ) -> Result<()> {
-    for _ in 0..BATCH_CELLS {
+    let serial_cells = if thread_count > 1 { BATCH_CELLS } else { usize::MAX };
+    for _ in 0..serial_cells {
         let Some(cell) = parse()? else { return Ok(()) };
         if !visit(&cell)? {
             return Ok(());
@@ -102,6 +104,19 @@ mod tests {
     use crate::common::error::Error;
 
     #[test]
+    fn with_one_thread_the_caller_visits_every_cell() {
+        let (caller, mut visited) = (std::thread::current().id(), 0);
+        let parse = || Ok(Some(ParsedCell::new((0, 0), DataRef::Empty, false)));
+        let result = hand_over(1, parse, |_| {
+            assert_eq!(std::thread::current().id(), caller);
+            visited += 1;
+            Ok(visited < 2 * BATCH_CELLS)
+        });
+        result.expect("no error");
+        assert_eq!(visited, 2 * BATCH_CELLS);
+    }
+
+    #[test]
     fn the_earlier_error_is_reported_and_stops_the_parser() {
         let caller = std::thread::current().id();
         for (damaged_row, limit_row, expected) in
@@ -113,7 +128,7 @@ mod tests {
                 let cell = ParsedCell::new((parsed, 0), DataRef::String("x".repeat(1024)), false);
                 if parsed == damaged_row { Err(Error::data("damaged")) } else { Ok(Some(cell)) }
             };
-            let result = hand_over(parse, |found| {
+            let result = hand_over(2, parse, |found| {
                 visited += 1;
                 assert_eq!(found.cell.get_position(), (visited, 0));
                 assert_eq!(std::thread::current().id() == caller, visited <= BATCH_CELLS as u32);

@@ -18,6 +18,7 @@ use super::number_format::NumberFormat;
 use super::range::CellRange;
 use super::{OLE_SIGNATURE, SheetChoice};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
+use crate::common::parallel::thread_count;
 use crate::common::units::{format_bytes, quote_literal};
 use crate::formats::compression::Compression;
 use crate::formats::source_file::SourceFile;
@@ -129,7 +130,7 @@ impl Workbook {
                         ParsedCell { cell, is_formula: false, format }
                     }))
                 };
-                hand_over(parse, visit)?;
+                hand_over(thread_count(), parse, visit)?;
             }
             // Slower, but it also recognizes the cells that an array formula covers.
             Sheets::Xlsx(workbook) if self.asks_for_recalculation => {
@@ -139,7 +140,7 @@ impl Workbook {
                     let next = reader.next_cell_with_formula().map_err(|error| fail(&error))?;
                     Ok(next.map(|it| ParsedCell::new(it.pos, it.value, it.formula.is_some())))
                 };
-                hand_over(parse, visit)?;
+                hand_over(thread_count(), parse, visit)?;
             }
             Sheets::Xlsx(workbook) => {
                 let mut reader =
@@ -149,7 +150,7 @@ impl Workbook {
                         reader.next_cell_with_formula_metadata().map_err(|error| fail(&error))?;
                     Ok(next.map(|it| ParsedCell::new(it.pos, it.value, it.formula.is_some())))
                 };
-                hand_over(parse, visit)?;
+                hand_over(thread_count(), parse, visit)?;
             }
             Sheets::Xlsb(workbook) => {
                 let mut reader =

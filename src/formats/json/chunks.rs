@@ -11,11 +11,11 @@ use std::sync::Arc;
 
 use super::inspect::{Findings, observe_records, too_many_keys};
 use super::observe::{COLUMNS_MAX, Observer};
+use super::record_options;
 use super::records::{Next, Position, Records, State};
 use super::shape::{Member, merge_members};
-use super::{record_options, thread_count};
 use crate::common::error::{Place, Result};
-use crate::common::parallel::in_parallel;
+use crate::common::parallel::{in_parallel, thread_count};
 use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::source_file::SourceFile;
 

@@ -53,6 +53,7 @@ use super::{
     Capabilities, Detection, FileFormat, FileLayout, FilePart, FormatOptions, ReadRequest, Rows,
 };
 use crate::common::error::{Error, Result};
+use crate::common::parallel::thread_count;
 
 /// A shorter compressed file is not worth a thread for its decompression.
 const READ_AHEAD_LEN_MIN_BYTES: u64 = 256 * 1024;
@@ -265,12 +266,6 @@ fn detect_encoding(head: &[u8]) -> &'static Encoding {
         [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => UTF_16BE,
         _ => UTF_8,
     }
-}
-
-/// The number of threads of the engine. The threads on which a dataset inspects many files at once
-/// are outside its runtime, so they do not start more threads.
-fn thread_count() -> usize {
-    tokio::runtime::Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers())
 }
 
 /// The text of a file that is read to its end, decompressed on another thread if that pays.
