@@ -94,6 +94,7 @@ pub mod parts {
         pub use crate::formats::json::fuzzing::check_json;
         pub use crate::formats::parquet::decode::fuzzing::pages::check_parquet_pages;
         pub use crate::formats::parquet::decode::fuzzing::snappy::check_snappy;
+        pub use crate::functions::json::fuzzing::check_json_index;
         #[cfg(feature = "server")]
         pub use crate::server::postgres::fuzzing::check_postgres;
     }

@@ -20,7 +20,7 @@ use super::scan::{self, LEVELS_MAX, Next};
 /// One for a column, and one for the intermediate result of `j -> 'a' ->> 'b'`.
 const INDEXES_MAX: usize = 2;
 /// An index keeps at most 6 MB of children. Further rows are scanned for each path.
-const CHILDREN_MAX: usize = 250_000;
+pub(super) const CHILDREN_MAX: usize = 250_000;
 /// A position or link that has not been scanned yet. No child is the first node.
 const UNKNOWN: u32 = 0;
 /// The link after the last child.
@@ -215,59 +215,5 @@ impl<'a> Document<'a, '_> {
         let link = self.nodes.len() as u32;
         self.nodes.push(node);
         Some(link)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use datafusion::arrow::array::StringViewArray;
-    use datafusion::arrow::datatypes::Field;
-    use datafusion::logical_expr::ScalarFunctionArgs;
-    use datafusion_functions_json::udfs::{json_as_text_udf, json_get_json_udf};
-
-    use super::super::value::Json;
-    use super::*;
-
-    /// Compares several paths into one array with the general parser.
-    fn check(text: &str, row_count: usize, paths: &[&str]) {
-        let array: ArrayRef = Arc::new(StringViewArray::from(vec![text; row_count]));
-        let is_valid = Json::parse(text).is_ok();
-        for path in paths {
-            let mut args = vec![ColumnarValue::Array(Arc::clone(&array))];
-            args.extend(path.split_whitespace().map(|step| {
-                let index = step.parse::<i64>();
-                ColumnarValue::Scalar(index.map_or(ScalarValue::from(step), ScalarValue::from))
-            }));
-            for (unquotes, general) in [(true, json_as_text_udf()), (false, json_get_json_udf())] {
-                let Some(found) = extract(&args, unquotes) else {
-                    assert!(!is_valid, "{text}");
-                    continue;
-                };
-                let expected = general.inner().invoke_with_args(ScalarFunctionArgs {
-                    args: args.clone(),
-                    arg_fields: Vec::new(),
-                    number_rows: row_count,
-                    return_field: Arc::new(Field::new("", DataType::Utf8, true)),
-                    config_options: Arc::default(),
-                });
-                let expected = expected.and_then(|it| it.into_array(row_count)).expect("strings");
-                assert_eq!(&found, &expected, "{path} in {text}");
-                assert!(is_valid || found.null_count() == 0, "{path} in {text}");
-                assert_eq!(Arc::weak_count(&array), 1, "the paths share one index");
-            }
-        }
-    }
-
-    #[test]
-    fn agrees_with_the_general_parser() {
-        for text in scan::sample_documents() {
-            check(&text, 1, &["b c 2 a", "a", "d", "b c 1", "e 0", "b", "z", "1 0", ""]);
-        }
-    }
-
-    #[test]
-    fn rows_beyond_the_size_limit_are_scanned_again() {
-        let text = format!("{:?}", (0..1000).collect::<Vec<_>>());
-        check(&text, CHILDREN_MAX / 900, &["5", "999", "7"]);
     }
 }

@@ -7,6 +7,8 @@ pub(crate) mod contains;
 pub(crate) mod documents;
 mod edit;
 pub(crate) mod entries;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod fuzzing;
 mod index;
 pub(crate) mod leaves;
 pub(crate) mod lookup;

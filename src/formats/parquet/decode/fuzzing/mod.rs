@@ -1,6 +1,5 @@
 //! The fuzz targets of the decoder, and the random files that they and its tests use.
 
-#[cfg(test)]
 mod nested;
 pub(crate) mod pages;
 pub(super) mod sample;

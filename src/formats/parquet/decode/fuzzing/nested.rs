@@ -6,9 +6,6 @@ use datafusion::arrow::array::{ArrayRef, ListArray, MapArray, StringArray, Struc
 use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
 use parquet::basic::{Compression, Encoding};
-use parquet::data_type::Int32Type;
-use parquet::file::writer::SerializedFileWriter;
-use parquet::schema::parser::parse_message_type;
 
 use super::sample::{Random, Sample, random_column, write_column};
 
@@ -41,63 +38,77 @@ fn random_nested(random: &mut Random, len: usize, depth: usize) -> ArrayRef {
     Arc::new(MapArray::new(entry, offsets, entries, Some(nulls), false))
 }
 
-fn random_sample(random: &mut Random, len_max: usize) -> Sample {
+pub(super) fn random_sample(random: &mut Random, len_max: usize) -> Sample {
     let (len, depth) = (1 + random.below(len_max), 1 + random.below(3));
     let column = random_nested(random, len, depth);
     Sample::from_file(write_column(random, column, &[Encoding::PLAIN], Compression::UNCOMPRESSED))
 }
 
-#[test]
-fn selected_rows_equal_those_of_the_parquet_crate() {
-    for seed in 0..300 {
-        let mut random = Random::new(seed);
-        let sample = random_sample(&mut random, 1000);
-        let expected = sample.read_with_reference(sample.bytes.clone()).expect("decodes");
-        let read = sample.check_selections(&mut random, sample.bytes.clone(), Some(&expected));
-        assert!(read.is_ok(), "seed {seed}: {read:?}");
-    }
-}
+#[cfg(test)]
+mod tests {
+    use parquet::data_type::Int32Type;
+    use parquet::file::writer::SerializedFileWriter;
+    use parquet::schema::parser::parse_message_type;
 
-#[test]
-fn damaged_levels_give_an_error_or_valid_arrays() {
-    for seed in 0..200 {
-        let mut random = Random::new(seed);
-        let sample = random_sample(&mut random, 60);
-        for _ in 0..20 {
-            let start = random.pick(sample.row_group().columns()).data_page_offset() as usize;
-            let mut bytes = sample.bytes.to_vec();
-            bytes[start + random.below(60)] ^= 1_u8 << random.below(8);
-            _ = sample.read(bytes.clone().into());
-            _ = sample.check_selections(&mut random, bytes.into(), None);
+    use super::*;
+
+    #[test]
+    fn selected_rows_equal_those_of_the_parquet_crate() {
+        for seed in 0..300 {
+            let mut random = Random::new(seed);
+            let sample = random_sample(&mut random, 1000);
+            let expected = sample.read_with_reference(sample.bytes.clone()).expect("decodes");
+            let read = sample.check_selections(&mut random, sample.bytes.clone(), Some(&expected));
+            assert!(read.is_ok(), "seed {seed}: {read:?}");
         }
     }
-}
 
-#[test]
-fn legacy_lists_equal_those_of_the_parquet_crate() {
-    for (column, definitions) in [
-        ("repeated int32 c;", [1, 1, 0, 0, 1]),
-        ("repeated group c { required int32 x; }", [1, 1, 0, 0, 1]),
-        ("optional group c { repeated int32 x; }", [2, 2, 0, 1, 2]),
-        ("optional group c (LIST) { repeated int32 element; }", [2, 2, 0, 1, 2]),
-        ("optional group c (LIST) { repeated group array { required int32 x; } }", [2, 2, 0, 1, 2]),
-        (
-            "required group c (LIST) { repeated group c_tuple { optional int32 x; } }",
-            [2, 2, 0, 1, 2],
-        ),
-    ] {
-        let schema = parse_message_type(&format!("message m {{ {column} }}")).expect("parses");
-        let mut file =
-            SerializedFileWriter::new(Vec::<u8>::new(), Arc::new(schema), Arc::default())
-                .expect("opens");
-        let mut group = file.next_row_group().expect("a row group");
-        let mut leaf = group.next_column().expect("opens").expect("a leaf");
-        let writer = leaf.typed::<Int32Type>();
-        writer.write_batch(&[7, 8, 9], Some(&definitions), Some(&[0, 1, 0, 0, 0])).expect("writes");
-        leaf.close().expect("closes");
-        group.close().expect("closes");
-        let sample = Sample::from_file(file.into_inner().expect("closes").into());
-        let rows = sample.read(sample.bytes.clone()).expect("decodes");
-        assert_eq!(Some(rows), sample.read_with_reference(sample.bytes.clone()), "{column}");
+    #[test]
+    fn damaged_levels_give_an_error_or_valid_arrays() {
+        for seed in 0..200 {
+            let mut random = Random::new(seed);
+            let sample = random_sample(&mut random, 60);
+            for _ in 0..20 {
+                let start = random.pick(sample.row_group().columns()).data_page_offset() as usize;
+                let mut bytes = sample.bytes.to_vec();
+                bytes[start + random.below(60)] ^= 1_u8 << random.below(8);
+                _ = sample.read(bytes.clone().into());
+                _ = sample.check_selections(&mut random, bytes.into(), None);
+            }
+        }
+    }
+
+    #[test]
+    fn legacy_lists_equal_those_of_the_parquet_crate() {
+        for (column, definitions) in [
+            ("repeated int32 c;", [1, 1, 0, 0, 1]),
+            ("repeated group c { required int32 x; }", [1, 1, 0, 0, 1]),
+            ("optional group c { repeated int32 x; }", [2, 2, 0, 1, 2]),
+            ("optional group c (LIST) { repeated int32 element; }", [2, 2, 0, 1, 2]),
+            (
+                "optional group c (LIST) { repeated group array { required int32 x; } }",
+                [2, 2, 0, 1, 2],
+            ),
+            (
+                "required group c (LIST) { repeated group c_tuple { optional int32 x; } }",
+                [2, 2, 0, 1, 2],
+            ),
+        ] {
+            let schema = parse_message_type(&format!("message m {{ {column} }}")).expect("parses");
+            let mut file =
+                SerializedFileWriter::new(Vec::<u8>::new(), Arc::new(schema), Arc::default())
+                    .expect("opens");
+            let mut group = file.next_row_group().expect("a row group");
+            let mut leaf = group.next_column().expect("opens").expect("a leaf");
+            let writer = leaf.typed::<Int32Type>();
+            writer
+                .write_batch(&[7, 8, 9], Some(&definitions), Some(&[0, 1, 0, 0, 0]))
+                .expect("writes");
+            leaf.close().expect("closes");
+            group.close().expect("closes");
+            let sample = Sample::from_file(file.into_inner().expect("closes").into());
+            let rows = sample.read(sample.bytes.clone()).expect("decodes");
+            assert_eq!(Some(rows), sample.read_with_reference(sample.bytes.clone()), "{column}");
+        }
     }
 }

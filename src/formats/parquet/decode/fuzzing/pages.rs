@@ -1,5 +1,5 @@
 //! Fuzz target: damaged pages give an error or valid arrays, and never other values than the
-//! `parquet` crate finds in them.
+//! `parquet` crate finds in them. Deeply nested columns are compared only while undamaged.
 //!
 //! Random bytes are almost never a page, so an input selects a valid file and lists edits to it:
 //!
@@ -17,18 +17,27 @@ use parquet::basic::Compression;
 
 use super::super::page::{PageKind, PageReader};
 use super::super::transcode::{BIT_PACKED, DELTA_BYTE_ARRAY, DELTA_LENGTH_BYTE_ARRAY};
+use super::nested;
 use super::sample::{Random, Sample, codecs};
 use crate::formats::parquet::thrift::{LIST, STRUCT, Thrift};
 
-const SAMPLE_COUNT: usize = 1024;
+/// The first samples are values or lists of values. The others nest structs, lists and maps.
+const SIMPLE_SAMPLE_COUNT: usize = 1024;
+const SAMPLE_COUNT: usize = SIMPLE_SAMPLE_COUNT + 512;
 
 /// Decodes the column chunk that `input` describes, whole and in selections.
 pub fn check_parquet_pages(input: &[u8]) {
     let Some((&[low, high, seed], edits)) = input.split_first_chunk::<3>() else { return };
-    let sample = sample(usize::from(u16::from_le_bytes([low, high])) % SAMPLE_COUNT);
+    let idx = usize::from(u16::from_le_bytes([low, high])) % SAMPLE_COUNT;
+    let sample = sample(idx);
     let bytes = apply_edits(sample, edits);
     let all = sample.read(bytes.clone());
     let mut random = Random::new(seed.into());
+    if idx >= SIMPLE_SAMPLE_COUNT && bytes != sample.bytes {
+        // Damaged leaves can disagree about their parents, so there is no one right result.
+        _ = sample.check_selections(&mut random, bytes, None);
+        return;
+    }
     let selections = sample.check_selections(&mut random, bytes.clone(), all.as_ref().ok());
     let rows = match all {
         Ok(rows) => rows,
@@ -50,19 +59,23 @@ fn sample(idx: usize) -> &'static Sample {
     SAMPLES[idx].get_or_init(|| {
         let mut random = Random::new(idx as u64);
         let value_count_max = random.pick(&[10, 70, 400]);
+        if idx >= SIMPLE_SAMPLE_COUNT {
+            return nested::random_sample(&mut random, value_count_max);
+        }
         let value_count = 1 + random.below(value_count_max);
         let codec = codecs().get(random.below(20)).copied().unwrap_or(Compression::UNCOMPRESSED);
         Sample::new(&mut random, value_count, codec)
     })
 }
 
-/// Overwrites parts of the column chunk. The bits of a kind select where positions count from, how
+/// Overwrites parts of column chunks. The bits of a kind select where positions count from, how
 /// far they reach, whether the new bytes replace or flip the old ones, and how many they are.
 fn apply_edits(sample: &Sample, mut edits: &[u8]) -> Bytes {
-    let (chunk, mut bytes) = (sample.row_group().column(0), sample.bytes.to_vec());
-    let (start, len) = chunk.byte_range();
-    let end = (start + len) as usize;
+    let (chunks, mut bytes) = (sample.row_group().columns(), sample.bytes.to_vec());
     while let Some((&[kind, low, high], rest)) = edits.split_first_chunk::<3>() {
+        let chunk = &chunks[usize::from(high) % chunks.len()];
+        let (start, len) = chunk.byte_range();
+        let end = (start + len) as usize;
         let base = if kind & 1 == 0 { start as usize } else { chunk.data_page_offset() as usize };
         let reach = (end - base).min(if kind & 2 == 0 { 64 } else { usize::MAX });
         let at = base + usize::from(u16::from_le_bytes([low, high])) % reach;

@@ -1,0 +1,78 @@
+//! Fuzz target: extraction through the lazy index gives the same values as the general parser.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, StringViewArray};
+use datafusion::arrow::datatypes::{DataType, Field};
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs};
+use datafusion_functions_json::udfs::{json_as_text_udf, json_get_json_udf};
+use serde::de::IgnoredAny;
+
+use super::index::extract;
+use super::scan;
+
+/// Steps are separated by spaces. Later paths both revisit and extend what earlier ones indexed.
+const PATHS: &[&str] = &["b c 2 a", "a", "d", "b c 1", "e 0", "b", "z", "1 0", ""];
+
+/// Extracts several paths from `input`, which need not be a valid document.
+pub fn check_json_index(input: &[u8]) {
+    check(&String::from_utf8_lossy(input), 1, PATHS);
+}
+
+/// Compares several paths into one array with the general parser.
+fn check(text: &str, row_count: usize, paths: &[&str]) {
+    let array: ArrayRef = Arc::new(StringViewArray::from(vec![text; row_count]));
+    let is_valid = serde_json::from_str::<IgnoredAny>(text).is_ok();
+    for path in paths {
+        let mut args = vec![ColumnarValue::Array(Arc::clone(&array))];
+        args.extend(path.split_whitespace().map(|step| {
+            let index = step.parse::<i64>();
+            ColumnarValue::Scalar(index.map_or(ScalarValue::from(step), ScalarValue::from))
+        }));
+        for (unquotes, general) in [(true, json_as_text_udf()), (false, json_get_json_udf())] {
+            let Some(found) = extract(&args, unquotes) else {
+                assert!(!scan::accepts(text), "{text}");
+                continue;
+            };
+            let expected = general.inner().invoke_with_args(ScalarFunctionArgs {
+                args: args.clone(),
+                arg_fields: Vec::new(),
+                number_rows: row_count,
+                return_field: Arc::new(Field::new("", DataType::Utf8, true)),
+                config_options: Arc::default(),
+            });
+            let expected = expected.and_then(|it| it.into_array(row_count)).expect("strings");
+            assert_eq!(&found, &expected, "{path} in {text}");
+            assert!(is_valid || found.null_count() == 0, "{path} in {text}");
+            assert_eq!(Arc::weak_count(&array), 1, "the paths share one index");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::index::CHILDREN_MAX;
+    use super::super::value::Json;
+    use super::*;
+    use crate::common::mutations::check_mutations;
+
+    #[test]
+    fn mutated_documents_agree_with_the_general_parser() {
+        check_mutations(check_json_index, &scan::sample_documents()[..1], 5);
+    }
+
+    #[test]
+    fn agrees_with_the_general_parser() {
+        for text in scan::sample_documents() {
+            assert!(scan::accepts(&text) || Json::parse(&text).is_err(), "{text}");
+            check(&text, 1, PATHS);
+        }
+    }
+
+    #[test]
+    fn rows_beyond_the_size_limit_are_scanned_again() {
+        let text = format!("{:?}", (0..1000).collect::<Vec<_>>());
+        check(&text, CHILDREN_MAX / 900, &["5", "999", "7"]);
+    }
+}
