@@ -8,7 +8,7 @@
 | `model` | Columns, relations and the random choices from which queries are built |
 | `expressions`, `aggregates`, `windows`, `queries` | The random grammar |
 | `clock_changes` | Adding a day to an instant so that the result is unambiguous |
-| `shapes` | Templates for rules and edge cases that the grammar rarely reaches |
+| `shapes` | Templates for rules and edge cases that the grammar rarely reaches; it collects those of `*_shapes` |
 | `cases` | Query number n of a seed, with its settings and DuckDB's result |
 | `settings`, `runner` | The ways to run swath, and its processes |
 | `comparison`, `coverage` | Whether a result is right; which rules and operators ran |

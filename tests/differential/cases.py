@@ -9,9 +9,8 @@ import random
 import duckdb
 import pyarrow
 
-from . import nested_shapes, queries, scan_shapes, settings, shapes, tables
-from .distinct_shapes import DISTINCT_SHAPES
-from .model import LARGE, SMALL, TINY, Draw, Relation, oracle_sql
+from . import queries, settings, shapes, tables
+from .model import LARGE, SMALL, TINY, Draw, Relation, Shape, oracle_sql
 from .settings import Setting
 from .workspace import Workspace
 
@@ -38,9 +37,6 @@ def make_case(workspace: Workspace, duck: duckdb.DuckDBPyConnection, number: int
     """A random query is replaced if DuckDB rejects it, and most often if it has no rows."""
     rng = random.Random(f"{workspace.seed} {number}")
     known = list(shapes.SHAPES.values())
-    known += nested_shapes.SHAPES.values()
-    known += DISTINCT_SHAPES.values()
-    known += scan_shapes.SHAPES.values()
     shape = known[number // SHAPE_EVERY % len(known)] if number % SHAPE_EVERY == 0 else None
     size = (shape and shape.size) or rng.choices(list(SIZE_WEIGHTS), list(SIZE_WEIGHTS.values()))[0]
     time_zone = rng.choice(tables.TIME_ZONES)
@@ -60,7 +56,7 @@ def make_case(workspace: Workspace, duck: duckdb.DuckDBPyConnection, number: int
     raise RuntimeError(f"DuckDB has no result for query {number}: {query.sql}") from rejection
 
 
-def choose_settings(draw: Draw, shape: shapes.Shape | None) -> list[Setting]:
+def choose_settings(draw: Draw, shape: Shape | None) -> list[Setting]:
     chosen = [settings.BY_NAME[shape.setting]] if shape and shape.setting else []
     for group in (settings.LOCAL, settings.SPECIAL):
         allowed = [it for it in group if it.allows(draw.needs_file_order)]

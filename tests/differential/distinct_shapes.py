@@ -1,9 +1,8 @@
 """Shapes for distinct counts, frequencies and statistical aggregates."""
 
-from .model import LARGE
-from .shapes import Shape
+from .model import LARGE, Shape
 
-DISTINCT_SHAPES = {
+SHAPES = {
     "distinct_counts": Shape("SELECT «flag|store|cust», count(DISTINCT «id|wide|store|day|total|odd»), count(DISTINCT «code|note|tag») «|FILTER (WHERE qty > 0)» FROM $sales GROUP BY 1", LARGE),
     "frequencies": Shape("SELECT round(entropy(«item|code|price|ts»), 5), map_values(histogram(«tag|qty|flag»))[2]::BIGINT FROM $sales «|GROUP BY store»"),
     "moment_runs": Shape("SELECT round(«corr|regr_slope»(weight, qty), 6), round(«skewness|kurtosis|stddev»(weight), 6) FROM $sales «|GROUP BY store»", LARGE),

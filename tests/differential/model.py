@@ -47,6 +47,15 @@ class Size:
         return max(count // self.divisor, min(count, 10))
 
 
+@dataclasses.dataclass(frozen=True)
+class Shape:
+    """`size` is random if it is not given; `setting` is one under which the shape always runs."""
+
+    template: str
+    size: Size | None = None
+    setting: str | None = None
+
+
 LARGE, SMALL, TINY = Size("", 1), Size("small_", 40), Size("tiny_", 1_500)
 
 

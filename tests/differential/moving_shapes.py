@@ -1,10 +1,13 @@
 """Templates for moving aggregates; see `shapes`. DuckDB breaks the ties of `mode` differently."""
 
+from .model import SMALL, Shape
+
 EXCLUDE = "«|||EXCLUDE CURRENT ROW|EXCLUDE GROUP|EXCLUDE TIES»"
 FRAME = "«id ROWS|qty GROUPS» BETWEEN «3|200|UNBOUNDED» PRECEDING AND «CURRENT ROW|2 FOLLOWING»"
 OVER = f"«||FILTER (WHERE id % 3 > 0)» OVER («|PARTITION BY store» ORDER BY {FRAME} {EXCLUDE})"
 
-TEMPLATES = {
-    "moving_aggregate": f"SELECT id, «median(qty)|quantile_cont(qty, 0.25)|count(DISTINCT «tag|qty»)|regr_avgx(id, qty)» {OVER} FROM $sales",
-    "window_quantile": f"SELECT id, quantile_disc(«qty|price|day», «0.25|0.5|1») {OVER} FROM $sales",
-}
+SHAPES = {
+    "moving_aggregate": Shape(f"SELECT id, «median(qty)|quantile_cont(qty, 0.25)|count(DISTINCT «tag|qty»)|regr_avgx(id, qty)» {OVER} FROM $sales", SMALL),
+    "moving_distinct": Shape(f"SELECT id, «sum(DISTINCT «qty|price|weight»)|avg(DISTINCT qty)|bit_xor(DISTINCT item)» {OVER} FROM $sales", SMALL),
+    "window_quantile": Shape(f"SELECT id, quantile_disc(«qty|price|day», «0.25|0.5|1») {OVER} FROM $sales", SMALL),
+}  # fmt: skip

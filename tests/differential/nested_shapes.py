@@ -1,7 +1,6 @@
 """Shapes for the functions over JSON strings and lists."""
 
-from .model import SMALL
-from .shapes import Shape
+from .model import SMALL, Shape
 
 DOCUMENTS = "(SELECT id, to_json({'id': id, 'o': {'tag': tag, 'l': [qty, item]}, 'qty': qty})::VARCHAR AS j FROM $returns)"
 STRUCTURE = """'{"qty": "BIGINT", "z": "VARCHAR", "o": {"tag": "VARCHAR", "l": ["BIGINT"]}}'"""

@@ -1,6 +1,6 @@
 """Templates for nested columns in the Parquet scan. See `shapes` for the notation."""
 
-from .shapes import Shape
+from .model import Shape
 
 WHERE = "«|WHERE qty > 25|WHERE buyer.home.city = 'c7'|WHERE buyer.age < 30 AND buyer.home IS NOT NULL|WHERE buyer IS NULL|WHERE labels['os'] = 'v2'|WHERE lines[1].units > 4»"
 

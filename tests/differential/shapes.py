@@ -15,23 +15,12 @@ The result is compared without regard to order, and must be exact. A table name 
 import dataclasses
 import re
 
-from . import join_shapes, moving_shapes, tables
+from . import distinct_shapes, join_shapes, kernel_shapes, moving_shapes, nested_shapes, scan_shapes, tables
 from .aggregates import aggregate
 from .clock_changes import unambiguous_key
 from .expressions import predicate
-from .kernel_shapes import KERNEL_TEMPLATES
-from .model import LARGE, SMALL, Draw, Relation, Size, for_oracle
+from .model import LARGE, SMALL, Draw, Relation, Shape, for_oracle
 from .windows import frame
-
-
-@dataclasses.dataclass(frozen=True)
-class Shape:
-    """`size` is random if it is not given; `setting` is one under which the shape always runs."""
-
-    template: str
-    size: Size | None = None
-    setting: str | None = None
-
 
 INTERVAL = "«INTERVAL 1 MONTH|INTERVAL 1 MONTH|INTERVAL 1 DAY|INTERVAL 36 HOUR|INTERVAL '1 month 1 day'|INTERVAL 1 YEAR»"
 CALL = "«count(*)|sum(price)|min(price)|max(code)»"
@@ -56,7 +45,6 @@ def through_field(rows: str) -> str:
 
 
 SHAPES = {
-    **{name: Shape(template, SMALL) for name, template in join_shapes.TEMPLATES.items()},
     # LIMIT inside subqueries
     "head_under_join": Shape("SELECT s.id, i.item FROM (SELECT * FROM $sales $first(«20|700|40000»)) s «JOIN|RIGHT JOIN» $items i ON s.item = i.item WHERE i.item % «3|5» = 1"),
     "head_under_in": Shape("SELECT id FROM (SELECT * FROM $events e «|WHERE $where(e:events)» $first(«30|900»)) WHERE store IN (SELECT «1|7»)"),
@@ -68,7 +56,6 @@ SHAPES = {
     "first_floats": Shape("SELECT DISTINCT odd FROM $sales ORDER BY odd «|DESC» LIMIT «1|3»"),
     "constant_branch": Shape("SELECT 1 UNION ALL SELECT store FROM $customers, (SELECT count(*) AS n FROM $items WHERE qty > 0) WHERE n «<|>» store", size=LARGE, setting="cluster"),
     # Calendars and time zones
-    **{name: Shape(template, size=SMALL) for name, template in moving_shapes.TEMPLATES.items()},
     "distribution": Shape("SELECT id, ntile(«3|100») OVER (ORDER BY qty, id), «percent_rank|cume_dist»() OVER (ORDER BY «qty|odd DESC|tag NULLS FIRST, day») FROM $sales", size=SMALL, setting="spill"),
     "range_timestamp": Shape(f"SELECT id, {CALL} OVER («|PARTITION BY flag» ORDER BY clock «|DESC» $frame({INTERVAL})) FROM $returns", setting="spill"),
     "range_timestamptz": Shape(f"SELECT id, {CALL} OVER («|PARTITION BY store» ORDER BY «moment «|DESC» $frame(INTERVAL «1 MONTH|36 HOUR|1 YEAR»)|{unambiguous_key('moment')} «|DESC» $frame(INTERVAL «1 DAY|'1 month 1 day'»)») FROM $events"),
@@ -159,7 +146,9 @@ SHAPES = {
     "exists_on_field": Shape("WITH t AS (SELECT id, {'x': qty} AS s FROM $returns ORDER BY id LIMIT 50) SELECT id FROM t WHERE EXISTS (SELECT 1 FROM t u WHERE u.id = t.id + 40) OR EXISTS (SELECT 1 FROM t u WHERE u.s['x'] «<|>» t.id - 20)", SMALL),
     "volatile_join": Shape("SELECT count(*), count(b.id) FROM $returns a LEFT JOIN $returns b ON a.id = b.id + 1 AND random() BETWEEN «-1|1.5» AND 2", SMALL),
 }  # fmt: skip
-SHAPES |= {name: Shape(template) for name, template in KERNEL_TEMPLATES.items()}
+for module in (distinct_shapes, join_shapes, kernel_shapes, moving_shapes, nested_shapes, scan_shapes):
+    assert SHAPES.keys().isdisjoint(module.SHAPES), f"{module.__name__} repeats the name of a shape"
+    SHAPES |= module.SHAPES
 
 
 def expand(draw: Draw, shape: Shape) -> Relation:
