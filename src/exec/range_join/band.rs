@@ -1,21 +1,22 @@
 //! Band joins: `abs(a - b) < k` implies that `a` is between `b - k` and `b + k`.
 //!
 //! The bounds are doubles, so they cannot overflow, and are wider than any rounding error. The
-//! condition itself remains in the residual filter.
+//! condition itself remains in the residual filter. If `k` depends on one input, the bounds are
+//! around the operand of that input. A negative or NULL `k` needs no care, as it matches nothing.
 
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
-use datafusion::common::{JoinSide, ScalarValue};
+use datafusion::common::JoinSide;
 use datafusion::functions::math::abs;
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::ScalarFunctionExpr;
-use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, Literal, lit};
+use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, lit};
+use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_plan::joins::utils::JoinFilter;
 
 use super::condition::{Inequality, Operand, over_input};
 use crate::exec::Expr;
-use crate::exec::expr::conjunction::{Cost, cost};
 use crate::formats::canonical_nan;
 use crate::functions::math::checked_arithmetic;
 
@@ -24,16 +25,13 @@ const DISTANCE_ERROR: f64 = 1e-6;
 /// More than the relative error of converting the operands to DOUBLE.
 const VALUE_ERROR: f64 = 1e-14;
 
-/// The two inequalities that a conjunct implies, if it limits a distance to a constant.
+/// The two inequalities that a conjunct implies, if it limits a distance to a value that depends on
+/// at most one input.
 pub(super) fn parse_band(conjunct: &Expr, filter: &JoinFilter) -> Option<Vec<Inequality>> {
     let comparison = conjunct.downcast_ref::<BinaryExpr>()?;
     let (distance, limit) = match comparison.op() {
         Operator::Lt | Operator::LtEq => (comparison.left(), comparison.right()),
         Operator::Gt | Operator::GtEq => (comparison.right(), comparison.left()),
-        _ => return None,
-    };
-    let limit = match limit.downcast_ref::<Literal>()?.value().cast_to(&DataType::Float64).ok()? {
-        ScalarValue::Float64(Some(limit)) if limit.is_finite() => limit,
         _ => return None,
     };
     let (left, right) = distance_operands(distance, filter.schema())?;
@@ -42,25 +40,39 @@ pub(super) fn parse_band(conjunct: &Expr, filter: &JoinFilter) -> Option<Vec<Ine
         | ((JoinSide::Right, probe), (JoinSide::Left, build)) => (build, probe),
         _ => return None,
     };
-    let binary =
-        |left: Expr, op, right: Expr| -> Expr { Arc::new(BinaryExpr::new(left, op, right)) };
-    let field = Arc::new(Field::new("abs", DataType::Float64, true));
-    let magnitude: Expr = Arc::new(ScalarFunctionExpr::new(
-        "abs",
-        abs(),
-        vec![Arc::clone(&probe)],
-        field,
-        Arc::default(),
-    ));
-    let error = binary(magnitude, Operator::Multiply, lit(VALUE_ERROR));
-    let width = binary(error, Operator::Plus, lit(limit * (1.0 + DISTANCE_ERROR)));
-    let bound = |op, is_descending| Inequality {
-        build: Operand { value: Arc::clone(&build), guard: None },
-        probe: Operand { value: binary(Arc::clone(&probe), op, Arc::clone(&width)), guard: None },
-        is_descending,
-        is_strict: false,
+    let (side, limit) = match collect_columns(limit).is_empty() {
+        true => (JoinSide::Right, cast(Arc::clone(limit), DataType::Float64)),
+        false => as_double(limit, filter)?,
     };
-    Some(vec![bound(Operator::Plus, false), bound(Operator::Minus, true)])
+    let is_around_build = side == JoinSide::Left;
+    let (center, point) = if is_around_build { (build, probe) } else { (probe, build) };
+    // NaN is greater than every distance, and an infinite limit can make a bound NaN.
+    let is_unlimited = binary(magnitude(&limit), Operator::Gt, lit(f64::MAX));
+    let error = binary(magnitude(&center), Operator::Multiply, lit(VALUE_ERROR));
+    let limit = binary(limit, Operator::Multiply, lit(1.0 + DISTANCE_ERROR));
+    let width = binary(error, Operator::Plus, limit);
+    let bound = |is_descending: bool| {
+        let op = if is_descending == is_around_build { Operator::Plus } else { Operator::Minus };
+        let value = binary(Arc::clone(&center), op, Arc::clone(&width));
+        let edge = Operand { value, guard: Some(Arc::clone(&is_unlimited)) };
+        let point = Operand { value: Arc::clone(&point), guard: None };
+        let (build, probe) = if is_around_build { (edge, point) } else { (point, edge) };
+        Inequality { build, probe, is_descending, is_strict: false }
+    };
+    Some(vec![bound(false), bound(true)])
+}
+
+fn binary(left: Expr, op: Operator, right: Expr) -> Expr {
+    Arc::new(BinaryExpr::new(left, op, right))
+}
+
+fn cast(value: Expr, data_type: DataType) -> Expr {
+    Arc::new(CastExpr::new(value, data_type, None))
+}
+
+fn magnitude(double: &Expr) -> Expr {
+    let field = Arc::new(Field::new("abs", DataType::Float64, true));
+    Arc::new(ScalarFunctionExpr::new("abs", abs(), vec![Arc::clone(double)], field, Arc::default()))
 }
 
 /// `a` and `b` of `abs(a - b)`.
@@ -92,23 +104,8 @@ fn unwrap_number<'e>(expr: &'e Expr, schema: &Schema) -> &'e Expr {
         .map_or(expr, |inner| unwrap_number(inner, schema))
 }
 
-fn can_fail(expr: &Expr, schema: &Schema) -> bool {
-    let Some(cast) = expr.downcast_ref::<CastExpr>() else {
-        return cost(expr, schema) == Cost::MayFail;
-    };
-    let widens = cast.expr().data_type(schema).is_ok_and(|from| {
-        cast.is_bigger_cast(&from) || from.is_numeric() && *cast.cast_type() == DataType::Float64
-    });
-    !widens || can_fail(cast.expr(), schema)
-}
-
 /// A number, or the days of a date, as a double over the columns of one input.
 fn as_double(expr: &Expr, filter: &JoinFilter) -> Option<(JoinSide, Expr)> {
-    let cast = |value: Expr, data_type| -> Expr { Arc::new(CastExpr::new(value, data_type, None)) };
-    // The index evaluates all rows, including those that keys or other conjuncts would reject.
-    if can_fail(expr, filter.schema()) {
-        return None;
-    }
     let (side, value) = over_input(expr, filter)?;
     let number = match expr.data_type(filter.schema()).ok()? {
         DataType::Date32 => cast(value, DataType::Int32),
